@@ -112,6 +112,7 @@ export async function provideNodeParts(
   const { base, organizations } = context.config
   return {
     node: node.name,
+    role: node.role,
     mspId: node.mspId,
     identity: member.identity,
     peers: organizations.find(({ mspId }) => mspId === node.mspId)?.peers ?? [],

@@ -27,6 +27,8 @@ export interface LocalNodes {
 export interface PluginContext {
   /** Name of the node; for a plugin of the whole network, of the network. */
   readonly node: string
+  /** What the node is; absent for a plugin of the whole network. */
+  readonly role?: 'peer' | 'orderer'
   readonly mspId: string
   /** SerializedIdentity of the node; empty for a plugin of the whole network. */
   readonly identity: Uint8Array

@@ -3,7 +3,7 @@ import { ledgerFolder } from '../disk/ledger-folder.ts'
 import type { BlockFilesOptions } from './block-file-store.ts'
 
 /** Blocks in append-only files on the node's disk, with an index: what core uses unless told otherwise. */
-export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
+export const fileBlockStore: Plugin<'blockStore', Omit<BlockFilesOptions, 'transactions'>> = {
   name: '@heddle/core/block-files',
   provides: 'blockStore',
   api: 1,
@@ -18,11 +18,15 @@ export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
         default: 67108864,
         description: 'Size at which a new block file is begun, in bytes.',
       },
-      cacheBytes: { type: 'integer', minimum: 0, default: 8388608, description: 'Recent blocks kept in memory, in bytes.' },
-      transactions: { type: 'boolean', default: true, description: 'Whether transactions can be found by id.' },
+      cacheBytes: {
+        type: 'integer',
+        minimum: 0,
+        default: 8388608,
+        description: 'Blocks kept in memory after they were read, in bytes.',
+      },
     },
   },
-  create({ environment }, options) {
+  create({ environment, role }, options) {
     const { disk, random, logger } = environment
     return {
       open: async (channel) => {
@@ -35,7 +39,8 @@ export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
             random: random.fork(`block files of ${channel}`),
             logger: logger.child({ subsystem: 'ledger', channel }),
           },
-          options,
+          // No option: a peer that does not find transactions by id would commit each as often as it is sent.
+          { ...options, transactions: role !== 'orderer' },
         )
       },
       remove: (channel) => disk.remove(ledgerFolder(channel)),
