@@ -1,6 +1,6 @@
 import type { Block } from '../../model/block.ts'
 
-/** Recent blocks up to a number of serialized bytes; what was decoded of them is not kept. The least recently used go first. */
+/** Blocks that were read, up to a number of serialized bytes. The least recently used go first. */
 export class BlockCache {
   readonly #capacity: number
   readonly #blocks = new Map<number, { readonly block: Block; readonly bytes: number }>()

@@ -20,7 +20,7 @@ import { type BlockLocation, createSegment, openSegment, readFrame, type Segment
 export interface BlockFilesOptions {
   /** A file that has reached this many bytes is followed by a new one. Default 64 MiB: few files, and none that is slow to copy. */
   readonly segmentBytes?: number
-  /** Recent blocks kept decoded, in serialized bytes. Default 8 MiB: what slow readers of the newest blocks ask for. */
+  /** Blocks kept after they were read, in serialized bytes. Default 8 MiB: for readers that go through the chain close together. */
   readonly cacheBytes?: number
   /** Whether transactions can be found by id. Default true; an orderer does without. */
   readonly transactions?: boolean
@@ -131,10 +131,8 @@ export class BlockFileStore implements BlockStore {
       this.#height = last.number + 1
       this.#lastHash = last.hash()
       let busy: Promise<void> | undefined
-      for (let i = 0; i < blocks.length; i++) {
-        this.#cache.add(blocks[i]!, entries[i]!.length)
-        busy = this.#index.add(entries[i]!) ?? busy
-      }
+      // Not into the cache: who follows the chain gets new blocks from the node, and each would keep alive the buffers that it is a part of.
+      for (const entry of entries) busy = this.#index.add(entry) ?? busy
       if (busy !== undefined) await busy
     } catch (error) {
       this.#failed ??= new BlockStoreError(

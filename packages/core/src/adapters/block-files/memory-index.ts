@@ -47,5 +47,6 @@ export class MemoryBlockIndex implements BlockIndex {
 }
 
 export function hashKey(hash: Uint8Array): string {
-  return Buffer.from(hash.buffer, hash.byteOffset, hash.byteLength).toString('base64')
+  // A copy: to ask a short array for its buffer makes V8 move it out of the heap.
+  return Buffer.from(hash).toString('base64')
 }

@@ -15,3 +15,58 @@ it('readers get blocks that were written together as the objects that they were 
   expect([1, 2, 3].map((number) => tail.recentBlock(number) === [one, two, three][number - 1])).toEqual([false, false, true])
   expect(tail.recentBlock(1)!.hash()).toEqual(one!.hash())
 })
+
+/** A tail with a reader that has had block 1. */
+async function followed(bytes = 1) {
+  const chain: Block[] = []
+  const fromStore: number[] = []
+  const get = async (number: number): Promise<Block | undefined> => {
+    fromStore.push(number)
+    return chain[number]
+  }
+  const tail = new ChainTail({ height: 1, get } as BlockStore)
+  const data = [new Uint8Array(bytes)]
+  const grow = (count: number): void => {
+    for (let i = 0; i < count; i++) {
+      const block = Block.create(tail.height, new Uint8Array(32), data)
+      chain[block.number] = block
+      tail.extended([block])
+    }
+  }
+  const abort = new AbortController()
+  const reader = tail.follow(1, Number.POSITIVE_INFINITY, abort.signal)
+  grow(1)
+  await reader.next()
+  const atHand = (): number => chain.filter(({ number }) => tail.recentBlock(number) !== undefined).length
+  return { chain, fromStore, grow, reader, abort, atHand }
+}
+
+it('blocks stay as they came for a reader that is a hundred behind, and go when it has had them', async () => {
+  const { chain, fromStore, grow, reader, atHand } = await followed()
+  grow(100)
+  for (let number = 2; number <= 101; number++) expect((await reader.next()).value).toBe(chain[number])
+  expect(fromStore).toEqual([])
+  grow(1)
+  expect(atHand()).toBe(12)
+})
+
+it.each([
+  ['blocks', 1, 1024],
+  ['bytes', 128 * 1024, 64],
+])('a reader that stands still holds only so many %s, then none, and goes on from the store', async (_, bytes, most) => {
+  const { fromStore, grow, reader, atHand } = await followed(bytes)
+  grow(most)
+  expect(atHand()).toBe(most)
+  grow(1)
+  expect(atHand()).toBe(12)
+  expect((await reader.next()).value?.number).toBe(2)
+  expect(fromStore).toEqual([2])
+})
+
+it.each(['aborted', 'returned'])('a reader that has %s holds nothing', async (how) => {
+  const { grow, reader, abort, atHand } = await followed()
+  if (how === 'aborted') abort.abort()
+  else await reader.return()
+  grow(100)
+  expect(atHand()).toBe(12)
+})

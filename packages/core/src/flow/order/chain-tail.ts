@@ -1,24 +1,27 @@
 import type { Block } from '../../model/block.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 
-/**
- * Blocks at hand for those who follow the chain. Slower readers go to the store. Those that came last, together, keep what was decoded of them:
- * that is ten times their bytes, in small objects, which the collector would copy again and again if all did.
- */
+/** Blocks that stay at hand when all readers have had them. */
 const RECENT_BLOCKS = 12
+/** The most that stay for a reader that is yet to come to them. Slower readers go to the store. */
+const AWAITED_BLOCKS = 1024
 const RECENT_BYTES = 8 * 1024 * 1024
 
 /**
- * The durable end of the chain, for readers that follow it: they hear of new blocks and get those of late without a trip to the disk,
- * those that came last as the same decoded objects. Memory is bounded whatever readers do.
+ * The durable end of the chain, for readers that follow it: they hear of new blocks and get those of late without a trip to the disk.
+ * Memory is bounded whatever readers do.
+ *
+ * Blocks that came last, or that a reader is yet to come to, are the same decoded objects for all. The others lose what was decoded of them:
+ * that is ten times their bytes, in small objects, which the collector would copy again and again.
  */
 export class ChainTail {
   private readonly store: BlockStore
   private readonly opened: number
   private readonly recent: Block[] = []
   private recentBytes = 0
-  /** How many of them came last: readers were told of these very objects, and have begun to check them. */
-  private newest = 0
+  /** How many of them, from the end, are the objects that came: readers were told of these, and have begun to check them. */
+  private decoded = 0
+  private readonly readers = new Set<{ next: number }>()
   private readonly waiting = new Set<() => void>()
   private end: Error | undefined
 
@@ -36,15 +39,18 @@ export class ChainTail {
 
   /** The chain grew. */
   extended(blocks: readonly Block[]): void {
-    const older = this.recent.length
-    for (let i = Math.max(0, older - this.newest); i < older; i++) this.recent[i] = this.recent[i]!.undecoded()
-    this.newest = blocks.length
+    const { recent } = this
     for (const block of blocks) {
-      this.recent.push(block)
+      recent.push(block)
       this.recentBytes += sizeOf(block)
     }
-    while (this.recent.length > 1 && (this.recent.length > RECENT_BLOCKS || this.recentBytes > RECENT_BYTES)) {
-      this.recentBytes -= sizeOf(this.recent.shift()!)
+    while (recent.length > 1 && (recent.length > AWAITED_BLOCKS || this.recentBytes > RECENT_BYTES)) this.dropOldest()
+    const awaited = this.awaited()
+    while (recent.length > Math.max(RECENT_BLOCKS, awaited)) this.dropOldest()
+    this.decoded = Math.min(this.decoded + blocks.length, recent.length)
+    for (; this.decoded > Math.max(blocks.length, awaited); this.decoded--) {
+      const index = recent.length - this.decoded
+      recent[index] = recent[index]!.undecoded()
     }
     this.wake()
   }
@@ -59,16 +65,27 @@ export class ChainTail {
    * Blocks `from`..`to` in order; waits for those that do not exist yet. Ends quietly when aborted or closed.
    */
   async *follow(from: number, to: number, signal?: AbortSignal): AsyncGenerator<Block, void, undefined> {
-    for (let number = from; number <= to; number++) {
-      while (number >= this.height) {
-        if (signal?.aborted === true || this.end === CLOSED) return
-        if (this.end !== undefined) throw this.end
-        await this.change(signal)
+    const reader = { next: from }
+    this.readers.add(reader)
+    // Who aborts may never ask for the next block, and so never come to the end here.
+    const leave = (): void => void this.readers.delete(reader)
+    signal?.addEventListener('abort', leave)
+    try {
+      for (let number = from; number <= to; number++) {
+        while (number >= this.height) {
+          if (signal?.aborted === true || this.end === CLOSED) return
+          if (this.end !== undefined) throw this.end
+          await this.change(signal)
+        }
+        if (signal?.aborted === true) return
+        const block = this.recentBlock(number) ?? (await this.store.get(number))
+        if (block === undefined) throw new RangeError(`block ${number} is below the height of the chain but not in its store`)
+        reader.next = number + 1
+        yield block
       }
-      if (signal?.aborted === true) return
-      const block = this.recentBlock(number) ?? (await this.store.get(number))
-      if (block === undefined) throw new RangeError(`block ${number} is below the height of the chain but not in its store`)
-      yield block
+    } finally {
+      leave()
+      signal?.removeEventListener('abort', leave)
     }
   }
 
@@ -76,6 +93,18 @@ export class ChainTail {
   recentBlock(number: number): Block | undefined {
     const first = this.recent[0]
     return first === undefined ? undefined : this.recent[number - first.number]
+  }
+
+  /** How many blocks the slowest of those readers lacks whose next one is at hand. */
+  private awaited(): number {
+    const { height } = this
+    let most = 0
+    for (const { next } of this.readers) if (height - next <= this.recent.length) most = Math.max(most, height - next)
+    return most
+  }
+
+  private dropOldest(): void {
+    this.recentBytes -= sizeOf(this.recent.shift()!)
   }
 
   private change(signal: AbortSignal | undefined): Promise<void> {
