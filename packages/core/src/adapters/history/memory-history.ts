@@ -3,7 +3,8 @@ import { type Height, isAbove } from '../../ports/state-db.ts'
 
 /** Key history in memory: for networks whose blocks are in memory too. */
 export class MemoryHistory implements HistoryStore {
-  readonly #keys = new Map<string, Height[]>()
+  /** Oldest first. Most keys are written once, and have no list. */
+  readonly #namespaces = new Map<string, Map<string, Height | Height[]>>()
   #savePoint: number | undefined
 
   savePoint(): number | undefined {
@@ -11,17 +12,22 @@ export class MemoryHistory implements HistoryStore {
   }
 
   commit(blockNumber: number, writes: readonly HistoryWrite[]): void {
+    let height: Height | undefined
     for (const { namespace, key, txNumber } of writes) {
-      const name = `${namespace.length}.${namespace}${key}`
-      const heights = this.#keys.get(name)
-      if (heights === undefined) this.#keys.set(name, [{ blockNumber, txNumber }])
-      else if (!isSame(heights.at(-1)!, blockNumber, txNumber)) heights.push({ blockNumber, txNumber })
+      if (height?.txNumber !== txNumber) height = { blockNumber, txNumber }
+      const keys = this.#keysOf(namespace)
+      const known = keys.get(key)
+      if (known === undefined) keys.set(key, height)
+      else if (Array.isArray(known)) {
+        if (isAbove(height, known.at(-1)!)) known.push(height)
+      } else if (isAbove(height, known)) keys.set(key, [known, height])
     }
     this.#savePoint = blockNumber
   }
 
   writes(namespace: string, key: string, count: number, before?: Height): readonly Height[] {
-    const heights = this.#keys.get(`${namespace.length}.${namespace}${key}`) ?? []
+    const known = this.#namespaces.get(namespace)?.get(key) ?? []
+    const heights = Array.isArray(known) ? known : [known]
     let end = heights.length
     if (before !== undefined) {
       let low = 0
@@ -35,8 +41,13 @@ export class MemoryHistory implements HistoryStore {
   }
 
   async close(): Promise<void> {}
-}
 
-function isSame(height: Height, blockNumber: number, txNumber: number): boolean {
-  return height.blockNumber === blockNumber && height.txNumber === txNumber
+  #keysOf(namespace: string): Map<string, Height | Height[]> {
+    let keys = this.#namespaces.get(namespace)
+    if (keys === undefined) {
+      keys = new Map()
+      this.#namespaces.set(namespace, keys)
+    }
+    return keys
+  }
 }

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
-import { type MemoryDisk, memoryDisk } from '../../adapters/disk/memory-disk.ts'
+import type { StoredPieces } from '../../adapters/disk/memory-content.ts'
+import { MemoryDisk } from '../../adapters/disk/memory-disk.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { type SeverableDisk, severableDisk } from './severable-disk.ts'
 
@@ -8,6 +9,8 @@ export class NodeDisks {
   /** Undefined: in memory. */
   readonly folder: string | undefined
   private readonly memory = new Map<string, MemoryDisk>()
+  /** Every node appends the same blocks: in memory they take their room once. */
+  private readonly stored: StoredPieces = new WeakMap()
   /** As the nodes that run have them. */
   private readonly opened = new Map<string, SeverableDisk>()
 
@@ -39,7 +42,7 @@ export class NodeDisks {
     const node = `${parent}/${name}`
     let disk = this.memory.get(node)
     if (disk === undefined) {
-      disk = memoryDisk()
+      disk = new MemoryDisk(this.stored)
       this.memory.set(node, disk)
     }
     return disk
