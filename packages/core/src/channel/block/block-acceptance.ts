@@ -13,7 +13,7 @@ import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
 import type { BlockFinding } from '../../ports/dissemination.ts'
 import type { IdentityProvider, SignedData } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { evaluateSigned } from '../policy/signed-data.ts'
+import { evaluateSigned, SignedParts } from '../policy/signed-data.ts'
 import { BlockRefused } from './errors.ts'
 
 /** Policy that decides whose signatures make a block. */
@@ -138,20 +138,10 @@ function signedData(
     const consenter = config.consenters.find(({ id }) => id === identifier)
     if (consenter === undefined || consenter.mspId.length + consenter.identity.length === 0) return undefined
     const identity = SerializedIdentity.encode({ mspid: consenter.mspId, idBytes: consenter.identity })
-    return signedDataOf([value, identifierHeader, block.headerBytes()], identity, signature)
+    return new SignedParts([value, identifierHeader, block.headerBytes()], identity, signature)
   }
   const identity = SignatureHeader.decode(signatureHeader).creator
-  return signedDataOf([value, signatureHeader, block.headerBytes()], identity, signature)
-}
-
-function signedDataOf(parts: readonly Uint8Array[], identity: Uint8Array, signature: Uint8Array): SignedData {
-  return {
-    get data() {
-      return Buffer.concat(parts)
-    },
-    identity,
-    signature,
-  }
+  return new SignedParts([value, signatureHeader, block.headerBytes()], identity, signature)
 }
 
 function refused(

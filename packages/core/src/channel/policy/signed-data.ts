@@ -15,6 +15,28 @@ const maxSigners = ({ mspIds }: Membership): number => 100 + 10 * mspIds.length
 /** Bytes of signed messages that stand in memory at once; every signer has a message of its own, as large as the update. */
 const MAX_JOINED = 64 * 1024 * 1024
 
+/**
+ * A signature over several byte strings, which are joined when somebody looks at them.
+ *
+ * A class, because V8 makes the getter of an object literal in the old generation: all that it can see would outlive
+ * every collection of young objects.
+ */
+export class SignedParts implements SignedData {
+  readonly identity: Uint8Array
+  readonly signature: Uint8Array
+  private readonly parts: readonly Uint8Array[]
+
+  constructor(parts: readonly Uint8Array[], identity: Uint8Array, signature: Uint8Array) {
+    this.parts = parts
+    this.identity = identity
+    this.signature = signature
+  }
+
+  get data(): Uint8Array {
+    return Buffer.concat(this.parts)
+  }
+}
+
 interface Signer {
   readonly identity: Identity
   /** Its signatures, and where they stand in the set. */
@@ -31,6 +53,14 @@ export async function verifiedIdentities(
   provider: IdentityProvider,
   signed: readonly SignedData[],
 ): Promise<readonly Identity[]> {
+  if (signed.length === 1) {
+    // As nearly every block has it: there is nobody to tell apart.
+    const item = signed[0]!
+    const identity = memberOf(membership, item.identity)
+    if (identity === undefined) return []
+    const verdicts = await provider.verifyAll([{ key: identity.publicKey, data: item.data, signature: item.signature }])
+    return verdicts[0] === true ? [identity] : []
+  }
   const signers = new Map<string, Signer>()
   const members = new FewMembers(membership)
   for (const [at, item] of signed.entries()) {

@@ -6,7 +6,7 @@ import { type ConfigElement, type ConfigMap, channelGroupOf, configMap, MAX_LIST
 import { isElementName } from '../config/names.ts'
 import { ConfigUpdateError } from '../errors.ts'
 import type { Policy } from '../policy/policy.ts'
-import { verifiedIdentities } from '../policy/signed-data.ts'
+import { SignedParts, verifiedIdentities } from '../policy/signed-data.ts'
 
 /**
  * Checks an update against the current configuration and lays it over it (Fabric: common/configtx/update.go). Every changed
@@ -134,11 +134,8 @@ export function policyFor(element: ConfigElement, channel: ChannelConfig): Polic
 }
 
 function signedData({ configUpdate, signatures }: ConfigUpdateEnvelope): SignedData[] {
-  return signatures.map(({ signatureHeader, signature }: ConfigSignature) => ({
-    get data() {
-      return Buffer.concat([signatureHeader, configUpdate])
-    },
-    identity: SignatureHeader.decode(signatureHeader).creator,
-    signature,
-  }))
+  return signatures.map(
+    ({ signatureHeader, signature }: ConfigSignature) =>
+      new SignedParts([signatureHeader, configUpdate], SignatureHeader.decode(signatureHeader).creator, signature),
+  )
 }

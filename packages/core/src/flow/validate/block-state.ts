@@ -19,6 +19,7 @@ const STEP = 128
 const NONE: ReadonlySet<string> = new Set()
 
 type KeptKey = readonly [namespace: Namespace, key: string]
+const NO_KEYS: readonly KeptKey[] = []
 
 /**
  * The committed state that a block's transactions touch, read in a few steps instead of a read for each key. Everything that validation
@@ -41,7 +42,7 @@ export class BlockState {
   }
 
   /** Loads what decides on endorsements: the metadata of all keys that transactions write. */
-  async loadWritten(rwsets: Iterable<TxRwSet>): Promise<void> {
+  loadWritten(rwsets: Iterable<TxRwSet>): Promise<void> {
     const fresh = new FreshKeys(this.known)
     for (const { namespace, kv, collections } of publicOf(rwsets)) {
       const keys = fresh.in(namespace)
@@ -53,11 +54,11 @@ export class BlockState {
         for (const { keyHash } of hashed.metadataWrites) hashes.add(keyOfHash(keyHash))
       }
     }
-    await this.loadKnown(fresh)
+    return this.loadKnown(fresh)
   }
 
   /** Loads what endorsed transactions read. */
-  async loadRead(rwsets: Iterable<TxRwSet>): Promise<void> {
+  loadRead(rwsets: Iterable<TxRwSet>): Promise<void> {
     const fresh = new FreshKeys(this.known)
     for (const { namespace, kv, collections } of publicOf(rwsets)) {
       const keys = fresh.in(namespace)
@@ -68,14 +69,14 @@ export class BlockState {
         for (const { keyHash } of hashed.hashedReads) hashes.add(keyOfHash(keyHash))
       }
     }
-    await this.loadKnown(fresh)
+    return this.loadKnown(fresh)
   }
 
   /** Loads the values that endorsed transactions may leave as they are. */
-  async loadKept(rwsets: Iterable<TxRwSet>): Promise<void> {
+  loadKept(rwsets: Iterable<TxRwSet>): Promise<void> {
     const fresh = new FreshKeys(this.values)
     for (const rwset of rwsets) for (const [namespace, key] of this.keptKeys(rwset)) fresh.in(namespace).add(key)
-    await this.load(fresh, ({ value }) => value)
+    return this.load(fresh, ({ value }) => value)
   }
 
   /** Bytes of the values that `loadKept` would load for a transaction. Only after `loadWritten`. */
@@ -86,6 +87,7 @@ export class BlockState {
   }
 
   private keptKeys(rwset: TxRwSet): readonly KeptKey[] {
+    if (rwset.namespaces.every(keepsNothing)) return NO_KEYS
     let keys = this.keptBy.get(rwset)
     if (keys === undefined) {
       keys = [...keptKeys(rwset)]
@@ -143,8 +145,15 @@ function knownOf({ value, version, metadata }: VersionedValue): Known {
   return { version, metadata: metadata && new Uint8Array(metadata), length: value.length }
 }
 
-function* publicOf(rwsets: Iterable<TxRwSet>): Iterable<NsRwSet> {
-  for (const { namespaces } of rwsets) for (const nsRwSet of namespaces) if (isPublicNamespace(nsRwSet.namespace)) yield nsRwSet
+function publicOf(rwsets: Iterable<TxRwSet>): readonly NsRwSet[] {
+  const found: NsRwSet[] = []
+  for (const { namespaces } of rwsets) for (const each of namespaces) if (isPublicNamespace(each.namespace)) found.push(each)
+  return found
+}
+
+/** As the usual transaction: told at a glance. */
+function keepsNothing({ kv, collections }: NsRwSet): boolean {
+  return kv.metadataWrites.length === 0 && collections.length === 0 && isEachOnce(kv.writes)
 }
 
 /** Keys whose values a transaction may leave as they are. */

@@ -183,8 +183,10 @@ class Round {
     return new ValidatedBlock({ block, flags, updates, nextConfig, conflicts, structures })
   }
 
-  private *rwsetsWith(code: TxValidationCode, candidates: readonly Candidate[]): Iterable<TxRwSet> {
-    for (const { index, endorsed } of candidates) if (this.flags[index] === code) yield endorsed.rwset
+  private rwsetsWith(code: TxValidationCode, candidates: readonly Candidate[]): readonly TxRwSet[] {
+    const rwsets: TxRwSet[] = []
+    for (const { index, endorsed } of candidates) if (this.flags[index] === code) rwsets.push(endorsed.rwset)
+    return rwsets
   }
 
   /** Structure and creator of each transaction; gives the endorser transactions that passed. */

@@ -1,7 +1,7 @@
 import type { ActionView } from '../../model/endorser-transaction-view.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeaderType } from '../../model/messages/common.ts'
-import { ChaincodeHeaderExtension } from '../../model/messages/proposal.ts'
+import { decodeChaincodeHeaderExtension } from '../../model/proposal-codec.ts'
 import { proposalHash } from '../../model/proposal-hash.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
@@ -109,7 +109,7 @@ function examineResults(view: EnvelopeView): EndorsedTransaction {
   }
   let chaincode: string | undefined
   const extension = decoded(Code.BAD_HEADER_EXTENSION, () => {
-    chaincode = ChaincodeHeaderExtension.decode(view.channelHeader.extension).chaincodeId?.name
+    chaincode = decodeChaincodeHeaderExtension(view.channelHeader.extension).chaincodeId?.name
     return undefined
   })
   if (extension !== undefined) return broken(extension)
