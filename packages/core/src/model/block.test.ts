@@ -103,3 +103,8 @@ describe('Block', () => {
     expect(() => block.envelope(2)).toThrow(RangeError)
   })
 })
+
+it('a block may have more entries than a call can have arguments', () => {
+  const { header } = Block.create(1, bytes(), new Array<Uint8Array>(500_000).fill(bytes(7)))
+  expect(hex(header.dataHash)).toBe(createHash('sha256').update(Buffer.alloc(500_000, 7)).digest('hex'))
+})

@@ -5,7 +5,7 @@ import { BlockHeader as BlockHeaderMessage, BlockMessage } from './messages/comm
 import { DecodeError } from './protobuf/errors.ts'
 import type { DecodeLimits } from './protobuf/limits.ts'
 import { Writer } from './protobuf/writer.ts'
-import { sha256 } from './sha256.ts'
+import { sha256, sha256OfList } from './sha256.ts'
 
 /** Header of a block: what its hash covers. */
 export interface BlockHeader {
@@ -197,5 +197,5 @@ function writeList(writer: Writer, list: readonly Uint8Array[], tag: number): vo
 
 /** SHA-256 of the envelopes, concatenated. */
 export function blockDataHash(data: readonly Uint8Array[]): Uint8Array {
-  return sha256(...data)
+  return sha256OfList(data)
 }

@@ -6,6 +6,11 @@ const joined = new Uint8Array(JOINED_MAX)
 
 /** SHA-256 of the parts one after another. */
 export function sha256(...parts: readonly Uint8Array[]): Uint8Array {
+  return sha256OfList(parts)
+}
+
+/** As {@link sha256}, for more parts than a call can have arguments. */
+export function sha256OfList(parts: readonly Uint8Array[]): Uint8Array {
   const input = join(parts)
   if (input === undefined) return plain(incremental(parts).digest())
   // One-shot hashing to a string is cheaper than to a buffer, even with the copy.

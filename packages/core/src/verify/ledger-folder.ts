@@ -75,9 +75,10 @@ async function* blockFiles(folder: string, names: readonly string[], pattern: Re
   // For the name of one that is missing: `0007.block`, or `7.block` where no number is filled up.
   const [first] = files.values()
   const prefix = first!.slice(0, first!.lastIndexOf(pattern.exec(first!)!.at(-1)!))
-  const width = Math.min(...[...files.values()].map((name) => name.length)) - prefix.length - '.block'.length
-  const last = Math.max(...files.keys())
-  for (let number = 0; number <= last; number++) {
+  const shortest = [...files.values()].reduce((least, name) => Math.min(least, name.length), first!.length)
+  const width = shortest - prefix.length - '.block'.length
+  // Where a number is missing, so is one of these.
+  for (let number = 0; number < files.size; number++) {
     const name = files.get(number)
     const place = name ?? `${prefix}${String(number).padStart(width, '0')}.block`
     if (name === undefined) {
