@@ -105,3 +105,29 @@ it('where no orderer can tell, a peer has what it has', () => {
   expect(setup([undefined]).height.isReached).toBe(true)
   expect(setup([]).height.isReached).toBe(false)
 })
+
+it('one orderer of three that names an absurd height makes no peer far behind, though it answers first', async () => {
+  const { bench, height } = setup([() => 1e12, async () => 500, async () => 499])
+  bench.committed = 500
+  expect(height.farAhead).toBe(1e12)
+  await new Promise(setImmediate)
+  expect([height.isReached, height.farAhead]).toEqual([true, undefined])
+  height.ask()
+  expect(height.farAhead).toBeUndefined()
+})
+
+it.each([
+  ['says better', [() => 500, () => 500]],
+  ['is down', [() => 500, () => Promise.reject(new Error('down'))]],
+  ['has left the channel', [() => 500]],
+])('a wrong height is forgotten on a quiet channel once its orderer %s', async (_, later) => {
+  const { bench, height } = setup([() => 500, () => 1e12])
+  bench.committed = 500
+  expect(height.farAhead).toBe(1e12)
+  bench.heights = later
+  bench.clock.advance(2_000)
+  void height.farAhead
+  await new Promise(setImmediate)
+  bench.clock.advance(2_000)
+  expect([height.isReached, height.farAhead]).toEqual([true, undefined])
+})

@@ -2,7 +2,7 @@ import type { Clock } from '../ports/clock.ts'
 import type { DeliverEndpoint } from '../ports/dissemination.ts'
 import { FAR, isFarBehind } from './far-behind.ts'
 
-/** Milliseconds after which orderers that have not answered are asked again, when somebody wants to know. */
+/** Milliseconds after which orderers are asked again, when somebody wants to know. */
 const ANSWER = 2_000
 /** Milliseconds in which whoever is that far behind is not: under load orderers are ahead of all peers by what clients have under way. */
 const SOON = 5_000
@@ -16,14 +16,17 @@ export interface OrderersHeightParts {
 
 /**
  * How many blocks the orderers of a channel have, as they told this peer: by that it knows whether it is behind. It needs no timer: they are
- * asked when the peer joins, at every hundredth block, and when somebody wants to know and nobody has answered yet.
+ * asked when the peer joins, at every hundredth block, and when somebody wants to know while nobody has answered yet or the peer lacks blocks.
  */
 export class OrderersHeight {
   private readonly parts: OrderersHeightParts
+  /** What each said last, of those that answer. */
+  private readonly told = new Map<string, number>()
   private known: number | undefined
   private asking: { readonly since: number; readonly abort: AbortController } | undefined
-  /** Committed blocks when they were asked last, and the time. */
-  private asked: { readonly blocks: number; readonly at: number } | undefined
+  private askedAt = 0
+  /** Committed blocks from which the next hundred are counted, and the time. */
+  private mark: { readonly blocks: number; readonly at: number } | undefined
   /** Milliseconds from one block to the next, of the last hundred; infinite for a peer that has just started. */
   private pace = Number.POSITIVE_INFINITY
   /** What the orderers had when the peer was found to be far from it. */
@@ -35,7 +38,7 @@ export class OrderersHeight {
 
   /** Whether the peer had all blocks when an orderer last told it. One that has heard of none since it joined cannot know. */
   get isReached(): boolean {
-    if (this.known === undefined) this.ask()
+    this.refresh()
     if (this.known !== undefined) return this.parts.committed() >= this.known
     const orderers = this.parts.orderers()
     return orderers.length > 0 && orderers.every(({ height }) => height === undefined)
@@ -46,17 +49,17 @@ export class OrderersHeight {
    * within seconds, until it has all that it knew of then. Who is cut off from all orderers learns nothing new, and stays what it was.
    */
   get farAhead(): number | undefined {
-    if (this.known === undefined) this.ask()
+    this.refresh()
     const { known } = this
     if (known === undefined) return undefined
     const committed = this.parts.committed()
-    if (this.goal === undefined || committed >= this.goal)
+    if (this.goal === undefined || committed >= Math.min(this.goal, known))
       this.goal = isFarBehind(committed, known) && (known - committed) * this.pace > SOON ? known : undefined
     return this.goal === undefined ? undefined : known
   }
 
   committed(): void {
-    if (this.known === undefined || this.parts.committed() >= (this.asked?.blocks ?? 0) + FAR) this.ask()
+    if (this.known === undefined || this.parts.committed() >= (this.mark?.blocks ?? 0) + FAR) this.ask()
   }
 
   ask(): void {
@@ -67,22 +70,28 @@ export class OrderersHeight {
     const abort = new AbortController()
     const asking = { since: now, abort }
     this.asking = asking
+    this.askedAt = now
     const blocks = committed()
-    if (this.asked !== undefined && blocks >= this.asked.blocks + FAR)
-      this.pace = (now - this.asked.at) / (blocks - this.asked.blocks)
-    this.asked = { blocks, at: now }
-    const answers = orderers().flatMap((orderer) => orderer.height?.(abort.signal) ?? [])
-    const waiting: Promise<void>[] = []
-    for (const answer of answers)
+    if (this.mark === undefined || blocks >= this.mark.blocks + FAR) {
+      if (this.mark !== undefined) this.pace = (now - this.mark.at) / (blocks - this.mark.blocks)
+      this.mark = { blocks, at: now }
+    }
+    const asked = orderers()
+    for (const name of this.told.keys()) if (!asked.some((orderer) => orderer.name === name)) this.told.delete(name)
+    const waiting: Promise<unknown>[] = []
+    for (const orderer of asked) {
+      const { name } = orderer
+      const answer = orderer.height?.(abort.signal)
       if (answer instanceof Promise)
         waiting.push(
           answer.then(
-            (height) => this.heard(height),
+            (height) => this.heard(name, height),
             // Whoever is down is asked another time.
-            () => {},
+            () => this.told.delete(name),
           ),
         )
-      else this.heard(answer)
+      else if (answer !== undefined) this.heard(name, answer)
+    }
     if (waiting.length === 0) this.asking = undefined
     // When all are down, they are not asked at each call of a client.
     void Promise.all(waiting).then(() => {
@@ -95,7 +104,16 @@ export class OrderersHeight {
     this.asking = undefined
   }
 
-  private heard(height: number): void {
-    this.known = Math.max(this.known ?? 0, height)
+  /** A height that was wrong is never reached, and on a quiet channel nothing else would correct it. */
+  private refresh(): void {
+    const { committed, clock } = this.parts
+    if (this.known === undefined || (committed() < this.known && clock.monotonic() - this.askedAt >= ANSWER)) this.ask()
+  }
+
+  /** The highest counts, unless it stands far above those of two others or more. */
+  private heard(orderer: string, height: number): void {
+    this.told.set(orderer, height)
+    const [first = 0, second = 0] = [...this.told.values()].sort((a, b) => b - a)
+    this.known = this.told.size > 2 && isFarBehind(second, first) ? second : first
   }
 }
