@@ -1,4 +1,5 @@
-import { createNetwork, definePlugin, type Network, type NetworkOptions } from '@heddle/core'
+import { setImmediate } from 'node:timers/promises'
+import { createNetwork, definePlugin, manualClock, type Network, type NetworkOptions } from '@heddle/core'
 import { afterEach, expect, it } from 'vitest'
 import { MemoryStateDB } from '../src/adapters/state-memory/memory-state-db.ts'
 import { asset, text } from './network/asset.fixture.ts'
@@ -109,4 +110,18 @@ it('a chaincode is deployed although a peer hangs while it starts, which has the
   await started
   await network.peer('peer1.org1').stop()
   expect(text(await contract.evaluate('get', 'a'))).toBe('1')
+})
+
+it('a config update that no peer commits ends with the block that holds it, and is in force when they go on', async () => {
+  const clock = manualClock()
+  network = await createNetwork({ organizations: ['Org1', 'Org2'], stateDb, clock, base: import.meta.url })
+  const channel = network.channel('main')
+  const peers = ['peer0.org1', 'peer0.org2']
+  for (const peer of peers) hang(peer)
+  const outcome = channel.setBatchTimeout(300).catch((error: unknown) => error)
+  await expect.poll(() => channel.block(1)).toBeDefined()
+  while ((await Promise.race([outcome, setImmediate(false)])) === false) clock.advance(1_000)
+  expect(await outcome).toMatchObject({ code: 'NETWORK_PEERS_STUCK', data: { blockNumber: 1, behind: peers } })
+  for (const { resolve } of disks.values()) resolve()
+  expect(await channel.setBatchTimeout(400)).toEqual({ blockNumber: 2, behind: [] })
 })

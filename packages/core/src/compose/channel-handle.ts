@@ -100,7 +100,7 @@ export class NetworkChannel {
    * channel follow each other in the order of the calls.
    *
    * @param edit gives the changed configuration, such as `(config) => setBatchTimeout(config, 500)`; it may change the one that it gets
-   * @throws ConfigUpdateError, OrderError, NetworkError NETWORK_BAD_ARGUMENT
+   * @throws ConfigUpdateError, OrderError, NetworkError NETWORK_BAD_ARGUMENT, NETWORK_PEERS_STUCK
    */
   async update(edit: (config: Config) => Config, options: UpdateOptions = {}): Promise<UpdateResult> {
     const { reverts } = this.core

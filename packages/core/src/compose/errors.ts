@@ -98,6 +98,11 @@ export class NetworkError extends errorFamily('NetworkError', {
     meaning:
       'No orderer has all the blocks that a peer has: their data was lost, or an older copy was put back. They would go on with another chain; the message says how to mend it.',
   },
+  NETWORK_PEERS_STUCK: {
+    duty: 'tell-operator',
+    meaning:
+      'A change of the channel is ordered, and no peer has committed any block for half a minute. Do not send it again: it comes into force when they go on.',
+  },
   NETWORK_DATA_CORRUPT: {
     duty: 'tell-operator',
     meaning: "A file of the network's own in the data folder cannot be read; restore it, or remove the folder to begin anew.",
