@@ -98,7 +98,7 @@ async function refusing<T>(rule: () => Promise<T>): Promise<T> {
     if (!isVerdict(cause) || cause instanceof OrderError) throw cause
     // Whoever made it has read blocks that are yet to come here.
     if (cause.data.isAhead === true) {
-      const message = `this orderer has not come to the configuration that the update changes: ${cause.message}`
+      const message = `this orderer has not come to the configuration that the update changes, or else its versions are too high: ${cause.message}`
       throw new OrderError('ORDER_UNAVAILABLE', message, { reason: cause.code, ...cause.data }, { cause })
     }
     throw new OrderError('ORDER_CONFIG_REFUSED', cause.message, { reason: cause.code, ...cause.data }, { cause })
