@@ -1,8 +1,10 @@
 // Everything but cryptography: two endorsers, one orderer, three transactions a block, memory state, 500,000 keys, an identity plugin
-// that checks nothing. Reference: the same steps on bare Maps.
+// that checks nothing. Reference: the same steps on bare Maps. Beside it: what the hashes of Fabric's formats leave room for, and where the time goes.
 import process from 'node:process'
 import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
+import { bareHashes } from './bare-hashes.ts'
 import { bareMaps } from './bare-maps.ts'
+import { profileByPart } from './profile-by-part.ts'
 import { trustingIdentity } from './trusting-identity.ts'
 import { inFlight, settled, twoOrganizations } from './two-organizations.ts'
 
@@ -12,6 +14,10 @@ const WARM_UP = Math.min(3_000, TRANSACTIONS)
 const KEYS_A_TRANSACTION = 500
 const IN_FLIGHT = 300
 const BLOCK = 3
+const PROFILED = Math.ceil(TRANSACTIONS / 3)
+const ONCE = { transactionId: 1, proposalHash: 1, dataHash: 1 }
+/** The client and the orderer make one each; two endorsers and two committing peers check what comes to them. */
+const BY_EACH_NODE = { transactionId: 5, proposalHash: 4, dataHash: 3 }
 
 await runBenchmark('seed', async (say) => {
   await using bench = await twoOrganizations({
@@ -44,10 +50,26 @@ await runBenchmark('seed', async (say) => {
   say(`${(TRANSACTIONS / (network.peers[0]!.height('main') - heights)).toFixed(1)} transactions a block`)
   say('the same steps on bare Maps')
   const bare = bareMaps(KEYS, TRANSACTIONS, BLOCK)
+  const peakMemory = process.resourceUsage().maxRSS / 1024
+  say('the hashes alone')
+  const block = (await network.channel('main').block(heights + Math.floor(TRANSACTIONS / BLOCK / 2)))!
+  const once = bareHashes(block, ONCE, TRANSACTIONS)
+  const byEachNode = bareHashes(block, BY_EACH_NODE, TRANSACTIONS)
+  say(`profiling ${PROFILED} more transactions`)
+  const parts = await profileByPart(() =>
+    inFlight(PROFILED, IN_FLIGHT, (index) => bench.write(spread(index + WARM_UP + TRANSACTIONS))),
+  )
   return [
     row('throughput', 'transactions/s', rate, { name: 'the same steps on bare Maps, no formats, no hashes', value: bare }),
+    row('throughput-to-hashes-once', 'transactions/s', rate, {
+      name: 'SHA-256 alone on one thread, each hash once',
+      value: once,
+    }),
+    row('throughput-to-hashes', 'transactions/s', rate, { name: 'SHA-256 alone on one thread, by each node', value: byEachNode }),
     row('p50', 'ms', percentile(latencies, 0.5)),
     row('p99', 'ms', percentile(latencies, 0.99)),
-    row('peak-memory', 'MiB', process.resourceUsage().maxRSS / 1024),
+    row('peak-memory', 'MiB', peakMemory),
+    // Sampling slows the thread: its shares are laid over the time that was measured without it.
+    ...parts.map(([part, share]) => row(`time-${part}`, 'us', (share * 1e6) / rate)),
   ]
 })

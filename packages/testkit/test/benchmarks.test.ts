@@ -13,4 +13,5 @@ it('the benchmark `seed` commits transactions and reports them', async () => {
   const { bench, rows } = JSON.parse(stdout) as { bench: string; rows: { metric: string; value: number }[] }
   expect(bench).toBe('seed')
   expect(rows.find(({ metric }) => metric === 'throughput')?.value).toBeGreaterThan(0)
+  expect(rows.map(({ metric }) => metric)).toEqual(expect.arrayContaining(['throughput-to-hashes', 'time-model', 'time-rest']))
 })
