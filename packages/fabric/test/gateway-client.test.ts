@@ -186,6 +186,14 @@ describe('errors as Fabric gives them', () => {
     expect(error).toMatchObject({ code: grpc.status.UNAVAILABLE })
   })
 
+  it('a policy that the live peers cannot satisfy is FAILED_PRECONDITION, and names who is missed', async () => {
+    await network.peer('peer0.org2').stop()
+    expect(await failure(contract().submitTransaction('put', 'a', '1'))).toMatchObject({
+      code: grpc.status.FAILED_PRECONDITION,
+      message: expect.stringContaining('without peer0.org2'),
+    })
+  })
+
   it('a stranger is refused', async () => {
     const { certificate } = network.organization('Org2').identity('client')
     const stranger = contract({ identity: { mspId: 'Org1MSP', credentials: Buffer.from(certificate) } })

@@ -117,10 +117,11 @@ export class NetworkGateways {
 
   /** Nodes here, then those of other processes. */
   private get directory(): ChannelDirectory {
-    const { nodes } = this.parts
+    const { nodes, channels } = this.parts
     const remote = this.remoteNodes(() => this.anyTransport())
     return {
       endorsers: (channel) => [...nodes.endorsers(channel), ...(remote?.endorsers(channel) ?? [])],
+      stoppedPeers: (channel) => nodes.stoppedPeers(channel, channels.get(channel)?.peers ?? []),
       orderers: (channel) => [...nodes.broadcasters(channel), ...(remote?.broadcasters(channel) ?? [])],
     }
   }

@@ -1,5 +1,5 @@
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
-import type { BroadcastEndpoint, EndorserEndpoint } from '../node/directory.ts'
+import type { BroadcastEndpoint, EndorserEndpoint, KnownPeer } from '../node/directory.ts'
 import type { GatewayPeers } from '../node/gateway/local-gateway.ts'
 import type { PeerChannel } from '../node/peer-channel.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -23,6 +23,15 @@ export class NetworkNodes {
     for (const { node } of this.peers.values())
       if (node?.channel(channel) !== undefined) found.push(node.endorserEndpoint(channel))
     return found
+  }
+
+  /** Those of the peers that have joined a channel which are not among its `endorsers` now. */
+  stoppedPeers(channel: string, joined: Iterable<string>): readonly KnownPeer[] {
+    return [...joined].flatMap((node) => {
+      const peer = this.peers.get(node)
+      if (peer === undefined || peer.node?.channel(channel) !== undefined) return []
+      return { node, mspId: peer.mspId, identity: peer.member.identity }
+    })
   }
 
   broadcasters(channel: string): readonly BroadcastEndpoint[] {

@@ -37,6 +37,9 @@ export interface EndorserEndpoint {
   state(): Promise<PeerState | undefined>
 }
 
+/** Who a peer is, whether it runs or not. */
+export type KnownPeer = Pick<EndorserEndpoint, 'node' | 'mspId' | 'identity'>
+
 /** An orderer that takes envelopes of a channel. */
 export interface BroadcastEndpoint {
   readonly node: string
@@ -55,5 +58,7 @@ export interface BroadcastEndpoint {
 /** Who serves a channel, as a gateway knows it. Asked at each call: nodes come and go. */
 export interface ChannelDirectory {
   endorsers(channel: string): readonly EndorserEndpoint[]
+  /** Peers of the channel that belong to this process and have no endpoint now: they are stopped, or starting. */
+  stoppedPeers(channel: string): readonly KnownPeer[]
   orderers(channel: string): readonly BroadcastEndpoint[]
 }

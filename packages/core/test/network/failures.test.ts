@@ -30,17 +30,36 @@ describe('nodes that come and go', () => {
     await expect(asked).rejects.toMatchObject({ code: 'ENDORSE_UNAVAILABLE', message: expect.stringContaining('no live peer') })
   })
 
-  it('without any peer of a needed organisation the error says that the policy cannot be satisfied', async () => {
+  it('without any peer of a needed organisation the client is told who is missed, and to try again', async () => {
     await network.peer('peer0.org2').stop()
     await network.peer('peer1.org2').stop()
     const contract = network.gateway('Org1').contract('asset')
     await expect(contract.submit('put', 'a', '1')).rejects.toMatchObject({
-      code: 'ENDORSE_POLICY_UNSATISFIABLE',
-      data: { peers: ['peer0.org1'] },
+      code: 'ENDORSE_UNAVAILABLE',
+      duty: 'retry',
+      data: { peers: ['peer0.org1'], details: [{ node: 'peer0.org2' }, { node: 'peer1.org2' }] },
     })
     await expect(contract.submit('put', 'a', '1', { endorsingOrganizations: ['Org1MSP', 'Org2MSP'] })).rejects.toMatchObject({
       code: 'ENDORSE_UNAVAILABLE',
     })
+  })
+
+  it('transient data of a query does not go to another organisation because the own peers are stopped', async () => {
+    await network.peer('peer0.org1').stop()
+    const contract = network.gateway('Org1').contract('asset')
+    const transient = { secret: 'for Org1 alone' }
+    await expect(contract.evaluate('get', 'a', { transient })).rejects.toMatchObject({ code: 'EVALUATE_UNAVAILABLE' })
+    await expect(contract.evaluate('get', 'a', { transient, endorsingOrganizations: ['Org2MSP'] })).resolves.toHaveLength(0)
+  })
+
+  it('nor does that of a transaction, though the policy would be content with the other', async () => {
+    await network.channel('main').deploy('either', { chaincode: asset, endorsement: "OR('Org1MSP.peer','Org2MSP.peer')" })
+    await network.peer('peer0.org1').stop()
+    const contract = network.gateway('Org1').contract('either')
+    const transient = { secret: 'for Org1 alone' }
+    await expect(contract.submit('put', 'a', '1', { transient })).rejects.toMatchObject({ code: 'ENDORSE_UNAVAILABLE' })
+    await contract.submit('put', 'a', '2', { transient, endorsingOrganizations: ['Org2MSP'] })
+    await contract.submit('put', 'a', '3')
   })
 
   it('a client hears nothing of a lone orderer that is stopped and started again', async () => {

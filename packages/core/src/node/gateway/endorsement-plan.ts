@@ -1,7 +1,7 @@
 import { chooseSigners } from '../../channel/policy/choose-signers.ts'
 import type { Policy } from '../../channel/policy/policy.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
-import type { EndorserEndpoint } from '../directory.ts'
+import type { EndorserEndpoint, KnownPeer } from '../directory.ts'
 
 /** A peer that may endorse, with its identity under the channel's configuration. */
 export interface Candidate {
@@ -45,23 +45,22 @@ export function planEndorsers(
   return isEnough ? candidates : undefined
 }
 
-/** Peers that do not answer now, where the policies could be satisfied if they did; else none. */
+/** Those of the peers that are away which are members, where the policies could be satisfied if they were there; else none. */
 export function missedPeers(
   policies: readonly Policy[],
   candidates: readonly Candidate[],
-  endpoints: readonly EndorserEndpoint[],
+  away: readonly KnownPeer[],
   membership: Pick<Membership, 'identity'>,
-): readonly EndorserEndpoint[] {
-  const away = endpoints.flatMap((endpoint): readonly Candidate[] => {
-    if (endpoint.alive) return []
+): readonly KnownPeer[] {
+  const members = away.flatMap((peer) => {
     try {
-      return [{ endpoint, identity: membership.identity(endpoint.identity) }]
+      return [{ peer, identity: membership.identity(peer.identity) }]
     } catch {
       return []
     }
   })
-  const identities = [...candidates, ...away].map(({ identity }) => identity)
-  return away.length > 0 && policies.every((policy) => policy.evaluate(identities)) ? away.map(({ endpoint }) => endpoint) : []
+  const identities = [...candidates, ...members].map(({ identity }) => identity)
+  return policies.every((policy) => policy.evaluate(identities)) ? members.map(({ peer }) => peer) : []
 }
 
 function reduced(

@@ -9,13 +9,26 @@ import { encodeTransactionPayload } from '../../model/hot-encoder.ts'
 import { decodeTxRwSet } from '../../model/rwset-view.ts'
 import type { ChaincodeResponse } from '../../ports/chaincode.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
-import type { EndorserEndpoint } from '../directory.ts'
+import type { EndorserEndpoint, KnownPeer } from '../directory.ts'
 import { credibleHeight, isFarBehind } from '../far-behind.ts'
 import { firstAnswer } from '../first-answer.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import { Candidates } from './candidates.ts'
-import { ChaincodeRefusal, Collecting, type Endorsed, type Failed, isSuccess } from './collecting.ts'
+import { ChaincodeRefusal, Collecting, type Endorsed, isSuccess } from './collecting.ts'
 import { type EndorsementDifference, endorsementDifference } from './endorsement-difference.ts'
+import {
+  detailOf,
+  disagree,
+  isUndefined,
+  mayAskOthers,
+  mayPass,
+  nobody,
+  refusal,
+  refusedBy,
+  unlevel,
+  unplanned,
+  withheld,
+} from './endorsement-failures.ts'
 import { type Candidate, missedPeers, planEndorsers } from './endorsement-plan.ts'
 import { Levelling } from './levelling.ts'
 import { GatewayPolicies } from './policies.ts'
@@ -43,6 +56,7 @@ export class Endorsing {
   private readonly mspId: string
   private readonly candidates: Candidates
   private readonly endorsers: () => readonly EndorserEndpoint[]
+  private readonly stopped: () => readonly KnownPeer[]
   private policies: GatewayPolicies | undefined
   private plans = new WeakMap<Policy, Map<string, Plan>>()
   private readonly elsewhere: () => ReadonlyMap<string, readonly EndorserEndpoint[]>
@@ -52,16 +66,19 @@ export class Endorsing {
 
   /**
    * @param mspId organisation of the client: its peers are asked first
+   * @param stopped peers of the channel that are no endorsers now
    * @param elsewhere endorsers of each other channel
    */
   constructor(
     mspId: string,
     endorsers: () => readonly EndorserEndpoint[],
+    stopped: () => readonly KnownPeer[],
     elsewhere: () => ReadonlyMap<string, readonly EndorserEndpoint[]>,
   ) {
     this.mspId = mspId
     this.candidates = new Candidates(mspId)
     this.endorsers = endorsers
+    this.stopped = stopped
     this.elsewhere = elsewhere
   }
 
@@ -72,8 +89,7 @@ export class Endorsing {
       (message, data, cause) => new EvaluateError('EVALUATE_REFUSED', message, { ...data, details: [] }, { cause }),
     )
     const details: ErrorDetail[] = []
-    // Transient data leaves an organisation that has peers only when the client says so.
-    const isKept = proposal.transient.size > 0 && this.endorsers().some(({ mspId }) => mspId === this.mspId)
+    const isKept = this.keepsTransient(proposal)
     const organizations = call.organizations ?? (isKept ? [this.mspId] : undefined)
     const candidates = this.candidates
       .of(peer.config.membership, this.endorsers(), isKept)
@@ -184,6 +200,11 @@ export class Endorsing {
     }
   }
 
+  /** That the peers of an organisation are away is no reason to show its transient data to another: only the client may say so. */
+  private keepsTransient({ transient }: ParsedProposal): boolean {
+    return transient.size > 0 && [...this.endorsers(), ...this.stopped()].some(({ mspId }) => mspId === this.mspId)
+  }
+
   /** Waits until endorsers have committed so many blocks. @throws EndorseError when one does not get there */
   private async reach(
     levelling: Levelling,
@@ -231,6 +252,12 @@ export class Endorsing {
   private async collect(peer: PeerChannel, call: ProposalCall, proposal: ParsedProposal): Promise<readonly Endorsed[]> {
     const all = this.candidates.of(peer.config.membership, this.endorsers(), proposal.transient.size > 0)
     const { organizations } = call
+    if (
+      organizations === undefined &&
+      this.keepsTransient(proposal) &&
+      !all.some(({ endpoint }) => endpoint.mspId === this.mspId)
+    )
+      throw withheld(call, this.mspId)
     const found = organizations === undefined ? this.policiesOf(peer).ofChaincode(peer.world.state, call.chaincode) : undefined
     const policy = found instanceof Promise ? await found : found
     if (organizations === undefined && policy === undefined && all.length === 0) throw nobody(call, peer)
@@ -241,7 +268,8 @@ export class Endorsing {
           policy === undefined
           ? all.slice(0, 1)
           : this.plan(policy, all)
-    if (first === undefined) throw this.unsatisfiable(peer, call, all, policy)
+    let required: readonly Policy[] = policy === undefined ? [] : [policy]
+    if (first === undefined) throw this.unsatisfiable(peer, call, all, required)
     const collecting = new Collecting(proposal, peer.committed)
     await collecting.ask(first)
     for (;;) {
@@ -256,7 +284,7 @@ export class Endorsing {
         )
       else {
         const asked = this.required(peer, call, endorsed, policy)
-        const required = asked instanceof Promise ? await asked : asked
+        required = asked instanceof Promise ? await asked : asked
         const signed = endorsed.map(({ candidate }) => candidate.identity)
         if (endorsed.length > 0 && required.every((each) => each.evaluate(signed))) return endorsed
         // Nor does it go to one organisation because the peers of another failed.
@@ -270,7 +298,7 @@ export class Endorsing {
       if (more !== undefined && more.length > 0) await collecting.ask(more)
       // Nobody else can help: those that gave no sign of life are waited for after all.
       else if (!(await collecting.awaitLate()))
-        throw failures.length === 0 ? this.unsatisfiable(peer, call, all, policy) : refusal(call, failures)
+        throw failures.length === 0 ? this.unsatisfiable(peer, call, all, required) : refusal(call, failures)
     }
   }
 
@@ -287,17 +315,14 @@ export class Endorsing {
     return this.policiesOf(peer).ofResults(peer.world.state, decodeTxRwSet(results), call.chaincode)
   }
 
-  private unsatisfiable(peer: PeerChannel, call: ProposalCall, all: readonly Candidate[], policy?: Policy): EndorseError {
-    const { transactionId, channel, chaincode } = call
-    const message = `the live peers of ${channel} cannot satisfy the endorsement policy of ${chaincode}`
-    const missed = policy === undefined ? [] : missedPeers([policy], all, this.endorsers(), peer.config.membership)
-    if (missed.length > 0) {
-      const details = missed.map(({ node, mspId }) => ({ node, mspId, message: 'does not answer' }))
-      const names = missed.map(({ node }) => node).join(', ')
-      return new EndorseError('ENDORSE_UNAVAILABLE', `${message} without ${names}`, { transactionId, details })
-    }
-    const peers = all.map(({ endpoint }) => endpoint.node)
-    return new EndorseError('ENDORSE_POLICY_UNSATISFIABLE', message, { transactionId, peers })
+  private unsatisfiable(
+    peer: PeerChannel,
+    call: ProposalCall,
+    all: readonly Candidate[],
+    required: readonly Policy[],
+  ): EndorseError {
+    const away = [...this.endorsers().filter(({ alive }) => !alive), ...this.stopped()]
+    return unplanned(call, all, missedPeers(required, all, away, peer.config.membership))
   }
 
   private plan(policy: Policy, candidates: readonly Candidate[]): readonly Candidate[] | undefined {
@@ -390,97 +415,4 @@ function disagreement(endorsed: readonly Endorsed[]): EndorsementDifference | un
     if (Buffer.compare(first, other) !== 0) return endorsementDifference(first, other)
   }
   return undefined
-}
-
-/** Those of the endorsers whose chaincode refused, or that do not know it. */
-function refusedBy(endpoints: readonly EndorserEndpoint[], error: unknown): readonly EndorserEndpoint[] {
-  if (!(error instanceof EndorseError) || !(error.cause instanceof ChaincodeRefusal || isUndefined(error.cause))) return []
-  const details = error.data.details as readonly ErrorDetail[]
-  return endpoints.filter(({ node }) => details.some((detail) => detail.node === node))
-}
-
-/** Whether endorsers disagree for a reason of their own shows only once they have read the same. */
-function unlevel({ transactionId }: ProposalCall, channel: string, peers: readonly EndorserEndpoint[]): EndorseError {
-  const details = peers.map(({ node, mspId, height = 0 }) => ({
-    node,
-    mspId,
-    message: `has committed ${height} blocks of channel ${channel}`,
-  }))
-  const message = `endorsers disagree, and do not get level on channel ${channel}, which the chaincode may have read`
-  return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details })
-}
-
-const DIFFERS: Readonly<Record<EndorsementDifference['kind'], string>> = {
-  proposal: 'the proposal',
-  response: 'the response',
-  event: 'the event',
-  version: 'the version',
-  read: 'a read',
-  range: 'a range',
-  write: 'a write',
-  chaincode: 'the chaincode',
-  other: 'the results',
-}
-
-function disagree(call: ProposalCall, endorsed: readonly Endorsed[], difference: EndorsementDifference): EndorseError {
-  const { kind, namespace, collection, key, first, second } = difference
-  const place =
-    collection === undefined
-      ? key === undefined
-        ? ''
-        : ` key ${JSON.stringify(key)}`
-      : `, private collection ${collection}, the key with hash ${key}`
-  const where = namespace === undefined ? '' : ` of ${namespace}${place}`
-  return new EndorseError(
-    'ENDORSERS_DISAGREE',
-    `endorsers of ${call.transactionId} disagree in ${DIFFERS[kind]}${where}: ${first} against ${second}`,
-    {
-      transactionId: call.transactionId,
-      difference,
-      endorsers: endorsed.map(({ candidate }) => candidate.endpoint.node),
-    },
-  )
-}
-
-function refusal(call: ProposalCall, failures: readonly Failed[]): EndorseError {
-  const details = failures.map(({ candidate, error }) => detailOf(candidate, error))
-  const final = failures.find(({ error }) => !mayPass(error)) ?? failures[0]!
-  const code = mayPass(final.error) ? 'ENDORSE_UNAVAILABLE' : 'ENDORSE_REFUSED'
-  const status = final.error instanceof ChaincodeRefusal ? { status: final.error.status } : {}
-  return new EndorseError(
-    code,
-    `${final.candidate.endpoint.node}: ${messageOf(final.error)}`,
-    { transactionId: call.transactionId, details, ...status },
-    { cause: final.error },
-  )
-}
-
-/** Also a peer that has the first blocks only, by which its own organisation is no member yet. */
-function nobody({ channel, transactionId }: ProposalCall, { committed }: PeerChannel): EndorseError {
-  const message = `no live peer of ${channel} is of an organisation that the channel had in block ${committed - 1}`
-  return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details: [] })
-}
-
-/** Whether another peer may succeed where this one failed. Not every organisation runs every chaincode of a channel. */
-function mayAskOthers(error: unknown): boolean {
-  return mayPass(error) || (error instanceof HeddleError && CANNOT_RUN.has(error.code))
-}
-
-/** Whether the same peer may succeed another time. */
-function mayPass(error: unknown): boolean {
-  return error instanceof HeddleError && (error.duty === 'retry' || error.duty === 'tell-operator')
-}
-
-/** A peer that is behind says so until it has the blocks that define the chaincode, or its present version, and approve it. */
-function isUndefined(error: unknown): boolean {
-  return error instanceof HeddleError && LACKS_CHAINCODE.has(error.code)
-}
-
-const CANNOT_RUN: ReadonlySet<string> = new Set(['CHAINCODE_NOT_INSTALLED', 'CHAINCODE_NOT_APPROVED'])
-
-const LACKS_CHAINCODE: ReadonlySet<string> = new Set([...CANNOT_RUN, 'CHAINCODE_NOT_DEFINED', 'NODE_CATCHING_UP'])
-
-function detailOf({ endpoint }: Candidate, error: unknown): ErrorDetail {
-  const code = error instanceof HeddleError ? { code: error.code } : {}
-  return { node: endpoint.node, mspId: endpoint.mspId, message: messageOf(error), ...code }
 }

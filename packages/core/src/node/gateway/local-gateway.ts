@@ -258,7 +258,12 @@ export class LocalGateway implements GatewayConnection {
       const others = () =>
         new Map(nodes.channels.filter((name) => name !== channel).map((name) => [name, directory.endorsers(name)]))
       served = {
-        endorsing: new Endorsing(this.mspId, () => directory.endorsers(channel), others),
+        endorsing: new Endorsing(
+          this.mspId,
+          () => directory.endorsers(channel),
+          () => directory.stoppedPeers(channel),
+          others,
+        ),
         submitting: new Submitting(() => directory.orderers(channel)),
       }
       this.served.set(channel, served)
