@@ -48,6 +48,7 @@ export class ValueCache {
     if (keys === undefined) {
       keys = new Map()
       this.#young.set(namespace, keys)
+      this.#bytes += OVERHEAD + namespace.length
     }
     // An overwritten entry is counted twice, which only ends the generation a little early.
     this.#bytes += OVERHEAD + key.length + (value === undefined ? 0 : value.value.length + (value.metadata?.length ?? 0))

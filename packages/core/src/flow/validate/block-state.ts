@@ -16,6 +16,8 @@ export function isPublicNamespace(namespace: string): boolean {
 
 /** Keys that are read at a time: their values stand in memory together. */
 const STEP = 128
+/** Bytes of metadata that are loaded whatever the budget: the policy of some dozen organisations. */
+const USUAL_METADATA = 1024
 const NONE: ReadonlySet<string> = new Set()
 
 type KeptKey = readonly [namespace: Namespace, key: string]
@@ -34,21 +36,27 @@ export class BlockState {
   private readonly keptBy = new Map<TxRwSet, readonly KeptKey[]>()
 
   private readonly large: LargeVersions | undefined
+  private metadataLeft: number
 
-  /** @param large what is known from earlier blocks; without it every key is looked up */
-  constructor(reader: StateReader, large?: LargeVersions) {
+  /**
+   * @param large what is known from earlier blocks; without it every key is looked up
+   * @param metadataBudget bytes of unusually large metadata that may be loaded; keys whose metadata no longer fit are `isWithheld`
+   */
+  constructor(reader: StateReader, large?: LargeVersions, metadataBudget = Number.POSITIVE_INFINITY) {
     this.reader = reader
     this.large = large
+    this.metadataLeft = metadataBudget
   }
 
   /** Loads what decides on endorsements: the metadata of all keys that transactions write. */
   loadWritten(rwsets: Iterable<TxRwSet>): Promise<void> {
     const fresh = new FreshKeys(this.known)
     for (const { namespace, kv, collections } of publicOf(rwsets)) {
-      const keys = fresh.in(namespace)
-      for (let i = 0; i < kv.writes.length; i++) keys.add(kv.writes[i]!.key)
-      for (const { key } of kv.metadataWrites) keys.add(key)
+      // Nothing is made for a name without keys: one transaction can have a million of them.
+      for (const { key } of kv.writes) fresh.in(namespace).add(key)
+      for (const { key } of kv.metadataWrites) fresh.in(namespace).add(key)
       for (const { name, hashed } of collections) {
+        if (hashed.hashedWrites.length + hashed.metadataWrites.length === 0) continue
         const hashes = fresh.in(hashedNamespace(namespace, name))
         for (const { keyHash } of hashed.hashedWrites) hashes.add(keyOfHash(keyHash))
         for (const { keyHash } of hashed.metadataWrites) hashes.add(keyOfHash(keyHash))
@@ -65,6 +73,7 @@ export class BlockState {
       for (let i = 0; i < kv.reads.length; i++) keys.add(kv.reads[i]!.key)
       for (const { itrExhausted, endKey } of kv.rangeQueriesInfo) if (!itrExhausted) keys.add(endKey)
       for (const { name, hashed } of collections) {
+        if (hashed.hashedReads.length === 0) continue
         const hashes = fresh.in(hashedNamespace(namespace, name))
         for (const { keyHash } of hashed.hashedReads) hashes.add(keyOfHash(keyHash))
       }
@@ -112,14 +121,23 @@ export class BlockState {
 
   private loadKnown(fresh: FreshKeys<Known>): Promise<void> {
     const { large } = this
-    if (large === undefined) return this.load(fresh, knownOf)
-    for (const { namespace, keys, entries } of fresh.namespaces()) large.take(namespace, keys, entries)
+    for (const { namespace, keys, entries } of fresh.namespaces()) large?.take(namespace, keys, entries)
     return this.load(fresh, (found, namespace, key) => {
+      if (!this.mayLoad(found.metadata))
+        return { version: found.version, metadata: undefined, length: found.value.length, isWithheld: true }
       const known = knownOf(found)
       // Hashes of private data expire, which no block's updates tell; endorsers may sign ones as long as any value.
-      if (isPublicNamespace(namespace)) large.found(namespace, key, found, known)
+      if (isPublicNamespace(namespace)) large?.found(namespace, key, found, known)
       return known
     })
+  }
+
+  /** The same at every peer: keys come in the order of the block, and none with unusual metadata is known from an earlier one. */
+  private mayLoad(metadata: Uint8Array | undefined): boolean {
+    if (metadata === undefined || metadata.length <= USUAL_METADATA) return true
+    if (metadata.length > this.metadataLeft) return false
+    this.metadataLeft -= metadata.length
+    return true
   }
 
   private async load<T>(

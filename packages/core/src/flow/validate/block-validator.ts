@@ -55,6 +55,8 @@ const BUILT_IN_PLUGIN = 'vscc'
 const Code = TxValidationCode
 /** Bytes of values that the transactions of a block may leave as they are, while they change the metadata: more than honest ones ever come to. */
 const MAX_KEPT = 512 * 1024 * 1024
+/** Bytes of large policies of keys that are loaded for a block. That happens before endorsements are known to hold: anybody can name the keys. */
+const MAX_METADATA = 256 * 1024 * 1024
 
 /**
  * Validates the blocks of one channel on one node, in order. Given equal blocks and an equal state, every node comes to the same
@@ -166,7 +168,8 @@ class Round {
     const candidates = this.checkCreators()
     await this.checkLedger(candidates)
     const nextConfig = await this.checkConfigs(checkConfig)
-    const state = new BlockState(this.context.state, this.large)
+    // By the old rules a deployment writes keys without a look at their policies, which must be at hand to be kept.
+    const state = new BlockState(this.context.state, this.large, this.isOld ? undefined : MAX_METADATA)
     const known = await this.loadDefinitions(candidates, definitions)
     await state.loadWritten(this.rwsetsWith(Code.NOT_VALIDATED, this.isOld ? candidates : candidates.filter(isShort)))
     const deployments = this.isOld ? await OldDeployments.load(candidates, this.context.state) : undefined

@@ -29,7 +29,7 @@ export class EndorsementPolicies {
   private readonly byDefinition = new WeakMap<ChaincodeDefinition, ChaincodePolicies>()
   private readonly byKeyPolicy = new Map<string, Policy>()
   private keyPolicyBytes = 0
-  private readonly implicit = new Map<string, Policy | undefined>()
+  private readonly implicit = new Map<string, Policy>()
   private lifecycle: ChaincodePolicies | undefined
   private system: ChaincodePolicies | undefined
 
@@ -110,8 +110,10 @@ export class EndorsementPolicies {
 
   /** Every organisation of the channel has one in every chaincode, under its own endorsement policy. */
   private implicitCollection(name: string): Policy | undefined {
-    if (!this.implicit.has(name)) this.implicit.set(name, this.compileImplicit(name))
-    return this.implicit.get(name)
+    const policy = this.implicit.get(name) ?? this.compileImplicit(name)
+    // Of names that are nobody's, any member can make up as many as he likes.
+    if (policy !== undefined) this.implicit.set(name, policy)
+    return policy
   }
 
   private compileImplicit(name: string): Policy | undefined {

@@ -66,8 +66,9 @@ export function isEndorsed(
 ): boolean {
   const answers = new Answers(endorsers, policies)
   const mayWrite = (namespace: Namespace, key: string, fallback: Policy): boolean => {
-    if (changes.has(namespace, key)) return false
-    return answers.ofMetadata(state.get(namespace, key)?.metadata) ?? answers.of(fallback)
+    const known = state.get(namespace, key)
+    if (changes.has(namespace, key) || known?.isWithheld) return false
+    return answers.ofMetadata(known?.metadata) ?? answers.of(fallback)
   }
 
   if (rwset !== undefined) {

@@ -7,6 +7,8 @@ export interface Known {
   readonly metadata: Uint8Array | undefined
   /** Bytes of the value. */
   readonly length: number
+  /** It has metadata that were not loaded: its policy is unknown, so nobody may write it in this block. */
+  readonly isWithheld?: true
 }
 
 /** Shortest value whose version is kept: to read it again takes longer than to look here. */
