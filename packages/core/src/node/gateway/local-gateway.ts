@@ -12,6 +12,7 @@ import type {
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, SubmitError } from '../../client/errors.ts'
 import type { Block } from '../../model/block.ts'
 import { BlockMetadataIndex, Envelope, HeaderType } from '../../model/messages/common.ts'
+import { MAX_ID_LENGTH } from '../../model/transaction-id.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
 import type { Cancellation } from '../../ports/cancellation.ts'
 import type { ChaincodeResponse } from '../../ports/chaincode.ts'
@@ -33,9 +34,6 @@ export interface GatewayPeers {
   /** Running peers on which the channel halted. */
   halted(channel: string): readonly PeerChannel[]
 }
-
-/** An id is 64 hexadecimal digits. What is longer names no transaction that could ever be valid, and is not kept. */
-const MAX_ID_LENGTH = 128
 
 /** Milliseconds between looks whether a peer that is waited for was left behind by others of its organisation. */
 const MOMENT = 1_000

@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest'
+import { EnvelopeView } from './envelope-view.ts'
+import { ChannelHeader, Envelope, Payload } from './messages/common.ts'
+import { ledgerTransactionId } from './transaction-id.ts'
+
+it('a ledger knows an envelope by a wrong id, too, but by none so long that it would fill the index', () => {
+  const idOf = (txId: string): string | undefined => {
+    const payload = Payload.encode({ header: { channelHeader: ChannelHeader.encode({ txId }) } })
+    return ledgerTransactionId(new EnvelopeView(Envelope.encode({ payload })))
+  }
+  expect([idOf('x'.repeat(128)), idOf('x'.repeat(129))]).toEqual(['x'.repeat(128), undefined])
+})
