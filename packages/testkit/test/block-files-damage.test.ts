@@ -5,9 +5,10 @@ import { join } from 'node:path'
 import { describe, it } from 'vitest'
 import { BlockFileStore, type BlockFilesOptions } from '../../core/src/adapters/block-files/block-file-store.ts'
 import { fileDisk } from '../../core/src/adapters/disk/file-disk.ts'
+import { memoryDisk } from '../../core/src/adapters/disk/memory-disk.ts'
 import { seededRandom } from '../../core/src/adapters/environment/random.ts'
 import { silentLogger } from '../../core/src/adapters/environment/silent-logger.ts'
-import type { Block } from '../../core/src/model/block.ts'
+import { Block } from '../../core/src/model/block.ts'
 import type { Disk, DiskFile } from '../../core/src/ports/disk.ts'
 import { longChain, sampleChain } from '../src/block-store-conformance/chain.ts'
 import { type FaultyDisk, faultyDisk } from '../src/disk/faulty-disk.ts'
@@ -424,4 +425,14 @@ describe('block files with an index in LevelDB', () => {
       await assert.rejects(openStore(disk), coded('DISK_LOCKED'))
       await store.close()
     }))
+})
+
+it('a block that is larger than any message is no damage', async () => {
+  const disk = memoryDisk()
+  const store = await openStore(disk)
+  await store.append(Block.create(0, new Uint8Array(0), new Array(101).fill(new Uint8Array(1 << 20))))
+  await store.close()
+  const again = await openStore(disk)
+  assert.equal((await again.get(0))?.data.length, 101)
+  await again.close()
 })

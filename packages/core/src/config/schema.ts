@@ -74,15 +74,15 @@ const BATCH: Schema = {
   properties: {
     maxMessageCount: withDefault('channels.batch.maxMessageCount', {
       ...COUNT(1_000_000),
-      description: 'Transactions in a block.',
+      description: 'Transactions in a block; no more than 500,000 are used.',
     }),
     preferredMaxBytes: withDefault('channels.batch.preferredMaxBytes', {
       ...COUNT(2 ** 30),
-      description: 'Bytes of a block; one larger transaction stands alone.',
+      description: 'Bytes of a block, of which no more than 64 MiB are used; one larger transaction stands alone.',
     }),
     absoluteMaxBytes: withDefault('channels.batch.absoluteMaxBytes', {
       ...COUNT(2 ** 30),
-      description: 'Bytes of a transaction.',
+      description: 'Bytes of a transaction; none over 99 MiB is taken.',
     }),
     timeout: withDefault('channels.batch.timeout', {
       ...COUNT(3_600_000),

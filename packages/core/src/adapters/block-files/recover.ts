@@ -1,4 +1,5 @@
 import { Block } from '../../model/block.ts'
+import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Logger } from '../../ports/logger.ts'
 import { isUnwritten } from '../disk/unwritten.ts'
@@ -133,7 +134,8 @@ async function lastIndexed(
 export function decode(segment: Segment, scanned: ScannedBlock): Block {
   let block: Block
   try {
-    block = Block.decode(scanned.content)
+    // Its checksum holds: what the node stored itself it must be able to read, however large.
+    block = Block.decode(scanned.content, { ...defaultDecodeLimits, maxBytes: scanned.content.length })
   } catch (error) {
     throw corrupt(segment, scanned.offset, scanned.number, `does not decode: ${(error as Error).message}`)
   }

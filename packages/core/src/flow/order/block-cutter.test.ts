@@ -82,3 +82,13 @@ describe('block cutter', () => {
     )
   })
 })
+
+it.each([
+  [7_000_000, 9],
+  [1, 500_000],
+])('under limits beyond what nodes take from each other, envelopes of %i bytes go %i to a batch', (size, count) => {
+  const most = 2 ** 32 - 1
+  const cutter = new BatchCutter<number>(() => ({ maxMessageCount: most, absoluteMaxBytes: most, preferredMaxBytes: most }))
+  const batches = Array.from({ length: count + 1 }, (_, i) => cutter.ordered(i, size)).flat()
+  expect(batches.map(({ length }) => length)).toEqual([count])
+})

@@ -1,6 +1,16 @@
 import type { BlockCutter, OrderingConfig } from '../../ports/ordering-service.ts'
 
 /**
+ * What holds whatever a channel's limits say. Nodes take no block of more than 100 MiB or a million entries from each other, so one that was
+ * ordered would end the channel; the rest is room for framing and signatures.
+ */
+export const BATCH_CEILING: OrderingConfig['batchSize'] = Object.freeze({
+  maxMessageCount: 500_000,
+  preferredMaxBytes: 64 << 20,
+  absoluteMaxBytes: 99 << 20,
+})
+
+/**
  * Fabric's batch limits as a pure state machine:
  * - an item over `preferredMaxBytes` first cuts what waits, then stands alone;
  * - an item that would take the batch over `preferredMaxBytes` cuts what waits, then begins the next batch;
@@ -31,7 +41,9 @@ export class BatchCutter<T> implements BlockCutter<T> {
   }
 
   ordered(item: T, size: number): readonly (readonly T[])[] {
-    const { maxMessageCount, preferredMaxBytes } = this.limits()
+    const limits = this.limits()
+    const maxMessageCount = Math.min(limits.maxMessageCount, BATCH_CEILING.maxMessageCount)
+    const preferredMaxBytes = Math.min(limits.preferredMaxBytes, BATCH_CEILING.preferredMaxBytes)
     if (size > preferredMaxBytes) return this.items.length === 0 ? [[item]] : [this.cut(), [item]]
     const overflown = this.items.length > 0 && this.bytes + size > preferredMaxBytes ? this.cut() : undefined
     this.items.push(item)

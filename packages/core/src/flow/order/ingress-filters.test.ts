@@ -61,6 +61,12 @@ describe('ingress', () => {
     orderer.consensus.decideAll()
   })
 
+  it('refuses what no block could carry, whatever AbsoluteMaxBytes says', async () => {
+    const ordering = { ...plainDefinition().ordering, batchSize: { absoluteMaxBytes: 2 ** 30 } }
+    await using orderer = await testOrderer({ definition: { ordering } })
+    await expect(orderer.host.broadcast(await envelope('a', { size: 99 << 20 }))).rejects.toEqual(code('ORDER_TOO_LARGE'))
+  })
+
   it('refuses an expired sender before it looks at the signature', async () => {
     let verified = 0
     const provider: IdentityProvider = {

@@ -7,6 +7,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { PublicKey } from '../../ports/crypto-provider.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import { microtask } from '../../ports/microtask.ts'
+import { BATCH_CEILING } from './block-cutter.ts'
 import { OrderError } from './errors.ts'
 import { memberOf } from './member-of.ts'
 
@@ -121,7 +122,7 @@ export class IngressFilters {
 
   assertSize(config: ChannelConfig, envelope: EnvelopeView): void {
     const size = envelopeSize(envelope)
-    const limit = config.ordering.batchSize.absoluteMaxBytes
+    const limit = Math.min(config.ordering.batchSize.absoluteMaxBytes, BATCH_CEILING.absoluteMaxBytes)
     if (size > limit) {
       throw new OrderError('ORDER_TOO_LARGE', `payload and signature are ${size} bytes, at most ${limit}`, { size, limit })
     }
