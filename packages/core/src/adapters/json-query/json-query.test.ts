@@ -50,6 +50,13 @@ describe.each(['memory', 'level'])('JSON queries on the state in %s', (kind) => 
   const query = (text: unknown, bookmark = '', size = 1000): StateQueryIterator =>
     db.query!('cc', JSON.stringify(text), { size, bookmark })
 
+  it('values that are nested absurdly deep are no documents, and spoil no query', async () => {
+    const nested = (depth: number): string => `{"size":${'['.repeat(depth - 1)}${']'.repeat(depth - 1)}}`
+    await put(2, { d1: nested(500), d2: nested(500), x1: nested(501), x2: nested(20_000), x3: nested(20_000) })
+    const query = JSON.stringify({ selector: { size: { $gt: 4 } }, sort: ['size'], fields: ['size'] })
+    expect(await keys(await db.query!('cc', query))).toEqual(['m2', 'd1', 'd2'])
+  })
+
   it('find documents in the order of their keys, with value and version', async () => {
     const found = query({ selector: { colour: 'blue', 'owner.name': { $gte: 'B' } } })
     const [entry, ...others] = await found.next(10)

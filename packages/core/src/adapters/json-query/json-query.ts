@@ -5,7 +5,7 @@ import { type Position, readBookmark, writeBookmark } from './bookmark.ts'
 import { compareJson } from './collation.ts'
 import { QueryError } from './errors.ts'
 import { type FieldPath, fieldAt, MISSING, NO_PATH } from './field-path.ts'
-import { canonicalJson, emptyObject, isObject, type Json, type JsonObject } from './json.ts'
+import { canonicalJson, emptyObject, isDeeper, isObject, type Json, type JsonObject } from './json.ts'
 import { type JsonQuery, parseQuery } from './parse-query.ts'
 
 /** Values looked at in one turn of the event loop, and milliseconds that a turn may take: a query can make each value cost any time. */
@@ -132,6 +132,8 @@ async function* sorted(
   yield* matches.sort(compare)
 }
 
+/** A value that is nested deeper is no document: to compare it would overflow the stack, in the queries of everybody. */
+const MAX_DEPTH = 500
 const decoder = new TextDecoder('utf-8', { fatal: true })
 const OPENING = 0x7b
 
@@ -141,7 +143,9 @@ function contentOf({ key, value }: KeyedValue): JsonObject | undefined {
   const first = value.find((byte) => byte > 0x20)
   if (first !== OPENING) return undefined
   try {
-    return Object.assign(JSON.parse(decoder.decode(value)) as object, { _id: key })
+    const content = JSON.parse(decoder.decode(value)) as JsonObject
+    // A level takes two bytes at least.
+    return value.length > 2 * MAX_DEPTH && isDeeper(content, MAX_DEPTH) ? undefined : Object.assign(content, { _id: key })
   } catch {
     return undefined
   }

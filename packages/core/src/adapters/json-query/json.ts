@@ -25,3 +25,9 @@ export function canonicalJson(value: Json): string {
 export function emptyObject(): { [name: string]: Json } {
   return Object.create(null) as { [name: string]: Json }
 }
+
+/** Whether objects and arrays stand within each other more often than `levels`. */
+export function isDeeper(value: Json, levels: number): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  return levels === 0 || Object.values(value).some((each) => isDeeper(each, levels - 1))
+}
