@@ -58,7 +58,9 @@ export interface SaslOptions {
 export type Secret = string | { readonly file: string } | { readonly env: string }
 
 const TOPIC_NAME = { type: 'string', pattern: '^[a-zA-Z0-9._-]{1,249}$' } as const
-const DURATION = { type: 'integer', minimum: 1 } as const
+/** The most that a timer of Node, or a field of Kafka's requests, can hold. */
+const MAX_INT32 = 2 ** 31 - 1
+const DURATION = { type: 'integer', minimum: 1, maximum: MAX_INT32 } as const
 const SECRET = {
   oneOf: [
     { type: 'string' },
@@ -218,6 +220,7 @@ export const optionsSchema = {
         fetchBytes: {
           type: 'integer',
           minimum: 1024,
+          maximum: MAX_INT32,
           default: 4194304,
           description: 'Most bytes of one fetch: two such answers are in memory at most for each channel.',
         },

@@ -6,7 +6,14 @@ const addresses = (description: string) => ({
   items: { type: 'string', pattern: '^/' },
   description,
 })
-const count = (value: number, description: string, minimum = 1) => ({ type: 'integer', minimum, default: value, description })
+/** No more than a timer of Node can wait, in milliseconds. */
+const count = (value: number, description: string, minimum = 1) => ({
+  type: 'integer',
+  minimum,
+  maximum: 2 ** 31 - 1,
+  default: value,
+  description,
+})
 const group = (description: string, properties: object) => ({
   type: 'object',
   additionalProperties: false,

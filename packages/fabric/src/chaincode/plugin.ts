@@ -4,7 +4,14 @@ import { definePlugin, type Plugin } from '@heddle/core/plugin'
 import { ExternalRuntime, type ExternalRuntimeOptions } from './external-runtime.ts'
 import { DEFAULT_CHAINCODE_LIMITS as DEFAULTS } from './limits.ts'
 
-const count = (value: number, description: string) => ({ type: 'integer', minimum: 1, default: value, description })
+/** No more than a timer of Node can wait, in milliseconds. */
+const count = (value: number, description: string) => ({
+  type: 'integer',
+  minimum: 1,
+  maximum: 2 ** 31 - 1,
+  default: value,
+  description,
+})
 
 const plugin: Plugin<'chaincodeRuntime', ExternalRuntimeOptions> = definePlugin<'chaincodeRuntime', ExternalRuntimeOptions>({
   name: '@heddle/fabric/chaincode',

@@ -1,11 +1,14 @@
 import type { Clock, Timer } from '../../ports/clock.ts'
 
-/** The machine's clock. */
+/** Milliseconds, some 25 days. Node takes a longer delay for one of a millisecond. */
+const LONGEST_DELAY = 2 ** 31 - 1
+
+/** The machine's clock. Its timers wait for 25 days at most. */
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   setTimer(delay, task, hold = false) {
-    const timer = setTimeout(task, delay)
+    const timer = setTimeout(task, Math.min(delay, LONGEST_DELAY))
     if (!hold) timer.unref()
     return { cancel: () => clearTimeout(timer), hold: (on) => void (on ? timer.ref() : timer.unref()) }
   },

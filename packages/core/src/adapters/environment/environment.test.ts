@@ -216,3 +216,10 @@ describe('imports', () => {
     assert.equal(stdout.trim(), '')
   })
 })
+
+it('a timer of the machine that is set for months does not come before one of milliseconds', async () => {
+  const first = Promise.withResolvers<number>()
+  const timers = [2 ** 33, 5].map((delay) => systemClock.setTimer(delay, () => first.resolve(delay), true))
+  assert.equal(await first.promise, 5)
+  for (const timer of timers) timer.cancel()
+})
