@@ -20,6 +20,7 @@ export function remoteGateway(
 ): RemoteGateway {
   const { nodes, channels, clock } = parts
   return new RemoteGateway({
+    mspId: identity.mspId,
     transport: async () => clients.of(identity as UserIdentity),
     channels: () => [...channels.keys()],
     peers: (channel) => {

@@ -3,6 +3,7 @@ import { systemClock } from '../../adapters/environment/clock.ts'
 import { InProcessHub } from '../../adapters/environment/in-process-transport.ts'
 import type { CommitOutcome, GatewayConnection } from '../../client/connection.ts'
 import { CommitStatusError, EventsError, SubmitError } from '../../client/errors.ts'
+import { ChaincodeProposalPayload, Proposal } from '../../model/messages/proposal.ts'
 import type { Transport } from '../../ports/transport.ts'
 import { serveGateway } from './gateway-over-transport.ts'
 import { RemoteGateway } from './remote-gateway.ts'
@@ -37,9 +38,10 @@ async function world(...gateways: readonly Partial<GatewayConnection>[]) {
     return request(route, message, signal)
   }
   const gateway = new RemoteGateway({
+    mspId: 'Org1MSP',
     transport: async () => client,
     channels: () => ['main'],
-    peers: () => NAMES.slice(0, gateways.length).map((node) => ({ node, mspId: 'Org1MSP' })),
+    peers: () => NAMES.slice(0, gateways.length).map((node, i) => ({ node, mspId: `Org${i + 1}MSP` })),
     clock: systemClock,
   })
   return { gateway, peers, fallMute: (name: string) => void mute.add(name) }
@@ -155,7 +157,12 @@ describe('a peer that is being stopped says that it can tell nothing', () => {
 
 describe('a peer that gives no sign of life', () => {
   const never = () => new Promise<never>(() => {})
-  const proposal = { ...submission, chaincode: 'asset', proposalBytes: identity, organizations: undefined }
+  const proposal = {
+    ...submission,
+    chaincode: 'asset',
+    proposalBytes: Proposal.encode({ header: identity }),
+    organizations: undefined,
+  }
   const response = { status: 200, message: '', payload: identity }
 
   it('is not waited for: the next one is asked, and from then on first', async () => {
@@ -189,3 +196,28 @@ describe('a peer that gives no sign of life', () => {
     await expect(gateway.submit(submission, undefined)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   })
 })
+
+it.each(['evaluate', 'endorse'] as const)(
+  '%s shows transient data to no other organisation than those that are named',
+  async (step) => {
+    const asked: number[] = []
+    const response = { status: 200, message: '', payload: identity }
+    const answering = (organization: number) => ({
+      [step]: async () => {
+        asked.push(organization)
+        return { ...response, response, endorsers: [] }
+      },
+    })
+    const { gateway, peers } = await world(answering(1), answering(2), answering(3))
+    await peers[0]!.stop()
+    const propose = (transientMap: Map<string, Uint8Array>, organizations?: string[]) => {
+      const proposalBytes = Proposal.encode({ payload: ChaincodeProposalPayload.encode({ input: identity, transientMap }) })
+      return gateway[step]({ ...submission, chaincode: 'asset', proposalBytes, organizations }, undefined)
+    }
+    const secret = new Map([['price', identity]])
+    await expect(propose(secret)).rejects.toMatchObject({ code: `${step.toUpperCase()}_UNAVAILABLE` })
+    await propose(secret, ['Org3MSP'])
+    await propose(new Map())
+    expect(asked).toEqual([3, 2])
+  },
+)

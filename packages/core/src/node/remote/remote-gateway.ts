@@ -20,6 +20,8 @@ import {
 } from '../../client/errors.ts'
 import { Block } from '../../model/block.ts'
 import { HeddleError } from '../../model/errors.ts'
+import { decodeChaincodeProposalPayload, decodeProposal } from '../../model/proposal-codec.ts'
+import { decoded } from '../../model/protobuf/errors.ts'
 import type { Cancellation } from '../../ports/cancellation.ts'
 import type { ChaincodeResponse } from '../../ports/chaincode.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -45,6 +47,8 @@ export interface GatewayPeer {
 }
 
 export interface RemoteGatewayParts {
+  /** Organisation of the client. */
+  readonly mspId: string
   /** The client's own: the connection proves who asks. */
   readonly transport: () => Promise<Transport>
   readonly channels: () => readonly string[]
@@ -68,7 +72,8 @@ export class RemoteGateway implements GatewayConnection {
 
   async evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse> {
     const { transactionId } = call
-    const answer = await this.ask(call.channel, encodeProposal(GatewayCall.EVALUATE, call), signal, (details, cause) => {
+    const request = encodeProposal(GatewayCall.EVALUATE, call)
+    const answer = await this.ask(call.channel, this.confidants(call), request, signal, (details, cause) => {
       const message = `no peer answers for ${call.chaincode}${reasonOf(details)}`
       return new EvaluateError('EVALUATE_UNAVAILABLE', message, { transactionId, details }, { cause })
     })
@@ -77,7 +82,8 @@ export class RemoteGateway implements GatewayConnection {
 
   async endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
     const { transactionId } = call
-    const answer = await this.ask(call.channel, encodeProposal(GatewayCall.ENDORSE, call), signal, (details, cause) => {
+    const request = encodeProposal(GatewayCall.ENDORSE, call)
+    const answer = await this.ask(call.channel, this.confidants(call), request, signal, (details, cause) => {
       const message = `no peer of ${call.channel} answers${reasonOf(details)}`
       return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details }, { cause })
     })
@@ -109,12 +115,12 @@ export class RemoteGateway implements GatewayConnection {
             { transactionId, details },
             { cause },
           )
-    await this.ask(channel, request, signal, failed, true)
+    await this.ask(channel, this.peers(channel), request, signal, failed, true)
   }
 
   async commitStatus({ channel, transactionId }: StatusCall, cancellation: Cancellation | undefined): Promise<CommitOutcome> {
     const request = encodeParts(GatewayCall.COMMIT_STATUS, { transactionId })
-    const answer = await this.ask(channel, request, cancellation?.signal, (_details, cause) => {
+    const answer = await this.ask(channel, this.peers(channel), request, cancellation?.signal, (_details, cause) => {
       const message = `no peer of channel ${channel} can tell the fate of transaction ${transactionId}`
       return new CommitStatusError('COMMIT_STATUS_UNAVAILABLE', message, { transactionId }, { cause })
     })
@@ -156,9 +162,18 @@ export class RemoteGateway implements GatewayConnection {
     }
   }
 
+  /** Peers that may see a proposal: with transient data, those of the client's organisation and of those that it names, where there are any. */
+  private confidants({ channel, proposalBytes, organizations }: ProposalCall): readonly GatewayPeer[] {
+    const peers = this.peers(channel)
+    if (decoded(() => decodeChaincodeProposalPayload(decodeProposal(proposalBytes).payload).transientMap.size) === 0) return peers
+    const trusted = peers.filter(({ mspId }) => mspId === this.parts.mspId || organizations?.includes(mspId))
+    return trusted.length === 0 && organizations === undefined ? peers : trusted
+  }
+
   /** The first answer of a peer, or of the next when one is gone or mute. */
   private async ask(
     channel: string,
+    peers: readonly GatewayPeer[],
     request: Uint8Array,
     signal: AbortSignal | undefined,
     unavailable: (details: readonly ErrorDetail[], cause: unknown, isUnknown: boolean) => HeddleError,
@@ -171,7 +186,7 @@ export class RemoteGateway implements GatewayConnection {
     let isUnknown = false
     let refusal: HeddleError | undefined
     const answer = await firstAnswer<GatewayPeer, Parts>({
-      nodes: this.peers(channel),
+      nodes: peers,
       ask: async ({ node }, mute) => {
         const reachability = this.of(node)
         const asked = transport.request({ to: node, service: GATEWAY, channel }, request, signal, () => {
