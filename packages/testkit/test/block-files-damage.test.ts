@@ -436,3 +436,12 @@ it('a block that is larger than any message is no damage', async () => {
   assert.equal((await again.get(0))?.data.length, 101)
   await again.close()
 })
+
+it('those who ask for a block at the same moment share one reading of it', async () => {
+  const store = await openStore((await written(3)).disk, { cacheBytes: 0 })
+  const [one, other] = await Promise.all([store.get(1), store.get(1)])
+  assert.equal(one?.number, 1)
+  assert.equal(one, other)
+  assert.notEqual(await store.get(1), one)
+  await store.close()
+})

@@ -5,6 +5,7 @@ import { TxValidationCode } from '../../model/validation-code.ts'
 import type { BlockStore, TransactionLocation } from '../../ports/block-store.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Logger } from '../../ports/logger.ts'
+import { PassingMap } from '../../ports/passing.ts'
 import type { Random } from '../../ports/random.ts'
 import { DiskError, diskError } from '../disk/errors.ts'
 import type { LevelFailure } from '../level/level-store.ts'
@@ -51,6 +52,8 @@ export class BlockFileStore implements BlockStore {
   readonly #options: Required<BlockFilesOptions>
   readonly #index: BlockIndex
   readonly #cache: BlockCache
+  /** All who lost to one transaction ask for its block at the same moment. */
+  readonly #reading = new PassingMap<number, Promise<Block>>()
   readonly #older = new Map<number, Promise<Segment>>()
   #segment: Segment | undefined
   /** Set while a new file is begun; appends wait for it in turn. */
@@ -148,8 +151,14 @@ export class BlockFileStore implements BlockStore {
   async get(number: number): Promise<Block | undefined> {
     if (this.#closed) throw closed()
     if (!Number.isSafeInteger(number) || number < 0 || number >= this.#height) return undefined
-    const cached = this.#cache.get(number)
-    if (cached !== undefined) return cached
+    const known = this.#cache.get(number) ?? this.#reading.get(number)
+    if (known !== undefined) return known
+    const reading = this.#load(number).finally(() => this.#reading.delete(number))
+    this.#reading.set(number, reading)
+    return reading
+  }
+
+  async #load(number: number): Promise<Block> {
     const location = this.#index.block(number)
     if (location === undefined)
       throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `block ${number} is not in the index`, { block: number })

@@ -301,7 +301,7 @@ function checkId(transactionId: string): void {
  * @throws SubmitError SUBMIT_CHAIN_DIFFERS
  */
 async function assertOrdered(peer: PeerChannel, call: SubmitCall, blockNumber: number): Promise<void> {
-  const block = await peer.blocksStore.get(blockNumber)
+  const block = await peer.block(blockNumber)
   const envelope = Envelope.encode({ payload: call.payload, signature: call.signature })
   if (block === undefined || block.data.some((each) => Buffer.compare(each, envelope) === 0)) return
   const { channel, transactionId } = call
@@ -370,7 +370,7 @@ async function named(
 ): Promise<Conflict> {
   // What is gone has no version that would say who deleted it.
   const at = current ?? (key === '' ? undefined : await peer.changedBefore(namespace, key, loser))
-  const block = at && (await peer.blocksStore.get(at.blockNumber))
+  const block = at && (await peer.block(at.blockNumber))
   const transactionId = at && block && safely(() => block.envelope(at.txNumber).txId)
   return { namespace, key, ...(range && { range }), read, committed: current, transactionId }
 }
