@@ -106,14 +106,18 @@ it('where no orderer can tell, a peer has what it has', () => {
   expect(setup([]).height.isReached).toBe(false)
 })
 
-it('one orderer of three that names an absurd height makes no peer far behind, though it answers first', async () => {
-  const { bench, height } = setup([() => 1e12, async () => 500, async () => 499])
+it('the one orderer that is ahead is believed, also after it went down, while blocks come', async () => {
+  const { bench, height } = setup([() => 10_000, () => 500, () => 400])
   bench.committed = 500
-  expect(height.farAhead).toBe(1e12)
-  await new Promise(setImmediate)
-  expect([height.isReached, height.farAhead]).toEqual([true, undefined])
-  height.ask()
-  expect(height.farAhead).toBeUndefined()
+  expect(height.farAhead).toBe(10_000)
+  bench.heights = [() => Promise.reject(new Error('down')), () => 500, () => 400]
+  for (let i = 0; i < 5; i++) {
+    bench.committed++
+    height.committed()
+    bench.clock.advance(20_000)
+    expect([height.isReached, height.farAhead]).toEqual([false, 10_000])
+    await new Promise(setImmediate)
+  }
 })
 
 it.each([
@@ -125,7 +129,7 @@ it.each([
   bench.committed = 500
   expect(height.farAhead).toBe(1e12)
   bench.heights = later
-  bench.clock.advance(2_000)
+  bench.clock.advance(30_000)
   void height.farAhead
   await new Promise(setImmediate)
   bench.clock.advance(2_000)

@@ -6,6 +6,8 @@ import { FAR, isFarBehind } from './far-behind.ts'
 const ANSWER = 2_000
 /** Milliseconds in which whoever is that far behind is not: under load orderers are ahead of all peers by what clients have under way. */
 const SOON = 5_000
+/** Milliseconds without a block after which those that only an orderer named which is down are not counted on any more. */
+const STANDSTILL = 30_000
 
 export interface OrderersHeightParts {
   readonly orderers: () => readonly DeliverEndpoint[]
@@ -20,11 +22,12 @@ export interface OrderersHeightParts {
  */
 export class OrderersHeight {
   private readonly parts: OrderersHeightParts
-  /** What each said last, of those that answer. */
+  /** What each said last. */
   private readonly told = new Map<string, number>()
   private known: number | undefined
   private asking: { readonly since: number; readonly abort: AbortController } | undefined
   private askedAt = 0
+  private committedAt: number
   /** Committed blocks from which the next hundred are counted, and the time. */
   private mark: { readonly blocks: number; readonly at: number } | undefined
   /** Milliseconds from one block to the next, of the last hundred; infinite for a peer that has just started. */
@@ -34,6 +37,7 @@ export class OrderersHeight {
 
   constructor(parts: OrderersHeightParts) {
     this.parts = parts
+    this.committedAt = parts.clock.monotonic()
   }
 
   /** Whether the peer had all blocks when an orderer last told it. One that has heard of none since it joined cannot know. */
@@ -59,6 +63,7 @@ export class OrderersHeight {
   }
 
   committed(): void {
+    this.committedAt = this.parts.clock.monotonic()
     if (this.known === undefined || this.parts.committed() >= (this.mark?.blocks ?? 0) + FAR) this.ask()
   }
 
@@ -86,8 +91,7 @@ export class OrderersHeight {
         waiting.push(
           answer.then(
             (height) => this.heard(name, height),
-            // Whoever is down is asked another time.
-            () => this.told.delete(name),
+            () => this.missed(name),
           ),
         )
       else if (answer !== undefined) this.heard(name, answer)
@@ -110,10 +114,14 @@ export class OrderersHeight {
     if (this.known === undefined || (committed() < this.known && clock.monotonic() - this.askedAt >= ANSWER)) this.ask()
   }
 
-  /** The highest counts, unless it stands far above those of two others or more. */
+  /** The highest counts, though one alone names it: the others may be catching up themselves. */
   private heard(orderer: string, height: number): void {
     this.told.set(orderer, height)
-    const [first = 0, second = 0] = [...this.told.values()].sort((a, b) => b - a)
-    this.known = this.told.size > 2 && isFarBehind(second, first) ? second : first
+    this.known = Math.max(...this.told.values())
+  }
+
+  /** Whoever is down is asked another time. What it said stands for as long as blocks come, and a while after. */
+  private missed(orderer: string): void {
+    if (this.parts.clock.monotonic() - this.committedAt >= STANDSTILL) this.told.delete(orderer)
   }
 }
