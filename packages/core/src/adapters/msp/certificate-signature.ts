@@ -32,6 +32,9 @@ export const ORDERS: Readonly<Record<string, bigint>> = {
     0x01fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffa51868783bf2f966b7fcc0148f709a5d03bb5c9b8899c47aebb6fb71e91386409n,
 }
 
+/** First byte of a point with both coordinates (SEC 1, 2.3.3). */
+const UNCOMPRESSED = 4
+
 const imported = new WeakMap<SubjectPublicKey, Map<string, PublicKey | KeyObject>>()
 
 /** What `load` makes of a key, made once for each kind. */
@@ -91,8 +94,11 @@ export function verifySignedBy(
   }
 }
 
-/** The key for node:crypto. Throws when OpenSSL refuses it. */
-export function keyObjectOf({ spki }: SubjectPublicKey): KeyObject {
+/** The key for node:crypto. Throws when OpenSSL refuses it, or it is a point in another form than Go reads. */
+export function keyObjectOf({ spki, algorithm, bits }: SubjectPublicKey): KeyObject {
+  // Node 22.22 and 24.6 take the point at infinity and crash when it is used; a compressed point on P-224 takes milliseconds to load.
+  if (algorithm === Oid.EC_PUBLIC_KEY && bits[0] !== UNCOMPRESSED)
+    throw new CryptoError('CRYPTO_BAD_KEY', 'not an uncompressed point', { algorithm })
   return createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' })
 }
 

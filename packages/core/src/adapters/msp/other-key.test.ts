@@ -1,7 +1,9 @@
-import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
+import { createECDH, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { mspConfig } from '../ca/msp-definition.ts'
 import { contentOf, elementsOf, sequence, unsignedInteger } from '../crypto/der.fixture.ts'
+import { Tag } from '../crypto/der-reader.ts'
+import { derElement } from '../crypto/der-writer.ts'
 import { ORDERS } from './certificate-signature.ts'
 import { keyedAuthority } from './keyed-authority.fixture.ts'
 import { membershipOf, provider, serialized } from './msp.fixture.ts'
@@ -61,6 +63,21 @@ describe('a member', () => {
     ]
     expect(await provider.verifyAll(items)).toEqual([true, true, false, false, false, true, false])
   })
+
+  it.each(['secp224r1', 'secp384r1', 'secp521r1'])(
+    'has no key on %s that is compressed, or the point at infinity',
+    (namedCurve) => {
+      const [algorithm] = elementsOf(generateKeyPairSync('ec', { namedCurve }).publicKey.export({ format: 'der', type: 'spki' }))
+      const hasKey = (point: Uint8Array): boolean => {
+        const spki = sequence(algorithm!, derElement(Tag.BIT_STRING, Uint8Array.of(0), point))
+        const certificate = authority.issue({ export: () => Buffer.from(spki) } as unknown as KeyObject)
+        return provider.keyOf(serialized({ certificate })) !== undefined
+      }
+      const pair = createECDH(namedCurve)
+      const points = [pair.generateKeys(), pair.getPublicKey(null, 'compressed'), Uint8Array.of(0)]
+      expect(points.map(hasKey)).toEqual([true, false, false])
+    },
+  )
 
   it('of another curve does not hold up the process with many signatures', async () => {
     const pair = generateKeyPairSync('ec', { namedCurve: 'secp521r1' })
