@@ -53,7 +53,7 @@ describe('an identity', () => {
     expect(identity.publicKey).toBe(provider.keyOf(serialized(enrolment)))
   })
 
-  it('is the same object each time it is asked for, and so is its refusal', () => {
+  it('is the same object each time it is asked for, and so are the data of its refusal', () => {
     const membership = membershipOf(org1)
     const bytes = serialized(enrol(root))
     expect(membership.identity(Uint8Array.from(bytes))).toBe(membership.identity(bytes))
@@ -62,9 +62,10 @@ describe('an identity', () => {
       try {
         return membership.identity(bad)
       } catch (error) {
-        return error
+        return (error as { data: unknown }).data
       }
     }
+    expect(caught()).toMatchObject({ mspId: 'Org1MSP' })
     expect(caught()).toBe(caught())
   })
 

@@ -16,12 +16,15 @@ const FABRIC_MSP = 0
 /** Longest serialized identity that is looked at. */
 export const MAX_IDENTITY_LENGTH = 64 * 1024
 
+/** Not the error itself: its stack holds on to whoever asked, such as the validation of a whole block. */
+type Refusal = Pick<IdentityError, 'code' | 'message' | 'data'>
+
 /** The MSPs of a channel under one configuration. Verdicts, good and bad, are cached by the identity's bytes. */
 export class X509Membership implements Membership {
   readonly mspIds: readonly string[]
   readonly closedMsps: ReadonlyMap<string, string>
   readonly #msps: ReadonlyMap<string, X509Msp>
-  readonly #verdicts: BytesCache<X509Identity | IdentityError>
+  readonly #verdicts: BytesCache<X509Identity | Refusal>
   readonly #checks = new WeakMap<Principal, PrincipalCheck>()
 
   /** Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
@@ -45,14 +48,16 @@ export class X509Membership implements Membership {
   identity(serialized: Uint8Array): X509Identity {
     const known = this.#verdicts.get(serialized)
     if (known instanceof X509Identity) return known
-    if (known !== undefined) throw known
+    if (known !== undefined) throw new IdentityError(known.code, known.message, known.data)
     try {
       const identity = this.#validate(serialized)
       this.#verdicts.set(serialized, identity)
       return identity
     } catch (error) {
-      if (error instanceof IdentityError && serialized.length <= MAX_IDENTITY_LENGTH)
-        this.#verdicts.set(serialized, error as IdentityError)
+      if (error instanceof IdentityError && serialized.length <= MAX_IDENTITY_LENGTH) {
+        const { code, message, data } = error as IdentityError
+        this.#verdicts.set(serialized, { code, message, data })
+      }
       throw error
     }
   }
