@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodePem, pemBlock, pemBlocks } from './pem.ts'
 
 const bytes = Uint8Array.from({ length: 100 }, (_, i) => i)
@@ -38,4 +38,12 @@ test.each([
 
 test('all blocks are found, in order', () => {
   expect(pemBlocks(`${text}between\n${encodePem('X', Uint8Array.of(1))}`).map(({ kind }) => kind)).toEqual(['CERTIFICATE', 'X'])
+})
+
+test('broken blocks before a long run of header lines do not have all of these read, each for itself', () => {
+  const text = `${'-----BEGIN :-----\n-----END :\n'.repeat(100)}${':\n'.repeat(1000)}`
+  const searches = vi.spyOn(String.prototype, 'indexOf')
+  onTestFinished(() => searches.mockRestore())
+  expect(() => pemBlocks(text)).toThrow('not valid PEM')
+  expect(searches.mock.contexts.filter((each) => each === text).length).toBeLessThan(1200)
 })

@@ -64,12 +64,14 @@ function blockAt(source: string, begin: number, end: number): { readonly block: 
   if (!typeLine.text.endsWith(DASHES)) return undefined
   const kind = typeLine.text.slice(0, -DASHES.length)
   let body = typeLine.next
-  for (let line = lineAt(source, body); line.text.includes(':'); line = lineAt(source, body)) body = line.next
+  for (let line = lineAt(source, body); line.text.includes(':'); line = lineAt(source, body)) {
+    body = line.next
+    // An empty block shares the line feed of BEGIN and END; headers need one of their own. To read on would cost the whole text for each block.
+    if (body > end) return undefined
+  }
   const last = lineAt(source, end + END.length)
   const rest = source.slice(end + END.length)
   if (!rest.startsWith(`${kind}${DASHES}`) || last.text.length !== kind.length + DASHES.length) return undefined
-  // An empty block shares the line feed of BEGIN and END; headers need one of their own.
-  if (end < body && body !== typeLine.next) return undefined
   const bytes = decodeBody(source.slice(body, Math.max(end, body)))
   return bytes && { block: { kind, bytes }, after: last.next }
 }
