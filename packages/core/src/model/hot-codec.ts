@@ -12,6 +12,7 @@ import type { Endorsement, ProposalResponsePayload, Response } from './messages/
 import type { CollectionHashedReadWriteSet, NsReadWriteSet, TxReadWriteSet } from './messages/rwset.ts'
 import type { ChaincodeActionPayload, ChaincodeEndorsedAction, Transaction, TransactionAction } from './messages/transaction.ts'
 import type { Timestamp } from './messages/well-known.ts'
+import { type DecodeLimits, defaultDecodeLimits } from './protobuf/limits.ts'
 import { Reader } from './protobuf/reader.ts'
 
 const NONE = new Uint8Array(0)
@@ -319,7 +320,7 @@ interface DecodedNamespace {
 
 /** Serialized rwset.TxReadWriteSet with the serialized sets in it: the outer levels first, as if one decoder were called after the other. */
 export function readTxRwSet(bytes: Uint8Array): { readonly namespaces: readonly DecodedNamespace[] } {
-  const reader = new Reader(bytes)
+  const reader = new Reader(bytes, nameLimits(bytes.length))
   let raw: RawNamespace[] = EMPTY as unknown as never[]
   while (reader.pos < reader.end) {
     const tag = reader.tag()
@@ -329,6 +330,15 @@ export function readTxRwSet(bytes: Uint8Array): { readonly namespaces: readonly 
     } else reader.skip(tag)
   }
   return { namespaces: raw.map((each) => decodeNamespace(bytes, each)) }
+}
+
+/**
+ * How many namespaces and collections a read-write set of so many bytes may name. An empty one takes two bytes on the wire and a hundred times
+ * that in memory, while queues of blocks count bytes; one that a simulation made comes with forty at least.
+ */
+function nameLimits(length: number): DecodeLimits {
+  const { maxBytes, maxDepth } = defaultDecodeLimits
+  return { maxBytes, maxDepth, maxElements: Math.min(10_000, 100 + Math.floor(length / 16)) }
 }
 
 function readRawNamespace(reader: Reader): RawNamespace {

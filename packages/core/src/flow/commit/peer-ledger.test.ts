@@ -118,13 +118,13 @@ describe('commit', () => {
     expect(ledger.height).toBe(2)
   })
 
-  it('lets private data expire for a validator that has seen it, however long its hash is said to be', async () => {
+  it('lets private data expire for a validator that has seen it, with the longest hash that it may have', async () => {
     const ledger = await started()
     const definition = definitionWrites('timed', { collections: { col: null }, blockToLive: 1 })
     const writes = definition.map(({ key, value }) => ({ key, value: value! }))
     await add(ledger, transaction({ _lifecycle: { kv: { writes } } }, { chaincode: '_lifecycle' }))
     const keyHash = sha256(Buffer.from('k'))
-    const hashedRwset = HashedRWSet.encode({ hashedWrites: [{ keyHash, valueHash: new Uint8Array(5000) }] })
+    const hashedRwset = HashedRWSet.encode({ hashedWrites: [{ keyHash, valueHash: new Uint8Array(64) }] })
     const results = TxReadWriteSet.encode({
       nsRwset: [{ namespace: 'timed', collectionHashedRwset: [{ collectionName: 'col', hashedRwset }] }],
     })

@@ -1,5 +1,7 @@
 import { expect, it, vi } from 'vitest'
-import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
+import { HashedRWSet, KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
+import { type CollectionHashedReadWriteSet, TxReadWriteSet } from '../../model/messages/rwset.ts'
+import type { Input } from '../../model/protobuf/message.ts'
 import { TestLedger, transaction } from './test-ledger.fixture.ts'
 
 const POLICY_FAILURE = 'ENDORSEMENT_POLICY_FAILURE'
@@ -42,4 +44,26 @@ it('large metadata are loaded up to 256 MiB for a block; keys beyond can be read
   ).toEqual([POLICY_FAILURE, 'VALID', POLICY_FAILURE, 'VALID', 'VALID'])
   expect(await ledger.codes(write('large33'))).toEqual(['VALID'])
   expect(ledger.state.get('cc', 'large33')?.metadata?.length).toBe(metadata.length)
+})
+
+function withCollections(collectionHashedRwset: Input<CollectionHashedReadWriteSet>[]): Promise<Uint8Array> {
+  const results = TxReadWriteSet.encode({ nsRwset: [{ namespace: 'cc', collectionHashedRwset }] })
+  return transaction({}, { action: (action) => ({ ...action, results }) })
+}
+const hashed = (set: Input<HashedRWSet>) =>
+  withCollections([{ collectionName: '_implicit_org_Org1MSP', hashedRwset: HashedRWSet.encode(set) }])
+const bytes = (length: number) => new Uint8Array(length)
+const entries = (count: number) => new Array(count).fill({})
+
+it.each<[string, number, (size: number) => Promise<Uint8Array>]>([
+  ['the hash of a key that is read', 64, (size) => hashed({ hashedReads: [{ keyHash: bytes(size) }] })],
+  ['the hash of a key that is written', 64, (size) => hashed({ hashedWrites: [{ keyHash: bytes(size) }] })],
+  ['the hash of a key that gets metadata', 64, (size) => hashed({ metadataWrites: [{ keyHash: bytes(size) }] })],
+  ['the hash of a value', 64, (size) => hashed({ hashedWrites: [{ keyHash: bytes(32), valueHash: bytes(size) }] })],
+  ['entries of private metadata', 100, (size) => hashed({ metadataWrites: [{ keyHash: bytes(32), entries: entries(size) }] })],
+  ['entries of metadata', 100, (size) => transaction({ cc: { kv: { metadataWrites: [{ key: 'a', entries: entries(size) }] } } })],
+  ['empty collections', 113, (size) => withCollections(entries(size))],
+  ['collections', 9_999, (size) => withCollections(new Array(size).fill({ pvtRwsetHash: bytes(32) }))],
+])('%s: %i is the most, beyond it is BAD_RWSET', async (_, most, sized) => {
+  expect(await new TestLedger().codes(sized(most), sized(most + 1))).toEqual(['VALID', 'BAD_RWSET'])
 })

@@ -126,7 +126,7 @@ export class BlockState {
       if (!this.mayLoad(found.metadata))
         return { version: found.version, metadata: undefined, length: found.value.length, isWithheld: true }
       const known = knownOf(found)
-      // Hashes of private data expire, which no block's updates tell; endorsers may sign ones as long as any value.
+      // Hashes of private data expire, which no block's updates tell.
       if (isPublicNamespace(namespace)) large?.found(namespace, key, found, known)
       return known
     })

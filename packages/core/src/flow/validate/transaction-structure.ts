@@ -7,6 +7,7 @@ import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
+import { isAbsurd } from './rwset-bounds.ts'
 
 /** What the bytes alone tell of a transaction. Each check holds only where the ones before it passed; the codes are Fabric's. */
 export interface Structure {
@@ -32,12 +33,6 @@ export interface EndorsedTransaction {
   /** The called chaincode, then every other one that is written to, in the order of the read-write set. */
   readonly written: readonly string[]
 }
-
-/**
- * Characters of a namespace or of a collection's name: twice what a definition may have. A name stands once on the wire, and in memory once for
- * each collection and key under it.
- */
-const MAX_NAME = 512
 
 const Code = TxValidationCode
 const NO_RWSET: TxRwSet = Object.freeze({ namespaces: [] })
@@ -124,17 +119,13 @@ function examineResults(view: EnvelopeView): EndorsedTransaction {
     action.hasExtension ? void action.chaincodeAction : Code.BAD_RESPONSE_PAYLOAD,
   )
   if (response !== undefined) return broken(response)
-  const rwset = decoded(Code.BAD_RWSET, () => (action.rwset().namespaces.some(hasAbsurdName) ? Code.BAD_RWSET : undefined))
+  const rwset = decoded(Code.BAD_RWSET, () => (action.rwset().namespaces.some(isAbsurd) ? Code.BAD_RWSET : undefined))
   if (rwset !== undefined) return broken(rwset)
   const called = calledChaincode(action, chaincode)
   if (typeof called === 'number') return broken(called)
   const written = writtenChaincodes(called, action.rwset())
   if (written === undefined) return broken(Code.ILLEGAL_WRITESET)
   return { txId, action, results: undefined, chaincode: called, rwset: action.rwset(), written }
-}
-
-function hasAbsurdName({ namespace, collections }: NsRwSet): boolean {
-  return namespace.length > MAX_NAME || collections.some(({ name }) => name.length > MAX_NAME)
 }
 
 /** The chaincode that header, action and event agree on. */
