@@ -25,7 +25,7 @@ export class OrderersHeight {
   /** What each said last. */
   private readonly told = new Map<string, number>()
   private known: number | undefined
-  private asking: { readonly since: number; readonly abort: AbortController } | undefined
+  private asking: AbortController | undefined
   private askedAt = 0
   private committedAt: number
   /** Committed blocks from which the next hundred are counted, and the time. */
@@ -70,10 +70,9 @@ export class OrderersHeight {
   ask(): void {
     const { orderers, committed, clock } = this.parts
     const now = clock.monotonic()
-    if (this.asking !== undefined && now - this.asking.since < ANSWER) return
+    if (this.asking !== undefined && now - this.askedAt < ANSWER) return
     this.stop()
-    const abort = new AbortController()
-    const asking = { since: now, abort }
+    const asking = new AbortController()
     this.asking = asking
     this.askedAt = now
     const blocks = committed()
@@ -86,7 +85,7 @@ export class OrderersHeight {
     const waiting: Promise<unknown>[] = []
     for (const orderer of asked) {
       const { name } = orderer
-      const answer = orderer.height?.(abort.signal)
+      const answer = orderer.height?.(asking.signal)
       if (answer instanceof Promise)
         waiting.push(
           answer.then(
@@ -104,7 +103,7 @@ export class OrderersHeight {
   }
 
   stop(): void {
-    this.asking?.abort.abort()
+    this.asking?.abort()
     this.asking = undefined
   }
 

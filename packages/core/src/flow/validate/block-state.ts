@@ -52,7 +52,7 @@ export class BlockState {
   loadWritten(rwsets: Iterable<TxRwSet>): Promise<void> {
     const fresh = new FreshKeys(this.known)
     for (const { namespace, kv, collections } of publicOf(rwsets)) {
-      // Nothing is made for a name without keys: one transaction can have a million of them.
+      // Nothing is made for a name without keys: one transaction can have thousands of them.
       for (const { key } of kv.writes) fresh.in(namespace).add(key)
       for (const { key } of kv.metadataWrites) fresh.in(namespace).add(key)
       for (const { name, hashed } of collections) {
@@ -96,7 +96,7 @@ export class BlockState {
   }
 
   private keptKeys(rwset: TxRwSet): readonly KeptKey[] {
-    if (rwset.namespaces.every(keepsNothing)) return NO_KEYS
+    if (rwset.namespaces.every(isSimple)) return NO_KEYS
     let keys = this.keptBy.get(rwset)
     if (keys === undefined) {
       keys = [...keptKeys(rwset)]
@@ -169,8 +169,8 @@ function publicOf(rwsets: Iterable<TxRwSet>): readonly NsRwSet[] {
   return found
 }
 
-/** As the usual transaction: told at a glance. */
-function keepsNothing({ kv, collections }: NsRwSet): boolean {
+/** Whether it writes as the usual transaction does: public values only, and no key twice. */
+export function isSimple({ kv, collections }: NsRwSet): boolean {
   return kv.metadataWrites.length === 0 && collections.length === 0 && isEachOnce(kv.writes)
 }
 
@@ -196,7 +196,7 @@ function* keptKeys(rwset: TxRwSet): Iterable<KeptKey> {
 }
 
 /** Whether these are the writes of the usual transaction: few, and each to a key of its own. */
-export function isEachOnce(writes: readonly KVWrite[]): boolean {
+function isEachOnce(writes: readonly KVWrite[]): boolean {
   if (writes.length > 8) return false
   for (let i = 1; i < writes.length; i++) {
     for (let j = 0; j < i; j++) if (writes[i]!.key === writes[j]!.key) return false

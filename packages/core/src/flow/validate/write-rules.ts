@@ -2,7 +2,7 @@ import { type KVMetadataEntry, KVMetadataWrite } from '../../model/messages/kv-r
 import { hashedNamespace } from '../../model/namespace.ts'
 import type { TxRwSet } from '../../model/rwset-view.ts'
 import type { Height, Namespace } from '../../ports/state-db.ts'
-import { type BlockState, isEachOnce, keyOfHash } from './block-state.ts'
+import { type BlockState, isSimple, keyOfHash } from './block-state.ts'
 import type { UpdateBatch } from './update-batch.ts'
 
 /**
@@ -43,9 +43,7 @@ export function applyWrites(rwset: TxRwSet, version: Height, state: BlockState, 
 
 /** The usual transaction writes public values only, and no key twice: no need to collect operations first. */
 function applySimple(rwset: TxRwSet, version: Height, state: BlockState, updates: UpdateBatch): boolean {
-  for (const { kv, collections } of rwset.namespaces) {
-    if (collections.length > 0 || kv.metadataWrites.length > 0 || !isEachOnce(kv.writes)) return false
-  }
+  if (!rwset.namespaces.every(isSimple)) return false
   for (const { namespace, kv } of rwset.namespaces) {
     for (const { key, isDelete, value } of kv.writes) {
       if (isDelete || value.length === 0) updates.set(namespace, key, undefined, undefined, version)
