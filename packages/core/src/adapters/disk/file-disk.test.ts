@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict'
-import { execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cp, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { promisify } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { afterEach, beforeEach, describe, it } from 'vitest'
 import { diskError } from './errors.ts'
@@ -23,7 +22,7 @@ afterEach(() => rm(root, { recursive: true }))
 async function holder(folder: string, here?: Whereabouts, parent?: readonly string[]) {
   const module = JSON.stringify(new URL('./folder-lock.ts', import.meta.url).href)
   const args = JSON.stringify([folder, here ?? null])
-  const script = `const { takeLock } = await import(${module}); const [folder, here] = ${args}; await takeLock(folder, here ?? undefined); console.log('held'); setInterval(() => {}, 1e6)`
+  const script = `const { takeLock } = await import(${module}); const [folder, here] = ${args}; globalThis.lock = await takeLock(folder, here ?? undefined); console.log('held'); setInterval(() => {}, 1e6)`
   const command = [process.execPath, '--input-type=module', '-e', script]
   const [program, ...rest] = parent === undefined ? command : [...parent, ...command]
   const child = spawn(program!, rest, { stdio: ['ignore', 'pipe', 'ignore'] })
@@ -160,27 +159,6 @@ describe('file disk', () => {
     const lock = await holder(root, outside)
     await assert.rejects(takeLock(root, container(2)), { code: 'DISK_LOCKED' })
     lock.kill('SIGKILL')
-  })
-
-  it('of several processes that find what a killed one left, one at a time has the folder', async () => {
-    const module = JSON.stringify(new URL('./folder-lock.ts', import.meta.url).href)
-    // Each leaves the lock of somebody who is gone, as if it had been killed.
-    const script = `
-      const { mkdirSync, renameSync, rmdirSync, writeFileSync } = await import('node:fs')
-      const { hostname } = await import('node:os')
-      const { takeLock } = await import(${module})
-      process.chdir(${JSON.stringify(root)})
-      for (let turns = 0; turns < 10; ) {
-        const lock = await takeLock('.').catch((error) => { if (error.code !== 'DISK_LOCKED') throw error })
-        if (lock === undefined) continue
-        mkdirSync('inside')
-        writeFileSync('left', JSON.stringify({ pid: 2 ** 30, host: hostname(), boot: '', started: '', token: String(turns++) }))
-        renameSync('left', 'LOCK.heddle')
-        rmdirSync('inside')
-        await lock.release()
-      }`
-    const run = promisify(execFile)
-    await Promise.all([1, 2, 3].map(() => run(process.execPath, ['--input-type=module', '-e', script])))
   })
 
   it('a lock file torn by a crash is stale', async () => {

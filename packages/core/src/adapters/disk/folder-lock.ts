@@ -50,11 +50,8 @@ const own: Set<string> = shared[OWN]
 /**
  * Takes a folder for this process by a file that is made exclusively. Node has no flock, so a lock that a killed process left behind is
  * recognised: by process id, start time of the thread, and boot of the machine. Processes in containers do not see each other: they hold
- * a lock of the kernel besides. Who takes a stale lock away holds that one as well: of several that start at once, the next would else take
- * away what the first has just made.
- *
- * The lock of the kernel is the process's: a second thread that asks for it is refused, but ends the first one's against other processes.
- * Hence the file comes first, and a thread that it names is never asked by the kernel.
+ * a lock of the kernel besides, from before they make the file until they have removed it. Who takes a stale file away holds that lock as
+ * well. So no two ever remove the file at once, of which the slower would take away what the next holder has just made.
  *
  * @param here where this process runs, unless a test says otherwise
  * @param isShared whether other machines may have the folder, too
@@ -70,49 +67,43 @@ export async function takeLock(
   let releaseKernel: (() => Promise<void>) | undefined
   const thread = ownThread()
   const mine: Holder = { pid: process.pid, thread, ...here, started: startOf(process.pid, thread), file, token: randomUUID() }
-  const removeMine = async (): Promise<void> => {
-    const found = await read(file).catch(() => undefined)
-    if (holderOf(found)?.token === mine.token) await rm(file, { force: true })
+  const release = async (): Promise<void> => {
+    try {
+      const found = await read(file).catch(() => undefined)
+      if (holderOf(found)?.token === mine.token) await rm(file, { force: true })
+    } finally {
+      // The registry last: a file of this thread that is not in it counts as stale.
+      await Promise.resolve(releaseKernel?.()).finally(() => own.delete(file))
+    }
   }
   const draft = `${file}.${mine.token}`
   try {
     // First of all: it tells why nothing can be written here, which LevelDB does not.
     await writeFile(draft, '')
     await writeFile(draft, JSON.stringify({ ...mine, inode: await inodeOf(draft) }))
-    while (!(await isMade(draft, file))) {
+    do {
       const found = await read(file)
-      // Released meanwhile.
-      if (found === undefined) continue
       const holder = holderOf(found)
       const mayLive = holder !== undefined && isAlive(holder, here) && !(await isOfFormerBoot(holder, here, file, isShared))
       if (mayLive && !(await isCopied(holder, here, file))) throw locked(folder, nameOf(holder), file)
-      releaseKernel ??= await takeKernelLock(`${file}.held`)
-      if (releaseKernel === undefined) throw locked(folder, nameOf(holder))
-      if ((await read(file)) === found) await rm(file, { force: true })
-    }
-    await releaseKernel?.()
-    releaseKernel = undefined
-    if (isContained(here.namespace)) {
-      releaseKernel = await takeKernelLock(`${file}.held`)
-      const holder = holderOf(await read(file))
-      // Until now another container could take our file for one that was left behind.
-      if (releaseKernel === undefined || holder?.token !== mine.token) throw locked(folder, nameOf(holder))
+      if (found !== undefined || isContained(here.namespace)) {
+        releaseKernel ??= await takeKernelLock(`${file}.held`)
+        if (releaseKernel === undefined) throw locked(folder, nameOf(holder))
+      }
+      if (found !== undefined && (await read(file)) === found) await rm(file, { force: true })
+    } while (!(await isMade(draft, file)))
+    if (!isContained(here.namespace)) {
+      await releaseKernel?.()
+      releaseKernel = undefined
     }
   } catch (error) {
-    own.delete(file)
-    await removeMine()
-    await releaseKernel?.()
+    await release()
     throw error
   } finally {
     await rm(draft, { force: true })
   }
-  return {
-    release: async () => {
-      if (!own.delete(file)) return
-      await removeMine()
-      await releaseKernel?.()
-    },
-  }
+  let released: Promise<void> | undefined
+  return { release: () => (released ??= release()) }
 }
 
 /** Whether the lock file could be made of a draft: there was none. */
