@@ -95,7 +95,8 @@ describe('the data folder of the last run', () => {
     await mkdir(join(data, 'nodes', 'peer0.carrier'), { recursive: true })
     await writeFile(join(data, 'notes.txt'), 'mine')
     await freshFolder(data)
-    expect(await readdir(data)).toEqual(['notes.txt'])
+    // In a container the lock has a folder, which stays: another process may be about to lock it.
+    expect((await readdir(data)).filter((name) => name !== 'LOCK.heddle.held')).toEqual(['notes.txt'])
   })
 
   it('is left alone while that run goes on', async () => {
