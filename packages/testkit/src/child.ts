@@ -13,6 +13,8 @@ export interface ChildOptions {
   /** Variables added to the environment of this process. */
   readonly env?: NodeJS.ProcessEnv
   readonly cwd?: string
+  /** The user and group that run the child. Only root can set them. */
+  readonly user?: { readonly uid: number; readonly gid: number } | undefined
   /** Opens an IPC channel with this serialization. */
   readonly ipc?: 'json' | 'advanced'
   /** By default the end of standard error is collected. `lines` also treats it as standard output; `inherit` only passes it through. */
@@ -47,10 +49,11 @@ export class Child {
     return new Child(name, process.execPath, [...(options.execArgv ?? []), path, ...args], options)
   }
 
-  constructor(name: string, command: string, args: readonly string[], { env, cwd, ipc, stderr }: ChildOptions = {}) {
+  constructor(name: string, command: string, args: readonly string[], { env, cwd, user, ipc, stderr }: ChildOptions = {}) {
     this.name = name
     const child = spawn(command, args, {
       cwd,
+      ...user,
       env: { ...process.env, ...env },
       serialization: ipc,
       stdio: ['pipe', 'pipe', stderr === 'inherit' ? 'inherit' : 'pipe', ...(ipc === undefined ? [] : ['ipc' as const])],
@@ -76,6 +79,10 @@ export class Child {
         resolve(this.#status)
       }),
     )
+  }
+
+  get pid(): number | undefined {
+    return this.#process.pid
   }
 
   get isRunning(): boolean {

@@ -1,0 +1,52 @@
+import { spawnSync } from 'node:child_process'
+import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir, userInfo } from 'node:os'
+import { join } from 'node:path'
+
+const DEBIAN_POSTGRES = '/usr/lib/postgresql'
+const CONDA_CLIENTS = ['micromamba', 'mamba', 'conda']
+
+/** Reports that a server can be neither found nor installed. Its message is shown to the user. */
+export class ServerUnavailableError extends Error {}
+
+/** Returns the folder of a CouchDB release, which contains `bin/couchdb` and `etc/default.ini`. */
+export function couchDbRelease(): string {
+  return join(condaPackage('couchdb', '3.3', 'HEDDLE_TEST_COUCHDB_URL'), 'lib/couchdb')
+}
+
+/** Returns the folder of `initdb` and `postgres`: that of Debian's newest server package, or else conda-forge's. */
+export function postgresPrograms(): string {
+  const installed = (existsSync(DEBIAN_POSTGRES) ? readdirSync(DEBIAN_POSTGRES) : [])
+    .sort((a, b) => Number(b) - Number(a))
+    .map((version) => join(DEBIAN_POSTGRES, version, 'bin'))
+    .find((folder) => existsSync(join(folder, 'postgres')))
+  return installed ?? join(condaPackage('postgresql', '17', 'HEDDLE_TEST_POSTGRES_URL'), 'bin')
+}
+
+/** Installs a package from conda-forge unless it is cached, and returns its prefix. */
+function condaPackage(name: string, version: string, variable: string): string {
+  const prefix = join(cacheFolder(), `${name}-${version}`)
+  // A prefix cannot be renamed, so a stamp tells a complete installation from an interrupted one.
+  const stamp = join(prefix, '.complete')
+  if (existsSync(stamp)) return prefix
+  const advice = `or set ${variable} to the URL of a running server`
+  const client = CONDA_CLIENTS.find((each) => spawnSync(each, ['--version']).status === 0)
+  if (client === undefined) throw new ServerUnavailableError(`${name} comes from conda-forge: install micromamba, ${advice}`)
+  process.stderr.write(`state: installing ${name} ${version} from conda-forge into ${prefix}\n`)
+  rmSync(prefix, { recursive: true, force: true })
+  const args = ['create', '-y', '-q', '-p', prefix, '--override-channels', '-c', 'conda-forge', `${name}=${version}`]
+  const { status, stdout, stderr } = spawnSync(client, args, { encoding: 'utf8' })
+  if (status !== 0)
+    throw new ServerUnavailableError(`${client} could not install ${name}; fix that, ${advice}\n${stdout}${stderr}`)
+  writeFileSync(stamp, '')
+  return prefix
+}
+
+/** The cache is outside the clone because root runs PostgreSQL as another user, which may be unable to enter root's home. */
+function cacheFolder(): string {
+  const { uid } = userInfo()
+  const folder = join(tmpdir(), `heddle-servers-${uid}`)
+  mkdirSync(folder, { recursive: true, mode: 0o755 })
+  if (lstatSync(folder).uid !== uid) throw new ServerUnavailableError(`${folder} belongs to another user: remove it`)
+  return folder
+}
