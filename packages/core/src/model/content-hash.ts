@@ -1,14 +1,15 @@
 import { createHash, type Hash } from 'node:crypto'
+import { isLocalNamespace } from './namespace.ts'
 import { compareUtf8, utf8Bytes } from './utf8.ts'
 
 const EMPTY = new Uint8Array(0)
 
 /**
  * Whether the content hash covers a namespace. It covers chaincodes, but not the lifecycle, channel configuration or
- * hashed collections.
+ * private collections.
  */
 export function isContentNamespace(namespace: string): boolean {
-  return namespace !== '' && namespace !== '_lifecycle' && !namespace.includes('\u0000')
+  return namespace !== '' && namespace !== '_lifecycle' && !namespace.includes('\u0000') && !isLocalNamespace(namespace)
 }
 
 /**

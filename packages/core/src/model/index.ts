@@ -313,7 +313,7 @@ export {
   TransactionAction,
 } from './messages/transaction.ts'
 export { Any, Empty, RpcStatus, Timestamp } from './messages/well-known.ts'
-export { calledChaincode, implicitCollectionOwner } from './namespace.ts'
+export { calledChaincode, implicitCollectionOwner, isLocalNamespace, privateNamespace } from './namespace.ts'
 export { proposalHash, withoutTransient } from './proposal-hash.ts'
 export { DecodeError, EncodeError } from './protobuf/errors.ts'
 export {

@@ -5,6 +5,7 @@ import { utf8Bytes } from './utf8.ts'
 export const LIFECYCLE_NAMESPACE = '_lifecycle'
 
 const IMPLICIT_PREFIX = '_implicit_org_'
+const PRIVATE_INFIX = '$$p'
 
 /**
  * Returns the state namespace for the hashes of a private collection. It cannot collide, because no chaincode name
@@ -12,6 +13,16 @@ const IMPLICIT_PREFIX = '_implicit_org_'
  */
 export function hashedNamespace(chaincode: string, collection: string): string {
   return `${chaincode}\u0000${collection}`
+}
+
+/** Returns the state namespace for the values of a private collection, as Fabric names it. No chaincode name contains `$`. */
+export function privateNamespace(chaincode: string, collection: string): string {
+  return chaincode + PRIVATE_INFIX + collection
+}
+
+/** Whether a state namespace holds private values or a peer's own bookkeeping, and may therefore differ between peers. */
+export function isLocalNamespace(namespace: string): boolean {
+  return namespace.startsWith('\u0000') || (namespace.includes(PRIVATE_INFIX) && !namespace.includes('\u0000'))
 }
 
 /** Returns the key of a private value's hash in its hashed namespace, which is the hex SHA-256 of the value's key. */

@@ -70,21 +70,30 @@ export interface HistoryPage {
  *
  * Arguments and results are plain data, so they can cross a thread or socket boundary. Methods return synchronously
  * when the state database does. They throw ChaincodeError.
+ *
+ * `collection` names a private data collection of the chaincode. Without it, a method accesses the public state.
  */
 export interface LedgerAccess {
-  getState(key: string): Awaitable<Uint8Array | undefined>
+  getState(key: string, collection?: string): Awaitable<Uint8Array | undefined>
   /** Returns the values in the same order as `keys`. */
-  getStates(keys: readonly string[]): Awaitable<readonly (Uint8Array | undefined)[]>
-  putState(key: string, value: Uint8Array): Awaitable<void>
-  deleteState(key: string): Awaitable<void>
-  getStateMetadata(key: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined>
-  putStateMetadata(key: string, name: string, value: Uint8Array): Awaitable<void>
-  getStateByRange(start: string, end: string, page?: { size: number; bookmark: string }): Awaitable<QueryPage>
-  getQueryResult(query: string, page?: { size: number; bookmark: string }): Awaitable<QueryPage>
+  getStates(keys: readonly string[], collection?: string): Awaitable<readonly (Uint8Array | undefined)[]>
+  putState(key: string, value: Uint8Array, collection?: string): Awaitable<void>
+  deleteState(key: string, collection?: string): Awaitable<void>
+  getStateMetadata(key: string, collection?: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined>
+  putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): Awaitable<void>
+  getStateByRange(
+    start: string,
+    end: string,
+    page?: { size: number; bookmark: string },
+    collection?: string,
+  ): Awaitable<QueryPage>
+  getQueryResult(query: string, page?: { size: number; bookmark: string }, collection?: string): Awaitable<QueryPage>
   getHistoryForKey(key: string): Awaitable<HistoryPage>
   queryNext(cursor: string): Awaitable<QueryPage | HistoryPage>
   queryClose(cursor: string): Awaitable<void>
   getPrivateDataHash(collection: string, key: string): Awaitable<Uint8Array | undefined>
+  /** Deletes a private key, and erases all its earlier values from every peer. */
+  purgePrivateData(collection: string, key: string): Awaitable<void>
   invokeChaincode(chaincode: string, args: readonly Uint8Array[], channel: string): Awaitable<ChaincodeResponse>
   setEvent(name: string, payload: Uint8Array): Awaitable<void>
 }

@@ -26,7 +26,8 @@ export interface KeyedValue extends VersionedValue {
 
 /**
  * The namespace of a key, which is a chaincode name. The hashes of a private collection use a namespace of the form
- * `chaincode\u0000collection` (see `hashedNamespace`), with the hex-encoded key hash as the key.
+ * `chaincode\u0000collection` (see `hashedNamespace`), with the hex-encoded key hash as the key. Its values
+ * use `chaincode$$pcollection` (see `privateNamespace`).
  */
 export type Namespace = string
 
@@ -99,6 +100,11 @@ export interface StateDB extends StateReader {
    * must therefore not be applied after `savePoint` has reported it missing.
    */
   commit(writes: readonly StateWrite[], savePoint: Height): Awaitable<void>
+  /**
+   * Removes the deleted and overwritten values of these namespaces from the store's files. The peer calls it after private
+   * data has expired or was purged, one call at a time, while reads and commits go on. Omit it if no such values remain.
+   */
+  erase?(namespaces: readonly Namespace[]): Promise<void>
   /** Yields every entry, ordered by namespace and then by key. It is used for state hashes, snapshots and audits. */
   entries(): AsyncIterable<StateWrite & { value: Uint8Array }>
 }

@@ -240,7 +240,6 @@ it('private data is rejected as unsupported, except for hashes and absent keys',
 it('an absent private key reads as empty, and an existing one is rejected', async () => {
   const collection = implicitCollection('Org1MSP')
   expect(await run((stub) => stub.getPrivateData(collection, 'k'))).toEqual(Buffer.alloc(0))
-  expect(await run((stub) => stub.getMultiplePrivateData(collection, ['k', 'l']))).toEqual([Buffer.alloc(0), Buffer.alloc(0)])
   const written = (stub: ChaincodeStub) => stub.getPrivateData(collection, 'k')
   const hashes = { [hashedKey('k')]: 'hash' }
   await expect(run(written, hashes, {}, hashedNamespace('cc', collection))).rejects.toMatchObject({

@@ -4,7 +4,7 @@ import { copyBytes } from '../model/byte-slab.ts'
 import { ChannelHeader, Header, SignatureHeader } from '../model/messages/common.ts'
 import { SerializedIdentity } from '../model/messages/identities.ts'
 import { ChaincodeProposalPayload, Proposal, SignedProposal } from '../model/messages/proposal.ts'
-import { calledChaincode, implicitCollectionOwner } from '../model/namespace.ts'
+import { calledChaincode } from '../model/namespace.ts'
 import { sha256Hex } from '../model/sha256.ts'
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '../ports/chaincode.ts'
 import { ChaincodeError } from '../ports/chaincode-errors.ts'
@@ -169,13 +169,7 @@ export class ChaincodeStub {
   }
 
   getMultipleStates(keys: string[]): Promise<Buffer[]> {
-    return readLedger(
-      () => {
-        if (!Array.isArray(keys)) throw noKeys()
-        return this.#ledger.getStates(keys.map((key) => text(key, 'key')))
-      },
-      (values) => values.map(buffer),
-    )
+    return readLedger(() => this.#ledger.getStates(keyList(keys)), buffers)
   }
 
   /** An empty value deletes the key. */
@@ -197,14 +191,7 @@ export class ChaincodeStub {
 
   /** Returns the key-level endorsement policy, or undefined if the key has none. */
   getStateValidationParameter(key: string): Promise<Uint8Array | undefined> {
-    return readLedger(
-      () => this.#ledger.getStateMetadata(text(key, 'key')),
-      (metadata) => {
-        const policy = metadata?.get(VALIDATION_PARAMETER)
-        // Not a Buffer, as in fabric-shim; otherwise `toString('hex')` would give different results on the two.
-        return policy && new Uint8Array(policy)
-      },
-    )
+    return readLedger(() => this.#ledger.getStateMetadata(text(key, 'key')), policyIn)
   }
 
   /**
@@ -298,7 +285,7 @@ export class ChaincodeStub {
 
   /** Returns the SHA-256 of a private value, which every peer of the channel has; empty if there is no value. */
   getPrivateDataHash(collection: string, key: string): Promise<Buffer> {
-    return readLedger(() => this.#ledger.getPrivateDataHash(text(collection, 'collection'), text(key, 'key')), buffer)
+    return readLedger(() => this.#ledger.getPrivateDataHash(named(collection), text(key, 'key')), buffer)
   }
 
   /** Does nothing, because writes are always batched. It exists for compatibility. */
@@ -307,55 +294,69 @@ export class ChaincodeStub {
   async finishWriteBatch(): Promise<void> {}
 
   /**
-   * Returns an empty Buffer for an absent key of an implicit collection. Anything else rejects with
-   * PRIVATE_DATA_NOT_SUPPORTED.
+   * Returns a value of a private data collection; empty if there is none. Rejects with PRIVATE_DATA_UNAVAILABLE if the
+   * key exists but this peer does not have its value.
    */
   getPrivateData(collection: string, key: string): Promise<Buffer> {
-    return readLedger(() => {
-      if (implicitCollectionOwner(text(collection, 'collection')) === undefined) throw privateDataError()
-      return this.#ledger.getPrivateDataHash(collection, text(key, 'key'))
-    }, unwritten)
+    return readLedger(() => this.#ledger.getState(text(key, 'key'), named(collection)), buffer)
   }
 
   getMultiplePrivateData(collection: string, keys: string[]): Promise<Buffer[]> {
-    if (!Array.isArray(keys)) return handled(Promise.reject(noKeys()))
-    return handled(Promise.all(keys.map((key) => this.getPrivateData(collection, key))))
+    return readLedger(() => this.#ledger.getStates(keyList(keys), named(collection)), buffers)
   }
 
-  putPrivateData(_collection: string, _key: string, _value: Uint8Array | string): Promise<void> {
-    return noPrivateData()
+  /** Writes a private value. The transaction contains only the hashes of key and value. An empty value deletes the key. */
+  putPrivateData(collection: string, key: string, value: Uint8Array | string): Promise<void> {
+    return writeLedger(() => this.#ledger.putState(text(key, 'key'), bytes(value, 'value'), named(collection)))
   }
 
-  deletePrivateData(_collection: string, _key: string): Promise<void> {
-    return noPrivateData()
+  /** Deletes a private key. Peers retain its earlier values; see `purgePrivateData`. */
+  deletePrivateData(collection: string, key: string): Promise<void> {
+    return writeLedger(() => this.#ledger.deleteState(text(key, 'key'), named(collection)))
   }
 
-  purgePrivateData(_collection: string, _key: string): Promise<void> {
-    return noPrivateData()
+  /** Deletes a private key, and erases all its earlier values from every peer. */
+  purgePrivateData(collection: string, key: string): Promise<void> {
+    return writeLedger(() => this.#ledger.purgePrivateData(named(collection), text(key, 'key')))
   }
 
-  setPrivateDataValidationParameter(_collection: string, _key: string, _policy: Uint8Array): Promise<void> {
-    return noPrivateData()
+  /** Sets the endorsement policy of a private key, which replaces the collection's. An empty or missing policy removes it. */
+  setPrivateDataValidationParameter(collection: string, key: string, policy?: Uint8Array | null): Promise<void> {
+    return writeLedger(() =>
+      this.#ledger.putStateMetadata(text(key, 'key'), VALIDATION_PARAMETER, bytes(policy ?? '', 'policy'), named(collection)),
+    )
   }
 
-  getPrivateDataValidationParameter(_collection: string, _key: string): Promise<Buffer | undefined> {
-    return noPrivateData()
+  /** Returns the endorsement policy of a private key, or undefined if the key has none. */
+  getPrivateDataValidationParameter(collection: string, key: string): Promise<Uint8Array | undefined> {
+    return readLedger(() => this.#ledger.getStateMetadata(text(key, 'key'), named(collection)), policyIn)
   }
 
-  getPrivateDataByRange(_collection: string, _startKey: string, _endKey: string): QueryPromise<PageResult, KeyValue> {
-    return failedQuery(privateDataError())
+  /**
+   * Returns the private keys in a range whose values this peer has. Only read-only transactions may query private data.
+   * As in fabric-shim, private queries resolve to an object with the property `iterator`.
+   */
+  getPrivateDataByRange(collection: string, startKey: string, endKey: string): QueryPromise<PageResult, KeyValue> {
+    return pagedStateQuery(this.#ledger, () =>
+      this.#ledger.getStateByRange(
+        text(startKey || FIRST_SIMPLE_KEY, 'key'),
+        text(endKey || '', 'key'),
+        undefined,
+        named(collection),
+      ),
+    )
   }
 
   getPrivateDataByPartialCompositeKey(
-    _collection: string,
-    _objectType: string,
-    _attributes: string[],
+    collection: string,
+    objectType: string,
+    attributes: string[],
   ): QueryPromise<PageResult, KeyValue> {
-    return failedQuery(privateDataError())
+    return this.#partialRange(objectType, attributes, (start, end) => this.getPrivateDataByRange(collection, start, end))
   }
 
-  getPrivateDataQueryResult(_collection: string, _query: string): QueryPromise<PageResult, KeyValue> {
-    return failedQuery(privateDataError())
+  getPrivateDataQueryResult(collection: string, query: string): QueryPromise<PageResult, KeyValue> {
+    return pagedStateQuery(this.#ledger, () => this.#ledger.getQueryResult(text(query, 'query'), undefined, named(collection)))
   }
 
   #simpleRange<R>(
@@ -415,13 +416,29 @@ function buffer(value: Uint8Array | undefined): Buffer {
   return value === undefined ? Buffer.alloc(0) : Buffer.from(value)
 }
 
+function buffers(values: readonly (Uint8Array | undefined)[]): Buffer[] {
+  return values.map(buffer)
+}
+
+function policyIn(metadata: ReadonlyMap<string, Uint8Array> | undefined): Uint8Array | undefined {
+  const policy = metadata?.get(VALIDATION_PARAMETER)
+  // Not a Buffer, as in fabric-shim; otherwise `toString('hex')` would give different results on the two.
+  return policy && new Uint8Array(policy)
+}
+
 function text(value: unknown, what: string): string {
   if (typeof value === 'string') return value
   throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', `${what} must be a string, not ${typeof value}`)
 }
 
-function noKeys(): ChaincodeError {
-  return new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'keys must be an array of strings')
+function keyList(keys: unknown): string[] {
+  if (Array.isArray(keys)) return keys.map((key) => text(key, 'key'))
+  throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'keys must be an array of strings')
+}
+
+function named(collection: unknown): string {
+  if (typeof collection === 'string' && collection !== '') return collection
+  throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'collection must be a valid string')
 }
 
 function bytes(value: unknown, what: string): Uint8Array {
@@ -435,20 +452,4 @@ function page(size: unknown, bookmark: unknown): { size: number; bookmark: strin
   const count = typeof size === 'string' && /^\d{1,10}$/.test(size) ? Number(size) : size
   if (typeof count !== 'number') throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'the page size must be a number')
   return { size: count, bookmark: bookmark === undefined || bookmark === null ? '' : text(bookmark, 'bookmark') }
-}
-
-function privateDataError(): ChaincodeError {
-  return new ChaincodeError(
-    'PRIVATE_DATA_NOT_SUPPORTED',
-    'private data collections are not supported yet: only hashes and absent keys can be read',
-  )
-}
-
-function unwritten(hash: Uint8Array | undefined): Buffer {
-  if (hash !== undefined) throw privateDataError()
-  return Buffer.alloc(0)
-}
-
-function noPrivateData(): Promise<never> {
-  return handled(Promise.reject(privateDataError()))
 }

@@ -16,7 +16,8 @@ interface Waiting {
  * other ledger; only a transaction that grows too large fails as a whole.
  *
  * After a paged query, or when another chaincode may have run one, only the host knows whether the transaction may
- * still write, so writes are awaited too.
+ * still write, so writes are awaited too. The same holds after a query of private data. Private writes are always
+ * awaited, because only the host knows the collections and their members.
  */
 export class RemoteLedger implements LedgerAccess {
   private readonly send: (operations: readonly LedgerOperation[]) => void
@@ -53,38 +54,46 @@ export class RemoteLedger implements LedgerAccess {
     }
   }
 
-  getState(key: string): Promise<Uint8Array | undefined> {
-    return this.request('getState', key)
+  getState(key: string, collection?: string): Promise<Uint8Array | undefined> {
+    return this.request('getState', key, collection)
   }
 
-  getStates(keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return this.request('getStates', keys)
+  getStates(keys: readonly string[], collection?: string): Promise<readonly (Uint8Array | undefined)[]> {
+    return this.request('getStates', keys, collection)
   }
 
-  putState(key: string, value: Uint8Array): Awaitable<void> {
+  putState(key: string, value: Uint8Array, collection?: string): Awaitable<void> {
+    if (collection !== undefined) return this.request('putState', key, compact(value), collection)
     return this.write(key, value.length, 'putState', key, compact(value))
   }
 
-  deleteState(key: string): Awaitable<void> {
+  deleteState(key: string, collection?: string): Awaitable<void> {
+    if (collection !== undefined) return this.request('deleteState', key, collection)
     return this.write(key, 0, 'deleteState', key)
   }
 
-  getStateMetadata(key: string): Promise<ReadonlyMap<string, Uint8Array> | undefined> {
-    return this.request('getStateMetadata', key)
+  getStateMetadata(key: string, collection?: string): Promise<ReadonlyMap<string, Uint8Array> | undefined> {
+    return this.request('getStateMetadata', key, collection)
   }
 
-  putStateMetadata(key: string, name: string, value: Uint8Array): Awaitable<void> {
+  putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): Awaitable<void> {
+    if (collection !== undefined) return this.request('putStateMetadata', key, name, compact(value), collection)
     return this.write(key, name.length + value.length, 'putStateMetadata', key, name, compact(value))
   }
 
-  getStateByRange(start: string, end: string, page?: { size: number; bookmark: string }): Promise<QueryPage> {
-    this.awaitsWrites ||= page !== undefined
-    return this.request('getStateByRange', start, end, page)
+  getStateByRange(
+    start: string,
+    end: string,
+    page?: { size: number; bookmark: string },
+    collection?: string,
+  ): Promise<QueryPage> {
+    this.awaitsWrites ||= page !== undefined || collection !== undefined
+    return this.request('getStateByRange', start, end, page, collection)
   }
 
-  getQueryResult(query: string, page?: { size: number; bookmark: string }): Promise<QueryPage> {
-    this.awaitsWrites ||= page !== undefined
-    return this.request('getQueryResult', query, page)
+  getQueryResult(query: string, page?: { size: number; bookmark: string }, collection?: string): Promise<QueryPage> {
+    this.awaitsWrites ||= page !== undefined || collection !== undefined
+    return this.request('getQueryResult', query, page, collection)
   }
 
   getHistoryForKey(key: string): Promise<HistoryPage> {
@@ -101,6 +110,10 @@ export class RemoteLedger implements LedgerAccess {
 
   getPrivateDataHash(collection: string, key: string): Promise<Uint8Array | undefined> {
     return this.request('getPrivateDataHash', collection, key)
+  }
+
+  purgePrivateData(collection: string, key: string): Promise<void> {
+    return this.request('purgePrivateData', collection, key)
   }
 
   invokeChaincode(chaincode: string, args: readonly Uint8Array[], channel: string): Promise<ChaincodeResponse> {

@@ -399,13 +399,23 @@ describe('a chaincode server', () => {
       Type.WRITE_BATCH_STATE,
       WriteBatchState.encode({ rec: [{ type: WriteRecordType.PUT_STATE, key: 'k', collection: 'secret' }] }),
     ],
-  ])('is told that private data is not supported (message %i)', async (type, payload) => {
+  ])('passes its collection to the ledger (message %i)', async (type, payload) => {
     const { chaincode, line } = await registered()
-    const answer = run(chaincode)
+    const refuse = (...args: unknown[]): never => {
+      throw new Error(`denied: ${args.includes('secret')}`)
+    }
+    const ledger = ledgerOf({
+      getState: refuse,
+      putState: refuse,
+      deleteState: refuse,
+      getQueryResult: refuse,
+      purgePrivateData: refuse,
+    })
+    const answer = run(chaincode, 'tx1', ledger)
     const transaction = await line.next()
     const refused = await line.request(transaction, type, payload)
     expect(refused.type).toBe(Type.ERROR)
-    expect(Buffer.from(refused.payload).toString()).toContain('PRIVATE_DATA_NOT_SUPPORTED')
+    expect(Buffer.from(refused.payload).toString()).toContain('denied: true')
     line.complete(transaction)
     await answer
   })

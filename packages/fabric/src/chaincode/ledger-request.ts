@@ -11,7 +11,6 @@ import {
   GetStateMetadata,
   GetStateMultiple,
   GetStateMultipleResult,
-  implicitCollectionOwner,
   KeyModification,
   KV,
   PurgePrivateState,
@@ -47,36 +46,30 @@ const EMPTY = new Uint8Array(0)
 const HANDLERS: Readonly<Record<number, Handler>> = {
   [ChaincodeMessageType.GET_STATE]: (payload, { ledger }) => {
     const { key, collection } = GetState.decode(payload)
-    if (implicitCollectionOwner(collection) !== undefined) return then(ledger.getPrivateDataHash(collection, key), unwritten)
-    rejectPrivateData(collection)
-    return then(ledger.getState(key), (value) => value ?? EMPTY)
+    return then(ledger.getState(key, optional(collection)), (value) => value ?? EMPTY)
   },
   [ChaincodeMessageType.GET_STATE_MULTIPLE]: (payload, { ledger }) => {
     const { keys, collection } = GetStateMultiple.decode(payload)
-    rejectPrivateData(collection)
     checkBatch(keys.length)
-    return then(ledger.getStates(keys), (values) =>
+    return then(ledger.getStates(keys, optional(collection)), (values) =>
       GetStateMultipleResult.encode({ values: values.map((value) => value ?? EMPTY) }),
     )
   },
   [ChaincodeMessageType.PUT_STATE]: (payload, { ledger }) => {
     const { key, value, collection } = PutState.decode(payload)
-    rejectPrivateData(collection)
-    return then(ledger.putState(key, copy(value)), empty)
+    return then(ledger.putState(key, copy(value), optional(collection)), empty)
   },
   [ChaincodeMessageType.DEL_STATE]: (payload, { ledger }) => {
     const { key, collection } = DelState.decode(payload)
-    rejectPrivateData(collection)
-    return then(ledger.deleteState(key), empty)
+    return then(ledger.deleteState(key, optional(collection)), empty)
   },
-  [ChaincodeMessageType.PURGE_PRIVATE_DATA]: (payload) => {
-    PurgePrivateState.decode(payload)
-    throw noPrivateData()
+  [ChaincodeMessageType.PURGE_PRIVATE_DATA]: (payload, { ledger }) => {
+    const { key, collection } = PurgePrivateState.decode(payload)
+    return then(ledger.purgePrivateData(required(collection), key), empty)
   },
   [ChaincodeMessageType.GET_PRIVATE_DATA_HASH]: (payload, { ledger }) => {
     const { key, collection } = GetState.decode(payload)
-    if (collection === '') throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'collection must not be an empty string')
-    return then(ledger.getPrivateDataHash(collection, key), (hash) => hash ?? EMPTY)
+    return then(ledger.getPrivateDataHash(required(collection), key), (hash) => hash ?? EMPTY)
   },
   [ChaincodeMessageType.WRITE_BATCH_STATE]: (payload, { ledger }) => {
     const { rec } = WriteBatchState.decode(payload)
@@ -85,25 +78,26 @@ const HANDLERS: Readonly<Record<number, Handler>> = {
   },
   [ChaincodeMessageType.GET_STATE_METADATA]: (payload, { ledger }) => {
     const { key, collection } = GetStateMetadata.decode(payload)
-    rejectPrivateData(collection)
-    return then(ledger.getStateMetadata(key), (metadata) =>
+    return then(ledger.getStateMetadata(key, optional(collection)), (metadata) =>
       StateMetadataResult.encode({ entries: [...(metadata ?? [])].map(([metakey, value]) => ({ metakey, value })) }),
     )
   },
   [ChaincodeMessageType.PUT_STATE_METADATA]: (payload, { ledger }) => {
     const { key, collection, metadata } = PutStateMetadata.decode(payload)
-    rejectPrivateData(collection)
-    return then(ledger.putStateMetadata(key, metadata?.metakey ?? '', copy(metadata?.value ?? EMPTY)), empty)
+    return then(
+      ledger.putStateMetadata(key, metadata?.metakey ?? '', copy(metadata?.value ?? EMPTY), optional(collection)),
+      empty,
+    )
   },
   [ChaincodeMessageType.GET_STATE_BY_RANGE]: (payload, { ledger, chaincode }) => {
     const { startKey, endKey, collection, metadata } = GetStateByRange.decode(payload)
-    rejectPrivateData(collection)
-    return then(ledger.getStateByRange(startKey, endKey, pageOf(metadata)), (page) => statePage(page, '', chaincode))
+    return then(ledger.getStateByRange(startKey, endKey, pageOf(metadata), optional(collection)), (page) =>
+      statePage(page, '', chaincode),
+    )
   },
   [ChaincodeMessageType.GET_QUERY_RESULT]: (payload, { ledger, chaincode }) => {
     const { query, collection, metadata } = GetQueryResult.decode(payload)
-    rejectPrivateData(collection)
-    return then(ledger.getQueryResult(query, pageOf(metadata)), (page) => statePage(page, '', chaincode))
+    return then(ledger.getQueryResult(query, pageOf(metadata), optional(collection)), (page) => statePage(page, '', chaincode))
   },
   [ChaincodeMessageType.GET_HISTORY_FOR_KEY]: (payload, { ledger }) =>
     then(ledger.getHistoryForKey(GetHistoryForKey.decode(payload).key), (page) => historyPage(page, '')),
@@ -156,21 +150,14 @@ function copy(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes)
 }
 
-function rejectPrivateData(collection: string): void {
-  if (collection !== '') throw noPrivateData()
+/** In Fabric's messages an empty collection means the public state. */
+function optional(collection: string): string | undefined {
+  return collection === '' ? undefined : collection
 }
 
-/** Returns the empty value for a private key that was never written. Reading any other private key is not supported. */
-function unwritten(hash: Uint8Array | undefined): Uint8Array {
-  if (hash !== undefined) throw noPrivateData()
-  return EMPTY
-}
-
-function noPrivateData(): ChaincodeError {
-  return new ChaincodeError(
-    'PRIVATE_DATA_NOT_SUPPORTED',
-    'private data collections are not supported yet: only hashes and absent keys can be read',
-  )
+function required(collection: string): string {
+  if (collection === '') throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'collection must not be an empty string')
+  return collection
 }
 
 function checkBatch(count: number): void {
@@ -188,16 +175,15 @@ function writeEach(records: readonly WriteRecord[], from: number, ledger: Ledger
 }
 
 function write({ type, key, value, collection, metadata }: WriteRecord, ledger: LedgerAccess): Awaitable<void> {
-  rejectPrivateData(collection)
   switch (type) {
     case WriteRecordType.PUT_STATE:
-      return ledger.putState(key, copy(value))
+      return ledger.putState(key, copy(value), optional(collection))
     case WriteRecordType.DEL_STATE:
-      return ledger.deleteState(key)
+      return ledger.deleteState(key, optional(collection))
     case WriteRecordType.PUT_STATE_METADATA:
-      return ledger.putStateMetadata(key, metadata?.metakey ?? '', copy(metadata?.value ?? EMPTY))
+      return ledger.putStateMetadata(key, metadata?.metakey ?? '', copy(metadata?.value ?? EMPTY), optional(collection))
     case WriteRecordType.PURGE_PRIVATE_DATA:
-      throw noPrivateData()
+      return ledger.purgePrivateData(required(collection), key)
     default:
       throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', `unknown write type ${type}`)
   }

@@ -21,6 +21,8 @@ export class FakeLedger implements LedgerAccess {
   readonly metadata = new Map<string, Map<string, Uint8Array>>()
   /** The calls in order, each as `method argument argument`. */
   readonly calls: string[] = []
+  /** The private data collections, each a ledger of its own. Access to any other collection is denied. */
+  readonly collections = new Map<string, FakeLedger>()
   readonly events: [string, Uint8Array][] = []
   readonly open = new Set<string>()
   /** Called with each key that is read. If it returns a promise, the response waits for it. */
@@ -48,7 +50,14 @@ export class FakeLedger implements LedgerAccess {
     })
   }
 
-  getState(key: string): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+  #in(collection: string): FakeLedger {
+    const found = this.collections.get(collection)
+    if (found === undefined) throw new FakeLedgerError('PRIVATE_DATA_ACCESS_DENIED', `no access to ${collection}`)
+    return found
+  }
+
+  getState(key: string, collection?: string): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+    if (collection !== undefined) return this.#in(collection).getState(key)
     const wait = this.onGet(key)
     if (wait !== undefined) return wait.then(() => this.state.get(key))
     return this.#respond(`getState ${key}`, () => {
@@ -57,7 +66,8 @@ export class FakeLedger implements LedgerAccess {
     })
   }
 
-  getStates(keys: readonly string[]) {
+  getStates(keys: readonly string[], collection?: string): ReturnType<LedgerAccess['getStates']> {
+    if (collection !== undefined) return this.#in(collection).getStates(keys)
     return this.#respond(`getStates ${keys.join()}`, () => keys.map((key) => this.state.get(key)))
   }
 
@@ -67,30 +77,35 @@ export class FakeLedger implements LedgerAccess {
     return this.#respond(call, () => undefined)
   }
 
-  putState(key: string, value: Uint8Array): void | Promise<void> {
+  putState(key: string, value: Uint8Array, collection?: string): void | Promise<void> {
+    if (collection !== undefined) return this.#in(collection).putState(key, value)
     return this.#effect(`putState ${key}`, () => this.state.set(key, Uint8Array.from(value)))
   }
 
-  deleteState(key: string): void | Promise<void> {
+  deleteState(key: string, collection?: string): void | Promise<void> {
+    if (collection !== undefined) return this.#in(collection).deleteState(key)
     return this.#effect(`deleteState ${key}`, () => this.state.delete(key))
   }
 
-  getStateMetadata(key: string) {
+  getStateMetadata(key: string, collection?: string): ReturnType<LedgerAccess['getStateMetadata']> {
+    if (collection !== undefined) return this.#in(collection).getStateMetadata(key)
     return this.#respond(`getStateMetadata ${key}`, (): ReadonlyMap<string, Uint8Array> | undefined => this.metadata.get(key))
   }
 
-  putStateMetadata(key: string, name: string, value: Uint8Array) {
+  putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): void | Promise<void> {
+    if (collection !== undefined) return this.#in(collection).putStateMetadata(key, name, value)
     return this.#effect(`putStateMetadata ${key} ${name}`, () => {
       this.metadata.set(key, new Map([...(this.metadata.get(key) ?? []), [name, Uint8Array.from(value)]]))
     })
   }
 
-  getStateByRange(start: string, end: string, page?: { size: number; bookmark: string }) {
+  getStateByRange(start: string, end: string, page?: { size: number; bookmark: string }, collection?: string) {
     const asked = page === undefined ? '' : ` ${page.size} ${page.bookmark}`
+    const { state } = collection === undefined ? this : this.#in(collection)
     return this.#respond(`getStateByRange ${start} ${end}${asked}`, (): QueryPage => {
       const from = page?.bookmark || start
-      const keys = [...this.state.keys()].filter((key) => key >= from && (end === '' || key < end)).sort()
-      const found = keys.map((key) => ({ key, value: this.state.get(key)! }))
+      const keys = [...state.keys()].filter((key) => key >= from && (end === '' || key < end)).sort()
+      const found = keys.map((key) => ({ key, value: state.get(key)! }))
       if (page === undefined) return this.#page(found)
       const results = found.slice(0, page.size)
       return {
@@ -101,7 +116,8 @@ export class FakeLedger implements LedgerAccess {
     })
   }
 
-  getQueryResult(query: string) {
+  getQueryResult(query: string, _page?: unknown, collection?: string): QueryPage | Promise<QueryPage> {
+    if (collection !== undefined) return this.#in(collection).getQueryResult(query)
     return this.#respond(`getQueryResult ${query}`, (): QueryPage => {
       throw new FakeLedgerError('CHAINCODE_QUERY_NOT_SUPPORTED', 'no rich queries here')
     })
@@ -134,6 +150,11 @@ export class FakeLedger implements LedgerAccess {
 
   getPrivateDataHash(collection: string, key: string) {
     return this.#respond(`getPrivateDataHash ${collection} ${key}`, (): Uint8Array | undefined => new Uint8Array(32).fill(5))
+  }
+
+  purgePrivateData(collection: string, key: string) {
+    const { state } = this.#in(collection)
+    return this.#effect(`purgePrivateData ${collection} ${key}`, () => state.delete(key))
   }
 
   invokeChaincode(chaincode: string, args: readonly Uint8Array[], channel: string) {

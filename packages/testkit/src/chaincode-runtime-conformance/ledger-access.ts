@@ -53,6 +53,24 @@ export const ledgerTests: Record<string, (harness: Harness) => Promise<void>> = 
     assert.ok(ledger.calls.includes('invokeChaincode other x,y elsewhere'))
   }),
 
+  'passes private reads, writes and queries to their collection': onBothLedgers(async (harness, ledger) => {
+    const specimen = await harness.load()
+    const secrets = new FakeLedger({ a1: 'p', a2: 'q', b1: 'r', b2: 's', c1: 't' })
+    ledger.collections.set('secrets', secrets)
+    assert.equal(text((await harness.invoke(specimen, ['privateKeys', 'secrets'], ledger)).payload), 'A')
+    assert.ok(ledger.calls.includes('purgePrivateData secrets b1'))
+    const { payload } = await harness.invoke(specimen, ['privateRange', 'secrets', '', ''], ledger)
+    assert.deepEqual(JSON.parse(text(payload)), ['a1=p', 'b2=s', 'c1=t', 'new=p'])
+    await harness.invoke(specimen, ['privateQuery', 'secrets', '{}'], ledger)
+    assert.equal(secrets.calls.at(-1), 'getQueryResult {}')
+    assert.deepEqual([...ledger.state.keys(), ...ledger.metadata.keys()], Object.keys(LETTERS))
+  }),
+
+  'lets the chaincode catch a denied private write': onBothLedgers(async (harness, ledger) => {
+    const { payload } = await harness.invoke(await harness.load(), ['privateRefused', 'theirs'], ledger)
+    assert.match(text(payload), /^caught: .*no access to theirs/)
+  }),
+
   'delivers a ledger error to the chaincode with its code': onBothLedgers(async (harness, ledger) => {
     const { payload } = await harness.invoke(await harness.load(), ['refused', 'refused key'], ledger)
     assert.deepEqual(JSON.parse(text(payload)), ['CHAINCODE_BAD_KEY', 'refused key is not a valid key', true])

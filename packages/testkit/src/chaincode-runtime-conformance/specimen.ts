@@ -27,6 +27,14 @@ interface Stub {
   getQueryResult(query: string): Promise<Query>
   getHistoryForKey(key: string): Promise<Query>
   getPrivateDataHash(collection: string, key: string): Promise<Uint8Array>
+  getPrivateData(collection: string, key: string): Promise<Uint8Array>
+  putPrivateData(collection: string, key: string, value: Uint8Array): Promise<void>
+  deletePrivateData(collection: string, key: string): Promise<void>
+  purgePrivateData(collection: string, key: string): Promise<void>
+  setPrivateDataValidationParameter(collection: string, key: string, policy: Uint8Array): Promise<void>
+  getPrivateDataValidationParameter(collection: string, key: string): Promise<Uint8Array | undefined>
+  getPrivateDataByRange(collection: string, start: string, end: string): AsyncIterable<{ key: string; value: Uint8Array }>
+  getPrivateDataQueryResult(collection: string, query: string): Promise<unknown>
   invokeChaincode(
     name: string,
     args: string[],
@@ -161,6 +169,23 @@ const handlers: Readonly<Record<string, Handler>> = {
   },
   policyAsText: async (stub, [key]) => String(await stub.getStateValidationParameter(key!)),
   hash: async (stub, [collection, key]) => stub.getPrivateDataHash(collection!, key!),
+  privateKeys: async (stub, [collection]) => {
+    await stub.putPrivateData(collection!, 'new', await stub.getPrivateData(collection!, 'a1'))
+    await stub.deletePrivateData(collection!, 'a2')
+    await stub.purgePrivateData(collection!, 'b1')
+    await stub.setPrivateDataValidationParameter(collection!, 'b2', Uint8Array.of(65))
+    return stub.getPrivateDataValidationParameter(collection!, 'b2')
+  },
+  privateRange: async (stub, [collection, start, end]) => {
+    const found: string[] = []
+    for await (const { key, value } of stub.getPrivateDataByRange(collection!, start!, end!)) found.push(`${key}=${text(value)}`)
+    return json(found)
+  },
+  privateQuery: async (stub, [collection, query]) => {
+    await stub.getPrivateDataQueryResult(collection!, query!)
+  },
+  privateRefused: (stub, [collection]) =>
+    stub.putPrivateData(collection!, 'k', Uint8Array.of(1)).catch((error: Error) => `caught: ${error.message}`),
   call: async (stub, [name, channel, ...args]) => {
     const { status, message, payload } = await stub.invokeChaincode(name!, args, channel!)
     return json([status, message, text(payload)])

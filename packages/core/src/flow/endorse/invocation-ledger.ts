@@ -48,43 +48,45 @@ export class InvocationLedger implements LedgerAccess {
     this.cursors.clear()
   }
 
-  getState(key: string): Awaitable<Uint8Array | undefined> {
-    this.check()
+  getState(key: string, collection?: string): Awaitable<Uint8Array | undefined> {
+    if (collection?.startsWith('_implicit_org_'))
+      return andThen(this.getPrivateDataHash(collection, key), (hash) => void (hash && this.check(collection)))
+    this.check(collection)
     return this.simulator.getState(this.namespace, key)
   }
 
-  getStates(keys: readonly string[]): Awaitable<readonly (Uint8Array | undefined)[]> {
-    this.check()
+  getStates(keys: readonly string[], collection?: string): Awaitable<readonly (Uint8Array | undefined)[]> {
+    this.check(collection)
     return this.simulator.getStates(this.namespace, keys)
   }
 
-  putState(key: string, value: Uint8Array): void {
-    this.check()
+  putState(key: string, value: Uint8Array, collection?: string): void {
+    this.check(collection)
     this.simulator.putState(this.namespace, key, value)
   }
 
-  deleteState(key: string): void {
-    this.check()
+  deleteState(key: string, collection?: string): void {
+    this.check(collection)
     this.simulator.deleteState(this.namespace, key)
   }
 
-  getStateMetadata(key: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined> {
-    this.check()
+  getStateMetadata(key: string, collection?: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined> {
+    this.check(collection)
     return this.simulator.getStateMetadata(this.namespace, key)
   }
 
-  putStateMetadata(key: string, name: string, value: Uint8Array): void {
-    this.check()
+  putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): void {
+    this.check(collection)
     this.simulator.putStateMetadata(this.namespace, key, new Map([[name, value]]))
   }
 
-  getStateByRange(start: string, end: string, page?: Page): Awaitable<QueryPage> {
-    this.check()
+  getStateByRange(start: string, end: string, page?: Page, collection?: string): Awaitable<QueryPage> {
+    this.check(collection)
     return this.open(this.simulator.range(this.namespace, start, end, page))
   }
 
-  getQueryResult(query: string, page?: Page): Awaitable<QueryPage> {
-    this.check()
+  getQueryResult(query: string, page?: Page, collection?: string): Awaitable<QueryPage> {
+    this.check(collection)
     return this.open(this.simulator.query(this.namespace, query, page))
   }
 
@@ -117,6 +119,10 @@ export class InvocationLedger implements LedgerAccess {
   getPrivateDataHash(collection: string, key: string): Awaitable<Uint8Array | undefined> {
     this.check()
     return this.simulator.getPrivateDataHash(this.namespace, collection, key)
+  }
+
+  purgePrivateData(collection: string, _key: string): void {
+    this.check(collection)
   }
 
   invokeChaincode(chaincode: string, args: readonly Uint8Array[], channel: string): Awaitable<ChaincodeResponse> {
@@ -173,7 +179,9 @@ export class InvocationLedger implements LedgerAccess {
     else cursor.return?.().catch(() => {})
   }
 
-  private check(): void {
+  private check(collection?: string): void {
+    if (collection !== undefined)
+      throw new ChaincodeError('PRIVATE_DATA_NOT_SUPPORTED', 'private data collections are not supported yet')
     if (this.ended) throw new ChaincodeError('CHAINCODE_INVOCATION_ENDED', 'the stub was used after its invocation had ended')
   }
 }

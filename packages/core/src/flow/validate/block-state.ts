@@ -1,5 +1,5 @@
 import type { KVWrite } from '../../model/messages/kv-rwset.ts'
-import { hashedNamespace } from '../../model/namespace.ts'
+import { hashedNamespace, isLocalNamespace } from '../../model/namespace.ts'
 import { SMALL_METADATA_BYTES } from '../../model/protocol-limits.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
 import type { Namespace, StateReader, VersionedValue } from '../../ports/state-db.ts'
@@ -10,9 +10,12 @@ export function keyOfHash(keyHash: Uint8Array): string {
   return Buffer.from(keyHash.buffer, keyHash.byteOffset, keyHash.byteLength).toString('hex')
 }
 
-/** Whether a namespace in a read-write set can name a chaincode's public state; U+0000 is reserved for hashed collections. */
+/**
+ * Whether a namespace in a read-write set can name a chaincode's public state. Any other reads as empty: validation must
+ * not depend on which private values a peer has.
+ */
 export function isPublicNamespace(namespace: string): boolean {
-  return !namespace.includes('\u0000')
+  return !namespace.includes('\u0000') && !isLocalNamespace(namespace)
 }
 
 /** The number of keys read in one call. Their values are in memory at the same time. */

@@ -319,6 +319,7 @@ const LEDGER_METHODS: ReadonlySet<string> = new Set<keyof LedgerAccess>([
   'queryNext',
   'queryClose',
   'getPrivateDataHash',
+  'purgePrivateData',
   'invokeChaincode',
   'setEvent',
 ])
