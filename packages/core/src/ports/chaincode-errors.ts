@@ -34,7 +34,12 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
   CHAINCODE_CRASHED: {
     duty: 'fix-chaincode',
     meaning:
-      'The worker of the chaincode terminated: it exited, ran out of memory, or threw outside an invocation. The worker is restarted.',
+      'The invocation exited its worker or process, exhausted its memory, or threw from a callback. A worker or process that has ended is restarted.',
+  },
+  CHAINCODE_INTERRUPTED: {
+    duty: 'retry',
+    meaning:
+      'The worker or process of the chaincode ended while it was running several invocations, and this one is not known to be the cause. Nothing was endorsed.',
   },
   CHAINCODE_BAD_RESPONSE: {
     duty: 'fix-chaincode',
@@ -106,3 +111,9 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
   },
   CHAINCODE_INVOCATION_ENDED: { duty: 'fix-chaincode', meaning: 'The stub was used after its invocation had ended.' },
 }) {}
+
+/** The error for the bystanders of a crash. It omits the cause, which may contain another caller's data. */
+export function interrupted(chaincode: string): ChaincodeError {
+  const message = `chaincode ${chaincode} was restarted while it was running this invocation; try again`
+  return new ChaincodeError('CHAINCODE_INTERRUPTED', message, { chaincode })
+}

@@ -276,7 +276,7 @@ describe('a chaincode server', () => {
       abort.abort(new ChaincodeError('CHAINCODE_TIMEOUT', 'too late'))
       await expect(answer).rejects.toMatchObject({ code: 'CHAINCODE_TIMEOUT' })
     }
-    await expect(beside).rejects.toMatchObject({ code: 'CHAINCODE_CRASHED' })
+    await expect(beside).rejects.toMatchObject({ code: 'CHAINCODE_INTERRUPTED' })
     await recovers(chaincode)
   })
 

@@ -1,18 +1,15 @@
+import type { ProtocolLimits } from '@heddle/core/plugin'
+
 /** The limits that a peer applies to a chaincode process. */
-export interface ChaincodeLimits {
-  /** Maximum number of concurrent transactions. Default: 2,500, the same as the peer's limit. */
-  readonly concurrent: number
+export interface ChaincodeLimits extends ProtocolLimits {
   /** Maximum message size in bytes. Default: 100 MiB, as in Fabric. */
   readonly messageBytes: number
-  /** Maximum number of unanswered requests per transaction. A shim sends one at a time. */
-  readonly pendingRequests: number
-  /** Maximum number of timed-out transactions that the chaincode has not completed. Beyond it, the connection is closed. */
-  readonly abandoned: number
   /** Interval between keepalive pings on an idle connection, in milliseconds. */
   readonly keepalive: number
 }
 
 export const DEFAULT_CHAINCODE_LIMITS: ChaincodeLimits = Object.freeze({
+  // The same as the peer's limit.
   concurrent: 2500,
   messageBytes: 100 * 1024 * 1024,
   pendingRequests: 64,
@@ -23,9 +20,6 @@ export const DEFAULT_CHAINCODE_LIMITS: ChaincodeLimits = Object.freeze({
 
 /** How long a keepalive ping may go unanswered. */
 export const KEEPALIVE_TIMEOUT_MS = 20_000
-
-/** Maximum number of records in a write batch or multi-key read, as announced to newer shims. Matches Fabric's defaults. */
-export const MAX_BATCH_RECORDS = 1000
 
 /** How long an invocation waits for a chaincode to register. Matches Fabric's default dial timeout. */
 export const REGISTRATION_WAIT_MS = 3000

@@ -1,9 +1,8 @@
-import { ChaincodeError, type ChaincodeListener, type Clock, type Logger } from '@heddle/core/plugin'
+import { ChaincodeError, ChaincodeHandler, type ChaincodeListener, type Clock, type Logger } from '@heddle/core/plugin'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
 import { GrpcServer } from '../grpc/server.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { isLoopback } from '../tls/listener-tls.ts'
-import { ChaincodeHandler } from './chaincode-handler.ts'
 import { type ChaincodeLimits, REGISTRATION_TIMEOUT_MS } from './limits.ts'
 import type { HandlerOwner } from './registered-chaincode.ts'
 

@@ -1,6 +1,6 @@
+import type { ChaincodeHandler } from '@heddle/core/plugin'
 import { ChaincodeError, type Invocation, type LedgerAccess, manualClock } from '@heddle/core/plugin'
 import { expect, it } from 'vitest'
-import type { ChaincodeHandler } from './chaincode-handler.ts'
 import { RegisteredChaincode } from './registered-chaincode.ts'
 
 const clock = manualClock()

@@ -1,5 +1,6 @@
 import {
   ChaincodeError,
+  type ChaincodeHandler,
   type ChaincodeInstance,
   type ChaincodeResponse,
   type Clock,
@@ -7,7 +8,6 @@ import {
   type LedgerAccess,
   type Timer,
 } from '@heddle/core/plugin'
-import type { ChaincodeHandler } from './chaincode-handler.ts'
 
 /** The view that a listener or server connection has of a chaincode. */
 export interface HandlerOwner {

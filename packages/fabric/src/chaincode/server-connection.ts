@@ -2,6 +2,7 @@ import {
   backoffDelay,
   type ChaincodeConnection,
   ChaincodeError,
+  ChaincodeHandler,
   type Clock,
   type Logger,
   type Random,
@@ -10,7 +11,6 @@ import {
 } from '@heddle/core/plugin'
 import { GrpcClientStream } from '../grpc/client-stream.ts'
 import { type GrpcStatus, Status } from '../grpc/status.ts'
-import { ChaincodeHandler } from './chaincode-handler.ts'
 import { type ChaincodeLimits, INITIAL_BACKOFF_MS, KEEPALIVE_TIMEOUT_MS, MAX_BACKOFF_MS } from './limits.ts'
 import type { HandlerOwner } from './registered-chaincode.ts'
 

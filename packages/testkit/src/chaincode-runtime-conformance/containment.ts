@@ -64,10 +64,13 @@ export const containmentTests: Record<string, (harness: Harness) => Promise<void
     const other = await harness.start(specimen, 'hangs')
     const { outcome } = await harness.start(specimen, 'exits')
     await harness.settled(errorCode(outcome), 'the chaincode to exit')
-    // The other invocation either crashed too, or ran elsewhere and continues until its timeout.
+    // The other invocation either was interrupted, or ran elsewhere and continues until its timeout.
     other.abort.abort(timeoutError())
     const code = await harness.settled(errorCode(other.outcome), 'the other invocation to settle')
-    assert.ok(code === 'CHAINCODE_CRASHED' || code === 'CHAINCODE_TIMEOUT', `code ${String(code)}`)
+    assert.ok(
+      code === 'CHAINCODE_INTERRUPTED' || code === 'CHAINCODE_CRASHED' || code === 'CHAINCODE_TIMEOUT',
+      `code ${String(code)}`,
+    )
     await assertAlive(harness, specimen)
   },
 

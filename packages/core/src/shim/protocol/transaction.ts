@@ -1,5 +1,6 @@
-import { ChaincodeMessage, ChaincodeMessageType, HeddleError, Response } from '@heddle/core/model'
-import { ChaincodeError, type ChaincodeResponse } from '@heddle/core/plugin'
+import { ChaincodeMessage, ChaincodeMessageType, HeddleError, Response } from '../../model/index.ts'
+import type { ChaincodeResponse } from '../../ports/chaincode.ts'
+import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import { handleLedgerRequest, type RequestContext } from './ledger-request.ts'
 import { typeName } from './message-types.ts'
 

@@ -1,5 +1,5 @@
-import { ChaincodeInput, ChaincodeMessage, ChaincodeMessageType } from '@heddle/core/model'
-import type { Invocation } from '@heddle/core/plugin'
+import { ChaincodeInput, ChaincodeMessage, ChaincodeMessageType } from '../../model/index.ts'
+import type { Invocation } from '../../ports/chaincode.ts'
 
 /** The protobuf tag of `ChaincodeMessage.proposal`: field 5, length-delimited. */
 const PROPOSAL_TAG = 0x2a

@@ -1,4 +1,4 @@
-import { ChaincodeMessageType } from '@heddle/core/model'
+import { ChaincodeMessageType } from '../../model/index.ts'
 
 const NAMES = new Map<number, string>(Object.entries(ChaincodeMessageType).map(([name, type]) => [type, name]))
 

@@ -26,8 +26,10 @@ import {
   WriteBatchState,
   WriteRecord,
   WriteRecordType,
-} from '@heddle/core/model'
-import { type Awaitable, ChaincodeError, type HistoryPage, type LedgerAccess, type QueryPage } from '@heddle/core/plugin'
+} from '../../model/index.ts'
+import type { HistoryPage, LedgerAccess, QueryPage } from '../../ports/chaincode.ts'
+import { ChaincodeError } from '../../ports/chaincode-errors.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
 import { MAX_BATCH_RECORDS } from './limits.ts'
 
 /** The transaction on whose behalf a ledger request is made. */

@@ -1,4 +1,4 @@
-/** One end of a bidirectional message stream to a chaincode. The underlying gRPC call may be outbound or inbound. */
+/** One end of a bidirectional message stream to a chaincode. It may be a gRPC call, a pipe, or in memory. */
 export interface MessageStream {
   /** Sends a message. Returns false under back-pressure; the caller should then wait for `drained`. */
   send(message: Uint8Array): boolean

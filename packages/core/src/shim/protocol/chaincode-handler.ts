@@ -1,3 +1,4 @@
+import { InFlightMap } from '../../concurrency/in-flight.ts'
 import {
   ChaincodeAdditionalParams,
   ChaincodeID,
@@ -5,20 +6,28 @@ import {
   ChaincodeMessageType,
   DecodeError,
   HeddleError,
-} from '@heddle/core/model'
-import { ChaincodeError, type ChaincodeResponse, InFlightMap, type Invocation, type LedgerAccess } from '@heddle/core/plugin'
+} from '../../model/index.ts'
+import type { ChaincodeResponse, Invocation, LedgerAccess } from '../../ports/chaincode.ts'
+import { ChaincodeError, interrupted } from '../../ports/chaincode-errors.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
 import { isLedgerRequest } from './ledger-request.ts'
-import { type ChaincodeLimits, MAX_BATCH_RECORDS } from './limits.ts'
+import { MAX_BATCH_RECORDS, type ProtocolLimits } from './limits.ts'
 import type { MessageStream } from './message-stream.ts'
 import { typeName } from './message-types.ts'
 import { Transaction } from './transaction.ts'
 import { transactionMessage } from './transaction-message.ts'
 
+/** The dependencies of a {@link ChaincodeHandler}. */
 export interface ChaincodeHandlerDeps {
   /** The chaincode name, used in error messages. */
   readonly chaincode: string
   readonly stream: MessageStream
-  readonly limits: ChaincodeLimits
+  readonly limits: ProtocolLimits
+  /**
+   * Detects endless loops in a chaincode that echoes KEEPALIVE. After a transaction has timed out, the handler sends
+   * one, and closes unless the echo arrives within `grace` milliseconds.
+   */
+  readonly heartbeat?: { readonly clock: Clock; readonly grace: number }
   /** Returns the reason to reject a registration under this ID, or undefined to accept it. */
   rejectionReason(id: string): string | undefined
   /** Called when the chaincode has registered and accepts transactions. */
@@ -40,6 +49,9 @@ export class ChaincodeHandler {
   private readonly deps: ChaincodeHandlerDeps
   private readonly transactions = new InFlightMap<string, Transaction>()
   private abandoned = 0
+  /** The latest transaction, if no other has been in flight at the same time. */
+  private alone: Transaction | undefined
+  private heartbeatTimer: Timer | undefined
   /** Whether the chaincode ever registered. */
   wasReady = false
   private state: 'created' | 'ready' | 'ended' = 'created'
@@ -55,11 +67,11 @@ export class ChaincodeHandler {
    *
    * @throws ChaincodeError CHAINCODE_OVERLOADED, CHAINCODE_UNREACHABLE, or any error of the invocation
    */
-  invoke(invocation: Invocation, ledger: LedgerAccess, signal: AbortSignal): Promise<ChaincodeResponse> {
+  invoke(invocation: Invocation, ledger: LedgerAccess, signal?: AbortSignal): Promise<ChaincodeResponse> {
     const { chaincode, limits, stream } = this.deps
     if (this.state !== 'ready')
       return Promise.reject(this.reason ?? new ChaincodeError('CHAINCODE_UNREACHABLE', `chaincode ${chaincode} is not connected`))
-    if (signal.aborted) return Promise.reject(signal.reason)
+    if (signal?.aborted) return Promise.reject(signal.reason)
     const { txId, channelId } = invocation
     const key = keyOf(channelId, txId)
     if (this.transactions.has(key)) {
@@ -71,19 +83,20 @@ export class ChaincodeHandler {
       return Promise.reject(new ChaincodeError('CHAINCODE_OVERLOADED', message, { chaincode, limit: limits.concurrent }))
     }
     return new Promise((resolve, reject) => {
-      const onAbort = (): void => this.abandon(key, transaction, signal.reason)
+      const onAbort = (): void => this.abandon(key, transaction, signal?.reason)
       const settle =
         <T>(then: (value: T) => void) =>
         (value: T): void => {
-          signal.removeEventListener('abort', onAbort)
+          signal?.removeEventListener('abort', onAbort)
           then(value)
         }
       const transaction: Transaction = new Transaction(
         { ledger, chaincode: invocation.chaincode, txId, channelId },
         { resolve: settle(resolve), reject: settle(reject), send: (message) => this.send(message) },
       )
-      signal.addEventListener('abort', onAbort, { once: true })
+      signal?.addEventListener('abort', onAbort, { once: true })
       if (this.transactions.size === 0) stream.hold?.(true)
+      this.alone = this.transactions.size === 0 ? transaction : undefined
       this.transactions.set(key, transaction)
       try {
         // Back-pressure is ignored here because the transaction limit bounds what is buffered.
@@ -105,19 +118,24 @@ export class ChaincodeHandler {
       this.protocolViolation('a malformed message', cause)
       return
     }
-    if (message.type === ChaincodeMessageType.KEEPALIVE) return
-    if (this.state === 'created') this.register(message)
+    if (message.type === ChaincodeMessageType.KEEPALIVE) this.cancelHeartbeat()
+    else if (this.state === 'created') this.register(message)
     else this.handleMessage(message)
   }
 
-  /** Closes the stream. In-flight transactions fail with the reason. */
+  /**
+   * Closes the stream. In-flight transactions fail with the reason. A crash is blamed on a transaction only if it ran
+   * alone; otherwise they all fail with CHAINCODE_INTERRUPTED.
+   */
   end(reason: ChaincodeError): void {
     if (this.state === 'ended') return
     this.state = 'ended'
     this.reason = reason
     const transactions = this.transactions.values()
     this.transactions.clear()
-    for (const transaction of transactions) transaction.fail(reason)
+    this.cancelHeartbeat()
+    const shared = reason.code === 'CHAINCODE_CRASHED' ? interrupted(this.deps.chaincode) : reason
+    for (const transaction of transactions) transaction.fail(transaction === this.alone ? reason : shared)
     this.deps.stream.end(reason)
     this.deps.ended(reason)
   }
@@ -177,6 +195,7 @@ export class ChaincodeHandler {
 
   private remove(key: string): void {
     this.transactions.delete(key)
+    this.alone = undefined
     if (this.transactions.size === 0) this.deps.stream.hold?.(false)
   }
 
@@ -189,7 +208,22 @@ export class ChaincodeHandler {
     if (++this.abandoned > limits.abandoned) {
       const message = `chaincode ${chaincode} left more than ${limits.abandoned} transactions unanswered; its connection was closed`
       this.end(new ChaincodeError('CHAINCODE_CRASHED', message, { chaincode }))
-    }
+    } else this.sendHeartbeat()
+  }
+
+  private sendHeartbeat(): void {
+    const { chaincode, heartbeat } = this.deps
+    if (heartbeat === undefined || this.heartbeatTimer !== undefined) return
+    this.heartbeatTimer = heartbeat.clock.setTimer(heartbeat.grace, () => {
+      const message = `the process of chaincode ${chaincode} was in an endless loop and was terminated`
+      this.end(new ChaincodeError('CHAINCODE_CRASHED', message, { chaincode }))
+    })
+    this.send(ChaincodeMessage.encode({ type: ChaincodeMessageType.KEEPALIVE }))
+  }
+
+  private cancelHeartbeat(): void {
+    this.heartbeatTimer?.cancel()
+    this.heartbeatTimer = undefined
   }
 
   /** Sends a message. Under back-pressure, stops reading until the stream drains, so that the send buffer stays bounded. */
