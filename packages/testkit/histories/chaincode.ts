@@ -24,8 +24,9 @@ async function pages(next: (bookmark: string) => QueryPromise<PageResult, KeyVal
     for (let each = await iterator.next(); !each.done; each = await iterator.next())
       page.push([each.value.key, show(each.value.value)])
     await iterator.close()
-    bookmark = metadata.bookmark
-    seen.push([page, metadata.fetchedRecordsCount, bookmark])
+    seen.push([page, metadata.fetchedRecordsCount, metadata.bookmark])
+    // A range ends with an empty bookmark, and a rich query with an empty page.
+    bookmark = page.length === 0 ? '' : metadata.bookmark
   } while (bookmark !== '' && seen.length < MAX_PAGES)
   return seen
 }

@@ -296,7 +296,7 @@ class Run {
           if (!Array.isArray(seen)) return false
           const pages = seen as (readonly [readonly Seen[], number, string])[]
           const isPage = ([page, count]: (typeof pages)[number], i: number): boolean =>
-            page.length === count && (i === pages.length - 1 ? count <= Number(second) : count === Number(second))
+            page.length === count && ((pages[i + 1]?.[1] ?? 0) === 0 ? count <= Number(second) : count === Number(second))
           const all = pages.flatMap(([page]) => page)
           if (pages.length < MAX_PAGES || !Array.isArray(found)) return pages.every(isPage) && matches(found, all)
           return pages.every(isPage) && matches(found.slice(0, all.length), all)

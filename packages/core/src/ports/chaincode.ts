@@ -34,7 +34,7 @@ export interface Invocation {
   readonly decorations: ReadonlyMap<string, Uint8Array>
 }
 
-/** The number of records in a page, and the bookmark of the next page (empty after the last page). */
+/** The number of records in a page, and the bookmark of the next page. The last page of a range has an empty bookmark. */
 export interface StateQueryMetadata {
   readonly fetchedRecordsCount: number
   readonly bookmark: string

@@ -41,10 +41,29 @@ export interface StateIterator {
 /** Iterates over the results of a rich query. */
 export interface StateQueryIterator extends StateIterator {
   /**
-   * For a paginated query, returns the bookmark of the next page, or an empty string after the last. It is called after
-   * the page has been read.
+   * For a paginated query, returns the bookmark of the next page. It is called after the page has been read. As in
+   * CouchDB, the last page has a bookmark too, which yields an empty page and the same bookmark.
    */
   bookmark?(): Awaitable<string>
+  /** Returns how the results so far were found. */
+  statistics?(): Awaitable<QueryStatistics>
+}
+
+/** How a rich query was run. */
+export interface QueryStatistics {
+  /** The name of the index that was used, if any. */
+  readonly index: string | undefined
+  /** The number of values that were read from the store. */
+  readonly examined: number
+}
+
+/** An index on fields of the JSON values in a namespace. An index changes the cost of a query, but never its results. */
+export interface IndexDefinition {
+  readonly name: string
+  /** CouchDB's design document, without `_design/`. A query's `use_index` refers to it. */
+  readonly designDocument?: string | undefined
+  /** Dotted field names, such as `address.city`, with the most significant first. A backslash escapes a dot. */
+  readonly fields: readonly string[]
 }
 
 /** Read access to the world state. */
@@ -105,6 +124,11 @@ export interface StateDB extends StateReader {
    * data has expired or was purged, one call at a time, while reads and commits go on. Omit it if no such values remain.
    */
   erase?(namespaces: readonly Namespace[]): Promise<void>
+  /**
+   * Replaces the indexes of a namespace, and resolves when they are built. Commits and queries continue meanwhile. The
+   * peer calls it after each start and each change of a chaincode, so indexes that exist already must be kept.
+   */
+  setIndexes?(namespace: Namespace, indexes: readonly IndexDefinition[]): Promise<void>
   /** Yields every entry, ordered by namespace and then by key. It is used for state hashes, snapshots and audits. */
   entries(): AsyncIterable<StateWrite & { value: Uint8Array }>
 }

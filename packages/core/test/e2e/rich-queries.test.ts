@@ -43,7 +43,9 @@ describe('rich queries in chaincode', () => {
   it('support pagination', async () => {
     const first = await ask('page', ofAnn, '2', '')
     expect(first).toMatchObject({ keys: ['a4', 'a1'], count: 2 })
-    expect(await ask('page', ofAnn, '2', first.bookmark)).toEqual({ keys: ['a3'], bookmark: '', count: 1 })
+    const last = await ask('page', ofAnn, '2', first.bookmark)
+    expect(last).toMatchObject({ keys: ['a3'], count: 1 })
+    expect(await ask('page', ofAnn, '2', last.bookmark)).toEqual({ keys: [], bookmark: last.bookmark, count: 0 })
   })
 
   it('report why they are invalid', async () => {

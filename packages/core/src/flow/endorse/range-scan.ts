@@ -9,7 +9,7 @@ import { kvRead } from './read-write-set.ts'
 export interface Batch {
   readonly results: readonly KeyedValue[]
   readonly more: boolean
-  /** For a paged query, the start of the next page; empty at the end. */
+  /** For a paged query, the start of the next page; empty at the end of a range. */
   readonly bookmark?: string
 }
 
@@ -82,11 +82,9 @@ class PagedScan implements Scan {
   next(): Awaitable<Batch> {
     return andThen(take(this.iterator, this.size), (results) => {
       for (const result of results) this.observe(result)
-      if (results.length < this.size) {
-        this.observe(undefined)
-        return { results, more: false, bookmark: '' }
-      }
+      if (results.length < this.size) this.observe(undefined)
       if (this.bookmark !== undefined) return andThen(this.bookmark(), (bookmark) => ({ results, more: false, bookmark }))
+      if (results.length < this.size) return { results, more: false, bookmark: '' }
       return andThen(this.iterator.next(1), ([following]) => ({ results, more: false, bookmark: following?.key ?? '' }))
     })
   }

@@ -159,7 +159,7 @@ export class LevelStateDB implements StateDB {
       },
       query: (namespace, query, page) => {
         check()
-        return openJsonQuery(snapshot, namespace, query, page?.bookmark)
+        return openJsonQuery({ range: (start) => snapshot.range(namespace, start, '') }, query, page)
       },
       release: () => {
         if (released) return
@@ -170,9 +170,9 @@ export class LevelStateDB implements StateDB {
     return snapshot
   }
 
-  query(namespace: string, query: string, page?: { readonly bookmark: string }): StateQueryIterator {
+  query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
     const snapshot = this.snapshot()
-    return openJsonQuery(snapshot, namespace, query, page?.bookmark, () => void snapshot.release())
+    return openJsonQuery({ range: (start) => snapshot.range(namespace, start, ''), close: () => snapshot.release() }, query, page)
   }
 
   async commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {

@@ -114,9 +114,9 @@ export class MemoryStateDB implements StateDB {
     }
   }
 
-  query(namespace: string, query: string, page?: { readonly bookmark: string }): StateQueryIterator {
+  query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
     const snapshot = this.snapshot()
-    return openJsonQuery(snapshot, namespace, query, page?.bookmark, () => snapshot.release())
+    return openJsonQuery({ range: (start) => snapshot.range(namespace, start, ''), close: () => snapshot.release() }, query, page)
   }
 
   snapshot(): MemorySnapshot {
@@ -307,9 +307,9 @@ class MemorySnapshot implements StateSnapshot {
     }
   }
 
-  query(namespace: string, query: string, page?: { readonly bookmark: string }): StateQueryIterator {
+  query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
     this.#check()
-    return openJsonQuery(this, namespace, query, page?.bookmark)
+    return openJsonQuery({ range: (start) => this.range(namespace, start, '') }, query, page)
   }
 
   release(): void {

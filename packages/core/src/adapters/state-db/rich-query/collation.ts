@@ -2,9 +2,10 @@ import { isObject, type Json, sortedKeys } from './json.ts'
 
 // CouchDB sorts strings by the Unicode root collation, which English uses unchanged. The locale is explicit because the
 // default depends on the machine, and endorsers must agree.
-const text = new Intl.Collator('en')
+let text: Intl.Collator | undefined
 
-function rank(value: Json): number {
+/** Returns the position of a value's type in the collation order. */
+export function rank(value: Json): number {
   if (value === null) return 0
   if (value === false) return 1
   if (value === true) return 2
@@ -13,7 +14,10 @@ function rank(value: Json): number {
   return isObject(value) ? 6 : 5
 }
 
-const compareText = (a: string, b: string): number => (a === b ? 0 : text.compare(a, b))
+function compareText(a: string, b: string): number {
+  text ??= new Intl.Collator('en')
+  return a === b ? 0 : text.compare(a, b)
+}
 
 /**
  * Compares two JSON values in CouchDB's collation order: null, false, true, numbers, strings, arrays, objects. Arrays
@@ -23,7 +27,7 @@ export function compareJson(a: Json, b: Json): number {
   const kind = rank(a)
   const difference = kind - rank(b)
   if (difference !== 0) return difference
-  if (kind === 3) return (a as number) - (b as number)
+  if (kind === 3) return a === b ? 0 : (a as number) - (b as number)
   if (kind === 4) return compareText(a as string, b as string)
   if (Array.isArray(a) && Array.isArray(b)) {
     for (let i = 0; i < a.length && i < b.length; i++) {

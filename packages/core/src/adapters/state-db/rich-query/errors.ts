@@ -7,10 +7,6 @@ export class QueryError extends errorFamily('QueryError', {
     meaning: 'The state database cannot parse a rich query. The message gives the details.',
   },
   QUERY_BAD_BOOKMARK: { duty: 'fix-input', meaning: 'The bookmark of a rich query does not come from a page of the same query.' },
-  QUERY_SORT_TOO_LARGE: {
-    duty: 'fix-chaincode',
-    meaning: 'A rich query has too many results to sort. Narrow its selector, or remove the sort and use pagination.',
-  },
 }) {}
 
 export function malformed(message: string): QueryError {

@@ -11,10 +11,15 @@ export function parseField(field: string): FieldPath {
   return path
 }
 
+/** The inverse of `parseField`. */
+export function formatField(path: FieldPath): string {
+  return path.map((name) => name.replaceAll('.', '\\.')).join('.')
+}
+
 /** An object on the path lacks the field. */
 export const MISSING = Symbol('missing')
 /** The path leads through a scalar or to an array index that does not exist. */
-export const NO_PATH = Symbol('no path')
+const NO_PATH = Symbol('no path')
 
 export function fieldAt(value: Json, path: FieldPath): Json | typeof MISSING | typeof NO_PATH {
   let at = value
@@ -27,4 +32,8 @@ export function fieldAt(value: Json, path: FieldPath): Json | typeof MISSING | t
     } else return NO_PATH
   }
   return at
+}
+
+export function isPresent(found: ReturnType<typeof fieldAt>): found is Json {
+  return found !== MISSING && found !== NO_PATH
 }

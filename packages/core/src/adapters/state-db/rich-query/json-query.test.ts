@@ -93,15 +93,16 @@ describe.each(['memory', 'level'])('rich queries on %s state', (kind) => {
         const paged: string[] = []
         let bookmark = ''
         let pages = 0
-        do {
+        for (let previous: string | undefined; bookmark !== previous; pages++) {
           const page = query(all, bookmark, size)
           paged.push(...(await page.next(size)).map(({ key }) => key))
+          previous = bookmark
           bookmark = await page.bookmark!()
           await page.close()
-          pages++
-        } while (bookmark !== '')
+        }
         expect(paged).toEqual(whole)
-        expect(pages).toBe(Math.ceil(whole.length / size))
+        // The last page is empty and repeats the bookmark.
+        expect(pages).toBe(Math.ceil(whole.length / size) + 1)
       }
     },
   )

@@ -1,12 +1,15 @@
 import { setImmediate } from 'node:timers/promises'
 import { compareUtf8 } from '../../../model/utf8.ts'
-import type { KeyedValue, StateIterator, StateQueryIterator } from '../../../ports/state-db.ts'
-import { type Position, readBookmark, writeBookmark } from './bookmark.ts'
+import type { KeyedValue, QueryStatistics, StateQueryIterator } from '../../../ports/state-db.ts'
+import { NO_RESULTS, type QueryPosition, readBookmark, writeBookmark } from './bookmark.ts'
 import { compareJson } from './collation.ts'
-import { QueryError } from './errors.ts'
-import { type FieldPath, fieldAt, MISSING, NO_PATH } from './field-path.ts'
-import { canonicalJson, emptyObject, isDeeper, isObject, type Json, type JsonObject } from './json.ts'
+import { documentOf } from './document.ts'
+import { type FieldPath, fieldAt, isPresent } from './field-path.ts'
+import { canonicalJson, emptyObject, isObject, type Json } from './json.ts'
 import { type JsonQuery, parseQuery } from './parse-query.ts'
+import type { Candidates, QuerySource } from './query-source.ts'
+import { Smallest } from './smallest.ts'
+import { sortKeyOfAll } from './sort-key.ts'
 
 /**
  * The scan yields to the event loop after this many values or milliseconds. A query can make each value arbitrarily
@@ -14,44 +17,43 @@ import { type JsonQuery, parseQuery } from './parse-query.ts'
  */
 const VALUES_PER_SLICE = 256
 const TIME_SLICE_MS = 10
-/** The maximum number of results to sort, since all of them are held in memory. */
-const MAX_SORTED_RESULTS = 100_000
+/** The maximum number of results that are sorted in memory. Further results take another pass over the candidates. */
+const RESULTS_PER_PASS = 10_000
 
 /** A result and its position in the sort order. */
-interface Match extends Position {
+interface Match extends QueryPosition {
   readonly entry: KeyedValue
-  /** Undefined if the value is not a JSON object. */
-  readonly content: JsonObject | undefined
 }
 
 /**
  * Runs a rich query over a namespace, as Fabric's peers do with CouchDB. Values that are JSON objects are documents
- * with their key as `_id`; other values are documents without fields. There are no indexes, so every query scans all
- * values.
+ * with their key as `_id`; other values are documents without fields.
  *
- * @param range returns the values in key order, starting at a key
  * @throws QueryError from `next`
  */
 export class JsonQueryIterator implements StateQueryIterator {
-  readonly #range: (start: string) => StateIterator
+  readonly #source: QuerySource
   readonly #text: string
+  readonly #pageSize: number
   readonly #bookmark: string
   #results: AsyncGenerator<Match> | undefined
-  /** The match after the last returned one, which `bookmark` read ahead to learn whether there is another page. */
-  #ahead: IteratorResult<Match> | undefined
   #last: Match | undefined
+  #index: string | undefined
+  #examined = 0
   #closed = false
 
-  constructor(range: (start: string) => StateIterator, query: string, bookmark = '') {
-    this.#range = range
+  constructor(source: QuerySource, query: string, page?: { readonly size: number; readonly bookmark: string }) {
+    this.#source = source
     this.#text = query
-    this.#bookmark = bookmark
+    this.#pageSize = page?.size || RESULTS_PER_PASS
+    this.#bookmark = page?.bookmark || NO_RESULTS
   }
 
   async next(count: number): Promise<readonly KeyedValue[]> {
+    this.#results ??= this.#run(parseQuery(this.#text))
     const page: KeyedValue[] = []
     while (page.length < count && !this.#closed) {
-      const { value, done } = await this.#take()
+      const { value, done } = await this.#results.next()
       if (done) break
       this.#last = value
       page.push(value.entry)
@@ -59,10 +61,12 @@ export class JsonQueryIterator implements StateQueryIterator {
     return page
   }
 
-  async bookmark(): Promise<string> {
-    if (this.#last === undefined) return ''
-    this.#ahead ??= await this.#take()
-    return this.#ahead.done ? '' : writeBookmark(this.#last)
+  bookmark(): string {
+    return this.#last === undefined ? this.#bookmark : writeBookmark(this.#last)
+  }
+
+  statistics(): QueryStatistics {
+    return { index: this.#index, examined: this.#examined }
   }
 
   async close(): Promise<void> {
@@ -70,30 +74,68 @@ export class JsonQueryIterator implements StateQueryIterator {
     await this.#results?.return(undefined)
   }
 
-  async #take(): Promise<IteratorResult<Match>> {
-    const ahead = this.#ahead
-    this.#ahead = undefined
-    this.#results ??= this.#run(parseQuery(this.#text))
-    return ahead ?? this.#results.next()
-  }
-
   async *#run(query: JsonQuery): AsyncGenerator<Match, undefined> {
-    const after = this.#bookmark === '' ? undefined : readBookmark(this.#bookmark, query.sort.length)
+    let after = this.#bookmark === NO_RESULTS ? undefined : readBookmark(this.#bookmark, query.sort.length)
     let skip = after === undefined ? query.skip : 0
-    // A key's immediate successor is the key followed by a zero byte.
-    const start = after === undefined || query.sort.length > 0 ? '' : `${after.key}\0`
-    const found = this.#matches(query, start)
-    for await (const match of query.sort.length === 0 ? found : sorted(found, query, after))
-      if (skip > 0) skip--
-      else yield query.fields === undefined ? match : { ...match, entry: project(query.fields, match) }
+    const wanted = Math.min(this.#pageSize + skip, RESULTS_PER_PASS)
+    for (const pass = { isComplete: false }; !pass.isComplete && !this.#closed; ) {
+      for await (const match of this.#pass(query, after, wanted, pass)) {
+        after = match
+        if (skip > 0) skip--
+        else yield query.fields === undefined ? match : { ...match, entry: project(query.fields, match.entry) }
+      }
+    }
   }
 
-  async *#matches({ matches, sort }: JsonQuery, start: string): AsyncGenerator<Match, undefined> {
-    const range = this.#range(start)
+  /**
+   * Yields the results after a position, in order. Candidates arrive in runs: the runs are in order, but each must be
+   * sorted. The pass ends early, and is not complete, after the first `wanted` results of a longer run.
+   */
+  async *#pass(
+    query: JsonQuery,
+    after: QueryPosition | undefined,
+    wanted: number,
+    pass: { isComplete: boolean },
+  ): AsyncGenerator<Match, undefined> {
+    const compare = (a: QueryPosition, b: QueryPosition): number => {
+      const order = compareJson(a.order, b.order) || compareUtf8(a.key, b.key)
+      return query.descending ? -order : order
+    }
+    const candidates = (await this.#source.find?.(query, after)) ?? this.#everything(query, after)
+    this.#index = candidates.index
+    const run = new Smallest<Match>(wanted, compare)
+    let current: string | undefined
+    for await (const match of this.#matches(query, candidates, wanted)) {
+      if (after !== undefined && compare(after, match) >= 0) continue
+      const name = runOf(match, candidates, query)
+      if (current !== undefined && name !== current) {
+        const { items, isComplete } = run.take()
+        yield* items
+        if (!isComplete) return
+      }
+      current = name
+      if (name === undefined) yield match
+      else run.add(match)
+    }
+    if (this.#closed) return
+    const { items, isComplete } = run.take()
+    yield* items
+    pass.isComplete = isComplete
+  }
+
+  #everything({ sort }: JsonQuery, after: QueryPosition | undefined): Candidates {
+    // A key's immediate successor is the key followed by a zero byte.
+    const range = this.#source.range(after === undefined || sort.length > 0 ? '' : `${after.key}\0`)
+    return { order: 'key', next: (count) => range.next(count), close: () => range.close() }
+  }
+
+  async *#matches({ matches, sort }: JsonQuery, candidates: Candidates, wanted: number): AsyncGenerator<Match, undefined> {
     try {
-      while (!this.#closed) {
-        const entries = await range.next(VALUES_PER_SLICE)
+      // The first candidates of an index often fill the page.
+      for (let count = Math.min(wanted, VALUES_PER_SLICE); !this.#closed; count = Math.min(2 * count, VALUES_PER_SLICE)) {
+        const entries = await candidates.next(count)
         if (entries.length === 0) return
+        this.#examined += entries.length
         let sliceStart = performance.now()
         for (const entry of entries) {
           if (performance.now() - sliceStart > TIME_SLICE_MS) {
@@ -101,70 +143,38 @@ export class JsonQueryIterator implements StateQueryIterator {
             sliceStart = performance.now()
             if (this.#closed) return
           }
-          const content = contentOf(entry)
-          const document = content ?? { _id: entry.key }
+          const document = documentOf(entry.key, entry.value) ?? { _id: entry.key }
           if (!matches(document)) continue
           const order = sort.map((path) => fieldAt(document, path))
           // A document that lacks a sort field is not in the index by which CouchDB sorts.
-          if (order.every((value) => value !== MISSING && value !== NO_PATH))
-            yield { entry, content, order: order as Json[], key: entry.key }
+          if (order.every(isPresent)) yield { entry, order, key: entry.key }
         }
         // An in-memory state responds synchronously, so yield to the event loop for timers such as the chaincode
         // timeout.
         await setImmediate()
       }
     } finally {
-      await range.close()
+      await candidates.close()
     }
   }
 }
 
-async function* sorted(
-  found: AsyncIterable<Match>,
-  { descending }: JsonQuery,
-  after: Position | undefined,
-): AsyncGenerator<Match, undefined> {
-  const compare = (a: Position, b: Position): number => {
-    const order = compareJson(a.order, b.order) || compareUtf8(a.key, b.key)
-    return descending ? -order : order
-  }
-  const matches: Match[] = []
-  for await (const match of found) {
-    if (after !== undefined && compare(after, match) >= 0) continue
-    if (matches.push(match) > MAX_SORTED_RESULTS)
-      throw new QueryError('QUERY_SORT_TOO_LARGE', `a query has more than ${MAX_SORTED_RESULTS} results to sort`, {
-        limit: MAX_SORTED_RESULTS,
-      })
-  }
-  yield* matches.sort(compare)
-}
-
-/** A value that is nested deeper is not treated as a document. Comparing it would overflow the stack in any client's query. */
-const MAX_DEPTH = 500
-const decoder = new TextDecoder('utf-8', { fatal: true })
-const OPENING_BRACE = 0x7b
-
-/** Returns a value that is a JSON object, with its key as `_id`, or undefined for any other value. */
-function contentOf({ key, value }: KeyedValue): JsonObject | undefined {
-  // Only whitespace may precede the opening brace.
-  const first = value.find((byte) => byte > 0x20)
-  if (first !== OPENING_BRACE) return undefined
-  try {
-    const content = JSON.parse(decoder.decode(value)) as JsonObject
-    // Each level needs at least two bytes.
-    return value.length > 2 * MAX_DEPTH && isDeeper(content, MAX_DEPTH) ? undefined : Object.assign(content, { _id: key })
-  } catch {
-    return undefined
-  }
+/** Names the run of candidates that a match belongs to, or returns undefined if the match is in its final position. */
+function runOf(match: Match, { order, tiesByKey }: Candidates, { sort }: JsonQuery): string | undefined {
+  if (sort.length === 0) return order === 'key' ? undefined : ''
+  if (order !== 'sort') return ''
+  const { bytes, isExact } = sortKeyOfAll(match.order)
+  return isExact && tiesByKey ? undefined : bytes.join()
 }
 
 /** Returns the entry with only the given fields of its document. */
-function project(fields: readonly FieldPath[], { entry, content }: Match): KeyedValue {
+function project(fields: readonly FieldPath[], entry: KeyedValue): KeyedValue {
+  const content = documentOf(entry.key, entry.value)
   if (content === undefined) return entry
   const projected = emptyObject()
   for (const path of fields) {
     const value = fieldAt(content, path)
-    if (value !== MISSING && value !== NO_PATH && path[0] !== '_id') put(projected, path, value)
+    if (isPresent(value) && path[0] !== '_id') put(projected, path, value)
   }
   return { ...entry, value: Buffer.from(canonicalJson(projected)) }
 }

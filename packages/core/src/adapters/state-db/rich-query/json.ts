@@ -17,6 +17,8 @@ export function sortedKeys(object: JsonObject): readonly string[] {
 /** Serializes a value with sorted keys, as Fabric's peers do. Two values are equal exactly if their serializations are. */
 export function canonicalJson(value: Json): string {
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join()}]`
+  // A number such as 1e999 is parsed as Infinity, which JSON.stringify would write as null.
+  if (value === Infinity || value === -Infinity) return value > 0 ? '1e999' : '-1e999'
   if (!isObject(value)) return JSON.stringify(value)
   return `{${sortedKeys(value).map((name) => `${JSON.stringify(name)}:${canonicalJson(value[name]!)}`)}}`
 }

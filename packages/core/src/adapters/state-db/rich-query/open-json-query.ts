@@ -1,32 +1,35 @@
-import type { StateQueryIterator, StateSnapshot } from '../../../ports/state-db.ts'
+import type { QueryStatistics, StateQueryIterator } from '../../../ports/state-db.ts'
 import type { JsonQueryIterator } from './json-query.ts'
+import type { QuerySource } from './query-source.ts'
 
-/** Opens a rich query over a snapshot. `done` is called when it is closed. The query engine is loaded on first use. */
+/**
+ * Implements `StateReader.query` with CouchDB's query language, over the values that a store provides. Results are in
+ * the order of the query's `sort` and then of their keys. `next` rejects with a QueryError if the query or the bookmark
+ * is invalid.
+ */
 export function openJsonQuery(
-  snapshot: Pick<StateSnapshot, 'range'>,
-  namespace: string,
+  source: QuerySource,
   query: string,
-  bookmark = '',
-  done = (): void => {},
-): StateQueryIterator {
+  page?: { readonly size: number; readonly bookmark: string },
+): Required<StateQueryIterator> {
   let opening: Promise<JsonQueryIterator> | undefined
   let closed = false
   const open = (): Promise<JsonQueryIterator> => {
-    opening ??= import('./json-query.ts').then(
-      (module) => new module.JsonQueryIterator((start) => snapshot.range(namespace, start, ''), query, bookmark),
-    )
+    // The query engine is loaded on first use.
+    opening ??= import('./json-query.ts').then((module) => new module.JsonQueryIterator(source, query, page))
     return opening
   }
   return {
     next: async (count) => (closed ? [] : (await open()).next(count)),
-    bookmark: async () => (closed ? '' : (await open()).bookmark()),
+    bookmark: async () => (await open()).bookmark(),
+    statistics: async (): Promise<QueryStatistics> => (await open()).statistics(),
     async close() {
       if (closed) return
       closed = true
       try {
         await (await opening)?.close()
       } finally {
-        done()
+        await source.close?.()
       }
     },
   }

@@ -1,10 +1,19 @@
+import { conditionsOf, type FieldCondition } from './conditions.ts'
 import { malformed } from './errors.ts'
 import { type FieldPath, parseField } from './field-path.ts'
 import { isObject, type Json, type JsonObject } from './json.ts'
-import { compileSelector, type Predicate } from './selector.ts'
+import { compileSelector } from './selector.ts'
 
+/** A parsed rich query. */
 export interface JsonQuery {
-  readonly matches: Predicate
+  /** The selector as the chaincode wrote it. */
+  readonly selector: JsonObject
+  /** Tests a document against the selector. */
+  readonly matches: (document: Json) => boolean
+  /** Conditions that every result satisfies. A store can use them to narrow its search. */
+  readonly conditions: readonly FieldCondition[]
+  /** The preferred index: nothing, a design document without `_design/`, or a design document and a name. */
+  readonly useIndex: readonly string[]
   /** The fields to sort by. If there are none, results are in key order. */
   readonly sort: readonly FieldPath[]
   readonly descending: boolean
@@ -15,13 +24,12 @@ export interface JsonQuery {
 }
 
 /**
- * Other options of CouchDB's `_find`, which are accepted and ignored. They concern indexes, replicas and statistics,
- * which do not exist here, or pagination: as in Fabric, `limit` and `bookmark` come from the chaincode's call.
+ * Other options of CouchDB's `_find`, which are accepted and ignored. They concern replicas and statistics,
+ * or pagination: as in Fabric, `limit` and `bookmark` come from the chaincode's call.
  */
 const IGNORED_OPTIONS = new Set([
   'limit',
   'bookmark',
-  'use_index',
   'allow_fallback',
   'execution_stats',
   'conflicts',
@@ -31,7 +39,7 @@ const IGNORED_OPTIONS = new Set([
   'stale',
   'partition',
 ])
-const KNOWN_OPTIONS = new Set(['selector', 'sort', 'fields', 'skip', ...IGNORED_OPTIONS])
+const KNOWN_OPTIONS = new Set(['selector', 'sort', 'fields', 'skip', 'use_index', ...IGNORED_OPTIONS])
 
 /** Parses a query in the syntax of CouchDB's `_find`. Throws QueryError QUERY_MALFORMED. */
 export function parseQuery(text: string): JsonQuery {
@@ -47,7 +55,23 @@ export function parseQuery(text: string): JsonQuery {
   const { selector, skip = 0 } = query
   if (selector === undefined) throw malformed('the query has no selector')
   if (!Number.isInteger(skip) || (skip as number) < 0) throw malformed('skip must be a non-negative integer')
-  return { matches: compileSelector(selector), ...sorting(query), fields: fieldsOf(query), skip: skip as number }
+  const matches = compileSelector(selector)
+  const { sort, descending } = sorting(query)
+  return {
+    selector: selector as JsonObject,
+    matches,
+    conditions: conditionsOf(selector, sort),
+    useIndex: preferredIndex(query),
+    sort,
+    descending,
+    fields: fieldsOf(query),
+    skip: skip as number,
+  }
+}
+
+function preferredIndex({ use_index: hint }: JsonObject): readonly string[] {
+  const names = [hint].flat().filter((name) => typeof name === 'string')
+  return names.flatMap((name, i) => (i === 0 ? name.replace(/^_design\//, '').split('/') : name))
 }
 
 function sorting({ sort = [] }: JsonObject): Pick<JsonQuery, 'sort' | 'descending'> {

@@ -1,7 +1,7 @@
 import { RE2JS } from 're2js'
 import { compareJson } from './collation.ts'
 import { malformed } from './errors.ts'
-import { type FieldPath, fieldAt, MISSING, NO_PATH, parseField } from './field-path.ts'
+import { type FieldPath, fieldAt, isPresent, MISSING, parseField } from './field-path.ts'
 import { canonicalJson, isObject, type Json } from './json.ts'
 
 export type Predicate = (value: Json) => boolean
@@ -116,10 +116,6 @@ function condition(name: string, argument: Json, { path, negated, depth }: Conte
     const found = fieldAt(value, path)
     return isPresent(found) && holds(found)
   }
-}
-
-function isPresent(found: ReturnType<typeof fieldAt>): found is Json {
-  return found !== MISSING && found !== NO_PATH
 }
 
 const ordered =

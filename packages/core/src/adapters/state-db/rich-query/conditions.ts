@@ -1,0 +1,46 @@
+import { compareJson } from './collation.ts'
+import { type FieldPath, formatField, parseField } from './field-path.ts'
+import { isObject, type Json } from './json.ts'
+
+/** What every result of a query satisfies: the field exists, and its value is within the bounds in CouchDB's collation. */
+export interface FieldCondition {
+  /** The dotted name of the field. */
+  readonly field: string
+  readonly path: FieldPath
+  readonly lower?: Json
+  readonly upper?: Json
+  /** Whether no result equals the lower bound. A store may ignore it. */
+  readonly excludesLower?: boolean
+  readonly excludesUpper?: boolean
+}
+
+/** Returns the conditions that follow from a valid selector and from the sort fields, which must exist. One per field. */
+export function conditionsOf(selector: Json, sort: readonly FieldPath[]): FieldCondition[] {
+  const conditions = new Map<string, FieldCondition>()
+
+  function add(path: FieldPath, operator: string, bound: Json): void {
+    if (path.length === 0) return
+    const field = formatField(path)
+    let condition = conditions.get(field) ?? { field, path }
+    const { lower, upper } = condition
+    if (/^\$(eq|gte?)$/.test(operator) && (lower === undefined || compareJson(bound, lower) > 0))
+      condition = { ...condition, lower: bound, excludesLower: operator === '$gt' }
+    if (/^\$(eq|lte?)$/.test(operator) && (upper === undefined || compareJson(bound, upper) < 0))
+      condition = { ...condition, upper: bound, excludesUpper: operator === '$lt' }
+    conditions.set(field, condition)
+  }
+
+  function visit(part: Json, path: FieldPath): void {
+    const entries = isObject(part) ? Object.entries(part) : []
+    if (entries.length === 0) add(path, '$eq', part)
+    for (const [name, argument] of entries) {
+      if (!name.startsWith('$')) visit(argument, [...path, ...parseField(name)])
+      else if (name === '$and') for (const each of argument as readonly Json[]) visit(each, path)
+      else if (!/^\$(or|nor|not)$/.test(name) && !(name === '$exists' && argument === false)) add(path, name, argument)
+    }
+  }
+
+  visit(selector, [])
+  for (const path of sort) add(path, '$exists', true)
+  return [...conditions.values()]
+}

@@ -1,0 +1,124 @@
+import { compareUtf8 } from '../../../model/utf8.ts'
+import type { Awaitable } from '../../../ports/lifecycle.ts'
+import type { KeyedValue, StateIterator, VersionedValue } from '../../../ports/state-db.ts'
+import type { QueryPosition } from './bookmark.ts'
+import { type IndexRange, indexRange, planQuery } from './index-plan.ts'
+import type { OrderedIndex } from './ordered-index.ts'
+import type { JsonQuery } from './parse-query.ts'
+import type { Candidates } from './query-source.ts'
+import { Smallest } from './smallest.ts'
+
+/** Iterates over rows of an index. Only an empty list marks the end. */
+export interface IndexScan {
+  next(count: number): Awaitable<readonly { readonly key: string }[]>
+  close(): Awaitable<void>
+}
+
+/** The values and indexes of one namespace, all at the same height. */
+export interface IndexedSource {
+  /** The indexes that are completely built. */
+  readonly indexes: readonly OrderedIndex[]
+  scan(index: OrderedIndex, range: IndexRange): IndexScan
+  getMany(keys: readonly string[]): Awaitable<readonly (VersionedValue | undefined)[]>
+  /** Returns the values in key order, from `start` (inclusive) to the end of the namespace. */
+  range(start: string): StateIterator
+}
+
+/** The rows and values that `KeyOrder` reads in each turn. They cost about the same. */
+const ROWS_PER_TURN = 1024
+const VALUES_PER_TURN = 256
+/** The number of keys that one pass over an index collects. */
+const KEYS_PER_PASS = 10_000
+
+/** Implements `QuerySource.find` for a store that keeps the entries of `OrderedIndex`. Returns undefined if no index fits. */
+export function findInIndexes(source: IndexedSource, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
+  const plan = planQuery(source.indexes, query)
+  if (plan === undefined) return undefined
+  const { name } = plan.index.definition
+  const { sorted, tiesByKey } = plan
+  const scan = (): IndexScan => source.scan(plan.index, indexRange(plan, query, after))
+  if (query.sort.length === 0 && !tiesByKey) return new KeyOrder(name, source, scan, after?.key)
+  const rows = scan()
+  return {
+    index: name,
+    order: query.sort.length === 0 ? 'key' : sorted === undefined ? 'none' : 'sort',
+    tiesByKey,
+    next: (count) => load(source, async () => (await rows.next(count)).map(({ key }) => key)),
+    close: () => rows.close(),
+  }
+}
+
+/** Loads the values of the next keys. It returns none only if there are no more keys. */
+async function load(source: IndexedSource, nextKeys: () => Awaitable<readonly string[]>): Promise<KeyedValue[]> {
+  for (let keys = await nextKeys(); keys.length > 0; keys = await nextKeys()) {
+    const found = (await source.getMany(keys)).flatMap((stored, i) =>
+      stored === undefined ? [] : { key: keys[i]!, value: stored.value, metadata: stored.metadata, version: stored.version },
+    )
+    if (found.length > 0) return found
+  }
+  return []
+}
+
+/**
+ * Returns candidates in key order from a range of an index that is in another order. The first key is known only after
+ * the entire range has been read, whereas a scan of the values fills a page quickly if many match. It therefore takes
+ * turns at both, which costs about twice as much as the better one.
+ */
+class KeyOrder implements Candidates {
+  readonly order = 'key'
+  readonly index: string
+  readonly #source: IndexedSource
+  readonly #scan: () => IndexScan
+  readonly #collected = new Smallest(KEYS_PER_PASS, compareUtf8)
+  #rows: IndexScan | undefined
+  #values: StateIterator | undefined
+  /** The keys from a finished pass that have not been returned. */
+  #keys: string[] = []
+  #isLastPass = false
+  /** The key up to which all candidates have been returned. */
+  #last: string | undefined
+
+  constructor(index: string, source: IndexedSource, scan: () => IndexScan, after: string | undefined) {
+    this.index = index
+    this.#source = source
+    this.#scan = scan
+    this.#last = after
+  }
+
+  async next(count: number): Promise<readonly KeyedValue[]> {
+    for (;;) {
+      let found: readonly KeyedValue[] = await load(this.#source, () => this.#keys.splice(0, count))
+      if (found.length > 0 || this.#isLastPass) return found
+      if (await this.#collect()) continue
+      this.#values ??= this.#source.range(this.#last === undefined ? '' : `${this.#last}\0`)
+      found = await this.#values.next(Math.min(count, VALUES_PER_TURN))
+      this.#last = found.at(-1)?.key ?? this.#last
+      return found
+    }
+  }
+
+  async close(): Promise<void> {
+    const open = [this.#rows, this.#values]
+    this.#rows = this.#values = undefined
+    await Promise.all(open.map(async (iterator) => iterator?.close()))
+  }
+
+  /** Reads one turn of rows. Returns true if that finished the pass. */
+  async #collect(): Promise<boolean> {
+    const isAhead = (key: string): boolean => this.#last === undefined || compareUtf8(key, this.#last) > 0
+    this.#rows ??= this.#scan()
+    for (let read = 0; read < ROWS_PER_TURN; ) {
+      const rows = await this.#rows.next(ROWS_PER_TURN)
+      read += rows.length
+      for (const { key } of rows) if (isAhead(key)) this.#collected.add(key)
+      if (rows.length > 0) continue
+      const { items, isComplete } = this.#collected.take()
+      this.#keys = items.filter(isAhead)
+      this.#isLastPass = isComplete
+      this.#last = this.#keys.at(-1) ?? this.#last
+      await this.close()
+      return true
+    }
+    return false
+  }
+}
