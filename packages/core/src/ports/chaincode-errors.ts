@@ -105,6 +105,10 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
     duty: 'fix-chaincode',
     meaning: 'Private data collections are not supported yet. Only hashes, and keys that have never been written, can be read.',
   },
+  PRIVATE_DATA_ACCESS_DENIED: {
+    duty: 'fix-input',
+    meaning: 'The collection allows only its members to read or to write, and the client is not a member.',
+  },
   PRIVATE_DATA_UNAVAILABLE: {
     duty: 'tell-operator',
     meaning: 'The hash of a private value is committed, but this peer does not have the value.',
