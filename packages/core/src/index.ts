@@ -40,6 +40,7 @@ export {
   type CommitErrorData,
   CommitStatusError,
   EndorseError,
+  type EndorseStage,
   type ErrorDetail,
   EvaluateError,
   EventsError,

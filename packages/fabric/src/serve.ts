@@ -88,6 +88,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
   const admins = new Map<string, { host: string; server: AdminServer }>()
   const services = new FabricServices(servers, admins)
   const served: ServedEndpoint[] = []
+  const advertised = new Map<string, string>()
   const listen = async (
     { name: node, mspId }: Peer | Orderer,
     role: 'peer' | 'orderer',
@@ -101,20 +102,22 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
     servers.set(node, { host, server })
     // A node that listens on a wildcard address is advertised under its name.
     const address = formatAddress({ host: isWildcardAddress(host) ? node : host, port: server.port })
+    advertised.set(node, address)
     const open = { address, ...(tls?.authority === undefined ? {} : { tlsAuthority: tls.authority }) }
     if (role === 'orderer') served.push({ node, mspId, ...open })
     return open
   }
-  const addressOf = (node: string): string => services.address(node) ?? node
+  const { concurrentDeliverStreams: concurrency } = network.config.limits
+  const addressOf = (node: string): string => advertised.get(node) ?? configuredAddress(network, node)
   const orderers = () => ordererEndpoints(network, served)
   try {
     for (const peer of network.peers) {
-      const methodsOf = (bindTls: boolean) => peerMethods(peer, { now, bindTls, orderers }, addressOf)
+      const methodsOf = (bindTls: boolean) => peerMethods(peer, network, { now, bindTls, concurrency, orderers }, addressOf)
       const open = await listen(peer, 'peer', methodsOf)
       if (open !== undefined) peer.services.announce(open)
     }
     for (const orderer of network.orderers) {
-      const open = await listen(orderer, 'orderer', (bindTls) => ordererMethods(orderer, { now, bindTls }))
+      const open = await listen(orderer, 'orderer', (bindTls) => ordererMethods(orderer, { now, bindTls, concurrency }))
       if (open === undefined) continue
       const { tls, admin = network.config.services.find(({ name }) => name === orderer.name)?.admin } =
         endpoint(orderer.name, 'orderer') ?? {}
@@ -162,23 +165,30 @@ function ordererEndpoints({ config }: Network, here: readonly ServedEndpoint[]):
   return found
 }
 
+/** Returns the `host:port` of a node that is not served here. A node that listens nowhere has only its name. */
+function configuredAddress({ config }: Network, node: string): string {
+  const address = [...config.services, ...config.nodes].find(({ name }) => name === node)?.address
+  return address === undefined ? node : formatAddress({ ...address, host: isWildcardAddress(address.host) ? node : address.host })
+}
+
 function defaultEndpoint(): Endpoint {
   return {}
 }
 
 function peerMethods(
   { services }: Peer,
+  { config: { limits } }: Network,
   options: DeliverOptions & DiscoveryOptions,
   addressOf: (node: string) => string,
 ): Methods {
   return {
-    ...gatewayService(services, addressOf),
-    ...endorserService(services),
+    ...gatewayService(services, addressOf, limits.concurrentGatewayCalls),
+    ...endorserService(services, limits.concurrentEndorsements),
     ...peerDeliverService(services, options),
     ...discoveryService(services, options),
   }
 }
 
-function ordererMethods({ services }: Orderer, deliver: { readonly now: () => number; readonly bindTls: boolean }): Methods {
+function ordererMethods({ services }: Orderer, deliver: DeliverOptions): Methods {
   return { ...broadcastService(services), ...ordererDeliverService(services, deliver) }
 }

@@ -247,7 +247,7 @@ describe('gateway.Gateway', () => {
   }
 
   it.each<[string, () => Promise<unknown>, number]>([
-    ['an unknown channel', () => evaluate(member(), { channel: 'nowhere' }), grpc.status.NOT_FOUND],
+    ['an unknown channel', () => evaluate(member(), { channel: 'nowhere' }), grpc.status.UNAVAILABLE],
     ['an unknown chaincode', () => evaluate(member(), { chaincode: 'nobody' }), grpc.status.FAILED_PRECONDITION],
     ['a foreign certificate', () => evaluate(foreign()), grpc.status.FAILED_PRECONDITION],
     ['an expired certificate', () => evaluate(expired()), grpc.status.FAILED_PRECONDITION],

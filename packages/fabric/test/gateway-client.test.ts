@@ -1,9 +1,9 @@
-import { createPrivateKey, randomBytes } from 'node:crypto'
+import { createPrivateKey } from 'node:crypto'
 import { networkInterfaces } from 'node:os'
 import * as grpc from '@grpc/grpc-js'
 import { createNetwork, defineChaincode, type Network } from '@heddle/core'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
-import { type ConnectOptions, connect, type Gateway, GatewayError, signers } from '@hyperledger/fabric-gateway'
+import { type ConnectOptions, connect, type Gateway, signers } from '@hyperledger/fabric-gateway'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 const asset = defineChaincode({
@@ -61,11 +61,6 @@ function gateway(options: Partial<ConnectOptions> = {}, organization = 'Org1', n
 const contract = (options: Partial<ConnectOptions> = {}, organization = 'Org1', node = 'peer0.org1') =>
   gateway(options, organization, node).getNetwork('main').getContract('asset')
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
-const failure = (work: Promise<unknown>): Promise<GatewayError> =>
-  work.then(
-    () => Promise.reject(new Error('no error')),
-    (error) => error,
-  )
 
 const hasIPv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'))
 
@@ -154,65 +149,6 @@ describe('the Fabric Gateway client library', () => {
       expect(block.getPrivateDataMapMap().getLength()).toBe(0)
       break
     }
-  })
-})
-
-describe('Fabric-compatible errors', () => {
-  it("returns UNKNOWN and the chaincode's message when an evaluation fails", async () => {
-    const error = await failure(contract().evaluateTransaction('get', 'nothing'))
-    expect(error).toBeInstanceOf(GatewayError)
-    expect(error).toMatchObject({
-      code: grpc.status.UNKNOWN,
-      message: expect.stringContaining('chaincode response 500, there is no nothing'),
-    })
-    expect(error.details).toMatchObject([
-      { mspId: 'Org1MSP', address: services.address('peer0.org1'), message: expect.stringContaining('there is no nothing') },
-    ])
-  })
-
-  it("returns ABORTED and each endorser's message when an endorsement fails", async () => {
-    const error = await failure(contract().submitTransaction('get', 'nothing'))
-    expect(error).toMatchObject({ code: grpc.status.ABORTED })
-    expect(error.details[0]).toMatchObject({ mspId: 'Org1MSP', message: expect.stringContaining('there is no nothing') })
-  })
-
-  it('fails the evaluation of an unknown chaincode', async () => {
-    const unknown = gateway().getNetwork('main').getContract('nobody')
-    expect(await failure(unknown.evaluateTransaction('get', 'a'))).toMatchObject({ code: grpc.status.FAILED_PRECONDITION })
-  })
-
-  it('returns UNAVAILABLE for endorsing organizations without a peer', async () => {
-    const error = await failure(contract().submit('put', { arguments: ['a', '1'], endorsingOrganizations: ['Org9MSP'] }))
-    expect(error).toMatchObject({ code: grpc.status.UNAVAILABLE })
-  })
-
-  it('returns FAILED_PRECONDITION and names the missing peers when the live peers cannot satisfy the policy', async () => {
-    await network.peer('peer0.org2').stop()
-    expect(await failure(contract().submitTransaction('put', 'a', '1'))).toMatchObject({
-      code: grpc.status.FAILED_PRECONDITION,
-      message: expect.stringContaining('without peer0.org2'),
-    })
-  })
-
-  it('rejects an unknown identity', async () => {
-    const { certificate } = network.organization('Org2').identity('client')
-    const untrusted = contract({ identity: { mspId: 'Org1MSP', credentials: Buffer.from(certificate) } })
-    expect(await failure(untrusted.evaluateTransaction('get', 'a'))).toMatchObject({ code: grpc.status.FAILED_PRECONDITION })
-  })
-
-  it('returns PERMISSION_DENIED for a commit status request signed by another identity', async () => {
-    const proposal = contract().newProposal('put', { arguments: ['a', '1'] })
-    const commit = await (await proposal.endorse()).submit()
-    const forged = gateway().newSignedCommit(commit.getBytes(), randomBytes(70))
-    expect(await failure(forged.getStatus())).toMatchObject({ code: grpc.status.PERMISSION_DENIED })
-  })
-
-  it('returns UNAVAILABLE when no orderer is running', async () => {
-    const transaction = await contract()
-      .newProposal('put', { arguments: ['a', '1'] })
-      .endorse()
-    await network.orderer('orderer0.orderer').stop()
-    expect(await failure(transaction.submit())).toMatchObject({ code: grpc.status.UNAVAILABLE })
   })
 })
 

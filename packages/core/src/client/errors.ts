@@ -19,6 +19,9 @@ export interface StepErrorData extends ErrorData {
   readonly status?: number
 }
 
+/** The stage of an endorsement: the `first` simulation, on which the plan is based, or the `others` that the plan requires. */
+export type EndorseStage = 'first' | 'others'
+
 /** The data attached to a {@link CommitError}. */
 export interface CommitErrorData extends ErrorData {
   readonly transactionId: string
@@ -93,6 +96,11 @@ export class EndorseError extends errorFamily('EndorseError', {
     duty: 'tell-operator',
     meaning: 'No set of peers known to this gateway can satisfy the endorsement policy.',
   },
+  ENDORSE_TRANSIENT_PROTECTED: {
+    duty: 'fix-input',
+    meaning:
+      'The transaction has transient data and writes to private data collections, but its policies need an organization that is not a member of them. The gateway did not send it the proposal. To allow that, name the endorsing organizations.',
+  },
   ENDORSE_UNKNOWN_ORGANIZATION: {
     duty: 'fix-input',
     meaning: 'A requested endorsing organization is not a member of the channel. Organizations are identified by MSP ID.',
@@ -103,7 +111,7 @@ export class EndorseError extends errorFamily('EndorseError', {
   },
   ENDORSE_TIMEOUT: { duty: 'retry', meaning: 'The endorsements did not arrive in time; nothing was ordered.' },
 }) {
-  declare readonly data: StepErrorData
+  declare readonly data: StepErrorData & { readonly stage?: EndorseStage }
 }
 
 /** The ordering service did not accept a transaction, or it is unknown whether it did. */

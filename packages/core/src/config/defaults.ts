@@ -78,7 +78,9 @@ export const DEFAULTS = {
   },
   'log.level': { value: 'warn', reason: 'A network in a test should be silent unless something is wrong.' },
   'operations.host': { value: '127.0.0.1', reason: 'Metrics and health checks are local unless configured otherwise.' },
-  'limits.concurrentEndorsements': { value: 2500, reason: "Fabric's gateway and endorser limit." },
+  'limits.concurrentEndorsements': { value: 2500, reason: "Fabric's endorser limit." },
+  'limits.concurrentGatewayCalls': { value: 2500, reason: "As many as a peer endorses at a time. Fabric's limit is 500." },
+  'limits.concurrentDeliverStreams': { value: 2500, reason: "Fabric's limit." },
   'limits.pendingBlocks': {
     value: 8,
     reason:

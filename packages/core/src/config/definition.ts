@@ -203,7 +203,12 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   readonly log?: { readonly level?: LogLevelName; readonly subsystems?: Readonly<Record<string, LogLevelName>> }
   /** The HTTP server for /metrics, /healthz and /readyz. Default: none. */
   readonly operations?: { readonly port: number; readonly host?: string }
-  readonly limits?: { readonly concurrentEndorsements?: number; readonly pendingBlocks?: number }
+  readonly limits?: {
+    readonly concurrentEndorsements?: number
+    readonly concurrentGatewayCalls?: number
+    readonly concurrentDeliverStreams?: number
+    readonly pendingBlocks?: number
+  }
 }
 
 /** A peer organization, with defaults filled in. */
@@ -340,7 +345,12 @@ export interface NetworkConfig {
   readonly seed: string | undefined
   readonly log: { readonly level: LogLevelName; readonly subsystems: Readonly<Record<string, LogLevelName>> }
   readonly operations: { readonly port: number; readonly host: string } | undefined
-  readonly limits: { readonly concurrentEndorsements: number; readonly pendingBlocks: number }
+  readonly limits: {
+    readonly concurrentEndorsements: number
+    readonly concurrentGatewayCalls: number
+    readonly concurrentDeliverStreams: number
+    readonly pendingBlocks: number
+  }
 }
 
 /** A resolved {@link OrderingDefinition}. */

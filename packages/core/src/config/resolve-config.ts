@@ -108,6 +108,8 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
         : { port: definition.operations.port, host: definition.operations.host ?? DEFAULTS['operations.host'].value },
     limits: {
       concurrentEndorsements: definition.limits?.concurrentEndorsements ?? DEFAULTS['limits.concurrentEndorsements'].value,
+      concurrentGatewayCalls: definition.limits?.concurrentGatewayCalls ?? DEFAULTS['limits.concurrentGatewayCalls'].value,
+      concurrentDeliverStreams: definition.limits?.concurrentDeliverStreams ?? DEFAULTS['limits.concurrentDeliverStreams'].value,
       pendingBlocks: definition.limits?.pendingBlocks ?? DEFAULTS['limits.pendingBlocks'].value,
     },
   }

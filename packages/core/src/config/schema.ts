@@ -427,6 +427,8 @@ export const NETWORK_SCHEMA: Schema = {
       additionalProperties: false,
       properties: {
         concurrentEndorsements: withDefault('limits.concurrentEndorsements', COUNT(1_000_000)),
+        concurrentGatewayCalls: withDefault('limits.concurrentGatewayCalls', COUNT(1_000_000)),
+        concurrentDeliverStreams: withDefault('limits.concurrentDeliverStreams', COUNT(1_000_000)),
         pendingBlocks: withDefault('limits.pendingBlocks', COUNT(1000)),
       },
     },

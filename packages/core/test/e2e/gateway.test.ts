@@ -167,11 +167,11 @@ it('accepts high-S signatures, which OpenSSL and hardware keys produce half of t
 })
 
 describe('gateway calls', () => {
-  it('report each endorser and its message when the chaincode throws', async () => {
+  it('report the first endorser and its message when the chaincode throws', async () => {
     await expect(contract().submit('fail')).rejects.toMatchObject({
       code: 'ENDORSE_REFUSED',
       message: expect.stringContaining('refused by the rules'),
-      data: { details: [{ mspId: 'Org1MSP' }, { mspId: 'Org2MSP' }] },
+      data: { details: [{ mspId: 'Org1MSP' }] },
     })
     await expect(contract().evaluate('fail')).rejects.toMatchObject({ code: 'EVALUATE_REFUSED', data: { status: 500 } })
   })
@@ -205,8 +205,7 @@ describe('gateway calls', () => {
     for (const status of ['1', '199', '400', '500']) {
       const data = { details: [{ mspId: 'Org1MSP', message: `chaincode response ${status}, said` }] }
       await expect(answers.evaluate(status)).rejects.toMatchObject({ code: 'EVALUATE_REFUSED', data })
-      const refusal = { code: 'ENDORSE_REFUSED', data: { details: [data.details[0], { mspId: 'Org2MSP' }] } }
-      await expect(answers.submit(status)).rejects.toMatchObject(refusal)
+      await expect(answers.submit(status)).rejects.toMatchObject({ code: 'ENDORSE_REFUSED', data })
     }
   })
 
@@ -219,7 +218,7 @@ describe('gateway calls', () => {
       error.data.transactionId,
       ...(error.data.details ?? []).map(({ message }) => message),
     ]
-    expect(messages).toEqual([expect.any(String), 'chaincode response 500, said', 'chaincode response 500, said'])
+    expect(messages).toEqual([expect.any(String), 'chaincode response 500, said'])
   })
 
   it('report the difference when endorsers disagree', async () => {

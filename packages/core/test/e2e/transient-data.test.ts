@@ -64,7 +64,7 @@ it.each(['both', 'either', 'second'])("goes no further when the client's organiz
   await expect(contract(name).submit('write', 'plain', 'Org1MSP', { transient })).rejects.toMatchObject({
     code: 'ENDORSE_REFUSED',
   })
-  expect(seenBy).toEqual(['Org1MSP'])
+  expect(seenBy).toEqual(['Org1MSP', 'Org1MSP'])
 })
 
 it("is simulated in the client's organization first, even if the policy does not name it", async () => {

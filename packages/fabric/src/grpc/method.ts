@@ -10,7 +10,7 @@ export interface Call {
   readonly remoteAddress: string
   /**
    * Marks the call as waiting on behalf of an authenticated client, so that it no longer counts as active. If too many
-   * calls wait, one call of the client that has the most ends with RESOURCE_EXHAUSTED.
+   * calls wait, one call of the client that has the most fails like a call over the limit.
    */
   markWaiting(client: Waiter): void
 }
@@ -20,7 +20,7 @@ export interface UnaryMethod {
   readonly kind: 'unary'
   /**
    * Maximum number of active calls across all connections, and separately of waiting calls. Further calls end with
-   * RESOURCE_EXHAUSTED. Default: only the server's limits apply.
+   * Fabric's "too many requests". Default: only the server's limits apply.
    */
   readonly concurrency?: number
   handle(request: Uint8Array, call: Call): Promise<Uint8Array>

@@ -142,7 +142,7 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
   }
 
   onEvicted(): void {
-    this.end(new GrpcStatus(Status.RESOURCE_EXHAUSTED, concurrencyLimitMessage(this.path, this.context.limiter!.limit)))
+    this.end(overLimitStatus(this.path, this.context.limiter!.limit))
   }
 
   private start(timeout: number | undefined): void {
@@ -275,8 +275,10 @@ export function resetAfterLinger(stream: ServerHttp2Stream): NodeJS.Timeout {
   return setTimeout(() => stream.close(NGHTTP2_NO_ERROR), HALF_CLOSE_LINGER_MS).unref()
 }
 
-export function concurrencyLimitMessage(path: string, limit: number): string {
-  return `too many requests for ${path}, exceeding concurrency limit (${limit})`
+/** Returns the status of a call over its method's concurrency limit. Both the code and the text are Fabric's (internal/peer/node/grpc_limiters.go). */
+export function overLimitStatus(path: string, limit: number): GrpcStatus {
+  const service = path.slice(0, path.lastIndexOf('/'))
+  return new GrpcStatus(Status.UNKNOWN, `too many requests for ${service}, exceeding concurrency limit (${limit})`)
 }
 
 type FinalStatus = Pick<GrpcStatus, 'status' | 'message' | 'details'>

@@ -163,12 +163,15 @@ describe('unary calls', () => {
     expect(server!.load.calls).toBe(0)
   })
 
-  it("rejects calls over the method's limit with RESOURCE_EXHAUSTED and leaves the others alone", async () => {
+  it("rejects calls over the method's limit as Fabric does, and leaves the others alone", async () => {
     const from = await listen()
     const slow = [1, 2].map(() => from.makeUnaryRequest('/test.Echo/Slow', same, same, Buffer.alloc(1), () => {}))
     // Once the server answers a later call, it has seen both of these.
     await unary(from, '/test.Echo/Unary', Buffer.alloc(1))
-    await expect(unary(from, '/test.Echo/Slow', Buffer.alloc(1))).rejects.toMatchObject({ code: Status.RESOURCE_EXHAUSTED })
+    await expect(unary(from, '/test.Echo/Slow', Buffer.alloc(1))).rejects.toMatchObject({
+      code: Status.UNKNOWN,
+      details: expect.stringContaining('too many requests for /test.Echo, exceeding concurrency limit'),
+    })
     expect(server!.load.calls).toBe(2)
     for (const call of slow) call.cancel()
   })
@@ -185,10 +188,10 @@ describe('unary calls', () => {
     }
     const codes = (calls: { code: number | undefined }[]) => calls.map(({ code }) => code)
     const greedy = [await wait('Org1:a'), await wait('Org1:a'), await wait('Org1:b'), await wait('Org1:a')]
-    expect(codes(greedy)).toEqual([undefined, undefined, undefined, Status.RESOURCE_EXHAUSTED])
+    expect(codes(greedy)).toEqual([undefined, undefined, undefined, Status.UNKNOWN])
     const others = [await wait('Org2:c'), await wait('Org1:d')]
-    expect(codes(greedy)).toEqual([undefined, Status.RESOURCE_EXHAUSTED, undefined, Status.RESOURCE_EXHAUSTED])
-    expect(codes(others)).toEqual([undefined, Status.RESOURCE_EXHAUSTED])
+    expect(codes(greedy)).toEqual([undefined, Status.UNKNOWN, undefined, Status.UNKNOWN])
+    expect(codes(others)).toEqual([undefined, Status.UNKNOWN])
 
     for (let i = 0; i < 5; i++) both(client(), '/test.Echo/Slow')
     const slow = from.makeUnaryRequest('/test.Echo/Slow', same, same, Buffer.alloc(1), () => {})

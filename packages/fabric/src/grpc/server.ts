@@ -27,7 +27,7 @@ import {
 } from './limits.ts'
 import { MessageMemory } from './message-memory.ts'
 import type { Method, Methods } from './method.ts'
-import { concurrencyLimitMessage, resetAfterLinger, ServerCall } from './server-call.ts'
+import { overLimitStatus, resetAfterLinger, ServerCall } from './server-call.ts'
 import { encodeMessage, GrpcStatus, Status } from './status.ts'
 
 export interface GrpcServerOptions {
@@ -230,8 +230,7 @@ export class GrpcServer {
       return { status: Status.UNIMPLEMENTED, message: `unknown method ${String(headers[':path']).slice(0, 200)}` }
     if (this.stopping) return { status: Status.UNAVAILABLE, message: 'the server is stopping' }
     const limiter = method.kind === 'unary' ? this.limiterOf(method) : undefined
-    if (limiter?.isFull === true)
-      return { status: Status.RESOURCE_EXHAUSTED, message: concurrencyLimitMessage(String(headers[':path']), limiter.limit) }
+    if (limiter?.isFull === true) return overLimitStatus(String(headers[':path']), limiter.limit)
     return undefined
   }
 

@@ -141,7 +141,7 @@ function errorResponse(error: unknown): Uint8Array {
 }
 
 /** Follows Fabric's orderer/common/broadcast. A client fails over to another orderer on 5xx, but never on 4xx. */
-function broadcastStatus(error: unknown): number {
+export function broadcastStatus(error: unknown): number {
   if (error instanceof DecodeError) return FabricStatus.BAD_REQUEST
   if (!(error instanceof HeddleError)) return FabricStatus.INTERNAL_SERVER_ERROR
   switch (error.code) {

@@ -14,13 +14,15 @@ import {
 } from '@heddle/core/model'
 import type { Waiter } from '../grpc/call-limiter.ts'
 import type { Method, Methods, StreamCall } from '../grpc/method.ts'
-import { DELIVER_CONCURRENCY, MAX_CLOCK_SKEW_MS, MAX_QUEUED_SEEKS } from './limits.ts'
+import { MAX_CLOCK_SKEW_MS, MAX_QUEUED_SEEKS } from './limits.ts'
 
 export interface DeliverOptions {
   /** The node's wall clock, in milliseconds since the epoch. */
   readonly now: () => number
   /** Whether a seek must carry the hash of the client's TLS certificate, which prevents replay on another connection. */
   readonly bindTls: boolean
+  /** The maximum number of concurrent streams of each method. */
+  readonly concurrency: number
 }
 
 type Open = (
@@ -57,7 +59,7 @@ function method(
 ): Method {
   return {
     kind: 'stream',
-    concurrency: DELIVER_CONCURRENCY,
+    concurrency: options.concurrency,
     open: (call) => new DeliverStream(call, { open, encode, status, options }),
   }
 }

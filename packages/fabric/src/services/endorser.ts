@@ -1,10 +1,10 @@
 import { EndorserError, HeddleError } from '@heddle/core'
 import type { PeerServices } from '@heddle/core/host'
-import { ProposalResponse } from '@heddle/core/model'
-import { ChaincodeError, IdentityError } from '@heddle/core/plugin'
+import { ProposalResponse, SignedProposal } from '@heddle/core/model'
 import type { Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
-import { ENDORSER_CONCURRENCY } from './limits.ts'
+import { fabricMessage, INVALID_PROPOSAL, isSimulationFailure } from './endorser-phrases.ts'
+import { ProposalFacts } from './proposal-facts.ts'
 
 /**
  * Returns the protos.Endorser service of one peer.
@@ -12,11 +12,11 @@ import { ENDORSER_CONCURRENCY } from './limits.ts'
  * As in Fabric, a proposal that is rejected before the chaincode runs fails the call. A chaincode failure produces a
  * response with status 500 and no endorsement.
  */
-export function endorserService(peer: PeerServices): Methods {
+export function endorserService(peer: PeerServices, concurrency: number): Methods {
   return {
     '/protos.Endorser/ProcessProposal': {
       kind: 'unary',
-      concurrency: ENDORSER_CONCURRENCY,
+      concurrency,
       handle: async (request) => ProposalResponse.encode(await processProposal(peer, request)),
     },
   }
@@ -26,16 +26,16 @@ async function processProposal(peer: PeerServices, signedProposal: Uint8Array): 
   try {
     return await peer.endorse(signedProposal)
   } catch (error) {
-    // An unknown channel also produces a response, because Fabric clients match on its text.
-    if (error instanceof ChaincodeError || (error as HeddleError).code === 'ENDORSER_UNKNOWN_CHANNEL')
-      return { response: { status: 500, message: (error as HeddleError).message, payload: EMPTY } }
     if (!(error instanceof HeddleError)) throw error
+    // Go servers report a plain handler error as UNKNOWN.
+    if (error.code === 'ENDORSER_BAD_PROPOSAL' || error.code === 'ENDORSER_PROPOSAL_TOO_LARGE')
+      throw new GrpcStatus(Status.UNKNOWN, `${INVALID_PROPOSAL}: ${error.message}`)
     if (error.code === 'ENDORSER_OVERLOADED') throw new GrpcStatus(Status.RESOURCE_EXHAUSTED, error.message)
-    if (error.duty === 'retry') throw new GrpcStatus(Status.UNAVAILABLE, error.message)
-    // Go servers report a plain handler error as UNKNOWN, and Fabric clients match on its text.
-    if (error instanceof EndorserError || error instanceof IdentityError)
-      throw new GrpcStatus(Status.UNKNOWN, `error validating proposal: ${error.message}`)
-    throw error
+    if (error.duty === 'retry' && !isSimulationFailure(error)) throw new GrpcStatus(Status.UNAVAILABLE, error.message)
+    if (!(error instanceof EndorserError || isSimulationFailure(error))) throw error
+    const message = fabricMessage(error, new ProposalFacts(SignedProposal.decode(signedProposal).proposalBytes))
+    if (error instanceof EndorserError && error.code !== 'ENDORSER_UNKNOWN_CHANNEL') throw new GrpcStatus(Status.UNKNOWN, message)
+    return { response: { status: 500, message, payload: EMPTY } }
   }
 }
 

@@ -1,113 +1,158 @@
+// The gRPC statuses of Fabric's gateway service (internal/pkg/gateway). Each message starts with Fabric's phrase, because clients match on it.
+// Heddle's own explanation follows the phrase, or is in the details. Any error that is not expected here is returned unchanged.
 import {
   CommitStatusError,
   EndorseError,
-  EndorserError,
+  type ErrorDetail,
   EvaluateError,
   EventsError,
   GatewayError,
   HeddleError,
-  NodeError,
-  OrderError,
   SubmitError,
 } from '@heddle/core'
-import { Any, ErrorDetail, RpcStatus } from '@heddle/core/model'
-import { IdentityError } from '@heddle/core/plugin'
+import { ErrorDetail as DetailMessage, Status as FabricStatus, RpcStatus } from '@heddle/core/model'
 import { GrpcStatus, Status } from '../grpc/status.ts'
+import { broadcastStatus } from './broadcast.ts'
+import { fabricMessage, isRejection, isSimulationFailure, lacksChaincode } from './endorser-phrases.ts'
+import type { ProposalFacts } from './proposal-facts.ts'
+
+/** Returns the `host:port` of a node. */
+export type AddressOf = (node: string) => string
 
 /** The type URL of the detail message in a google.protobuf.Any. */
 const DETAIL_TYPE = 'type.googleapis.com/gateway.ErrorDetail'
 
-interface NodeDetail {
-  readonly node: string
-  readonly mspId: string
-  readonly message: string
-}
-
-/**
- * Maps a gateway error to the gRPC status that Fabric's gateway would return (internal/pkg/gateway). The error of each
- * node goes into the `grpc-status-details-bin` trailer. An unexpected error is returned unchanged.
- *
- * @param addressOf returns a node's client address, for `ErrorDetail.address`
- */
-export function gatewayStatus(error: unknown, addressOf: (node: string) => string): unknown {
-  if (!(error instanceof HeddleError)) return error
-  const found = statusOf(error)
-  if (found === undefined) return error
-  const [code, message] = found
-  const details = detailsOf(error)
-  if (details.length === 0) return new GrpcStatus(code, message)
-  const encoded = details.map(
-    ({ node, mspId, message: text }) =>
-      ({ typeUrl: DETAIL_TYPE, value: ErrorDetail.encode({ address: addressOf(node), mspId, message: text }) }) satisfies Any,
-  )
-  return new GrpcStatus(code, message, RpcStatus.encode({ code, message, details: encoded }))
-}
-
-function detailsOf(error: HeddleError): readonly NodeDetail[] {
-  const { details } = error.data
-  return Array.isArray(details) ? (details as readonly NodeDetail[]) : []
-}
-
-function statusOf(error: HeddleError): readonly [number, string] | undefined {
-  if (error instanceof EvaluateError) return evaluateStatus(error)
-  if (error instanceof EndorseError) return endorseStatus(error)
-  if (error instanceof SubmitError) return submitStatus(error)
-  if (error instanceof CommitStatusError) {
-    if (error.code === 'COMMIT_STATUS_REFUSED') return [Status.PERMISSION_DENIED, error.message]
-    return [error.code === 'COMMIT_STATUS_TIMEOUT' ? Status.DEADLINE_EXCEEDED : Status.UNAVAILABLE, error.message]
-  }
-  if (error instanceof EventsError)
-    return [error.code === 'EVENTS_REFUSED' ? Status.PERMISSION_DENIED : Status.UNAVAILABLE, error.message]
-  if (error instanceof GatewayError)
-    return [error.code === 'GATEWAY_UNKNOWN_CHANNEL' ? Status.NOT_FOUND : Status.INVALID_ARGUMENT, error.message]
-  if (error instanceof NodeError)
-    return [error.code === 'NODE_UNKNOWN_CHANNEL' ? Status.NOT_FOUND : Status.UNAVAILABLE, error.message]
-  if (error instanceof EndorserError || error instanceof IdentityError) return [Status.PERMISSION_DENIED, error.message]
-  if (error instanceof OrderError) return [error.duty === 'fix-input' ? Status.ABORTED : Status.UNAVAILABLE, error.message]
-  return undefined
-}
+const SEE_DETAILS = 'see attached details for more info'
+const NO_OWN_ENDORSERS = "no endorsers found in the gateway's organization; retry specifying"
+const NO_PLAN = 'no combination of peers can be derived which satisfy the endorsement policy'
 
 /** Fabric: evaluate.go. */
-function evaluateStatus(error: EvaluateError): readonly [number, string] {
-  if (error.code === 'EVALUATE_TIMEOUT') return [Status.DEADLINE_EXCEEDED, 'evaluate timeout expired']
-  if (error.code === 'EVALUATE_UNAVAILABLE') {
-    return detailsOf(error).length === 0
-      ? [Status.FAILED_PRECONDITION, error.message]
-      : [Status.UNAVAILABLE, 'failed to evaluate transaction, see attached details for more info']
+export function evaluateStatus(error: unknown, proposal: ProposalFacts, isTargeted: boolean, addressOf: AddressOf): unknown {
+  const { channel, chaincode } = proposal
+  if (isUnknownChannel(error)) return new GrpcStatus(Status.UNAVAILABLE, `${noConfig(channel)}: ${error.message}`)
+  if (!(error instanceof EvaluateError)) return otherStatus(error)
+  if (error.code === 'EVALUATE_TIMEOUT') return new GrpcStatus(Status.DEADLINE_EXCEEDED, 'evaluate timeout expired')
+  const details = calledByFabric(error, proposal)
+  const last = details.at(-1)
+  if (last === undefined) {
+    const noPeers = `no peers available to evaluate chaincode ${chaincode} in channel ${channel}: ${error.message}`
+    const isConfined = proposal.hasTransient && !isTargeted
+    const message = isConfined ? `${NO_OWN_ENDORSERS} target organization(s) to protect transient data: ${noPeers}` : noPeers
+    return new GrpcStatus(Status.FAILED_PRECONDITION, message)
   }
-  // A chaincode response is an application error. Without one, the peer rejected the proposal before the chaincode ran.
-  const code = error.data.status === undefined ? Status.FAILED_PRECONDITION : Status.UNKNOWN
-  return [code, `evaluate call to endorser returned error: ${error.message}`]
+  if (error.data.status !== undefined || isRejection(last)) {
+    const status = isRejection(last) ? Status.FAILED_PRECONDITION : Status.UNKNOWN
+    return withDetails(status, `evaluate call to endorser returned error: ${last.message}`, details, addressOf)
+  }
+  const status = isSimulationFailure(last) ? Status.ABORTED : Status.UNAVAILABLE
+  return withDetails(status, `failed to evaluate transaction, ${SEE_DETAILS}`, details, addressOf)
 }
 
-/** Fabric: endorse.go. */
-function endorseStatus(error: EndorseError): readonly [number, string] {
-  switch (error.code) {
-    case 'ENDORSE_TIMEOUT':
-      return [Status.DEADLINE_EXCEEDED, 'endorsement timeout expired while collecting endorsements']
-    case 'ENDORSE_POLICY_UNSATISFIABLE':
-      return [Status.FAILED_PRECONDITION, error.message]
-    case 'ENDORSE_UNKNOWN_ORGANIZATION':
-      return [Status.UNAVAILABLE, error.message]
-    case 'ENDORSE_UNAVAILABLE':
-      // No plan exists among the live peers. Fabric does not consider whether other peers may come back.
-      if (error.data.peers !== undefined) return [Status.FAILED_PRECONDITION, error.message]
-      // No peer was called, because the named organizations have no available peer.
-      if (detailsOf(error).length === 0) return [Status.UNAVAILABLE, error.message]
-      return [Status.ABORTED, 'failed to collect enough transaction endorsements, see attached details for more info']
-    case 'ENDORSERS_DISAGREE':
-      return [Status.ABORTED, `failed to assemble transaction: ${error.message}`]
-    default:
-      return detailsOf(error).length === 0
-        ? [Status.INVALID_ARGUMENT, error.message]
-        : [Status.ABORTED, 'failed to endorse transaction, see attached details for more info']
+/** Fabric: endorse.go. @param named the endorsing organizations that the client named, if any */
+export function endorseStatus(error: unknown, proposal: ProposalFacts, named: readonly string[], addressOf: AddressOf): unknown {
+  if (!(error instanceof EndorseError || isUnknownChannel(error))) return otherStatus(error)
+  const explained = (status: number, phrase: string) => new GrpcStatus(status, `${phrase}: ${error.message}`)
+  const { stage, peers, missing, collections, details: all = [] } = error.data as EndorseError['data']
+  if (error.code === 'ENDORSE_TIMEOUT')
+    return new GrpcStatus(Status.DEADLINE_EXCEEDED, 'endorsement timeout expired while collecting endorsements')
+  if (error.code === 'ENDORSE_TRANSIENT_PROTECTED') {
+    const phrase = `requires endorsement from organisation(s) that are not in the distribution policy of the private data collection(s): [${(collections as string[]).join(' ')}]; retry specifying trusted endorsing organizations to protect transient data`
+    return new GrpcStatus(Status.FAILED_PRECONDITION, phrase)
   }
+  // Fabric's gateway does not distinguish peers that are down from peers that do not exist.
+  if (peers !== undefined)
+    return explained(Status.FAILED_PRECONDITION, `${NO_PLAN}: no peer combination can satisfy the endorsement policy`)
+  const details = calledByFabric(error, proposal)
+  if (details.length > 0) {
+    const message = stage === 'first' ? 'failed to endorse transaction' : 'failed to collect enough transaction endorsements'
+    return withDetails(Status.ABORTED, `${message}, ${SEE_DETAILS}`, details, addressOf)
+  }
+  // What remains are the cases in which Fabric's gateway finds no peer to call.
+  if (named.length > 0) {
+    const without = (missing as string[] | undefined) ?? (all.length > 0 ? [...new Set(all.map(({ mspId }) => mspId))] : named)
+    return explained(Status.UNAVAILABLE, `failed to find any endorsing peers for org(s): ${without.join(', ')}`)
+  }
+  const isUndefined = isUnknownChannel(error) || all.some(({ code }) => code === 'CHAINCODE_NOT_DEFINED')
+  if (proposal.hasTransient && (stage === 'first' || isUndefined))
+    return explained(Status.FAILED_PRECONDITION, `${NO_OWN_ENDORSERS} endorsing organization(s) to protect transient data`)
+  if (!isUndefined && all.length === 0) return new GrpcStatus(Status.UNAVAILABLE, error.message)
+  const reason = isUndefined
+    ? `No metadata was found for chaincode ${proposal.chaincode} in channel ${proposal.channel}`
+    : 'required chaincodes are not installed on sufficient peers'
+  return explained(Status.FAILED_PRECONDITION, `${NO_PLAN}: ${reason}`)
 }
 
 /** Fabric: submit.go. */
-function submitStatus(error: SubmitError): readonly [number, string] {
-  if (error.code === 'SUBMIT_REFUSED') return [Status.ABORTED, `received unsuccessful response from orderer: ${error.message}`]
-  if (error.code === 'SUBMIT_CHAIN_DIFFERS') return [Status.FAILED_PRECONDITION, error.message]
-  if (error.code === 'OUTCOME_UNKNOWN') return [Status.UNAVAILABLE, error.message]
-  return [Status.UNAVAILABLE, 'no orderers could successfully process transaction']
+export function submitStatus(error: unknown, channel: string, addressOf: AddressOf): unknown {
+  if (isUnknownChannel(error)) return new GrpcStatus(Status.FAILED_PRECONDITION, `${noConfig(channel)}: ${error.message}`)
+  if (!(error instanceof SubmitError)) return otherStatus(error)
+  if (error.code === 'SUBMIT_CHAIN_DIFFERS') return new GrpcStatus(Status.FAILED_PRECONDITION, error.message)
+  const { details = [] } = error.data
+  // On a BFT channel, one detail without an MSP stands for all consenters.
+  if (details.some(({ mspId }) => mspId === '')) {
+    const phrase = 'insufficient number of orderers could successfully process transaction to satisfy quorum requirement'
+    return withDetails(Status.UNAVAILABLE, `${phrase}: ${error.message}`, details, addressOf)
+  }
+  if (error.code !== 'SUBMIT_REFUSED')
+    return withDetails(
+      Status.UNAVAILABLE,
+      `no orderers could successfully process transaction: ${error.message}`,
+      details,
+      addressOf,
+    )
+  const status = broadcastStatus(error.cause)
+  const name = Object.entries(FabricStatus).find(([, value]) => value === status)![0]
+  return withDetails(
+    Status.ABORTED,
+    `received unsuccessful response from orderer: status=${name}, info=${error.message}`,
+    details,
+    addressOf,
+  )
+}
+
+/** Fabric: commitstatus.go and chaincodeevents.go. Both check the channel's ACL first, which also fails for an unknown channel. */
+export function readStatus(error: unknown): unknown {
+  if (!(error instanceof HeddleError) || (error instanceof GatewayError && !isUnknownChannel(error))) return otherStatus(error)
+  if (error.code === 'COMMIT_STATUS_TIMEOUT') return new GrpcStatus(Status.DEADLINE_EXCEEDED, error.message)
+  if (error.duty === 'fix-input')
+    return new GrpcStatus(
+      Status.PERMISSION_DENIED,
+      `failed evaluating policy on signed data during check policy: ${error.message}`,
+    )
+  const isFromLedger = error instanceof CommitStatusError || error instanceof EventsError
+  return isFromLedger ? new GrpcStatus(Status.ABORTED, error.message) : otherStatus(error)
+}
+
+/** The statuses of errors that have no counterpart in Fabric. */
+function otherStatus(error: unknown): unknown {
+  if (!(error instanceof HeddleError)) return error
+  if (error.duty === 'fix-input') return new GrpcStatus(Status.INVALID_ARGUMENT, error.message)
+  return error.duty === 'retry' || error.code.startsWith('PEER_CHANNEL_')
+    ? new GrpcStatus(Status.UNAVAILABLE, error.message)
+    : error
+}
+
+function isUnknownChannel(error: unknown): error is HeddleError & { readonly code: `${string}_UNKNOWN_CHANNEL` } {
+  return error instanceof HeddleError && (error.code === 'GATEWAY_UNKNOWN_CHANNEL' || error.code === 'NODE_UNKNOWN_CHANNEL')
+}
+
+function noConfig(channel: string): string {
+  const name = channel.slice(0, 250)
+  return `failed to get config for channel [${name}]: could not get last config for channel ${name}`
+}
+
+/** Returns the failures of the peers that Fabric's gateway would have called, in Fabric's words. */
+function calledByFabric({ data }: HeddleError, proposal: ProposalFacts): readonly ErrorDetail[] {
+  return ((data.details ?? []) as readonly ErrorDetail[])
+    .filter((detail) => !lacksChaincode(detail))
+    .map((detail) => ({ ...detail, message: fabricMessage(detail, proposal) }))
+}
+
+/** Returns a status whose `grpc-status-details-bin` trailer has the error of each node. */
+function withDetails(code: number, message: string, details: readonly ErrorDetail[], addressOf: AddressOf): GrpcStatus {
+  const encoded = details.map(({ node, mspId, message }) => ({
+    typeUrl: DETAIL_TYPE,
+    value: DetailMessage.encode({ address: addressOf(node), mspId, message }),
+  }))
+  return new GrpcStatus(code, message, details.length === 0 ? undefined : RpcStatus.encode({ code, message, details: encoded }))
 }

@@ -2,17 +2,12 @@ import { Cancellation, type PeerServices } from '@heddle/core/host'
 import {
   ChaincodeEventsRequest,
   ChaincodeEventsResponse,
-  ChaincodeHeaderExtension,
-  ChaincodeProposalPayload,
-  ChannelHeader,
   CommitStatusRequest,
   CommitStatusResponse,
   EndorseRequest,
   EndorseResponse,
   EvaluateRequest,
   EvaluateResponse,
-  Header,
-  Proposal,
   SignedChaincodeEventsRequest,
   SignedCommitStatusRequest,
   type SignedProposal,
@@ -22,39 +17,35 @@ import {
 import type { Call, Methods, StreamCall, UnaryMethod } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
-import { gatewayStatus } from './gateway-status.ts'
-import { ENDORSE_TIMEOUT_MS, GATEWAY_CONCURRENCY, SUBMIT_TIMEOUT_MS } from './limits.ts'
+import { type AddressOf, endorseStatus, evaluateStatus, readStatus, submitStatus } from './gateway-status.ts'
+import { ENDORSE_TIMEOUT_MS, SUBMIT_TIMEOUT_MS } from './limits.ts'
+import { ProposalFacts } from './proposal-facts.ts'
 
 /**
  * Returns the gateway.Gateway service of one peer, which the Fabric Gateway client libraries use.
  *
- * @param addressOf returns a node's client address, for error details
+ * @param concurrency the maximum number of concurrent calls of each method
  */
-export function gatewayService(peer: PeerServices, addressOf: (node: string) => string): Methods {
-  const service = new GatewayHandler(peer)
-  const unary = (handle: (request: Uint8Array, call: Call) => Promise<Uint8Array>): UnaryMethod => ({
-    kind: 'unary',
-    concurrency: GATEWAY_CONCURRENCY,
-    handle: (request, call) =>
-      handle(request, call).catch((error) => {
-        throw gatewayStatus(error, addressOf)
-      }),
-  })
+export function gatewayService(peer: PeerServices, addressOf: AddressOf, concurrency: number): Methods {
+  const service = new GatewayHandler(peer, addressOf)
+  const unary = (handle: UnaryMethod['handle']): UnaryMethod => ({ kind: 'unary', concurrency, handle })
   return {
     '/gateway.Gateway/Evaluate': unary((request, call) => service.evaluate(request, call)),
     '/gateway.Gateway/Endorse': unary((request, call) => service.endorse(request, call)),
     '/gateway.Gateway/Submit': unary((request, call) => service.submit(request, call)),
-    '/gateway.Gateway/CommitStatus': unary((request, call) => service.commitStatus(request, call)),
+    '/gateway.Gateway/CommitStatus': unary((request, call) =>
+      service.commitStatus(request, call).catch((error) => Promise.reject(readStatus(error))),
+    ),
     '/gateway.Gateway/ChaincodeEvents': {
       kind: 'stream',
-      concurrency: GATEWAY_CONCURRENCY,
+      concurrency,
       open: (call) => ({
         message: (request) => {
           // A stream carries one request. Further messages are not read.
           call.pause()
           service.events(request, call).then(
             () => call.end(),
-            (error) => call.end(gatewayStatus(error, addressOf)),
+            (error) => call.end(readStatus(error)),
           )
         },
         halfClosed: () => {},
@@ -63,37 +54,41 @@ export function gatewayService(peer: PeerServices, addressOf: (node: string) => 
   }
 }
 
-/** The fields of a proposal that the gateway needs for routing. */
-interface ProposalTarget {
-  readonly channel: string
-  readonly chaincode: string
-}
-
 class GatewayHandler {
   private readonly peer: PeerServices
+  private readonly addressOf: AddressOf
 
-  constructor(peer: PeerServices) {
+  constructor(peer: PeerServices, addressOf: AddressOf) {
     this.peer = peer
+    this.addressOf = addressOf
   }
 
   async evaluate(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
     const request = decoding('EvaluateRequest', () => EvaluateRequest.decode(bytes))
-    const proposed = this.proposed(request.proposedTransaction, request.targetOrganizations, request.transactionId)
+    const { proposedTransaction: signed, targetOrganizations: named } = request
+    const unpacking = 'failed to unpack transaction proposal'
+    if (signed === undefined || signed.proposalBytes.length === 0) throw invalid(`${unpacking}: a signed proposal is required`)
+    const facts = decoding(unpacking, () => new ProposalFacts(signed.proposalBytes))
+    if (facts.channel === '') throw invalid(`${unpacking}: no channel id provided`)
+    if (facts.chaincode === '') throw invalid(`${unpacking}: no chaincode name is provided, channel id [${facts.channel}]`)
     const result = await withTimeout(call, ENDORSE_TIMEOUT_MS, 'evaluate timeout expired', (signal) =>
-      this.peer.gateway.evaluate(proposed, signal),
-    )
+      this.peer.gateway.evaluate(proposalCall(signed, facts, named), signal),
+    ).catch((error) => Promise.reject(evaluateStatus(error, facts, named.length > 0, this.addressOf)))
     return EvaluateResponse.encode({ result })
   }
 
   async endorse(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
     const request = decoding('EndorseRequest', () => EndorseRequest.decode(bytes))
-    const proposed = this.proposed(request.proposedTransaction, request.endorsingOrganizations, request.transactionId)
+    const { proposedTransaction: signed, endorsingOrganizations: named } = request
+    if (signed === undefined || signed.proposalBytes.length === 0)
+      throw invalid('the proposed transaction must contain a signed proposal')
+    const facts = decoding('error unmarshalling Proposal', () => new ProposalFacts(signed.proposalBytes))
     const prepared = await withTimeout(
       call,
       ENDORSE_TIMEOUT_MS,
       'endorsement timeout expired while collecting endorsements',
-      (signal) => this.peer.gateway.endorse(proposed, signal),
-    )
+      (signal) => this.peer.gateway.endorse(proposalCall(signed, facts, named), signal),
+    ).catch((error) => Promise.reject(endorseStatus(error, facts, named, this.addressOf)))
     return EndorseResponse.encode({ preparedTransaction: { payload: prepared.payload } })
   }
 
@@ -108,7 +103,7 @@ class GatewayHandler {
     const { payload, signature } = envelope
     await withTimeout(call, SUBMIT_TIMEOUT_MS, 'submit timeout expired while broadcasting to ordering service', (signal) =>
       this.peer.gateway.submit({ channel: channelId, transactionId, payload, signature }, signal),
-    )
+    ).catch((error) => Promise.reject(submitStatus(error, channelId, this.addressOf)))
     return SubmitResponse.encode({})
   }
 
@@ -154,31 +149,11 @@ class GatewayHandler {
       if (call.signal.aborted) return
     }
   }
-
-  private proposed(signed: SignedProposal | undefined, organizations: readonly string[], transactionId: string) {
-    if (signed === undefined || signed.proposalBytes.length === 0)
-      throw invalid('the proposed transaction must contain a signed proposal')
-    const { channel, chaincode } = decoding('failed to unpack transaction proposal', () => unpack(signed.proposalBytes))
-    if (channel === '') throw invalid('failed to unpack transaction proposal: no channel id provided')
-    if (chaincode === '') throw invalid('failed to unpack transaction proposal: no chaincode name is provided')
-    return {
-      channel,
-      chaincode,
-      transactionId,
-      proposalBytes: signed.proposalBytes,
-      signature: signed.signature,
-      organizations: organizations.length === 0 ? undefined : organizations,
-    }
-  }
 }
 
-function unpack(proposalBytes: Uint8Array): ProposalTarget {
-  const proposal = Proposal.decode(proposalBytes)
-  const header = ChannelHeader.decode(Header.decode(proposal.header).channelHeader)
-  // A malformed payload is an invalid argument, as in Fabric.
-  ChaincodeProposalPayload.decode(proposal.payload)
-  const chaincode = ChaincodeHeaderExtension.decode(header.extension).chaincodeId?.name ?? ''
-  return { channel: header.channelId, chaincode }
+function proposalCall({ proposalBytes, signature }: SignedProposal, facts: ProposalFacts, named: readonly string[]) {
+  const { channel, chaincode, transactionId } = facts
+  return { channel, chaincode, transactionId, proposalBytes, signature, organizations: named.length === 0 ? undefined : named }
 }
 
 function cancellationOf(signal: AbortSignal): Cancellation {

@@ -1,19 +1,10 @@
 // The limits and timeouts of the Fabric services.
 
-/** Maximum number of concurrent requests per gateway method (Fabric: peer.limits.concurrency.gatewayService). */
-export const GATEWAY_CONCURRENCY = 500
-
 /** The time allowed to collect endorsements (Fabric: peer.gateway.endorsementTimeout). */
 export const ENDORSE_TIMEOUT_MS = 30_000
 
 /** The time allowed for ordering (Fabric: peer.gateway.broadcastTimeout). */
 export const SUBMIT_TIMEOUT_MS = 30_000
-
-/** Maximum number of concurrent proposals (Fabric: peer.limits.concurrency.endorserService). */
-export const ENDORSER_CONCURRENCY = 2500
-
-/** Maximum number of concurrent deliver streams (Fabric: peer.limits.concurrency.deliverService). */
-export const DELIVER_CONCURRENCY = 2500
 
 /** Maximum number of seek requests queued on one stream while another is served. */
 export const MAX_QUEUED_SEEKS = 16

@@ -82,7 +82,7 @@ function checked(parsing: () => ParsedProposal): ParsedProposal {
 
 function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Array | undefined): ParsedProposal {
   if (proposalBytes.length === 0) throw bad('empty proposal bytes')
-  if (signature.length === 0) throw bad('empty signature')
+  if (signature.length === 0) throw bad('empty signature bytes')
   const proposal = decodeProposal(proposalBytes)
   const header = decodeHeader(proposal.header)
   const channelHeader = decodeChannelHeader(header.channelHeader)
@@ -90,7 +90,7 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
   // Fabric's clients use CONFIG to make a peer join a channel. Orderers do not accept such a transaction.
   if (channelHeader.type !== HeaderType.ENDORSER_TRANSACTION && channelHeader.type !== HeaderType.CONFIG)
     throw bad(`invalid header type ${channelHeader.type}`)
-  if (channelHeader.epoch !== 0) throw bad('epoch is not zero')
+  if (channelHeader.epoch !== 0) throw bad('epoch is non-zero')
   if (nonce.length === 0) throw bad('nonce is empty')
   if (creator.length === 0) throw bad('creator is empty')
   const chaincode = decodeChaincodeHeaderExtension(channelHeader.extension).chaincodeId?.name ?? ''
@@ -105,7 +105,7 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
     throw bad(`the header names chaincode ${chaincode}, the input ${spec.chaincodeId.name}`)
   }
   const txId = transactionId(nonce, creator)
-  if (channelHeader.txId !== txId) throw bad(`transaction id is '${channelHeader.txId}', computed '${txId}'`)
+  if (channelHeader.txId !== txId) throw bad(`incorrectly computed txid '${channelHeader.txId}' -- expected '${txId}'`)
   const { seconds, nanos } = channelHeader.timestamp ?? { seconds: 0, nanos: 0 }
   const publicPayload =
     payload.transientMap.size === 0 && isOnlyInput(proposal.payload, payload.input) ? proposal.payload : undefined

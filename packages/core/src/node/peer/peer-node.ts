@@ -205,8 +205,9 @@ export class PeerNode {
       endorse: (proposal, evaluate, height) => {
         if (!peer.running) return Promise.reject(notRunning('peer', peer.name))
         const settling = peer.joined.get(channel)?.committer.settle(height)
-        if (settling === undefined) return peer.endorser.processProposal(proposal, { evaluate })
-        return settling.then(() => peer.endorser.processProposal(proposal, { evaluate }))
+        const options = { evaluate, interest: true }
+        if (settling === undefined) return peer.endorser.processProposal(proposal, options)
+        return settling.then(() => peer.endorser.processProposal(proposal, options))
       },
       reach: async (height, signal) => {
         const joined = peer.joined.get(channel)

@@ -1,6 +1,5 @@
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { PolicyShape } from '../../../channel/policy/policy.ts'
-import { compileSignaturePolicy } from '../../../channel/policy/signature-policy.ts'
 import { type ChaincodeDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { EndorsementPolicies } from '../../../flow/validate/chaincode-policies.ts'
 import type { ChaincodeCall, ChaincodeInterest } from '../../../model/messages/proposal-response.ts'
@@ -9,6 +8,7 @@ import type { Identity } from '../../../ports/identity.ts'
 import type { StateReader } from '../../../ports/state-db.ts'
 import { NodeError } from '../../errors.ts'
 import type { PeerState } from '../../peer-state.ts'
+import { mayHoldCollection, policiesOfCall } from './call-requirements.ts'
 import { combinedPrincipalSets, type Principal, type PrincipalSet } from './principal-sets.ts'
 
 /** A peer of a channel and the state that it reports. */
@@ -95,17 +95,14 @@ function principalSetsFor(called: readonly ChaincodeUse[], { config }: EndorserS
   const policies = new EndorsementPolicies(config)
   const shapes: PolicyShape[] = []
   for (const { call, definition } of called) {
-    const { chaincode, collection } = definition === undefined ? policies.ofLifecycle() : policies.ofChaincode(definition)
+    const own = definition === undefined ? policies.ofLifecycle() : policies.ofChaincode(definition)
     const { name, disregardNamespacePolicy, keyPolicies, collectionNames } = call
     if (disregardNamespacePolicy && keyPolicies.length === 0 && collectionNames.length === 0)
       throw failed(`requested to disregard chaincode ${name}'s policy but key and collection policies are missing`)
-    if (!disregardNamespacePolicy) shapes.push(chaincode.shape)
-    for (const each of collectionNames) {
-      const policy = collection(each)
-      if (policy === undefined) throw failed(`collection ${each} doesn't exist in collection config for chaincode ${name}`)
-      shapes.push(policy.shape)
-    }
-    for (const policy of keyPolicies) shapes.push(compileSignaturePolicy(policy, config.membership).shape)
+    for (const each of collectionNames)
+      if (own.collection(each) === undefined)
+        throw failed(`collection ${each} doesn't exist in collection config for chaincode ${name}`)
+    shapes.push(...policiesOfCall(call, own, policies).map(({ shape }) => shape))
   }
   return combinedPrincipalSets(shapes)
 }
@@ -114,12 +111,9 @@ function principalSetsFor(called: readonly ChaincodeUse[], { config }: EndorserS
 function mayRead({ call, definition }: ChaincodeUse, { identity }: KnownPeer, { config }: EndorserSearch): boolean {
   if (call.noPrivateReads) return true
   return call.collectionNames.every((name) => {
-    const owner = implicitCollectionOwner(name)
-    if (owner !== undefined) return identity.mspId === owner
-    const found = definition?.collections.find((each) => each.name === name)
-    if (found === undefined) throw failed(`collection ${name} doesn't exist in collection config for chaincode ${call.name}`)
-    const principals = found.memberOrgsPolicy?.signaturePolicy?.identities ?? []
-    return principals.some((principal) => config.membership.satisfies(identity, principal))
+    if (implicitCollectionOwner(name) === undefined && definition?.collections.some((each) => each.name === name) !== true)
+      throw failed(`collection ${name} doesn't exist in collection config for chaincode ${call.name}`)
+    return mayHoldCollection(definition, name, identity, config.membership)
   })
 }
 

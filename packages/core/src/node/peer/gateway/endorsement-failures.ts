@@ -1,12 +1,20 @@
-// Classifies endorser failures, and builds the errors that a client receives when endorsement fails.
+// The errors that a client receives when endorsement fails.
 import type { ProposalCall } from '../../../client/connection.ts'
-import { EndorseError, type ErrorDetail } from '../../../client/errors.ts'
-import { HeddleError, messageOf } from '../../../model/errors.ts'
+import { EndorseError, type EndorseStage, type ErrorDetail } from '../../../client/errors.ts'
+import { messageOf } from '../../../model/errors.ts'
 import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
-import { ChaincodeResponseError, type Endorsed, type Failed } from './endorsement-collector.ts'
 import type { EndorsementDifference } from './endorsement-difference.ts'
 import type { Candidate } from './endorsement-plan.ts'
+import {
+  ChaincodeResponseError,
+  canFailOver,
+  detailOf,
+  type Endorsed,
+  type Failed,
+  isRetryable,
+  lacksChaincode,
+} from './endorser-outcome.ts'
 
 /**
  * Returns the error for a policy that the live peers cannot satisfy.
@@ -28,7 +36,7 @@ export function unsatisfiableError(call: ProposalCall, live: readonly Candidate[
  * organization is tried.
  */
 export function transientWithheldError(call: ProposalCall, mspId: string): EndorseError {
-  const data = { transactionId: call.transactionId, mspId, peers: [], details: [] }
+  const data = { transactionId: call.transactionId, mspId, stage: 'first', details: [] } as const
   return new EndorseError('ENDORSE_UNAVAILABLE', transientWithheldMessage(call, mspId), data)
 }
 
@@ -36,12 +44,24 @@ export function transientWithheldMessage({ channel }: ProposalCall, mspId: strin
   return `no peer of ${mspId} is available on ${channel}; retry, or name the endorsing organizations that may see the transient data`
 }
 
-/** Returns the endpoints whose chaincode rejected the proposal, or that do not have the chaincode. */
-export function rejectedBy(endpoints: readonly EndorserEndpoint[], error: unknown): readonly EndorserEndpoint[] {
+/** Returns the error for a policy that only peers outside the written collections can satisfy, which must not see the transient data. */
+export function transientProtectedError({ transactionId }: ProposalCall, collections: readonly string[]): EndorseError {
+  const message = `the endorsement policy needs organizations that are not members of ${collections.join(', ')}; name the endorsing organizations that may see the transient data`
+  return new EndorseError('ENDORSE_TRANSIENT_PROTECTED', message, { transactionId, collections })
+}
+
+/**
+ * Returns the lagging endpoints whose chaincode rejected the proposal, or that do not have the chaincode. A peer is left out if the
+ * chaincode of an up-to-date peer of its organization rejected the proposal too.
+ */
+export function rejectedBy(lagging: readonly EndorserEndpoint[], error: unknown): readonly EndorserEndpoint[] {
   if (!(error instanceof EndorseError) || !(error.cause instanceof ChaincodeResponseError || lacksChaincode(error.cause)))
     return []
   const details = error.data.details as readonly ErrorDetail[]
-  return endpoints.filter(({ node }) => details.some((detail) => detail.node === node))
+  const confirmed = details.filter(({ node, code }) => code === undefined && !lagging.some((each) => each.node === node))
+  return lagging.filter(
+    ({ node, mspId }) => details.some((detail) => detail.node === node) && !confirmed.some((detail) => detail.mspId === mspId),
+  )
 }
 
 /**
@@ -87,26 +107,32 @@ export function disagreementError(
         : ` key ${JSON.stringify(key)}`
       : `, private collection ${collection}, the key with hash ${key}`
   const where = namespace === undefined ? '' : ` of ${namespace}${location}`
-  return new EndorseError(
-    'ENDORSERS_DISAGREE',
-    `endorsers of ${call.transactionId} disagree in ${DIFFERS[kind]}${where}: ${first} against ${second}`,
-    {
-      transactionId: call.transactionId,
-      difference,
-      endorsers: endorsed.map(({ candidate }) => candidate.endpoint.node),
-    },
-  )
+  const message = `endorsers of ${call.transactionId} disagree in ${DIFFERS[kind]}${where}: ${first} against ${second}`
+  return new EndorseError('ENDORSERS_DISAGREE', message, {
+    transactionId: call.transactionId,
+    difference,
+    endorsers: endorsed.map(({ candidate }) => candidate.endpoint.node),
+    details: endorsed
+      .filter(({ response }) => Buffer.compare(response.payload, endorsed[0]!.response.payload) !== 0)
+      .map(({ candidate: { endpoint } }) => ({
+        node: endpoint.node,
+        mspId: endpoint.mspId,
+        code: 'ENDORSERS_DISAGREE',
+        message,
+      })),
+  })
 }
 
-export function endorseFailedError(call: ProposalCall, failures: readonly Failed[]): EndorseError {
+export function endorseFailedError(call: ProposalCall, stage: EndorseStage, failures: readonly Failed[]): EndorseError {
   const details = failures.map(({ candidate, error }) => detailOf(candidate, error))
-  const final = failures.find(({ error }) => !isRetryable(error)) ?? failures[0]!
+  const final =
+    failures.find(({ error }) => !canFailOver(error)) ?? failures.find(({ error }) => !isRetryable(error)) ?? failures[0]!
   const code = isRetryable(final.error) ? 'ENDORSE_UNAVAILABLE' : 'ENDORSE_REFUSED'
   const status = final.error instanceof ChaincodeResponseError ? { status: final.error.status } : {}
   return new EndorseError(
     code,
     `${final.candidate.endpoint.node}: ${messageOf(final.error)}`,
-    { transactionId: call.transactionId, details, ...status },
+    { transactionId: call.transactionId, stage, details, ...status },
     { cause: final.error },
   )
 }
@@ -118,31 +144,4 @@ export function endorseFailedError(call: ProposalCall, failures: readonly Failed
 export function noMemberPeerError({ channel, transactionId }: ProposalCall, { committed }: PeerChannel): EndorseError {
   const message = `no live peer of ${channel} belongs to an organization that was a member at block ${committed - 1}`
   return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details: [] })
-}
-
-/** Returns whether another peer may succeed where this one failed. Not every organization runs every chaincode of a channel. */
-export function canFailOver(error: unknown): boolean {
-  return isRetryable(error) || (error instanceof HeddleError && CANNOT_RUN.has(error.code))
-}
-
-/** Returns whether the same peer may succeed on a later attempt. */
-export function isRetryable(error: unknown): boolean {
-  return error instanceof HeddleError && (error.duty === 'retry' || error.duty === 'tell-operator')
-}
-
-/**
- * Returns whether the peer lacks the chaincode. A lagging peer does until it commits the blocks that define and approve
- * the current version.
- */
-export function lacksChaincode(error: unknown): boolean {
-  return error instanceof HeddleError && LACKS_CHAINCODE.has(error.code)
-}
-
-const CANNOT_RUN: ReadonlySet<string> = new Set(['CHAINCODE_NOT_INSTALLED', 'CHAINCODE_NOT_APPROVED'])
-
-const LACKS_CHAINCODE: ReadonlySet<string> = new Set([...CANNOT_RUN, 'CHAINCODE_NOT_DEFINED', 'NODE_CATCHING_UP'])
-
-export function detailOf({ endpoint }: Candidate, error: unknown): ErrorDetail {
-  const code = error instanceof HeddleError ? { code: error.code } : {}
-  return { node: endpoint.node, mspId: endpoint.mspId, message: messageOf(error), ...code }
 }

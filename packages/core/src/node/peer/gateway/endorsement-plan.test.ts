@@ -24,10 +24,8 @@ describe('planEndorsers', () => {
     expect(names(planEndorsers([anyOf(['c', 'd'], ['a', 'b'])], all))).toEqual(['a', 'b'])
   })
 
-  it('plans only the endorsements that are still missing', () => {
-    const policies = [anyOf(['a', 'b']), anyOf(['c'])]
-    expect(names(planEndorsers(policies, all.slice(2), [all[0]!.identity, all[1]!.identity]))).toEqual(['c'])
-    expect(names(planEndorsers([anyOf(['a'])], all, [all[0]!.identity]))).toEqual([])
+  it('satisfies every policy', () => {
+    expect(names(planEndorsers([anyOf(['a', 'b']), anyOf(['c'])], all))).toEqual(['a', 'b', 'c'])
   })
 
   it('returns undefined if no set satisfies the policies', () => {

@@ -1,7 +1,7 @@
 import { chooseSigners } from '../../../channel/policy/choose-signers.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
-import type { Identity, Membership } from '../../../ports/identity.ts'
-import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
+import type { Identity } from '../../../ports/identity.ts'
+import type { EndorserEndpoint } from '../../directory.ts'
 import { MAX_PLAN_ATTEMPTS, MAX_UNLIKELY_PLAN_ATTEMPTS } from './limits.ts'
 
 /** A peer that may endorse, with its identity as validated under the channel config. */
@@ -11,7 +11,7 @@ export interface Candidate {
 }
 
 /**
- * Returns the smallest set of candidates that, together with the existing endorsers, satisfies all policies. Earlier
+ * Returns the smallest set of candidates that satisfies all policies. Earlier
  * candidates are preferred. If there are too many sets to try, it returns a set from which no peer can be removed.
  *
  * An extra endorser can make a policy fail. `AND(OR('C.peer', AND('A.peer', 'B.peer')), 'A.peer')` holds for A and C,
@@ -20,13 +20,9 @@ export interface Candidate {
  *
  * @returns undefined if no satisfying set was found
  */
-export function planEndorsers(
-  policies: readonly Policy[],
-  candidates: readonly Candidate[],
-  endorsed: readonly Identity[] = [],
-): readonly Candidate[] | undefined {
+export function planEndorsers(policies: readonly Policy[], candidates: readonly Candidate[]): readonly Candidate[] | undefined {
   const satisfies = (set: readonly Candidate[]): boolean => {
-    const identities = [...endorsed, ...set.map(({ identity }) => identity)]
+    const identities = set.map(({ identity }) => identity)
     return policies.every((policy) => policy.evaluate(identities))
   }
   if (satisfies([])) return []
@@ -35,41 +31,16 @@ export function planEndorsers(
   let tries = 0
   for (let size = 1; size < candidates.length; size++) {
     for (const set of combinations(candidates, size)) {
-      if (++tries > most) return isEnough ? reduced(policies, candidates, endorsed) : undefined
+      if (++tries > most) return isEnough ? reduced(policies, candidates) : undefined
       if (satisfies(set)) return set
     }
   }
   return isEnough ? candidates : undefined
 }
 
-/**
- * Returns the unavailable peers that are valid members, if the policies could be satisfied with them. Otherwise,
- * returns none.
- */
-export function missingPeers(
-  policies: readonly Policy[],
-  candidates: readonly Candidate[],
-  unavailable: readonly KnownPeer[],
-  membership: Pick<Membership, 'identity'>,
-): readonly KnownPeer[] {
-  const members = unavailable.flatMap((peer) => {
-    try {
-      return [{ peer, identity: membership.identity(peer.identity) }]
-    } catch {
-      return []
-    }
-  })
-  const identities = [...candidates, ...members].map(({ identity }) => identity)
-  return policies.every((policy) => policy.evaluate(identities)) ? members.map(({ peer }) => peer) : []
-}
-
-function reduced(
-  policies: readonly Policy[],
-  candidates: readonly Candidate[],
-  endorsed: readonly Identity[],
-): readonly Candidate[] {
+function reduced(policies: readonly Policy[], candidates: readonly Candidate[]): readonly Candidate[] {
   const all = {
-    evaluate: (identities: readonly Identity[]) => policies.every((policy) => policy.evaluate([...endorsed, ...identities])),
+    evaluate: (identities: readonly Identity[]) => policies.every((policy) => policy.evaluate(identities)),
   }
   const chosen = new Set(
     chooseSigners(

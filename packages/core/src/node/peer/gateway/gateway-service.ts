@@ -71,12 +71,12 @@ export class GatewayService implements GatewayConnection {
     return this.nodes.channels
   }
 
-  async evaluate(call: ProposalCall, _signal: AbortSignal | undefined): Promise<ChaincodeResponse> {
+  async evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse> {
     this.checkChannel(call.channel)
     const peer = this.peer(call.channel)
     if (peer === undefined)
       throw new EvaluateError('EVALUATE_UNAVAILABLE', ...this.noPeerError(call.channel, { transactionId: call.transactionId }))
-    return this.service(call.channel).coordinator.evaluate(peer, call)
+    return this.service(call.channel).coordinator.evaluate(peer, call, signal)
   }
 
   async endorse(call: ProposalCall, _signal: AbortSignal | undefined): Promise<PreparedTransaction> {

@@ -1,24 +1,42 @@
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
-import { readDefinition } from '../../../flow/lifecycle/definitions.ts'
+import { andThen } from '../../../concurrency/awaitable.ts'
+import { type ChaincodeDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { fieldKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from '../../../flow/validate/chaincode-policies.ts'
-import { keyPolicy } from '../../../flow/validate/endorsement.ts'
+import type { ChaincodeCall, ChaincodeInterest } from '../../../model/messages/proposal-response.ts'
 import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
-import type { TxRwSet } from '../../../model/rwset-view.ts'
+import type { Identity } from '../../../ports/identity.ts'
 import type { Awaitable } from '../../../ports/lifecycle.ts'
 import type { Height, StateReader } from '../../../ports/state-db.ts'
+import { mayHoldCollection, policiesOfCall } from '../discovery/call-requirements.ts'
 
-interface CachedPolicies {
-  readonly version: Height
+/** A collection that a transaction uses. */
+export interface CollectionUse {
+  readonly name: string
+  /** Whether the transaction reads values, and does not only write them or read their hashes. */
+  readonly isRead: boolean
+  isMember(peer: Identity): boolean
+}
+
+/** What a simulated transaction requires of its endorsers. */
+export interface Requirements {
+  readonly policies: readonly Policy[]
+  readonly collections: readonly CollectionUse[]
+}
+
+interface DefinedChaincode {
   readonly policies: ChaincodePolicies
+  /** Undefined for `_lifecycle`. */
+  readonly definition: ChaincodeDefinition | undefined
 }
 
 /** The endorsement policies of the currently committed chaincode definitions, which a gateway uses to choose endorsers. */
 export class GatewayPolicies {
   private readonly config: ChannelConfig
   private readonly compiled: EndorsementPolicies
-  private readonly known = new Map<string, CachedPolicies>()
+  /** By chaincode name. `version` is that of the definition's sequence key. */
+  private readonly known = new Map<string, DefinedChaincode & { readonly version: Height }>()
 
   /** An instance is bound to one channel config. A new config needs a new instance. */
   constructor(config: ChannelConfig) {
@@ -32,97 +50,53 @@ export class GatewayPolicies {
 
   /** Returns a chaincode's policy, or undefined if no definition is committed under that name. */
   ofChaincode(state: StateReader, chaincode: string): Awaitable<Policy | undefined> {
-    const found = this.policiesOf(state, chaincode)
-    return found instanceof Promise ? found.then((policies) => policies?.chaincode) : found?.chaincode
+    return andThen(this.defined(state, chaincode), (defined) => defined?.policies.chaincode)
   }
 
-  /**
-   * Returns all policies that govern a simulated transaction: those of the chaincodes and collections that it writes
-   * to, and any key-level policies, which replace the chaincode's policy for their keys.
-   */
-  ofResults(state: StateReader, rwset: TxRwSet, chaincode: string): Awaitable<readonly Policy[]> {
-    return this.fastPath(state, rwset, chaincode) ?? this.collect(state, rwset, chaincode)
-  }
-
-  /**
-   * The fast path for a transaction that writes only public keys of one chaincode without key-level policies.
-   * Otherwise, returns undefined.
-   */
-  private fastPath(state: StateReader, rwset: TxRwSet, chaincode: string): readonly Policy[] | undefined {
-    for (const { namespace, kv, collections } of rwset.namespaces) {
-      if (collections.length > 0 || kv.metadataWrites.length > 0) return undefined
-      if (namespace !== chaincode && kv.writes.length > 0) return undefined
-      for (const { key } of kv.writes) {
-        const entry = state.get(namespace, key)
-        if (entry instanceof Promise) return abandon(entry)
-        if (entry?.metadata !== undefined) return undefined
-      }
-    }
-    const policies = this.policiesOf(state, chaincode)
-    if (policies instanceof Promise) return abandon(policies)
-    return policies && [policies.chaincode]
-  }
-
-  private async collect(state: StateReader, rwset: TxRwSet, chaincode: string): Promise<readonly Policy[]> {
-    const found = new Set<Policy>()
-    for (const { namespace, kv, collections } of rwset.namespaces) {
-      const writes = kv.writes.length + kv.metadataWrites.length
-      const written = collections.filter(({ hashed }) => hashed.hashedWrites.length + hashed.metadataWrites.length > 0)
-      if (writes === 0 && written.length === 0 && namespace !== chaincode) continue
-      const policies = await this.policiesOf(state, namespace)
-      if (policies === undefined) continue
-      let general = writes === 0 && written.length === 0
-      for (const { key } of [...kv.writes, ...kv.metadataWrites]) {
-        const entry = state.get(namespace, key)
-        const metadata = (entry instanceof Promise ? await entry : entry)?.metadata
-        const bytes = metadata === undefined ? undefined : keyPolicy(metadata)
-        if (bytes === undefined) general = true
-        else found.add(this.compiled.ofKey(bytes))
-      }
-      for (const { name } of written) {
-        const policy = policies.collection(name)
-        if (policy !== undefined) found.add(policy)
-      }
-      if (general) found.add(policies.chaincode)
-    }
+  /** Returns the requirements of a transaction of `chaincode`, given the interest that its first endorser reported. */
+  async ofInterest(state: StateReader, chaincode: string, interest: ChaincodeInterest | undefined): Promise<Requirements> {
+    const calls = interest?.chaincodes ?? []
+    const policies = new Set<Policy>()
+    const collections: CollectionUse[] = []
     // The policy of the invoked chaincode also applies when the transaction never touches its namespace.
-    if (!rwset.namespaces.some(({ namespace }) => namespace === chaincode)) {
-      const policies = await this.policiesOf(state, chaincode)
-      if (policies !== undefined) found.add(policies.chaincode)
+    for (const call of calls.some(({ name }) => name === chaincode) ? calls : [...calls, plainCall(chaincode)]) {
+      const defined = await this.defined(state, call.name)
+      if (defined !== undefined) for (const policy of policiesOfCall(call, defined.policies, this.compiled)) policies.add(policy)
+      for (const name of call.collectionNames) {
+        const isMember = (peer: Identity) => mayHoldCollection(defined?.definition, name, peer, this.config.membership)
+        collections.push({ name, isRead: !call.noPrivateReads, isMember })
+      }
     }
-    return [...found]
+    return { policies: [...policies], collections }
   }
 
-  private policiesOf(state: StateReader, chaincode: string): Awaitable<ChaincodePolicies | undefined> {
-    if (isLifecycle(chaincode)) return this.compiled.ofLifecycle()
-    const entry = state.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence'))
-    if (entry instanceof Promise) return entry.then((sequence) => this.policiesAt(state, chaincode, sequence?.version))
-    return this.policiesAt(state, chaincode, entry?.version)
+  private defined(state: StateReader, chaincode: string): Awaitable<DefinedChaincode | undefined> {
+    if (isLifecycle(chaincode)) return { policies: this.compiled.ofLifecycle(), definition: undefined }
+    return andThen(state.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence')), (sequence) => {
+      if (sequence === undefined) return undefined
+      const { version } = sequence
+      const known = this.known.get(chaincode)
+      const isCurrent = known?.version.blockNumber === version.blockNumber && known.version.txNumber === version.txNumber
+      return isCurrent ? known : this.load(state, chaincode, version)
+    })
   }
 
-  /** @param version the version of the definition's sequence key, or undefined if there is no definition */
-  private policiesAt(
-    state: StateReader,
-    chaincode: string,
-    version: Height | undefined,
-  ): Awaitable<ChaincodePolicies | undefined> {
-    if (version === undefined) return undefined
-    const known = this.known.get(chaincode)
-    if (known !== undefined && known.version.blockNumber === version.blockNumber && known.version.txNumber === version.txNumber)
-      return known.policies
-    return this.load(state, chaincode, version)
-  }
-
-  private async load(state: StateReader, chaincode: string, version: Height): Promise<ChaincodePolicies | undefined> {
+  private async load(state: StateReader, chaincode: string, version: Height): Promise<DefinedChaincode | undefined> {
     const definition = await readDefinition(state, chaincode)
     if (definition === undefined) return undefined
-    const policies = this.compiled.ofChaincode(definition)
-    this.known.set(chaincode, { version, policies })
-    return policies
+    const defined = { version, definition, policies: this.compiled.ofChaincode(definition) }
+    this.known.set(chaincode, defined)
+    return defined
   }
 }
 
-/** Leaves the synchronous fast path. The general path repeats the read and reports its failure, so this one may fail unnoticed. */
-function abandon(read: Promise<unknown>): undefined {
-  read.catch(() => {})
+function plainCall(name: string): ChaincodeCall {
+  return {
+    name,
+    collectionNames: [],
+    keyPolicies: [],
+    noPrivateReads: false,
+    noPublicWrites: false,
+    disregardNamespacePolicy: false,
+  }
 }

@@ -1,0 +1,34 @@
+// What one call of a chaincode interest requires of its endorsers. Discovery and the gateway apply the same rules.
+import type { Policy } from '../../../channel/policy/policy.ts'
+import type { ChaincodeDefinition } from '../../../flow/lifecycle/definitions.ts'
+import type { ChaincodePolicies, EndorsementPolicies } from '../../../flow/validate/chaincode-policies.ts'
+import { SignaturePolicyEnvelope } from '../../../model/messages/policies.ts'
+import type { ChaincodeCall } from '../../../model/messages/proposal-response.ts'
+import { implicitCollectionOwner } from '../../../model/namespace.ts'
+import type { Identity, Membership } from '../../../ports/identity.ts'
+
+/**
+ * Returns the policies that a call must satisfy: its key-level policies, and those of its collections or, if it names none, that of its
+ * chaincode (Fabric: PoliciesByChaincode in discovery/support/chaincode). Collections that do not exist are ignored.
+ */
+export function policiesOfCall(call: ChaincodeCall, own: ChaincodePolicies, compiler: EndorsementPolicies): readonly Policy[] {
+  const { collectionNames, keyPolicies, disregardNamespacePolicy } = call
+  return [
+    ...(collectionNames.length > 0 || disregardNamespacePolicy ? [] : [own.chaincode]),
+    ...collectionNames.flatMap((name) => own.collection(name) ?? []),
+    ...keyPolicies.map((policy) => compiler.ofKey(SignaturePolicyEnvelope.encode(policy))),
+  ]
+}
+
+/** Returns whether a peer may hold the values of a collection. A collection that does not exist has no members. */
+export function mayHoldCollection(
+  definition: ChaincodeDefinition | undefined,
+  collection: string,
+  peer: Identity,
+  membership: Membership,
+): boolean {
+  const owner = implicitCollectionOwner(collection)
+  if (owner !== undefined) return peer.mspId === owner
+  const members = definition?.collections.find(({ name }) => name === collection)?.memberOrgsPolicy?.signaturePolicy?.identities
+  return members?.some((principal) => membership.satisfies(peer, principal)) ?? false
+}

@@ -1,0 +1,249 @@
+import type { Policy } from '../../../channel/policy/policy.ts'
+import { memberOf } from '../../../channel/policy/signed-data.ts'
+import type { ProposalCall } from '../../../client/connection.ts'
+import { EndorseError } from '../../../client/errors.ts'
+import { BoundedMap } from '../../../concurrency/bounded-map.ts'
+import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
+import type { PeerChannel } from '../peer-channel.ts'
+import type { CandidateSelector } from './candidate-selector.ts'
+import type { Choice, EndorsementCollector } from './endorsement-collector.ts'
+import {
+  endorseFailedError,
+  noMemberPeerError,
+  transientProtectedError,
+  transientWithheldError,
+  unsatisfiableError,
+} from './endorsement-failures.ts'
+import { type Candidate, planEndorsers } from './endorsement-plan.ts'
+import { canFailOver, type Endorsed } from './endorser-outcome.ts'
+import { MAX_CACHED_PLANS } from './limits.ts'
+import { type CollectionUse, GatewayPolicies } from './policies.ts'
+
+/** The endorsements of one round. Their results have not been compared yet. */
+export interface Collected {
+  /** The simulation that determined the plan. */
+  readonly first: Endorsed
+  /** The endorsements that satisfy the policies. They need not include the first. */
+  readonly endorsed: readonly Endorsed[]
+  /** Returns endorsements that satisfy the policies and agree with the first, or undefined if there are not enough. */
+  replaceDisagreeing(): Promise<readonly Endorsed[] | undefined>
+}
+
+interface CachedPlan {
+  readonly candidates: readonly Candidate[]
+  /** Undefined if the candidates cannot satisfy the policy. */
+  readonly chosen: readonly Candidate[] | undefined
+}
+
+/**
+ * Decides which peers endorse a proposal on one channel (Fabric: internal/pkg/gateway/endorse.go).
+ *
+ * One peer simulates first, in the client's organization if possible. The keys, collections and chaincodes that it touched determine the
+ * policies, and the policies determine the other endorsers. Most transactions need just their chaincode's policy, so a proposal without
+ * transient data is also sent to the peers of that policy right away.
+ */
+export class EndorsementPlanner {
+  private readonly mspId: string
+  private readonly selector: CandidateSelector
+  private readonly endorsers: () => readonly EndorserEndpoint[]
+  private readonly stopped: () => readonly KnownPeer[]
+  private policies: GatewayPolicies | undefined
+  private plans = new WeakMap<Policy, Map<string, CachedPlan>>()
+
+  /**
+   * @param mspId the client's organization
+   * @param stopped returns the channel's peers that are stopped
+   */
+  constructor(
+    mspId: string,
+    selector: CandidateSelector,
+    endorsers: () => readonly EndorserEndpoint[],
+    stopped: () => readonly KnownPeer[],
+  ) {
+    this.mspId = mspId
+    this.selector = selector
+    this.endorsers = endorsers
+    this.stopped = stopped
+  }
+
+  /** @throws EndorseError */
+  async collect(peer: PeerChannel, call: ProposalCall, collector: EndorsementCollector): Promise<Collected> {
+    const hasTransient = collector.proposal.transient.size > 0
+    const all = this.selector.of(peer.config.membership, this.endorsers(), hasTransient)
+    if (call.organizations?.length) return collectFromNamed(peer, call, collector, all)
+    const first = await (hasTransient
+      ? this.simulateInOwn(call, collector, all)
+      : this.simulateAnywhere(peer, call, collector, all))
+    const { policies, collections } = await this.policiesOf(peer).ofInterest(
+      peer.ledger.state,
+      call.chaincode,
+      first.response.interest,
+    )
+    // Only members can read a collection. If there is transient data, it probably holds the values that are written.
+    const restricting = hasTransient ? collections : collections.filter(({ isRead }) => isRead)
+    const eligible = membersOf(restricting, withFirst(first.candidate, all))
+    // A transaction needs one endorsement even if its policies need none.
+    const choose = (usable: readonly Candidate[]) => {
+      const plan = this.plan(policies, usable)
+      return plan?.length === 0 ? [first.candidate] : plan
+    }
+    const gathered = await collector.gather(eligible, choose)
+    if (gathered.endorsed !== undefined) return collected(collector, eligible, choose, first, gathered.endorsed)
+    if (gathered.failures.length > 0) throw endorseFailedError(call, 'others', gathered.failures)
+    const error = this.unsatisfiable(peer, call, eligible, policies, restricting)
+    const [read, written] = [restricting.filter(({ isRead }) => isRead), restricting.filter(({ isRead }) => !isRead)]
+    if (error.code !== 'ENDORSE_POLICY_UNSATISFIABLE' || written.length === 0 || choose(membersOf(read, all)) === undefined)
+      throw error
+    throw transientProtectedError(
+      call,
+      written.map(({ name }) => name),
+    )
+  }
+
+  /** Runs the first simulation of a proposal with transient data, which must not leave the client's organization before the plan is known. */
+  private async simulateInOwn(call: ProposalCall, collector: EndorsementCollector, all: readonly Candidate[]): Promise<Endorsed> {
+    const own = all.filter(({ endpoint }) => endpoint.mspId === this.mspId)
+    if (own.length === 0) throw transientWithheldError(call, this.mspId)
+    const gathered = await collector.gather(own, anyOne)
+    if (gathered.endorsed === undefined) throw endorseFailedError(call, 'first', gathered.failures)
+    return gathered.endorsed[0]!
+  }
+
+  /** Runs the first simulation in the first organization that can. Its refusal is final. */
+  private async simulateAnywhere(
+    peer: PeerChannel,
+    call: ProposalCall,
+    collector: EndorsementCollector,
+    all: readonly Candidate[],
+  ): Promise<Endorsed> {
+    // Without a committed definition there is no policy, and the first peer reports the error.
+    const policy = await this.policiesOf(peer).ofChaincode(peer.ledger.state, call.chaincode)
+    const likely = policy && this.plan([policy], all)
+    const preferred = all[0]?.endpoint.mspId === this.mspId ? all[0] : likely?.[0]
+    const ordered = preferred === undefined ? all : withFirst(preferred, all)
+    for (const candidate of [...ordered.slice(0, 1), ...(likely ?? [])]) collector.start(candidate)
+    const gathered = await collector.gather(ordered, (usable, failures) => {
+      const refusing = failures.find(({ error }) => !canFailOver(error))?.candidate.endpoint.mspId
+      return anyOne(refusing === undefined ? usable : usable.filter(({ endpoint }) => endpoint.mspId === refusing))
+    })
+    if (gathered.endorsed !== undefined) return gathered.endorsed[0]!
+    const { failures } = gathered
+    if (policy !== undefined && likely === undefined && failures.every(({ error }) => canFailOver(error)))
+      throw this.unsatisfiable(peer, call, all, [policy], [])
+    throw failures.length === 0 ? noMemberPeerError(call, peer) : endorseFailedError(call, 'first', failures)
+  }
+
+  private unsatisfiable(
+    { config: { membership } }: PeerChannel,
+    call: ProposalCall,
+    live: readonly Candidate[],
+    policies: readonly Policy[],
+    collections: readonly CollectionUse[],
+  ): EndorseError {
+    const unavailable = [...this.endorsers().filter(({ alive }) => !alive), ...this.stopped()].flatMap((endpoint) => {
+      const identity = memberOf(membership, endpoint.identity)
+      return identity === undefined ? [] : [{ endpoint, identity }]
+    })
+    const missed = membersOf(collections, unavailable)
+    const identities = [...live, ...missed].map(({ identity }) => identity)
+    const wouldHelp = policies.every((policy) => policy.evaluate(identities))
+    return unsatisfiableError(call, live, wouldHelp ? missed.map(({ endpoint }) => endpoint) : [])
+  }
+
+  /** Returns the plan for some policies. Plans for a single policy, the common case, are cached. */
+  private plan(policies: readonly Policy[], candidates: readonly Candidate[]): readonly Candidate[] | undefined {
+    const [policy] = policies
+    if (policy === undefined || policies.length > 1) return planEndorsers(policies, candidates)
+    let plans = this.plans.get(policy)
+    if (plans === undefined) {
+      plans = new BoundedMap(MAX_CACHED_PLANS)
+      this.plans.set(policy, plans)
+    }
+    const key = this.selector.isCached(candidates) ? '' : candidates.map(({ endpoint }) => endpoint.node).join()
+    const known = plans.get(key)
+    // A restarted peer has the same name but a new endpoint.
+    if (known !== undefined && isSame(known.candidates, candidates)) return known.chosen
+    const chosen = planEndorsers(policies, candidates)
+    plans.set(key, { candidates, chosen })
+    return chosen
+  }
+
+  private policiesOf({ config }: PeerChannel): GatewayPolicies {
+    if (this.policies?.isBoundTo(config) !== true) {
+      this.policies = new GatewayPolicies(config)
+      this.plans = new WeakMap()
+    }
+    return this.policies
+  }
+}
+
+/** Collects one endorsement from each organization that the client named. The client is responsible for satisfying the policies. */
+async function collectFromNamed(
+  { config }: PeerChannel,
+  call: ProposalCall,
+  collector: EndorsementCollector,
+  all: readonly Candidate[],
+): Promise<Collected> {
+  const { transactionId, channel } = call
+  const organizations = [...new Set(call.organizations)]
+  const { mspIds } = config.membership
+  const missing = organizations.filter((mspId) => !all.some(({ endpoint }) => endpoint.mspId === mspId))
+  const unknown = missing.find((mspId) => !mspIds.includes(mspId))
+  if (unknown !== undefined) {
+    const message = `${unknown} is not an MSP of channel ${channel}; its MSPs are ${mspIds.join(', ')}`
+    throw new EndorseError('ENDORSE_UNKNOWN_ORGANIZATION', message, { transactionId, mspId: unknown, missing })
+  }
+  if (missing.length > 0) {
+    const message = `no peer of ${missing.join(', ')} is available on ${channel}`
+    throw new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, mspId: missing[0], missing })
+  }
+  const choose = (usable: readonly Candidate[]) => {
+    const chosen = organizations.flatMap((mspId) => usable.find(({ endpoint }) => endpoint.mspId === mspId) ?? [])
+    return chosen.length === organizations.length ? chosen : undefined
+  }
+  const gathered = await collector.gather(all, choose)
+  if (gathered.endorsed === undefined) throw endorseFailedError(call, 'others', gathered.failures)
+  return collected(collector, all, choose, gathered.endorsed[0]!, gathered.endorsed)
+}
+
+function collected(
+  collector: EndorsementCollector,
+  candidates: readonly Candidate[],
+  choose: Choice,
+  first: Endorsed,
+  endorsed: readonly Endorsed[],
+): Collected {
+  const replaceDisagreeing = async (): Promise<readonly Endorsed[] | undefined> => {
+    const disagrees = (candidate: Candidate): boolean => collector.disagrees(candidate, first)
+    for (;;) {
+      const next = await collector.gather(candidates, (usable, failures) =>
+        choose(
+          usable.filter((each) => !disagrees(each)),
+          failures,
+        ),
+      )
+      if (next.endorsed?.some(({ candidate }) => disagrees(candidate)) !== true) return next.endorsed
+    }
+  }
+  return { first, endorsed, replaceDisagreeing }
+}
+
+function anyOne(usable: readonly Candidate[]): readonly Candidate[] | undefined {
+  return usable.length === 0 ? undefined : usable.slice(0, 1)
+}
+
+/** Moves a candidate to the front. The list itself is returned if nothing moves, because plans are cached for it. */
+function withFirst(first: Candidate, all: readonly Candidate[]): readonly Candidate[] {
+  return all[0]?.endpoint === first.endpoint ? all : [first, ...all.filter(({ endpoint }) => endpoint !== first.endpoint)]
+}
+
+function membersOf<T extends Pick<Candidate, 'identity'>>(
+  collections: readonly CollectionUse[],
+  peers: readonly T[],
+): readonly T[] {
+  return collections.length === 0 ? peers : peers.filter(({ identity }) => collections.every((each) => each.isMember(identity)))
+}
+
+function isSame(a: readonly Candidate[], b: readonly Candidate[]): boolean {
+  return a === b || (a.length === b.length && a.every(({ endpoint }, i) => endpoint === b[i]!.endpoint))
+}

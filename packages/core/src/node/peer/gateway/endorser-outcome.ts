@@ -1,0 +1,59 @@
+// The outcome of a call to one endorser, and what it means for the choice of the next.
+import type { ErrorDetail } from '../../../client/errors.ts'
+import { HeddleError, messageOf } from '../../../model/errors.ts'
+import type { ProposalResponse } from '../../../model/messages/proposal-response.ts'
+import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
+import type { Candidate } from './endorsement-plan.ts'
+
+export interface Endorsed {
+  readonly candidate: Candidate
+  readonly response: ProposalResponse
+}
+
+export interface Failed {
+  readonly candidate: Candidate
+  readonly error: unknown
+}
+
+/** A chaincode's error response. */
+export class ChaincodeResponseError extends Error {
+  readonly status: number
+
+  constructor(response: ChaincodeResponse | undefined) {
+    const options = response?.thrown === undefined ? undefined : { cause: response.thrown }
+    super(`chaincode response ${response?.status ?? 500}, ${response?.message ?? 'no response'}`, options)
+    this.status = response?.status ?? 500
+  }
+}
+
+/** A peer signs any status below 400, but Fabric's gateway (responseStatus) also treats those below 200 as errors. */
+export function isSuccess(response: ChaincodeResponse | undefined): boolean {
+  return response !== undefined && response.status >= 200 && response.status < 400
+}
+
+/** Returns whether another peer may succeed where this one failed. Not every organization runs every chaincode of a channel. */
+export function canFailOver(error: unknown): boolean {
+  return isRetryable(error) || (error instanceof HeddleError && CANNOT_RUN.has(error.code))
+}
+
+/** Returns whether the same peer may succeed on a later attempt. */
+export function isRetryable(error: unknown): boolean {
+  return error instanceof HeddleError && (error.duty === 'retry' || error.duty === 'tell-operator')
+}
+
+/**
+ * Returns whether the peer lacks the chaincode. A lagging peer does until it commits the blocks that define and approve
+ * the current version.
+ */
+export function lacksChaincode(error: unknown): boolean {
+  return error instanceof HeddleError && LACKS_CHAINCODE.has(error.code)
+}
+
+const CANNOT_RUN: ReadonlySet<string> = new Set(['CHAINCODE_NOT_INSTALLED', 'CHAINCODE_NOT_APPROVED'])
+
+const LACKS_CHAINCODE: ReadonlySet<string> = new Set([...CANNOT_RUN, 'CHAINCODE_NOT_DEFINED', 'NODE_CATCHING_UP'])
+
+export function detailOf({ endpoint }: Candidate, error: unknown): ErrorDetail {
+  const code = error instanceof HeddleError ? { code: error.code } : {}
+  return { node: endpoint.node, mspId: endpoint.mspId, message: messageOf(error), ...code }
+}
