@@ -1,13 +1,14 @@
 // The pipeline of a peer: endorse, serve as a gateway, receive blocks, validate, commit, read.
 // The order of a list is for the reader. The scope creates each component after its dependencies.
 
+import { ledgerFolder } from '../adapters/disk/ledger-folder.ts'
 import { openHistory } from '../adapters/history/open-history.ts'
-import { DiskPrivateStore } from '../adapters/private-data/disk-private-store.ts'
+import { PrivateFileStore } from '../adapters/private-data/private-file-store.ts'
 import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
 import { Endorser, EndorserOptionsToken } from '../flow/endorse/endorser.ts'
-import { PrivateValuesToken } from '../flow/endorse/private-store.ts'
-import { ApprovedPackages } from '../flow/lifecycle/packages/approved-packages.ts'
 import { PackageStore } from '../flow/lifecycle/packages/package-store.ts'
+import { PrivateDataExchangeToken } from '../flow/private-data/exchange.ts'
+import { LocalExchange } from '../flow/private-data/local-exchange.ts'
 import { BlockValidator } from '../flow/validate/block-validator.ts'
 import { OwnSignatures, OwnSignaturesToken } from '../flow/validate/own-signatures.ts'
 import { ChaincodeLoader } from '../node/peer/chaincode/chaincode-loader.ts'
@@ -51,15 +52,8 @@ export const PEER_PROVIDERS: readonly Provider[] = [
     create: (disk) => new ChaincodeRegistry(new PackageStore(disk)),
     stop: close,
   }),
-  useFactory(Tokens.PrivateDataStore, [Disk], {
-    create: (disk) => DiskPrivateStore.open(disk, 'private/values'),
-    stop: (store) => store.close?.(),
-  }),
-  useFactory(PrivateValuesToken, [Tokens.PrivateDataStore, ChaincodeRegistryToken], {
-    create: (store, { packages }) => new ApprovedPackages(store, packages),
-  }),
-  useFactory(ChaincodePreloaderToken, [Signer, PrivateValuesToken, Environment], {
-    create: ({ mspId }, values, { logger }) => new ChaincodePreloader(mspId, values, logger.child({ subsystem: 'chaincode' })),
+  useFactory(ChaincodePreloaderToken, [Signer, Environment], {
+    create: ({ mspId }, { logger }) => new ChaincodePreloader(mspId, logger.child({ subsystem: 'chaincode' })),
   }),
   useFactory(
     ChaincodeLoaderToken,
@@ -75,13 +69,9 @@ export const PEER_PROVIDERS: readonly Provider[] = [
   // Endorse
   useFactory(EndorserChannelsToken, [], { create: () => new Map() }),
   useFactory(OwnSignaturesToken, [], { create: () => new OwnSignatures() }),
-  useFactory(
-    EndorserOptionsToken,
-    [Config, Signer, EndorserChannelsToken, ChaincodeRegistryToken, PrivateValuesToken, PeerAdministrationToken],
-    {
-      create: endorserOptions,
-    },
-  ),
+  useFactory(EndorserOptionsToken, [Config, Signer, EndorserChannelsToken, ChaincodeRegistryToken, PeerAdministrationToken], {
+    create: endorserOptions,
+  }),
   useClass(Tokens.Endorser, Endorser),
 
   // Receive blocks, and store their state
@@ -111,18 +101,41 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
     stop: close,
   }),
   useFactory(HistoryStore, [Disk, ChannelName], { create: openHistory, stop: close }),
+  useFactory(Tokens.PrivateDataStore, [Environment, ChannelName], {
+    create: ({ disk, random }, channel) => new PrivateFileStore(disk, `${ledgerFolder(channel)}/private`, random),
+    stop: close,
+  }),
 
   // Receive
+  useFactory(PrivateDataExchangeToken, [], { create: () => new LocalExchange() }),
   useClass(DisseminationHostToken, DisseminationHost),
 
   // Validate
   useClass(Tokens.BlockValidator, BlockValidator),
 
   // Commit
-  useFactory(PeerLedgerToken, [ChannelName, NodeName, Environment, BlockStore, StateDB, HistoryStore, Genesis], {
-    create: (channel, node, { logger }, blocks, state, history, genesis) =>
-      openLedger({ channel, node, blocks, state, history, logger: logger.child({ subsystem: 'ledger', channel }) }, genesis),
-  }),
+  useFactory(
+    PeerLedgerToken,
+    [ChannelName, NodeName, Environment, BlockStore, StateDB, HistoryStore, Tokens.PrivateDataStore, Genesis],
+    {
+      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, genesis) =>
+        openLedger(
+          {
+            channel,
+            node,
+            blocks,
+            state,
+            history,
+            privateStore,
+            clock,
+            disk,
+            logger: logger.child({ subsystem: 'ledger', channel }),
+          },
+          genesis,
+        ),
+      stop: (ledger) => ledger.privateData.stop(),
+    },
+  ),
   useFactory(CommitterOptionsToken, [PeerLedgerToken, Tokens.IdentityProvider, Environment, PendingBlocksToken], {
     create: committerOptions,
   }),

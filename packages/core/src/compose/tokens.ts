@@ -80,7 +80,6 @@ export const TOKEN_RULES: { readonly [N in Name]: TokenRules<keyof ComponentOf<N
   BlockStoreProvider: { scope: 'node', methods: METHODS.blockStore },
   StateDBProvider: { ...PEER, methods: METHODS.stateDb },
   ChaincodeRuntime: { ...PEER, methods: METHODS.chaincodeRuntime },
-  PrivateDataStore: { ...PEER, methods: ['persist', 'get', 'keys'] },
   Endorser: { ...PEER, methods: ['processProposal', 'stop'] },
   Dissemination: { ...PEER, methods: METHODS.dissemination },
   Consenter: { scope: 'node', role: 'orderer', alsoIn: ['channel'], methods: METHODS.ordering },
@@ -95,6 +94,7 @@ export const TOKEN_RULES: { readonly [N in Name]: TokenRules<keyof ComponentOf<N
   },
   StateDB: { ...PEER_CHANNEL, methods: STATE_DB.methods, properties: ['capabilities'] },
   HistoryStore: { ...PEER_CHANNEL, methods: ['savePoint', 'commit', 'writes', 'close'] },
+  PrivateDataStore: { ...PEER_CHANNEL, methods: ['put', 'get', 'erase', 'close'] },
   PeerLedger: {
     ...PEER_CHANNEL,
     methods: [
@@ -108,7 +108,7 @@ export const TOKEN_RULES: { readonly [N in Name]: TokenRules<keyof ComponentOf<N
       'history',
       'contentHash',
     ],
-    properties: ['height', 'blocks', 'state', 'commitHash'],
+    properties: ['height', 'blocks', 'state', 'privateData', 'commitHash'],
   },
   BlockValidator: { ...PEER_CHANNEL, methods: ['prepare', 'validate'] },
   Committer: {

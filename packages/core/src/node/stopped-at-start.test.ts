@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest'
 import { ManualClock } from '../adapters/environment/clock.ts'
 import type { Endorser } from '../flow/endorse/endorser.ts'
-import { MemoryPrivateStore } from '../flow/endorse/private-store.ts'
 import type { Dissemination } from '../ports/dissemination.ts'
 import type { Signer } from '../ports/identity.ts'
 import type { Consenter } from '../ports/ordering-service.ts'
@@ -33,7 +32,6 @@ function peerWith(dissemination: unknown): PeerNode {
     { stop: async () => {} } as Endorser,
     dissemination as Dissemination,
     new Map(),
-    new MemoryPrivateStore(),
   )
 }
 

@@ -101,9 +101,20 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
     meaning: 'The state database of this peer does not support rich queries.',
   },
   CHAINCODE_HISTORY_NOT_SUPPORTED: { duty: 'fix-config', meaning: 'This peer does not store key history.' },
-  PRIVATE_DATA_NOT_SUPPORTED: {
+  PRIVATE_DATA_UNKNOWN_COLLECTION: {
+    duty: 'fix-config',
+    meaning:
+      "The collection is not in the chaincode's definition, and is not the implicit collection of an organization of the channel.",
+  },
+  PRIVATE_DATA_NOT_ALLOWED: {
     duty: 'fix-chaincode',
-    meaning: 'Private data collections are not supported yet. Only hashes, and keys that have never been written, can be read.',
+    meaning:
+      'Chaincode used private data during initialization, or purged a key on a channel without the application capability V2_5.',
+  },
+  PRIVATE_DATA_QUERY_AND_WRITE: {
+    duty: 'fix-chaincode',
+    meaning:
+      'A transaction both writes and runs a range or rich query on private data. Such queries are allowed only in read-only transactions.',
   },
   PRIVATE_DATA_ACCESS_DENIED: {
     duty: 'fix-input',
@@ -111,7 +122,8 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
   },
   PRIVATE_DATA_UNAVAILABLE: {
     duty: 'tell-operator',
-    meaning: 'The hash of a private value is committed, but this peer does not have the value.',
+    meaning:
+      'The hash of a private value is committed, but this peer does not have the value: it is not a member of the collection, or has not received the value yet.',
   },
   CHAINCODE_INVOCATION_ENDED: { duty: 'fix-chaincode', meaning: 'The stub was used after its invocation had ended.' },
 }) {}

@@ -1,24 +1,32 @@
-import type { Awaitable } from './lifecycle.ts'
-
-/** A write to a private data collection. */
-export interface PrivateWrite {
+/** What one transaction writes to one private data collection, in plaintext. */
+export interface PrivateWriteSet {
+  /** The chaincode that owns the collection. */
   readonly namespace: string
   readonly collection: string
-  readonly key: string
-  /** Undefined for a delete. */
-  readonly value: Uint8Array | undefined
+  /** A serialized kvrwset.KVRWSet. Its SHA-256 is in the transaction, and no longer matches once keys were purged from it. */
+  readonly rwset: Uint8Array
+}
+
+/** A private write set of a transaction in a block. */
+export interface BlockWriteSet extends PrivateWriteSet {
+  readonly txNumber: number
 }
 
 /**
- * The private values of one peer, such as its organization's approvals of chaincode definitions. A value is looked up by its SHA-256
- * hash, which the world state holds. The store therefore need not follow commits: the value of a transaction that never commits is never read.
+ * The private write sets of one channel on one peer, by block. Blocks contain only hashes, so this store is primary data
+ * like the block store: the peer derives the private values in the world state from the two.
+ *
+ * Calls may overlap, and take effect in call order.
  */
 export interface PrivateDataStore {
-  /** Stores the private writes of a simulated transaction. Resolves when they are as durable as the store makes them. */
-  persist(txId: string, writes: readonly PrivateWrite[]): Awaitable<void>
-  get(namespace: string, collection: string, valueHash: Uint8Array): Awaitable<Uint8Array | undefined>
-  /** Returns the keys with a prefix for which values were stored, in UTF-8 order. Some of them may never have been committed. */
-  keys(namespace: string, collection: string, prefix: string): Awaitable<readonly string[]>
-  /** Called when the peer stops. */
-  close?(): Promise<void>
+  /**
+   * Atomically replaces the write sets of a block, and resolves when they are durable. The peer calls it before it stores
+   * the block, and again for any older block when missing data arrives.
+   */
+  put(blockNumber: number, sets: readonly BlockWriteSet[]): Promise<void>
+  /** Returns the write sets of a block in the order in which they were stored; an empty list if there are none. */
+  get(blockNumber: number): Promise<readonly BlockWriteSet[]>
+  /** Like `put` for each block, but resolves only when none of the blocks' earlier write sets remains in the store's files. */
+  erase(replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void>
+  close(): Promise<void>
 }

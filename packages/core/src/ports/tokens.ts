@@ -59,7 +59,7 @@ export const PortTokens = {
   StateDBProvider: coreToken<StateDBProvider>('StateDBProvider'),
   /** Runs the chaincodes of a peer that do not name a runtime of their own. */
   ChaincodeRuntime: coreToken<ChaincodeRuntime>('ChaincodeRuntime'),
-  /** The private values of a peer. */
+  /** The private write sets of a channel's blocks. One for each channel of a peer. */
   PrivateDataStore: coreToken<PrivateDataStore>('PrivateDataStore'),
   /** Brings blocks to a peer. */
   Dissemination: coreToken<Dissemination>('Dissemination'),

@@ -221,30 +221,35 @@ describe('composite keys', () => {
   })
 })
 
-it('private data is rejected as unsupported, except for hashes and absent keys', async () => {
-  const calls: ((stub: ChaincodeStub) => Promise<unknown>)[] = [
-    (stub) => stub.getPrivateData('c', 'k'),
-    (stub) => stub.getMultiplePrivateData('c', ['k']),
-    (stub) => stub.putPrivateData('c', 'k', 'v'),
-    (stub) => stub.deletePrivateData('c', 'k'),
-    (stub) => stub.purgePrivateData('c', 'k'),
-    (stub) => stub.setPrivateDataValidationParameter('c', 'k', Buffer.alloc(0)),
-    (stub) => stub.getPrivateDataValidationParameter('c', 'k'),
-    (stub) => stub.getPrivateDataByRange('c', 'a', 'b'),
-    (stub) => stub.getPrivateDataByPartialCompositeKey('c', 't', []),
-    (stub) => stub.getPrivateDataQueryResult('c', '{}'),
+it('every private data call rejects an empty or unknown collection', async () => {
+  const calls: ((stub: ChaincodeStub, collection: string) => Promise<unknown>)[] = [
+    (stub, c) => stub.getPrivateData(c, 'k'),
+    (stub, c) => stub.getPrivateDataHash(c, 'k'),
+    (stub, c) => stub.getMultiplePrivateData(c, ['k']),
+    (stub, c) => stub.putPrivateData(c, 'k', 'v'),
+    (stub, c) => stub.deletePrivateData(c, 'k'),
+    (stub, c) => stub.purgePrivateData(c, 'k'),
+    (stub, c) => stub.setPrivateDataValidationParameter(c, 'k', Buffer.alloc(0)),
+    (stub, c) => stub.getPrivateDataValidationParameter(c, 'k'),
+    (stub, c) => stub.getPrivateDataByRange(c, 'a', 'b'),
+    (stub, c) => stub.getPrivateDataByPartialCompositeKey(c, 't', []),
+    (stub, c) => stub.getPrivateDataQueryResult(c, '{"selector":{}}'),
   ]
-  for (const call of calls) await expect(run(call)).rejects.toMatchObject({ code: 'PRIVATE_DATA_NOT_SUPPORTED' })
+  for (const call of calls) {
+    await expect(run((stub) => call(stub, ''))).rejects.toMatchObject({ code: 'CHAINCODE_BAD_ARGUMENT' })
+    for (const unknown of ['c', implicitCollection('Org9MSP')])
+      await expect(run((stub) => call(stub, unknown))).rejects.toMatchObject({ code: 'PRIVATE_DATA_UNKNOWN_COLLECTION' })
+    await run((stub) => call(stub, implicitCollection('Org1MSP')))
+  }
 })
 
-it('an absent private key reads as empty, and an existing one is rejected', async () => {
+it('an absent private key reads as empty, and a hash without its value is an error', async () => {
   const collection = implicitCollection('Org1MSP')
   expect(await run((stub) => stub.getPrivateData(collection, 'k'))).toEqual(Buffer.alloc(0))
+  expect(await run((stub) => stub.getMultiplePrivateData(collection, ['k', 'l']))).toEqual([Buffer.alloc(0), Buffer.alloc(0)])
   const written = (stub: ChaincodeStub) => stub.getPrivateData(collection, 'k')
   const hashes = { [hashedKey('k')]: 'hash' }
-  await expect(run(written, hashes, {}, hashedNamespace('cc', collection))).rejects.toMatchObject({
-    code: 'PRIVATE_DATA_NOT_SUPPORTED',
-  })
+  await expect(run(written, hashes, {}, hashedNamespace('cc', collection))).rejects.toMatchObject({ code: 'PRIVATE_DATA_UNAVAILABLE' })
 })
 
 it('a key endorsement policy reads back what it was built from', () => {

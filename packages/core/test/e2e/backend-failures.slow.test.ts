@@ -44,10 +44,10 @@ const PORTS = {
     Signer: ['sign'],
     IdentityProvider: ['createMembership', 'keyOf', 'verifyAll'],
     ChaincodeRuntime: ['load'],
-    PrivateDataStore: ['persist', 'get'],
   },
   channel: {
     StateDB: [...READS, 'snapshot', 'savePoint', 'commit'],
+    PrivateDataStore: ['put', 'get'],
     HistoryStore: ['commit', 'savePoint'],
     BlockStore: ['append', 'appendAll', 'get', 'transaction', 'knownTransactions'],
     OrderingService: ['submit'],

@@ -213,35 +213,3 @@ describe('key-level endorsement policies', () => {
     expect(text(await contract('keyed').evaluate('get', 'a'))).toBe('2')
   })
 })
-
-describe('private data', () => {
-  it('fails with PRIVATE_DATA_NOT_SUPPORTED, except for reading a key that was never written', async () => {
-    const calls = {
-      get: (stub: Stub) => stub.getPrivateData('_implicit_org_Org1MSP', 'k'),
-      put: (stub: Stub) => stub.putPrivateData('c', 'k', Buffer.from('v')),
-      remove: (stub: Stub) => stub.deletePrivateData('c', 'k'),
-      purge: (stub: Stub) => stub.purgePrivateData('c', 'k'),
-      range: (stub: Stub) => stub.getPrivateDataByRange('c', 'a', 'b'),
-      query: (stub: Stub) => stub.getPrivateDataQueryResult('c', '{}'),
-    }
-    type Stub = Parameters<Parameters<typeof defineChaincode>[0][string]>[0]
-    const secretive = defineChaincode(
-      Object.fromEntries(
-        Object.entries(calls).map(([name, call]) => [
-          name,
-          async (stub: Stub) => {
-            try {
-              await call(stub)
-            } catch (error) {
-              return (error as { code: string }).code
-            }
-            return 'no error'
-          },
-        ]),
-      ),
-    )
-    await open({ chaincodes: { secretive: { chaincode: secretive } } })
-    for (const name of Object.keys(calls))
-      expect(text(await contract('secretive').evaluate(name))).toBe(name === 'get' ? 'no error' : 'PRIVATE_DATA_NOT_SUPPORTED')
-  })
-})

@@ -1,4 +1,4 @@
-/** Returns the folder of a channel's ledger, which contains `blocks`, `blocks-index`, `state` and `history`. */
+/** Returns the folder of a channel's ledger, which contains `blocks`, `blocks-index`, `private`, `state` and `history`. */
 export function ledgerFolder(channel: string): string {
   return `ledgers/${channel}`
 }

@@ -5,14 +5,14 @@ export class PrivateStoreError extends errorFamily('PrivateStoreError', {
   PRIVATE_STORE_CORRUPT: {
     duty: 'tell-operator',
     meaning:
-      'The private data file is corrupt. Restore it from a backup, or remove it and have the organization approve its chaincodes again.',
+      'A private data file is corrupt. Restore it from a backup, or remove it together with the state folder, so that the peer fetches the data from other members.',
   },
   PRIVATE_STORE_FORMAT_UNKNOWN: {
     duty: 'tell-operator',
-    meaning: 'The private data file has an unknown format. Use the version that wrote it.',
+    meaning: 'A private data file has an unknown format. Use the version that wrote it.',
   },
   PRIVATE_STORE_FAILED: {
     duty: 'tell-operator',
-    meaning: 'A private value could not be stored durably. The peer stores no more until it is restarted.',
+    meaning: 'Private data could not be stored durably, or the store is closed. The peer stores no more until it is restarted.',
   },
 }) {}

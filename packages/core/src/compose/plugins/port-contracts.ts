@@ -253,9 +253,16 @@ export const SIGNATURE_POOL: PortContract = {
 const PRIVATE_DATA_STORE: PortContract = {
   name: 'PrivateDataStore',
   methods: {
-    persist: REQUEST,
-    get: { ...REQUEST, result: ['return a Uint8Array or undefined', optional(isBytes)] },
-    keys: { ...REQUEST, result: ['return an array of strings', listOf(isString)] },
+    put: { ...WRITE, timing: 'promise', isIdempotent: true },
+    get: {
+      ...READ,
+      timing: 'promise',
+      result: [
+        'return an array of { txNumber, namespace, collection, rwset }',
+        listOf(objectWith({ txNumber: isCount, namespace: isString, collection: isString, rwset: isBytes })),
+      ],
+    },
+    erase: { timing: 'promise' },
     close: CLOSE,
   },
 }

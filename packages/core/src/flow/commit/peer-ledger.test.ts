@@ -7,6 +7,8 @@ import { type MemoryDisk, memoryDisk } from '../../adapters/disk/memory-disk.ts'
 import { seededRandom } from '../../adapters/environment/random.ts'
 import { silentLogger as logger } from '../../adapters/environment/silent-logger.ts'
 import { MemoryHistory } from '../../adapters/history/memory-history.ts'
+import { ManualClock } from '../../adapters/environment/clock.ts'
+import { PrivateFileStore } from '../../adapters/private-data/private-file-store.ts'
 import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
 import { genesisBlock } from '../../channel/genesis/genesis-block.ts'
 import { Block } from '../../model/block.ts'
@@ -37,7 +39,8 @@ const openBlocks = (disk: MemoryDisk): Promise<BlockStore> =>
   BlockFileStore.open({ disk, folder: 'blocks', random: seededRandom(1), logger })
 
 async function open({ disk, state, history }: Stores): Promise<PeerLedger> {
-  return PeerLedger.open({ channel: CHANNEL, blocks: await openBlocks(disk), state, history, logger })
+  const privateStore = new PrivateFileStore(disk, 'private', seededRandom(2))
+  return PeerLedger.open({ channel: CHANNEL, blocks: await openBlocks(disk), state, history, privateStore, clock: new ManualClock(), logger })
 }
 
 /** A ledger with its genesis block and the definition of `cc`, committed by a lifecycle transaction. */

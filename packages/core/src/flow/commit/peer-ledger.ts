@@ -6,12 +6,15 @@ import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { ConfigEnvelope } from '../../model/messages/configtx.ts'
 import type { BlockStore, TransactionLocation } from '../../ports/block-store.ts'
 import type { KeyModification } from '../../ports/chaincode.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { HistoryStore } from '../../ports/history.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { Logger } from '../../ports/logger.ts'
+import type { PrivateDataStore } from '../../ports/private-data.ts'
 import type { Height, StateDB, StateSnapshot } from '../../ports/state-db.ts'
 import { coreToken } from '../../ports/tokens.ts'
+import { PrivateLedger } from '../private-data/private-ledger.ts'
 import type { ValidationContext } from '../validate/block-validator.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import { replay } from '../validate/replay.ts'
@@ -33,6 +36,8 @@ export interface PeerLedgerDeps {
   readonly state: StateDB
   /** Absent where the peer keeps no history. */
   readonly history?: HistoryStore | undefined
+  readonly privateStore: PrivateDataStore
+  readonly clock: Clock
   readonly logger: Logger
 }
 
@@ -50,7 +55,7 @@ const NONE = new Uint8Array(0)
 export const PeerLedgerToken = coreToken<PeerLedger>('PeerLedger')
 
 /**
- * The ledger of one channel on one peer: blocks, world state and key history.
+ * The ledger of one channel on one peer: blocks, private data, world state and key history.
  *
  * A block is durable in the block store before the state changes. State and history are then each written in one batch
  * with a save point. After a crash at any point, `open` rolls them forward from the blocks, using the stored validation
@@ -61,6 +66,7 @@ export class PeerLedger {
   readonly blocks: BlockStore
   /** The state after the last committed block. */
   readonly state: StateDB
+  readonly privateData: PrivateLedger
   private readonly historyStore: HistoryStore | undefined
   private readonly logger: Logger
   private readonly stateWriter: StateWriter
@@ -76,7 +82,15 @@ export class PeerLedger {
     this.state = parts.state
     this.historyStore = parts.history
     this.logger = parts.logger
-    this.stateWriter = new StateWriter(parts.state)
+    this.privateData = new PrivateLedger({
+      store: parts.privateStore,
+      state: parts.state,
+      clock: parts.clock,
+      logger: parts.logger,
+      height: () => this.next,
+      amend: (writes) => this.lock.write(async () => this.stateWriter.amend(await writes())),
+    })
+    this.stateWriter = new StateWriter(parts.state, this.privateData)
   }
 
   /**
@@ -87,6 +101,7 @@ export class PeerLedger {
   static async open(parts: PeerLedgerDeps): Promise<PeerLedger> {
     const ledger = new PeerLedger(parts)
     await ledger.recover(parts.node === undefined ? `channel ${parts.channel}` : `channel ${parts.channel} of ${parts.node}`)
+    await ledger.privateData.start()
     return ledger
   }
 
@@ -144,6 +159,7 @@ export class PeerLedger {
     }
     this.hash = hash
     this.next = block.number + 1
+    this.privateData.committed()
     return stored
   }
 
@@ -206,7 +222,6 @@ export class PeerLedger {
   }
 
   private commitState(block: Block, updates: UpdateBatch): Promise<void> {
-    if (this.state.capabilities.snapshot) return this.stateWriter.commit(block, updates)
     return this.lock.write(() => this.stateWriter.commit(block, updates))
   }
 

@@ -1,5 +1,6 @@
 import type { Block } from '../../model/block.ts'
-import type { Height, StateDB } from '../../ports/state-db.ts'
+import type { Height, StateDB, StateWrite } from '../../ports/state-db.ts'
+import type { PrivateLedger } from '../private-data/private-ledger.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 import { PrivateExpiry } from './private-expiry.ts'
 
@@ -11,9 +12,12 @@ const LAST_BLOCK = 'block'
 export class StateWriter {
   private readonly state: StateDB
   private readonly expiry: PrivateExpiry
+  private readonly privateData: PrivateLedger | undefined
 
-  constructor(state: StateDB) {
+  /** @param privateData without it, the state has only the hashes of private data */
+  constructor(state: StateDB, privateData?: PrivateLedger) {
     this.state = state
+    this.privateData = privateData
     this.expiry = new PrivateExpiry(state)
   }
 
@@ -32,10 +36,19 @@ export class StateWriter {
     const writes = updates.writes()
     const expiry = this.expiry.writes(block.number, updates)
     if (expiry !== undefined) for (const write of await expiry) writes.push(write)
+    const derived = this.privateData?.stateWrites(block, writes)
+    if (derived !== undefined) for (const write of await derived) writes.push(write)
     const version = savePointOf(block)
     writes.push({ namespace: BOOKKEEPING_NAMESPACE, key: LAST_BLOCK, value: block.hash(), metadata: undefined, version })
     const done = this.state.commit(writes, version)
     if (done instanceof Promise) await done
+  }
+
+  /** Commits writes that belong to no block. Save points must ascend, so this one is past the last block's transactions. */
+  async amend(writes: readonly StateWrite[]): Promise<void> {
+    if (writes.length === 0) return
+    const { blockNumber, txNumber } = (await this.state.savePoint())!
+    await this.state.commit(writes, { blockNumber, txNumber: txNumber + 1 })
   }
 }
 

@@ -2,6 +2,7 @@ import type { Block } from '../../model/block.ts'
 import type { ChaincodeInstance, KeyModification } from '../../ports/chaincode.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
+import type { PrivateWriteSet } from '../../ports/private-data.ts'
 import type { StateSnapshot } from '../../ports/state-db.ts'
 import type { StateHolder } from '../commit/commit-lock.ts'
 
@@ -13,6 +14,7 @@ export interface EndorserChannelConfig {
   readonly acls: ReadonlyMap<string, string>
   /** The serialized common.Config. */
   readonly configBytes?: Uint8Array
+  readonly capabilities: { readonly application: ReadonlySet<string> }
   readonly organizations: { readonly application: readonly { readonly mspId: string }[] }
 }
 
@@ -46,6 +48,10 @@ export interface EndorserChannel {
   hasTransaction(txId: string): Awaitable<boolean>
   /** Returns the installed chaincode that implements a definition on this peer. */
   chaincode(definition: RunningDefinition): ChaincodeInstance | undefined
+  /** Returns the IDs of the packages that are installed on this peer. */
+  readonly packageIds?: (() => readonly string[]) | undefined
+  /** Stores and distributes the private writes of a transaction that is about to be endorsed. */
+  distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string): Promise<void>
   /** Yields the modifications of a key, newest first; absent if history is disabled. */
   readonly history?: ((namespace: string, key: string) => AsyncIterable<KeyModification>) | undefined
   readonly blocks?: EndorserBlocks | undefined

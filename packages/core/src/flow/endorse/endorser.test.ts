@@ -399,6 +399,7 @@ describe('a chaincode that calls another', () => {
       snapshot: () => elsewhere.state.snapshot(),
       hasTransaction: () => false,
       chaincode: () => undefined,
+      distribute: async () => {},
     }
     const withCode = {
       ...other,

@@ -12,7 +12,6 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Identity, IdentityProvider, Membership, Signer } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
-import type { PrivateDataStore } from '../../ports/private-data.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { type OwnSignatures, OwnSignaturesToken } from '../validate/own-signatures.ts'
 import { checkAccess, validMember } from './access-control.ts'
@@ -20,7 +19,6 @@ import type { EndorserChannel } from './endorser-channel.ts'
 import { EndorserMetrics } from './endorser-metrics.ts'
 import { EndorserError } from './errors.ts'
 import { defaultSimulationLimits, type SimulationLimits } from './limits.ts'
-import { PrivateValuesToken } from './private-store.ts'
 import { type ParsedProposal, parseProposal } from './proposal.ts'
 import { RunningDefinitions } from './running-definitions.ts'
 import { type SimulationResults, TransactionSimulator } from './simulator.ts'
@@ -85,7 +83,6 @@ export class Endorser {
     @inject(PortTokens.IdentityProvider) private readonly identityProvider: Pick<IdentityProvider, 'verifyAll'>,
     @inject(PortTokens.Environment) { clock, metrics }: Pick<Environment, 'clock' | 'metrics'>,
     @inject(EndorserOptionsToken) private readonly options: EndorserOptions,
-    @inject(PrivateValuesToken) private readonly privateStore?: PrivateDataStore,
     @inject(OwnSignaturesToken) private readonly ownSignatures?: OwnSignatures,
   ) {
     this.clock = clock
@@ -106,13 +103,13 @@ export class Endorser {
       definitions: (channel) => {
         let found = definitions.get(channel)
         if (found === undefined) {
-          found = new RunningDefinitions(channel, signer.mspId, privateStore)
+          found = new RunningDefinitions(channel, signer.mspId)
           definitions.set(channel, found)
         }
         return found
       },
       simulator: (channel, holder) =>
-        andThen(channel.snapshot(holder), (snapshot) => new TransactionSimulator(snapshot, { limits, privateStore })),
+        andThen(channel.snapshot(holder), (snapshot) => new TransactionSimulator(snapshot, { limits, channel })),
       identify: (creator, channel) => this.identify(creator, channel.config.membership),
     }
   }
@@ -225,7 +222,7 @@ export class Endorser {
         isPending = true
         return this.pending(running, scope, proposal, wanted)
       }
-      const answer = this.complete(proposal, running, simulator, wanted)
+      const answer = this.complete(proposal, running, scope, wanted)
       if (!(answer instanceof Promise)) return answer
       isPending = true
       return answer.finally(() => simulator?.release())
@@ -236,37 +233,35 @@ export class Endorser {
 
   private async pending(
     running: Promise<Outcome>,
-    { simulator }: CallScope,
+    scope: CallScope,
     proposal: ParsedProposal,
     wanted: ResponseOptions,
   ): Promise<ProposalResponse> {
     try {
       const outcome = await running
-      const answer = this.complete(proposal, outcome, simulator, wanted)
+      const answer = this.complete(proposal, outcome, scope, wanted)
       return answer instanceof Promise ? await answer : answer
     } finally {
-      simulator?.release()
+      scope.simulator?.release()
     }
   }
 
   private complete(
     proposal: ParsedProposal,
     outcome: Outcome,
-    simulator: TransactionSimulator | undefined,
+    { simulator, channel, creator }: CallScope,
     wanted: ResponseOptions,
   ): Awaitable<ProposalResponse> {
-    const answering = this.respond(proposal, outcome, simulator?.results(), wanted.unsigned)
-    if (!wanted.interest || simulator === undefined) return answering
-    return andThen(answering, (answer) => {
-      // Fabric's endorser adds no interest to a refusal.
-      if (answer.payload.length === 0) return answer
-      return andThen(
-        simulator.interest((name) => this.isSystem(name)),
-        (interest) => {
-          answer.interest = interest
-          return answer
-        },
-      )
+    const results = simulator?.results()
+    const answer = respond(proposal, outcome, results, wanted.unsigned)
+    // Fabric's endorser adds no interest to a refusal.
+    if (simulator === undefined || answer.payload.length === 0) return answer
+    return andThen(wanted.interest ? simulator.interest((name) => this.isSystem(name)) : undefined, (interest) => {
+      answer.interest = interest
+      if (results!.privateSets.length === 0 || outcome.response.status >= 400) return answer
+      // Distribution waits for other peers, and on some stores a snapshot holds up commits.
+      simulator.release()
+      return channel!.distribute(proposal.txId, results!.privateSets, creator.mspId).then(() => answer)
     })
   }
 
@@ -337,40 +332,19 @@ export class Endorser {
       )
     })
   }
+}
 
-  private respond(
-    proposal: ParsedProposal,
-    outcome: Outcome,
-    results: SimulationResults | undefined,
-    unsigned: boolean,
-  ): Awaitable<ProposalResponse> {
-    const { response } = outcome
-    const answer: ProposalResponse = {
-      version: 0,
-      timestamp: undefined,
-      response,
-      payload: NONE,
-      endorsement: undefined,
-      interest: undefined,
-    }
-    if (unsigned) return answer
-    // Fabric includes the unsigned payload for a status of 500 or more, and no payload for 400 to 499.
-    if (response.status >= 400) {
-      if (response.status >= 500) answer.payload = responsePayload(proposal, outcome, results)
-      return answer
-    }
-    if (results === undefined || results.privateWrites.length === 0) {
-      answer.payload = responsePayload(proposal, outcome, results)
-      return answer
-    }
-    if (this.privateStore === undefined) {
-      throw new ChaincodeError('PRIVATE_DATA_NOT_SUPPORTED', 'this peer has no store for private data')
-    }
-    return andThen(this.privateStore.persist(proposal.txId, results.privateWrites), () => {
-      answer.payload = responsePayload(proposal, outcome, results)
-      return answer
-    })
-  }
+function respond(
+  proposal: ParsedProposal,
+  outcome: Outcome,
+  results: SimulationResults | undefined,
+  unsigned: boolean,
+): ProposalResponse {
+  const { response } = outcome
+  // Fabric includes the unsigned payload for a status of 500 or more, and no payload for 400 to 499.
+  const hasPayload = !unsigned && (response.status < 400 || response.status >= 500)
+  const payload = hasPayload ? responsePayload(proposal, outcome, results) : NONE
+  return { version: 0, timestamp: undefined, response, payload, endorsement: undefined, interest: undefined }
 }
 
 /** A chaincode invocation that did not respond synchronously. */

@@ -17,7 +17,6 @@ import { PackageRegistry } from '../lifecycle/packages/package-registry.ts'
 import { LifecycleChaincode } from '../lifecycle/system-chaincode/lifecycle-chaincode.ts'
 import { Endorser } from './endorser.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
-import { MemoryPrivateStore } from './private-store.ts'
 
 /** The chaincode `kv` of the recorded network, reconstructed from its transactions. */
 const kv = defineChaincode({
@@ -92,6 +91,7 @@ describe('simulating the proposals of a recorded Fabric ledger gives the bytes t
           release: () => {},
         }),
         hasTransaction: () => false,
+        distribute: async () => {},
         chaincode: ({ name }) => instances.get(name),
       }
       const endorser = new Endorser(
@@ -99,7 +99,6 @@ describe('simulating the proposals of a recorded Fabric ledger gives the bytes t
         { verifyAll: (items) => items.map(() => true) },
         { clock: new ManualClock(), metrics: noMetrics },
         { channel: () => channel, systemChaincodes: [new LifecycleChaincode(mspId, new PackageRegistry())] },
-        new MemoryPrivateStore(),
       )
       endorsers.set(mspId, { endorser, instances })
     }

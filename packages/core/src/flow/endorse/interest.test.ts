@@ -3,16 +3,20 @@ import { object, signedProposal, type TestPeer, testPeer } from '../../../test/s
 import { parseSignaturePolicy } from '../../channel/policy/policy-text.ts'
 import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
 import { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
+import { hashedKey, hashedNamespace } from '../../model/namespace.ts'
 import { interestOf } from './interest.ts'
 
 interface Stub {
   getArgs(): string[]
   getState(key: string): Promise<Uint8Array>
   putState(key: string, value: Uint8Array): Promise<void>
+  getPrivateData(collection: string, key: string): Promise<Uint8Array>
+  putPrivateData(collection: string, key: string, value: string): Promise<void>
   getPrivateDataHash(collection: string, key: string): Promise<Uint8Array>
   invokeChaincode(name: string, args: string[], channel: string): Promise<unknown>
 }
 
+const OWN = '_implicit_org_Org1MSP'
 const policy = parseSignaturePolicy("AND('Org1MSP.peer','Org2MSP.peer')")
 
 /** A chaincode that executes its arguments as steps. */
@@ -21,7 +25,9 @@ const steps = object(async (stub: Stub) => {
     const [verb, what = ''] = step.split(' ')
     if (verb === 'put') await stub.putState(what, Buffer.from('1'))
     if (verb === 'get') await stub.getState(what)
-    if (verb === 'hash') await stub.getPrivateDataHash('_implicit_org_Org1MSP', what)
+    if (verb === 'hash') await stub.getPrivateDataHash(OWN, what)
+    if (verb === 'pvtget') await stub.getPrivateData(OWN, what)
+    if (verb === 'pvtput') await stub.putPrivateData(OWN, what, '1')
     if (verb === 'call') await stub.invokeChaincode('other', ['get x'], '')
     if (verb === 'fail') throw new Error('no')
   }
@@ -38,6 +44,7 @@ async function peerWithPolicy(): Promise<TestPeer> {
   const value = Buffer.from('0')
   peer.commit([
     { namespace: 'cc', key: 'guarded', value, metadata },
+    { namespace: hashedNamespace('cc', OWN), key: hashedKey('guarded'), value, metadata },
     { namespace: 'cc', key: 'malformed', value, metadata: garbage },
   ])
   return peer
@@ -58,10 +65,14 @@ describe('the chaincode interest of a transaction', () => {
     ['a read of a key with a policy does not count', ['get guarded', 'put a'], [plain]],
     ['a malformed key-level policy is ignored', ['put malformed'], [plain]],
     ['a chaincode that is called counts', ['put a', 'call'], [plain, { ...plain, name: 'other' }]],
+    ['a read of a private value needs the members of its collection', ['pvtget k'], [plain, { ...plain, collectionNames: [OWN] }]],
+    ['a read of its hash does not', ['hash k'], [plain]],
+    ['a private write needs only its collection', ['pvtput k'], [{ ...plain, collectionNames: [OWN], noPrivateReads: true }]],
+    ['a private read and write need only the members', ['pvtget k', 'pvtput k'], [{ ...plain, collectionNames: [OWN] }]],
     [
-      'a read of private data needs the members of its collection',
-      ['hash k'],
-      [plain, { ...plain, collectionNames: ['_implicit_org_Org1MSP'] }],
+      'a write to a private key with a policy needs only that policy',
+      ['pvtput guarded'],
+      [{ ...plain, keyPolicies: [policy], disregardNamespacePolicy: true }],
     ],
   ])('%s', async (_name, args, expected) => {
     const peer = await peerWithPolicy()

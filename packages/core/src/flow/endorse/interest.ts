@@ -2,6 +2,7 @@ import { handled } from '../../concurrency/handled.ts'
 import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
 import { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
 import type { ChaincodeCall, ChaincodeInterest } from '../../model/messages/proposal-response.ts'
+import { hashedKey, hashedNamespace } from '../../model/namespace.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { VersionedValue } from '../../ports/state-db.ts'
@@ -23,13 +24,16 @@ export function interestOf(
 ): Awaitable<ChaincodeInterest> {
   const own = uses.filter(({ namespace }) => !isSystem(namespace))
   const found: Awaitable<VersionedValue | undefined>[] = []
-  for (const { namespace, written } of own) {
-    for (const key of written) {
-      const value = stored(namespace, key)
-      // A later read may throw before this one is awaited.
-      if (value instanceof Promise) void handled(value)
-      found.push(value)
-    }
+  const read = (namespace: string, key: string): void => {
+    const value = stored(namespace, key)
+    // A later read may throw before this one is awaited.
+    if (value instanceof Promise) void handled(value)
+    found.push(value)
+  }
+  for (const { namespace, written, collections } of own) {
+    for (const key of written) read(namespace, key)
+    for (const { name, written: keys } of collections)
+      for (const key of keys) read(hashedNamespace(namespace, name), hashedKey(key))
   }
   // Stay synchronous if the store is, because every endorsement for a client passes through here.
   if (found.some((value) => value instanceof Promise)) return Promise.all(found).then((values) => interestIn(own, values))
@@ -42,22 +46,27 @@ function interestIn(uses: readonly NamespaceUse[], values: readonly (VersionedVa
   let at = 0
   for (const { namespace: name, written, collections } of uses) {
     const keyPolicies: SignaturePolicyEnvelope[] = []
-    // A transaction that only reads needs the chaincode's policy.
-    let isGeneral = written.length === 0 && !collections.some(({ isWritten }) => isWritten)
-    for (const _key of written) {
-      const policy = policyOf(values[at++])
-      if (policy === undefined) isGeneral = true
-      else keyPolicies.push(policy)
+    /** Collects the policies of written keys, and returns whether a key has none. */
+    const hasPlainKey = (keys: readonly string[]): boolean => {
+      const policies = keys.flatMap(() => policyOf(values[at++]) ?? [])
+      for (const policy of policies) keyPolicies.push(policy)
+      return policies.length < keys.length
     }
+    // A transaction that only reads needs the chaincode's policy.
+    const isGeneral = hasPlainKey(written) || (written.length === 0 && collections.every((each) => each.written.length === 0))
+    // A collection counts if its values are read, or if its policy applies to a written key.
+    const needed = collections.filter((each) => hasPlainKey(each.written) || each.isRead)
+    // The policies of private keys go with the public entry too.
     if (isGeneral || keyPolicies.length > 0) {
       chaincodes.push({ ...CALL, name, keyPolicies, collectionNames: [], disregardNamespacePolicy: !isGeneral })
     }
-    for (const { name: collection, isRead } of collections)
+    for (const { name: collection, isRead } of needed)
       chaincodes.push({ ...CALL, name, keyPolicies: [], collectionNames: [collection], noPrivateReads: !isRead })
   }
   return { chaincodes }
 }
 
+/** Fabric's endorser never sets `noPublicWrites`: discovery takes a collection's policy from its own entry. */
 const CALL = { noPrivateReads: false, noPublicWrites: false, disregardNamespacePolicy: false }
 
 /** Returns undefined if the key has no key-level policy, or a malformed one. */

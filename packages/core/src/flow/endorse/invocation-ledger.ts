@@ -3,6 +3,7 @@ import type { ChaincodeResponse, HistoryPage, KeyModification, LedgerAccess, Que
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import { checkEvent, checkKey } from './argument-checks.ts'
+import type { CollectionAccess, CollectionUse } from './collection-access.ts'
 import type { SimulationLimits } from './limits.ts'
 import type { Batch, Scan } from './range-scan.ts'
 import type { Page, TransactionSimulator } from './simulator.ts'
@@ -20,6 +21,8 @@ export interface InvocationLedgerOptions {
   readonly namespace: string
   readonly limits: SimulationLimits
   readonly history: ((namespace: string, key: string) => AsyncIterable<KeyModification>) | undefined
+  /** Called on the first use of private data. */
+  readonly access: () => CollectionAccess
   readonly invoke: (chaincode: string, args: readonly Uint8Array[], channel: string) => Awaitable<ChaincodeResponse>
 }
 
@@ -29,8 +32,11 @@ export class InvocationLedger implements LedgerAccess {
   private readonly simulator: TransactionSimulator
   private readonly namespace: string
   private cursors: Map<string, Scan | AsyncIterator<KeyModification>> | undefined
+  private access: CollectionAccess | undefined
   private cursorCount = 0
   private ended = false
+  /** Settles when the private writes that wait for their access check are done. The chaincode need not have awaited them. */
+  pendingWrites: Promise<unknown> | undefined
   /** The event that the chaincode set last. */
   event: PendingEvent | undefined
 
@@ -49,45 +55,47 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   getState(key: string, collection?: string): Awaitable<Uint8Array | undefined> {
-    if (collection?.startsWith('_implicit_org_'))
-      return andThen(this.getPrivateDataHash(collection, key), (hash) => void (hash && this.check(collection)))
-    this.check(collection)
-    return this.simulator.getState(this.namespace, key)
+    this.check()
+    if (collection === undefined) return this.simulator.getState(this.namespace, key)
+    return this.use(collection, 'read', () => this.simulator.getPrivateData(this.namespace, collection, key))
   }
 
   getStates(keys: readonly string[], collection?: string): Awaitable<readonly (Uint8Array | undefined)[]> {
-    this.check(collection)
-    return this.simulator.getStates(this.namespace, keys)
+    this.check()
+    if (collection === undefined) return this.simulator.getStates(this.namespace, keys)
+    return this.use(collection, 'read', () =>
+      Promise.all(keys.map(async (key) => this.simulator.getPrivateData(this.namespace, collection, key))),
+    )
   }
 
-  putState(key: string, value: Uint8Array, collection?: string): void {
-    this.check(collection)
-    this.simulator.putState(this.namespace, key, value)
+  putState(key: string, value: Uint8Array, collection?: string): Awaitable<void> {
+    this.check()
+    if (collection === undefined) return this.simulator.putState(this.namespace, key, value)
+    return this.use(collection, 'write', () => this.simulator.putPrivateData(this.namespace, collection, key, value))
   }
 
-  deleteState(key: string, collection?: string): void {
-    this.check(collection)
-    this.simulator.deleteState(this.namespace, key)
+  deleteState(key: string, collection?: string): Awaitable<void> {
+    this.check()
+    if (collection === undefined) return this.simulator.deleteState(this.namespace, key)
+    return this.use(collection, 'write', () => this.simulator.putPrivateData(this.namespace, collection, key, undefined))
   }
 
   getStateMetadata(key: string, collection?: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined> {
-    this.check(collection)
-    return this.simulator.getStateMetadata(this.namespace, key)
+    return this.use(collection, 'read', () => this.simulator.getStateMetadata(this.namespace, key, collection))
   }
 
-  putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): void {
-    this.check(collection)
-    this.simulator.putStateMetadata(this.namespace, key, new Map([[name, value]]))
+  putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): Awaitable<void> {
+    return this.use(collection, 'write', () =>
+      this.simulator.putStateMetadata(this.namespace, key, new Map([[name, value]]), collection),
+    )
   }
 
   getStateByRange(start: string, end: string, page?: Page, collection?: string): Awaitable<QueryPage> {
-    this.check(collection)
-    return this.open(this.simulator.range(this.namespace, start, end, page))
+    return this.use(collection, 'read', () => this.open(this.simulator.range(this.namespace, start, end, page, collection)))
   }
 
   getQueryResult(query: string, page?: Page, collection?: string): Awaitable<QueryPage> {
-    this.check(collection)
-    return this.open(this.simulator.query(this.namespace, query, page))
+    return this.use(collection, 'read', () => this.open(this.simulator.query(this.namespace, query, page, collection)))
   }
 
   async getHistoryForKey(key: string): Promise<HistoryPage> {
@@ -117,12 +125,11 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   getPrivateDataHash(collection: string, key: string): Awaitable<Uint8Array | undefined> {
-    this.check()
-    return this.simulator.getPrivateDataHash(this.namespace, collection, key)
+    return this.use(collection, 'hash', () => this.simulator.getPrivateDataHash(this.namespace, collection, key))
   }
 
-  purgePrivateData(collection: string, _key: string): void {
-    this.check(collection)
+  purgePrivateData(collection: string, key: string): Awaitable<void> {
+    return this.use(collection, 'purge', () => this.simulator.putPrivateData(this.namespace, collection, key, undefined, true))
   }
 
   invokeChaincode(chaincode: string, args: readonly Uint8Array[], channel: string): Awaitable<ChaincodeResponse> {
@@ -136,6 +143,21 @@ export class InvocationLedger implements LedgerAccess {
     this.check()
     checkEvent(name, payload, this.options.limits)
     this.event = { name, payload }
+  }
+
+  /** Runs an operation on the public state, or on a collection if the invocation may use it. */
+  private use<T>(collection: string | undefined, use: CollectionUse, operation: () => Awaitable<T>): Awaitable<T> {
+    this.check()
+    if (collection === undefined) return operation()
+    this.access ??= this.options.access()
+    const checking = this.access.check(collection, use)
+    if (!(checking instanceof Promise)) return operation()
+    const done = checking.then(() => {
+      this.check()
+      return operation()
+    })
+    if (use === 'write' || use === 'purge') this.pendingWrites = Promise.allSettled([this.pendingWrites, done])
+    return done
   }
 
   private open(scan: Scan): Awaitable<QueryPage> {
@@ -179,9 +201,7 @@ export class InvocationLedger implements LedgerAccess {
     else cursor.return?.().catch(() => {})
   }
 
-  private check(collection?: string): void {
-    if (collection !== undefined)
-      throw new ChaincodeError('PRIVATE_DATA_NOT_SUPPORTED', 'private data collections are not supported yet')
+  private check(): void {
     if (this.ended) throw new ChaincodeError('CHAINCODE_INVOCATION_ENDED', 'the stub was used after its invocation had ended')
   }
 }

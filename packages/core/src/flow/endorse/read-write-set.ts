@@ -3,8 +3,6 @@ import {
   type KVMetadataEntry,
   KVMetadataWrite,
   type KVRead,
-  KVRWSet,
-  type KVWrite,
   type KVWriteHash,
   RangeQueryInfo,
 } from '../../model/messages/kv-rwset.ts'
@@ -12,23 +10,34 @@ import { CollectionHashedReadWriteSet } from '../../model/messages/rwset.ts'
 import { Writer } from '../../model/protobuf/writer.ts'
 import { sha256 } from '../../model/sha256.ts'
 import { compareUtf8, sortUtf8, utf8Bytes } from '../../model/utf8.ts'
-import type { PrivateWrite } from '../../ports/private-data.ts'
+import type { PrivateWriteSet } from '../../ports/private-data.ts'
 import type { Height } from '../../ports/state-db.ts'
+import { encodeWriteSet } from '../private-data/write-set.ts'
 
 const NONE = new Uint8Array(0)
-const NO_PRIVATE_WRITES: readonly PrivateWrite[] = Object.freeze([])
+const NO_PRIVATE_SETS: readonly PrivateWriteSet[] = Object.freeze([])
 
 /** What a simulation accessed in one namespace. */
 export interface NamespaceUse {
   readonly namespace: string
   /** The public keys whose value or metadata it writes. */
   readonly written: readonly string[]
-  readonly collections: readonly { readonly name: string; readonly isRead: boolean; readonly isWritten: boolean }[]
+  readonly collections: readonly {
+    readonly name: string
+    /** Whether it reads values, which only members can. */
+    readonly isRead: boolean
+    readonly written: readonly string[]
+  }[]
 }
 
 interface CollectionEntries {
   readonly reads: Map<string, Height | undefined>
-  readonly writes: Map<string, Uint8Array | undefined>
+  /** An empty value deletes. */
+  readonly writes: Map<string, { readonly value: Uint8Array; readonly isPurge: boolean }>
+  readonly metadataWrites: Map<string, KVMetadataEntry[]>
+  readsValues: boolean
+  /** The encoded private write set, until the next write. */
+  plaintext: Uint8Array | undefined
 }
 
 interface NamespaceEntries {
@@ -62,7 +71,11 @@ export class ReadWriteSetBuilder {
   }
 
   /** Replaces all metadata of the key. */
-  writeMetadata(namespace: string, key: string, entries: KVMetadataEntry[]): void {
+  writeMetadata(namespace: string, key: string, entries: KVMetadataEntry[], collection?: string): void {
+    if (collection !== undefined) {
+      this.writable(namespace, collection).metadataWrites.set(key, entries)
+      return
+    }
     const known = this.entries(namespace)
     known.metadataWrites ??= new Map()
     known.metadataWrites.set(key, entries)
@@ -82,22 +95,27 @@ export class ReadWriteSetBuilder {
     this.collection(namespace, collection).reads.set(key, version)
   }
 
+  /** Notes that the transaction needs the values of a collection, and not only their hashes. */
+  noteValueRead(namespace: string, collection: string): void {
+    this.collection(namespace, collection).readsValues = true
+  }
+
   /** An undefined or empty value deletes. */
-  writePrivate(namespace: string, collection: string, key: string, value: Uint8Array | undefined): void {
-    this.collection(namespace, collection).writes.set(key, value)
+  writePrivate(namespace: string, collection: string, key: string, value: Uint8Array | undefined, isPurge = false): void {
+    this.writable(namespace, collection).writes.set(key, { value: value ?? NONE, isPurge })
   }
 
   /** Returns the private writes in plaintext, in byte order. */
-  privateWrites(): readonly PrivateWrite[] {
-    if (!this.hasCollections) return NO_PRIVATE_WRITES
-    const writes: PrivateWrite[] = []
+  privateSets(): readonly PrivateWriteSet[] {
+    if (!this.hasCollections) return NO_PRIVATE_SETS
+    const sets: PrivateWriteSet[] = []
     for (const [namespace, { collections }] of sorted(this.namespaces)) {
-      if (collections === undefined) continue
-      for (const [collection, entries] of sorted(collections)) {
-        for (const [key, value] of sorted(entries.writes)) writes.push({ namespace, collection, key, value })
+      for (const [collection, entries] of collections === undefined ? [] : sorted(collections)) {
+        const rwset = plaintextOf(entries)
+        if (rwset.length > 0) sets.push({ namespace, collection, rwset })
       }
     }
-    return writes
+    return sets
   }
 
   /** Returns what was accessed, with namespaces and collections in byte order. */
@@ -107,8 +125,8 @@ export class ReadWriteSetBuilder {
       written: [...new Set([...(writes?.keys() ?? []), ...(metadataWrites?.keys() ?? [])])],
       collections: sorted(collections ?? new Map<string, CollectionEntries>()).map(([name, entries]) => ({
         name,
-        isRead: entries.reads.size > 0,
-        isWritten: entries.writes.size > 0,
+        isRead: entries.readsValues,
+        written: writtenKeys(entries),
       })),
     }))
   }
@@ -153,13 +171,19 @@ export class ReadWriteSetBuilder {
     return entries
   }
 
+  private writable(namespace: string, collection: string): CollectionEntries {
+    const entries = this.collection(namespace, collection)
+    entries.plaintext = undefined
+    return entries
+  }
+
   private collection(namespace: string, collection: string): CollectionEntries {
     const entries = this.entries(namespace)
     this.hasCollections = true
     entries.collections ??= new Map()
     let found = entries.collections.get(collection)
     if (found === undefined) {
-      found = { reads: new Map(), writes: new Map() }
+      found = { reads: new Map(), writes: new Map(), metadataWrites: new Map(), readsValues: false, plaintext: undefined }
       entries.collections.set(collection, found)
     }
     return found
@@ -229,34 +253,41 @@ function writeNumber(writer: Writer, value: number, tag: number): void {
   writer.varint32(tag)
 }
 
-function kvWrites(entries: ReadonlyMap<string, Uint8Array | undefined>): KVWrite[] {
-  const writes: KVWrite[] = []
-  for (const [key, value] of sorted(entries)) writes.push({ key, isDelete: isEmpty(value), value: value ?? NONE })
-  return writes
+function writtenKeys({ writes, metadataWrites }: CollectionEntries): string[] {
+  return [...new Set([...writes.keys(), ...metadataWrites.keys()])]
+}
+
+function plaintextOf(entries: CollectionEntries): Uint8Array {
+  const { writes, metadataWrites } = entries
+  entries.plaintext ??= encodeWriteSet(
+    writtenKeys(entries).map((key) => ({ key, value: writes.get(key)?.value, writesMetadata: metadataWrites.has(key) })),
+  )
+  return entries.plaintext
 }
 
 function encodeCollections(collections: ReadonlyMap<string, CollectionEntries> | undefined): CollectionHashedReadWriteSet[] {
   if (collections === undefined) return []
-  return sorted(collections).map(([collectionName, { reads, writes }]) => {
+  return sorted(collections).map(([collectionName, collection]) => {
+    const { reads, writes } = collection
     const hashedReads = sorted(reads).map(([key, version]) => {
       return { keyHash: sha256(utf8Bytes(key)), version: kvRead(key, version).version }
     })
-    const hashedWrites = sorted(writes).map(([key, value]): KVWriteHash => {
-      const isDelete = isEmpty(value)
-      return { keyHash: sha256(utf8Bytes(key)), isDelete, valueHash: isDelete ? NONE : sha256(value!), isPurge: false }
+    const hashedWrites = sorted(writes).map(([key, { value, isPurge }]): KVWriteHash => {
+      const isDelete = value.length === 0
+      return { keyHash: sha256(utf8Bytes(key)), isDelete, valueHash: isDelete ? NONE : sha256(value), isPurge }
     })
-    // The hash of the plaintext read-write set, with which the collection's members verify what they receive.
-    const plaintext = KVRWSet.encode({ writes: kvWrites(writes) })
+    const metadataWrites = sorted(collection.metadataWrites).map(([key, entries]) => ({
+      keyHash: sha256(utf8Bytes(key)),
+      entries,
+    }))
+    const plaintext = plaintextOf(collection)
     return {
       collectionName,
-      hashedRwset: HashedRWSet.encode({ hashedReads, hashedWrites }),
-      pvtRwsetHash: writes.size === 0 ? NONE : sha256(plaintext),
+      hashedRwset: HashedRWSet.encode({ hashedReads, hashedWrites, metadataWrites }),
+      // The collection's members verify what they receive with this hash.
+      pvtRwsetHash: plaintext.length === 0 ? NONE : sha256(plaintext),
     }
   })
-}
-
-function isEmpty(value: Uint8Array | undefined): boolean {
-  return value === undefined || value.length === 0
 }
 
 function sorted<V>(map: ReadonlyMap<string, V>): [string, V][] {

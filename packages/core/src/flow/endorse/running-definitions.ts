@@ -6,7 +6,6 @@ import { hashedKey, hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE } f
 import { sha256 } from '../../model/sha256.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
-import type { PrivateDataStore } from '../../ports/private-data.ts'
 import type { Height, VersionedValue } from '../../ports/state-db.ts'
 import { approvalName, CHAINCODE_SOURCES, fieldKey, metadataKey, NAMESPACES, RECORDS } from '../lifecycle/state-layout.ts'
 import type { RunningDefinition } from './endorser-channel.ts'
@@ -46,12 +45,12 @@ export class RunningDefinitions {
   private readonly known = new BoundedMap<string, CachedDefinition>(MAX_CACHED_DEFINITIONS)
   private readonly channel: string
   private readonly approvals: string
-  private readonly privateStore: PrivateDataStore | undefined
+  private readonly collection: string
 
-  constructor(channel: string, mspId: string, privateStore: PrivateDataStore | undefined) {
+  constructor(channel: string, mspId: string) {
     this.channel = channel
-    this.approvals = hashedNamespace(LIFECYCLE_NAMESPACE, implicitCollection(mspId))
-    this.privateStore = privateStore
+    this.collection = implicitCollection(mspId)
+    this.approvals = hashedNamespace(LIFECYCLE_NAMESPACE, this.collection)
   }
 
   /** @throws ChaincodeError CHAINCODE_NOT_DEFINED, CHAINCODE_NOT_APPROVED */
@@ -76,7 +75,7 @@ export class RunningDefinitions {
     const use = (now: VersionedValue | undefined): Awaitable<EndorsementDefinition> => {
       if (!same(known.approved, now?.version)) return this.load(simulator, chaincode, found)
       if (!known.isPackageUnresolved) return known.definition
-      return andThen(this.sourceOf(now), (source) =>
+      return andThen(this.sourceOf(simulator, approvalName(chaincode, known.definition.sequence), now), (source) =>
         source === undefined ? known.definition : this.load(simulator, chaincode, found),
       )
     }
@@ -87,9 +86,9 @@ export class RunningDefinitions {
     const sequence = Number(LifecycleStateData.decode(found.value).int64 ?? 0)
     const name = approvalName(chaincode, sequence)
     await this.checkApproved(simulator, chaincode, name, sequence)
-    const packageKey = hashedKey(fieldKey(CHAINCODE_SOURCES, name, 'PackageID'))
+    const packageKey = hashedKey(sourceKey(name))
     const approved = await simulator.peek(this.approvals, packageKey)
-    const source = await this.sourceOf(approved)
+    const source = await this.sourceOf(simulator, name, approved)
     const info = ChaincodeEndorsementInfo.decode(await field(simulator, chaincode, 'EndorsementInfo'))
     const definition: EndorsementDefinition = {
       name: chaincode,
@@ -111,8 +110,12 @@ export class RunningDefinitions {
   }
 
   /** Returns the encoded ID of the approved package, if this peer can resolve its hash. */
-  private sourceOf(approved: VersionedValue | undefined): Awaitable<Uint8Array | undefined> {
-    return approved && this.privateStore?.get(LIFECYCLE_NAMESPACE, this.approvals.split('\u0000')[1]!, approved.value)
+  private sourceOf(
+    simulator: TransactionSimulator,
+    name: string,
+    approved: VersionedValue | undefined,
+  ): Awaitable<Uint8Array | undefined> {
+    return approved && simulator.peekPrivate(LIFECYCLE_NAMESPACE, this.collection, sourceKey(name), approved)
   }
 
   /** Checks that the hashes in the organization's implicit collection match the committed fields. */
@@ -133,6 +136,10 @@ export class RunningDefinitions {
     const hash = await simulator.peek(this.approvals, hashedKey(key))
     return hash !== undefined && Buffer.compare(hash.value, sha256(value)) === 0
   }
+}
+
+function sourceKey(approval: string): string {
+  return fieldKey(CHAINCODE_SOURCES, approval, 'PackageID')
 }
 
 async function field(simulator: TransactionSimulator, chaincode: string, name: string): Promise<Uint8Array> {

@@ -1,17 +1,16 @@
 import { andThen, releaseQuietly } from '../../concurrency/awaitable.ts'
-import { CollectionConfigPackage } from '../../model/messages/collection.ts'
 import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
-import { LifecycleStateData } from '../../model/messages/lifecycle-db.ts'
 import type { ChaincodeInterest } from '../../model/messages/proposal-response.ts'
-import { hashedKey, hashedNamespace, implicitCollectionOwner, LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
+import { hashedKey, hashedNamespace, LIFECYCLE_NAMESPACE, privateNamespace } from '../../model/namespace.ts'
 import { RANGE_MERKLE_DEGREE } from '../../model/protocol-limits.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
-import type { PrivateDataStore, PrivateWrite } from '../../ports/private-data.ts'
-import type { StateSnapshot, VersionedValue } from '../../ports/state-db.ts'
-import { fieldKey, metadataKey, NAMESPACES, RECORDS } from '../lifecycle/state-layout.ts'
+import type { PrivateWriteSet } from '../../ports/private-data.ts'
+import { isAbove, type StateIterator, type StateSnapshot, type VersionedValue } from '../../ports/state-db.ts'
+import { approvedPackage } from './approved-package.ts'
 import { checkKey, checkWritten } from './argument-checks.ts'
+import type { EndorserChannel } from './endorser-channel.ts'
 import { interestOf } from './interest.ts'
 import { defaultSimulationLimits, type SimulationLimits } from './limits.ts'
 import { openScan, RangeRecord, type Scan } from './range-scan.ts'
@@ -20,8 +19,8 @@ import { ReadWriteSetBuilder } from './read-write-set.ts'
 export interface SimulationResults {
   /** The serialized rwset.TxReadWriteSet, which the endorser signs and the ledger stores. */
   readonly bytes: Uint8Array
-  /** The private values in plaintext, for the endorsing peer's private store. */
-  readonly privateWrites: readonly PrivateWrite[]
+  /** The private writes in plaintext. `bytes` has only their hashes. */
+  readonly privateSets: readonly PrivateWriteSet[]
 }
 
 export interface Page {
@@ -43,21 +42,25 @@ const ENTRY_BYTES = 24
 export class TransactionSimulator {
   private readonly snapshot: StateSnapshot
   private readonly limits: SimulationLimits
-  private readonly privateStore: PrivateDataStore | undefined
+  private readonly channel: Pick<EndorserChannel, 'packageIds'> | undefined
   private readonly set = new ReadWriteSetBuilder()
   private readonly ranges: RangeRecord[] = []
   private scans: Set<Scan> | undefined
   private bytes = 0
   private wrote = false
   private paged = false
+  private queriedPrivate = false
   private failure: unknown
   private failed = false
   private released = false
 
-  constructor(snapshot: StateSnapshot, options: { limits?: SimulationLimits; privateStore?: PrivateDataStore | undefined } = {}) {
+  constructor(
+    snapshot: StateSnapshot,
+    options: { limits?: SimulationLimits; channel?: Pick<EndorserChannel, 'packageIds'> } = {},
+  ) {
     this.snapshot = snapshot
     this.limits = options.limits ?? defaultSimulationLimits
-    this.privateStore = options.privateStore
+    this.channel = options.channel
   }
 
   /** Returns the value, metadata and version of a key, and records the read. An absent key is recorded without a version. */
@@ -103,15 +106,18 @@ export class TransactionSimulator {
   }
 
   /** Returns all metadata of a key by name, and records a read of the key. */
-  getStateMetadata(namespace: string, key: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined> {
-    return andThen(this.read(namespace, key), (found) => {
-      if (found?.metadata === undefined) return undefined
-      return new Map(KVMetadataWrite.decode(found.metadata).entries.map(({ name, value }) => [name, value]))
-    })
+  getStateMetadata(namespace: string, key: string, collection?: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined> {
+    return andThen(
+      collection === undefined ? this.read(namespace, key) : this.readHashed(namespace, collection, key),
+      (found) => {
+        if (found?.metadata === undefined) return undefined
+        return new Map(KVMetadataWrite.decode(found.metadata).entries.map(({ name, value }) => [name, value]))
+      },
+    )
   }
 
   /** Replaces all metadata of the key. For an absent key this has no effect at commit. */
-  putStateMetadata(namespace: string, key: string, entries: ReadonlyMap<string, Uint8Array>): void {
+  putStateMetadata(namespace: string, key: string, entries: ReadonlyMap<string, Uint8Array>, collection?: string): void {
     let size = 0
     for (const [name, value] of entries) size += name.length + value.length
     this.checkWrite(key, size)
@@ -120,13 +126,16 @@ export class TransactionSimulator {
       namespace,
       key,
       sorted.map(([name, value]) => ({ name, value })),
+      collection,
     )
   }
 
   /** Scans the keys from `start` inclusive to `end` exclusive. An empty `end` means the end of the namespace. */
-  range(namespace: string, start: string, end: string, page?: Page): Scan {
+  range(namespace: string, start: string, end: string, page?: Page, collection?: string): Scan {
     this.checkReadKey(start)
     this.checkReadKey(end)
+    if (collection !== undefined)
+      return this.scanPrivate(page, () => this.snapshot.range(privateNamespace(namespace, collection), start, end))
     const size = this.openPage(page)
     const from = page === undefined || page.bookmark === '' ? start : page.bookmark
     if (compareUtf8(from, start) < 0 || (end !== '' && from !== start && compareUtf8(from, end) >= 0)) {
@@ -143,10 +152,12 @@ export class TransactionSimulator {
   }
 
   /** Runs a rich query in the store's own language. Its results are recorded as reads, but there is no phantom protection. */
-  query(namespace: string, query: string, page?: Page): Scan {
+  query(namespace: string, query: string, page?: Page, collection?: string): Scan {
     if (this.snapshot.query === undefined) {
       throw new ChaincodeError('CHAINCODE_QUERY_NOT_SUPPORTED', 'this state database has no rich queries')
     }
+    if (collection !== undefined)
+      return this.scanPrivate(page, () => this.snapshot.query!(privateNamespace(namespace, collection), query))
     const size = this.openPage(page)
     const iterator = this.snapshot.query(namespace, query, size === undefined ? undefined : { size, bookmark: page!.bookmark })
     let count = 0
@@ -164,37 +175,38 @@ export class TransactionSimulator {
 
   /** Returns the ledger's hash of a private value, and records a hashed read. */
   getPrivateDataHash(namespace: string, collection: string, key: string): Awaitable<Uint8Array | undefined> {
-    return andThen(this.checkCollection(namespace, collection), () =>
-      andThen(this.readHashed(namespace, collection, key), (found) => found?.value),
-    )
+    return andThen(this.readHashed(namespace, collection, key), (found) => found?.value)
   }
 
-  /**
-   * Returns a private value from this peer's private store.
-   *
-   * @throws ChaincodeError PRIVATE_DATA_UNAVAILABLE if the ledger has the hash but the peer does not have the value
-   */
+  /** @throws ChaincodeError PRIVATE_DATA_UNAVAILABLE if the ledger has the hash but the peer does not have the value */
   getPrivateData(namespace: string, collection: string, key: string): Awaitable<Uint8Array | undefined> {
-    return andThen(this.readHashed(namespace, collection, key), (found) => {
-      if (found === undefined) return undefined
-      const value = this.privateStore?.get(namespace, collection, found.value)
-      return andThen(value, (held) => {
-        if (held !== undefined) return held
-        throw new ChaincodeError('PRIVATE_DATA_UNAVAILABLE', `this peer lacks private data of ${namespace}/${collection}`, {
-          key,
-        })
+    return andThen(this.readHashed(namespace, collection, key), (hash) => {
+      this.set.noteValueRead(namespace, collection)
+      if (hash === undefined) return undefined
+      return andThen(this.peekPrivate(namespace, collection, key, hash), (value) => {
+        if (value !== undefined) return value
+        const { blockNumber, txNumber } = hash.version
+        // Fabric's message, which chaincode and clients match.
+        const message = `private data matching public hash version is not available. Public hash version = {BlockNum: ${blockNumber}, TxNum: ${txNumber}}, Private data version = <nil>`
+        throw new ChaincodeError('PRIVATE_DATA_UNAVAILABLE', message, { namespace, collection })
       })
     })
   }
 
-  /** Returns the keys of a collection in this peer's private store, committed or not. No read is recorded. */
-  privateKeys(namespace: string, collection: string, prefix: string): Awaitable<readonly string[]> {
-    return this.privateStore?.keys(namespace, collection, prefix) ?? []
+  /** Returns the private value that belongs to a hash, if the peer has it. No read is recorded. */
+  peekPrivate(namespace: string, collection: string, key: string, hash: VersionedValue): Awaitable<Uint8Array | undefined> {
+    return andThen(this.stored(privateNamespace(namespace, collection), key), (found) => {
+      if (found !== undefined && !isAbove(hash.version, found.version)) return found.value
+      return namespace === LIFECYCLE_NAMESPACE
+        ? approvedPackage(hash.value, this.channel?.packageIds?.() ?? [])?.value
+        : undefined
+    })
   }
 
-  putPrivateData(namespace: string, collection: string, key: string, value: Uint8Array | undefined): void {
+  /** An undefined or empty value deletes. @param isPurge whether the delete also erases the key's earlier values */
+  putPrivateData(namespace: string, collection: string, key: string, value: Uint8Array | undefined, isPurge = false): void {
     this.checkWrite(key, value?.length ?? 0)
-    this.set.writePrivate(namespace, collection, key, value)
+    this.set.writePrivate(namespace, collection, key, value, isPurge)
   }
 
   /** Finishes the simulation and encodes its results. @throws the error of the state database, if it failed */
@@ -202,7 +214,7 @@ export class TransactionSimulator {
     if (this.failed) throw this.failure
     for (const record of this.ranges) this.set.range(record.namespace, record.done())
     this.ranges.length = 0
-    return { bytes: this.set.encode(), privateWrites: this.set.privateWrites() }
+    return { bytes: this.set.encode(), privateSets: this.set.privateSets() }
   }
 
   /** Returns the chaincode interest with which discovery finds further endorsers. Call it before `release`. */
@@ -249,21 +261,14 @@ export class TransactionSimulator {
     )
   }
 
-  /**
-   * Checks that a collection is in the chaincode's definition. As in Fabric, the entire definition goes into the read
-   * set, so an upgrade before the commit is a conflict.
-   */
-  private checkCollection(namespace: string, collection: string): Awaitable<void> {
-    if (namespace === LIFECYCLE_NAMESPACE) return
-    const fields = RECORDS.ChaincodeDefinition.map((field) => fieldKey(NAMESPACES, namespace, field))
-    return andThen(this.getStates(LIFECYCLE_NAMESPACE, [metadataKey(NAMESPACES, namespace), ...fields]), (values) => {
-      if (implicitCollectionOwner(collection) !== undefined) return
-      const packed = values[1 + RECORDS.ChaincodeDefinition.indexOf('Collections')]
-      const { config } = CollectionConfigPackage.decode((packed && LifecycleStateData.decode(packed).bytes) ?? new Uint8Array(0))
-      if (config.some(({ staticCollectionConfig }) => staticCollectionConfig?.name === collection)) return
-      const message = `collection ${collection} is not part of the definition of ${namespace}`
-      throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', message, { namespace, collection })
-    })
+  /** Peers that are not members could not validate a query of private data, so it is not recorded and excludes all writes. */
+  private scanPrivate(page: Page | undefined, open: () => StateIterator): Scan {
+    if (page !== undefined) throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'a query of private data cannot be paginated')
+    if (this.wrote) throw privateQueryAndWrite('Queries on pvt data is supported only in a read-only transaction')
+    this.openPage(undefined)
+    this.queriedPrivate = true
+    let count = 0
+    return this.track(openScan(open(), undefined, (result) => result && this.countResult(++count, 0)))
   }
 
   private openPage(page: Page | undefined): number | undefined {
@@ -311,6 +316,8 @@ export class TransactionSimulator {
 
   private checkWrite(key: string, size: number): void {
     if (this.paged) throw pagedAndWrite('a write after a paged query')
+    if (this.queriedPrivate)
+      throw privateQueryAndWrite('Transaction has already performed queries on pvt data. Writes are not allowed')
     checkWritten(key, size, this.limits)
     this.charge(key.length + size)
     this.wrote = true
@@ -343,6 +350,11 @@ export class TransactionSimulator {
     }
     throw error
   }
+}
+
+/** @param fabricText the words of Fabric's peer */
+function privateQueryAndWrite(fabricText: string): ChaincodeError {
+  return new ChaincodeError('PRIVATE_DATA_QUERY_AND_WRITE', `unsupported transaction. ${fabricText}`)
 }
 
 function pagedAndWrite(what: string): ChaincodeError {

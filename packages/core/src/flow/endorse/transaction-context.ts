@@ -5,6 +5,7 @@ import type { Identity, Membership } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { StateHolder } from '../commit/commit-lock.ts'
 import { checkAccess, checkPeerAccess, isPeerResource } from './access-control.ts'
+import { CollectionAccess } from './collection-access.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { EndorserError } from './errors.ts'
 import { InvocationLedger, type PendingEvent } from './invocation-ledger.ts'
@@ -117,6 +118,7 @@ export class TransactionContext {
           namespace: name,
           limits: this.host.limits,
           history: channel.history,
+          access: () => new CollectionAccess({ simulator, channel, namespace: name, creator: scope.creator, isInit }),
           invoke: (target, targetArgs, targetChannel) => this.invoke(scope, target, targetArgs, targetChannel, depth + 1),
         })
         this.ledgers.push(ledger)
@@ -125,7 +127,10 @@ export class TransactionContext {
           this.endLedger(ledger)
           if (cancellation !== undefined) this.cancellations?.delete(cancellation)
         }
-        const finish = (response: ChaincodeResponse): Outcome => {
+        const finish = (response: ChaincodeResponse): Awaitable<Outcome> => {
+          const { pendingWrites } = ledger
+          ledger.pendingWrites = undefined
+          if (pendingWrites !== undefined) return pendingWrites.then(() => finish(response))
           end()
           if (this.failure !== undefined) throw this.failure
           checkResponse(response, name, this.host.limits)

@@ -6,6 +6,7 @@ import { Mutex } from '../../concurrency/mutex.ts'
 import { type Retrier, RetrierToken } from '../../concurrency/retrier.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
 import { ChainTail } from '../../flow/deliver/chain-tail.ts'
+import { type PrivateDataExchange, PrivateDataExchangeToken, type WantedWriteSet } from '../../flow/private-data/exchange.ts'
 import { type BlockValidator, BlockValidatorToken, type PreparedBlock } from '../../flow/validate/block-validator.ts'
 import { ValidationHalted } from '../../flow/validate/errors.ts'
 import type { ValidatedBlock } from '../../flow/validate/validated-block.ts'
@@ -18,6 +19,7 @@ import type { BlockVerdict, VerificationResult, VerifyBlockOptions } from '../..
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Logger } from '../../ports/logger.ts'
+import type { BlockWriteSet } from '../../ports/private-data.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { NodeError } from '../errors.ts'
 import { ChannelProgress } from './channel-progress.ts'
@@ -63,6 +65,7 @@ export class Committer {
   private readonly commitListeners = new Set<(block: Block, validated: ValidatedBlock) => unknown>()
   /** Accepted blocks that are not committed yet, oldest first. */
   private readonly queue: Pending[] = []
+  private readonly stopping = new AbortController()
   private current: { readonly config: ChannelConfig; readonly blockNumber: number }
   private acceptedHeight: number
   private acceptedHash: Uint8Array
@@ -78,6 +81,7 @@ export class Committer {
     @inject(PeerLedgerToken) private readonly ledger: PeerLedger,
     @inject(CommitterOptionsToken) private readonly options: CommitterOptions,
     @inject(RetrierToken) private readonly retrier: Retrier,
+    @inject(PrivateDataExchangeToken) private readonly exchange: PrivateDataExchange,
   ) {
     this.clock = clock
     this.logger = logger.child({ subsystem: 'peer', channel })
@@ -203,6 +207,7 @@ export class Committer {
   /** Finishes the commit in progress, drops the other queued blocks, and ends all readers and waiters. */
   async stop(): Promise<void> {
     this.endedBy ??= new NodeError('NODE_STOPPED', `peer ${this.node} is stopping`)
+    this.stopping.abort()
     this.queue.length = Math.min(this.queue.length, 1)
     this.progress.wake()
     await this.intakeMutex.idle()
@@ -289,6 +294,12 @@ export class Committer {
             this.validator.validate(this.validator.prepare(block), context),
           )
         }
+        const obtaining = ledger.privateData.prepare(block, validated.flags, (wanted) => this.collect(block, wanted))
+        if (obtaining !== undefined) {
+          await obtaining
+          // The stop may have cut the collection short. The block is validated again after the next start.
+          if (!this.running) break
+        }
         const stored = await ledger.commit(validated)
         this.publish(stored, validated, started)
         if (!this.running) break
@@ -298,6 +309,14 @@ export class Committer {
     } finally {
       this.draining = undefined
     }
+  }
+
+  /** Missing private data never halts a channel: the ledger records the gap, and reconciliation fills it. */
+  private collect(block: Block, wanted: readonly WantedWriteSet[]): Promise<readonly BlockWriteSet[]> {
+    return this.exchange.collect(block.number, wanted, this.stopping.signal).catch((err: unknown) => {
+      if (this.running) this.logger.warn({ err, block: block.number }, 'failed to collect private data; committing without it')
+      return []
+    })
   }
 
   private publish(stored: Block, validated: ValidatedBlock, started: number): void {

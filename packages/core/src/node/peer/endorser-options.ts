@@ -8,7 +8,6 @@ import { LedgerChaincode } from '../../flow/lifecycle/system-chaincode/ledger-ch
 import { LifecycleChaincode } from '../../flow/lifecycle/system-chaincode/lifecycle-chaincode.ts'
 import type { Block } from '../../model/block.ts'
 import type { Membership, Signer } from '../../ports/identity.ts'
-import type { PrivateDataStore } from '../../ports/private-data.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
 
@@ -28,7 +27,6 @@ export function endorserOptions(
   { mspId }: Signer,
   channels: ReadonlyMap<string, EndorserChannel>,
   { packages }: ChaincodeRegistry,
-  privateValues: PrivateDataStore,
   administration: PeerAdministration,
 ): EndorserOptions {
   const channel = (name: string) => channels.get(name)
@@ -36,7 +34,7 @@ export function endorserOptions(
   return {
     channel,
     systemChaincodes: [
-      new LifecycleChaincode(mspId, packages, () => packageReferences(all(), mspId, privateValues)),
+      new LifecycleChaincode(mspId, packages, () => packageReferences(all(), mspId)),
       new LedgerChaincode(channel),
       new ConfigChaincode({ all, join: (genesis) => administration.join(genesis) }),
     ],

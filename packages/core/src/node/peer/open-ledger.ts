@@ -1,8 +1,10 @@
 import { yieldToEventLoop } from '../../adapters/environment/yield.ts'
+import { legacyApprovals } from '../../adapters/private-data/legacy-approvals.ts'
 import { PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
 import type { Block } from '../../model/block.ts'
 import { BlockMetadataIndex, LastConfig, Metadata } from '../../model/messages/common.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
+import type { Disk } from '../../ports/disk.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import { checkGenesis } from '../open-chain.ts'
@@ -13,10 +15,14 @@ import type { CommitterOptions } from './committer.ts'
  *
  * @throws PeerLedgerError, NodeError NODE_WRONG_GENESIS
  */
-export async function openLedger(deps: PeerLedgerDeps & { readonly node: string }, genesis: Block): Promise<PeerLedger> {
+export async function openLedger(
+  deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk },
+  genesis: Block,
+): Promise<PeerLedger> {
   const ledger = await PeerLedger.open(deps)
   if (ledger.height === 0) await ledger.commitGenesis(genesis)
   else await checkGenesis(deps.blocks, genesis, deps.node, deps.channel)
+  await ledger.privateData.importValues(await legacyApprovals(deps.disk))
   return ledger
 }
 

@@ -1,5 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
+import { type PrivateDataExchange, PrivateDataExchangeToken } from '../../flow/private-data/exchange.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
@@ -47,6 +48,7 @@ export class PeerChannel {
     @inject(DisseminationHostToken) readonly host: DisseminationHost,
     @inject(PortTokens.BlockStore) private readonly blockStore: BlockStore,
     @inject(ChaincodeRegistryToken) private readonly chaincodes: ChaincodeRegistry,
+    @inject(PrivateDataExchangeToken) private readonly exchange: PrivateDataExchange,
   ) {
     this.channel = host.channel
     this.node = host.node
@@ -128,6 +130,8 @@ export class PeerChannel {
       snapshot: (holder) => ledger.snapshot(holder),
       hasTransaction: (txId) => ledger.hasTransaction(txId),
       chaincode: (definition) => chaincodes.find(definition),
+      packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
+      distribute: (txId, sets, creatorMspId) => this.exchange.distribute(txId, sets, creatorMspId),
       history: (namespace, key) => ledger.history(namespace, key),
       blocks: {
         // Not the block store's height: a block is stored before its state, and a client that learns a height relies on the state.

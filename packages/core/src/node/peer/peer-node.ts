@@ -1,6 +1,5 @@
 import { type Endorser, EndorserToken } from '../../flow/endorse/endorser.ts'
 import type { EndorserChannel, RunningDefinition } from '../../flow/endorse/endorser-channel.ts'
-import { PrivateValuesToken } from '../../flow/endorse/private-store.ts'
 import { approvedDefinitions } from '../../flow/lifecycle/packages/package-references.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
@@ -9,7 +8,6 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Dissemination } from '../../ports/dissemination.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Signer } from '../../ports/identity.ts'
-import type { PrivateDataStore } from '../../ports/private-data.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import type { EndorserEndpoint } from '../directory.ts'
 import { notRunning } from '../errors.ts'
@@ -53,7 +51,6 @@ export class PeerNode {
     @inject(EndorserToken) private readonly endorser: Endorser,
     @inject(PortTokens.Dissemination) private readonly dissemination: Dissemination,
     @inject(EndorserChannelsToken) private readonly views: Map<string, EndorserChannel>,
-    @inject(PrivateValuesToken) private readonly privateValues: PrivateDataStore,
   ) {
     this.mspId = signer.mspId
     this.clock = clock
@@ -152,8 +149,7 @@ export class PeerNode {
     const { publicEndpoint: endpoint, identity } = this
     const cached = this.states.get(channel)
     // Definitions and approvals change only with blocks, but code can be installed at any time.
-    const definitions =
-      cached?.state.height === height ? cached.definitions : await approvedDefinitions(view, this.mspId, this.privateValues)
+    const definitions = cached?.state.height === height ? cached.definitions : await approvedDefinitions(view, this.mspId)
     const own = definitions.filter((definition) => view.chaincode(definition) !== undefined)
     const facts = { height, chaincodes: [LIFECYCLE_CHAINCODE, ...own.map(({ name, version }) => ({ name, version }))] }
     const isSame = cached?.state.height === height && cached.state.chaincodes.length === facts.chaincodes.length

@@ -6,7 +6,6 @@ import { IdentityError } from '../../../src/adapters/identity/errors.ts'
 import { MemoryStateDB } from '../../../src/adapters/state-db/memory/memory-state-db.ts'
 import { Endorser, type EndorserOptions } from '../../../src/flow/endorse/endorser.ts'
 import type { EndorserChannel, EndorserChannelConfig } from '../../../src/flow/endorse/endorser-channel.ts'
-import { MemoryPrivateStore } from '../../../src/flow/endorse/private-store.ts'
 import {
   approvalName,
   CHAINCODE_SOURCES,
@@ -39,7 +38,7 @@ import type { ChaincodeInstance, ChaincodeSource, KeyModification } from '../../
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Identity, IdentityProvider, Membership, Signer } from '../../../src/ports/identity.ts'
 import type { Metrics } from '../../../src/ports/metrics.ts'
-import type { PrivateDataStore } from '../../../src/ports/private-data.ts'
+import type { PrivateWriteSet } from '../../../src/ports/private-data.ts'
 import type { StateWrite } from '../../../src/ports/state-db.ts'
 
 const text = (value: string): Uint8Array => Buffer.from(value)
@@ -90,6 +89,7 @@ export function fakeConfig(mspIds: readonly string[], acls: Record<string, strin
     membership: fakeMembership(mspIds),
     policies: { policy: (path) => policies[path] },
     acls: new Map(Object.entries(acls)),
+    capabilities: { application: new Set(['V2_5']) },
     organizations: { application: mspIds.map((mspId) => ({ mspId })) },
   }
 }
@@ -162,7 +162,8 @@ export interface TestPeer {
   readonly channel: EndorserChannel
   readonly state: MemoryStateDB
   readonly clock: ManualClock
-  readonly privateStore: MemoryPrivateStore
+  /** The private write sets that the peer has endorsed. */
+  readonly distributed: PrivateWriteSet[]
   /** Approves and commits a definition, and installs its code. */
   define(
     name: string,
@@ -179,7 +180,6 @@ export interface TestPeerOptions extends Partial<EndorserOptions> {
   readonly identityProvider?: Pick<IdentityProvider, 'verifyAll'>
   readonly clock?: Clock
   readonly metrics?: Metrics
-  readonly privateStore?: PrivateDataStore | undefined
   readonly mspId?: string
   readonly config?: EndorserChannelConfig
   readonly known?: ReadonlySet<string>
@@ -202,7 +202,7 @@ export function testPeer(options: TestPeerOptions = {}): TestPeer {
   } = options
   const state = new MemoryStateDB()
   const clock = new ManualClock(1_000_000)
-  const privateStore = new MemoryPrivateStore()
+  const distributed: PrivateWriteSet[] = []
   const runtime = options.runtime ?? new InlineRuntime(mspId)
   const instances = new Map<string, ChaincodeInstance>()
   const channel = watched({
@@ -211,6 +211,7 @@ export function testPeer(options: TestPeerOptions = {}): TestPeer {
     snapshot: () => state.snapshot(),
     hasTransaction: (txId) => known.has(txId),
     chaincode: ({ name }) => instances.get(name),
+    distribute: async (_txId, sets) => void distributed.push(...sets),
     history,
   })
   const identity = identityBytes(mspId, 'peer0')
@@ -219,7 +220,6 @@ export function testPeer(options: TestPeerOptions = {}): TestPeer {
     options.identityProvider ?? fakeProvider,
     { clock: options.clock ?? clock, metrics: options.metrics ?? noMetrics },
     { channel: (name) => [channel, ...otherChannels].find((each) => each.name === name), ...endorserOptions },
-    'privateStore' in options ? options.privateStore : privateStore,
   )
   let block = 0
   const commit = (writes: readonly Omit<StateWrite, 'version'>[]): void => {
@@ -234,7 +234,7 @@ export function testPeer(options: TestPeerOptions = {}): TestPeer {
     channel,
     state,
     clock,
-    privateStore,
+    distributed,
     commit,
     put: (namespace, entries) =>
       commit(Object.entries(entries).map(([key, value]) => ({ namespace, key, value: text(value), metadata: undefined }))),

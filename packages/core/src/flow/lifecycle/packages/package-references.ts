@@ -1,5 +1,4 @@
 import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
-import type { PrivateDataStore } from '../../../ports/private-data.ts'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { type EndorsementDefinition, RunningDefinitions } from '../../endorse/running-definitions.ts'
 import { TransactionSimulator } from '../../endorse/simulator.ts'
@@ -13,14 +12,10 @@ export type PackageReferences = Map<string, { readonly chaincodes: { readonly na
  *
  * @param mspId the organization of the peer
  */
-export async function approvedDefinitions(
-  channel: EndorserChannel,
-  mspId: string,
-  privateStore: PrivateDataStore,
-): Promise<readonly EndorsementDefinition[]> {
-  const simulator = new TransactionSimulator(await channel.snapshot(), { privateStore })
+export async function approvedDefinitions(channel: EndorserChannel, mspId: string): Promise<readonly EndorsementDefinition[]> {
+  const simulator = new TransactionSimulator(await channel.snapshot(), { channel })
   try {
-    const definitions = new RunningDefinitions(channel.name, mspId, privateStore)
+    const definitions = new RunningDefinitions(channel.name, mspId)
     const found: EndorsementDefinition[] = []
     for (const name of await new DefinitionFlow(simulator, channel.config, mspId).names()) {
       try {
@@ -45,11 +40,10 @@ export async function approvedDefinitions(
 export async function packageReferences(
   channels: readonly EndorserChannel[],
   mspId: string,
-  privateStore: PrivateDataStore,
 ): Promise<ReadonlyMap<string, PackageReferences>> {
   const found = new Map<string, PackageReferences>()
   for (const channel of channels) {
-    for (const { name, version, packageId } of await approvedDefinitions(channel, mspId, privateStore)) {
+    for (const { name, version, packageId } of await approvedDefinitions(channel, mspId)) {
       if (packageId === undefined) continue
       const references: PackageReferences = found.get(packageId) ?? new Map()
       found.set(packageId, references)

@@ -165,8 +165,8 @@ export class DefinitionFlow {
   }
 
   /**
-   * Returns this organization's approvals on the channel: those of committed definitions, and others that this peer
-   * endorsed.
+   * Returns this organization's approvals on the channel: those of committed definitions, and others whose values this
+   * peer has.
    */
   async ownApprovals(): Promise<readonly (Approval & { readonly name: string })[]> {
     const own = organizationState(this.simulator, this.mspId)
@@ -176,10 +176,10 @@ export class DefinitionFlow {
     const approvals: (Approval & { name: string })[] = []
     for (const key of sortUtf8([...keys])) {
       const found = /^(.+)#(\d{1,15})$/.exec(key.slice(prefix.length))
-      // The value may have been stored for a transaction that never committed.
+      // The organization may not have approved a committed definition.
       if (found === null || (await own.getHash(key)) === undefined) continue
       const [, name, sequence] = found as unknown as [string, string, string]
-      // Only the peer that endorsed an approval has its values as long as the definition is not committed.
+      // This peer may not have received the approval's values yet.
       const approval = await ifAvailable(this.approval(name, Number(sequence)))
       if (approval !== undefined) approvals.push({ name, ...approval })
     }

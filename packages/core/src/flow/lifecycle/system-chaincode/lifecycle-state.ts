@@ -24,7 +24,7 @@ export function organizationState(
   const collection = implicitCollection(mspId)
   return {
     get: (key) => simulator.getPrivateData(LIFECYCLE_NAMESPACE, collection, key),
-    keys: (prefix) => simulator.privateKeys(LIFECYCLE_NAMESPACE, collection, prefix),
+    keys: async (prefix) => [...(await entriesBelow(simulator, prefix, collection)).keys()],
     getHash: (key) => simulator.getPrivateDataHash(LIFECYCLE_NAMESPACE, collection, key),
     // Compare hashes, because only another peer of the organization may have the value.
     hasValue: (key, value) =>
@@ -34,9 +34,13 @@ export function organizationState(
   }
 }
 
-/** Returns all public entries with a prefix. As in Fabric, the range ends at the prefix followed by U+007F. */
-export async function entriesBelow(simulator: TransactionSimulator, prefix: string): Promise<Map<string, Uint8Array>> {
-  const scan: Scan = simulator.range(LIFECYCLE_NAMESPACE, prefix, `${prefix}\u007f`)
+/** Returns all entries with a prefix, public ones by default. As in Fabric, the range ends at the prefix followed by U+007F. */
+export async function entriesBelow(
+  simulator: TransactionSimulator,
+  prefix: string,
+  collection?: string,
+): Promise<Map<string, Uint8Array>> {
+  const scan: Scan = simulator.range(LIFECYCLE_NAMESPACE, prefix, `${prefix}\u007f`, undefined, collection)
   const entries = new Map<string, Uint8Array>()
   for (;;) {
     const { results, more } = await scan.next()

@@ -44,7 +44,7 @@ import type { ProposalResponse } from '../../../model/messages/proposal-response
 import { ChannelQueryResponse } from '../../../model/messages/query.ts'
 import { TxReadWriteSet } from '../../../model/messages/rwset.ts'
 import { ProcessedTransaction } from '../../../model/messages/transaction.ts'
-import { hashedNamespace } from '../../../model/namespace.ts'
+import { hashedNamespace, privateNamespace } from '../../../model/namespace.ts'
 import { sha256Hex } from '../../../model/sha256.ts'
 import type { StateWrite } from '../../../ports/state-db.ts'
 import { Endorser } from '../../endorse/endorser.ts'
@@ -99,7 +99,13 @@ function apply(response: ProposalResponse, ...peers: TestPeer[]): void {
       }
     }
   }
-  for (const peer of peers) peer.commit(writes)
+  for (const peer of peers) {
+    // Only the endorser has the private values.
+    const values = peer.distributed.splice(0).flatMap(({ namespace, collection, rwset }) =>
+      KVRWSet.decode(rwset).writes.map(({ key, value }) => ({ namespace: privateNamespace(namespace, collection), key, value, metadata: undefined })),
+    )
+    peer.commit([...writes, ...values])
+  }
 }
 
 describe('_lifecycle', () => {
@@ -364,7 +370,7 @@ describe('_lifecycle', () => {
     const packages = new PackageRegistry(new PackageStore(memoryDisk()))
     const peer: TestPeer = testPeer({
       systemChaincodes: [
-        new LifecycleChaincode('Org1MSP', packages, () => packageReferences([peer.channel], 'Org1MSP', peer.privateStore)),
+        new LifecycleChaincode('Org1MSP', packages, () => packageReferences([peer.channel], 'Org1MSP')),
       ],
       localMembership: () => fakeMembership(['Org1MSP']),
     })
@@ -407,6 +413,7 @@ describe('qscc and cscc', () => {
     name: 'ch1',
     config: { ...fakeConfig(['Org1MSP']), configBytes: Buffer.from('config') },
     snapshot: () => new MemoryStateDB().snapshot(),
+    distribute: async () => {},
     hasTransaction: () => false,
     chaincode: () => undefined,
     lastConfigBlock: () => 0,

@@ -1,10 +1,9 @@
+import { approvedPackage } from '../../../flow/endorse/approved-package.ts'
 import type { EndorserChannel } from '../../../flow/endorse/endorser-channel.ts'
 import { packageReferences } from '../../../flow/lifecycle/packages/package-references.ts'
 import type { UpdateBatch } from '../../../flow/validate/update-batch.ts'
-import { LifecycleStateData } from '../../../model/messages/lifecycle-db.ts'
 import { hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
 import type { Logger } from '../../../ports/logger.ts'
-import type { PrivateDataStore } from '../../../ports/private-data.ts'
 import type { InstalledChaincode } from './installed-chaincode.ts'
 
 /** A channel of the peer. */
@@ -22,16 +21,14 @@ export interface UpdatedChannel {
  */
 export class ChaincodePreloader {
   private readonly mspId: string
-  private readonly privateStore: PrivateDataStore
   private readonly logger: Logger
   private readonly packages = new Map<string, InstalledChaincode>()
   /** The channels on which the peer is catching up. */
   private readonly behind = new Set<string>()
   private isStopped = false
 
-  constructor(mspId: string, privateStore: PrivateDataStore, logger: Logger) {
+  constructor(mspId: string, logger: Logger) {
     this.mspId = mspId
-    this.privateStore = privateStore
     this.logger = logger
   }
 
@@ -51,18 +48,11 @@ export class ChaincodePreloader {
       return
     }
     if (this.behind.delete(channel.channel)) return this.loadApproved([channel.forEndorser()])
-    const collection = implicitCollection(this.mspId)
-    const namespace = hashedNamespace(LIFECYCLE_NAMESPACE, collection)
-    if (!updates.touches(namespace)) return
-    try {
-      for (const key of updates.keys(namespace)) {
-        const hash = updates.get(namespace, key)?.value
-        const value = hash && (await this.privateStore.get(LIFECYCLE_NAMESPACE, collection, hash))
-        const packageId = value && LifecycleStateData.decode(value).string
-        if (packageId) this.load(packageId)
-      }
-    } catch (err) {
-      if (!this.isStopped) this.logger.warn({ err }, 'failed to preload chaincode')
+    const namespace = hashedNamespace(LIFECYCLE_NAMESPACE, implicitCollection(this.mspId))
+    for (const key of updates.keys(namespace)) {
+      const hash = updates.get(namespace, key)?.value
+      const approved = hash && approvedPackage(hash, this.packages.keys())
+      if (approved !== undefined) this.load(approved.packageId)
     }
   }
 
@@ -70,7 +60,7 @@ export class ChaincodePreloader {
   async loadApproved(channels: readonly EndorserChannel[]): Promise<void> {
     if (this.packages.size === 0) return
     try {
-      for (const packageId of (await packageReferences(channels, this.mspId, this.privateStore)).keys()) this.load(packageId)
+      for (const packageId of (await packageReferences(channels, this.mspId)).keys()) this.load(packageId)
     } catch (err) {
       if (!this.isStopped) this.logger.warn({ err }, 'failed to preload chaincode')
     }

@@ -1,0 +1,76 @@
+import { andThen } from '../../concurrency/awaitable.ts'
+import { CollectionConfigPackage, type StaticCollectionConfig } from '../../model/messages/collection.ts'
+import { LifecycleStateData } from '../../model/messages/lifecycle-db.ts'
+import { implicitCollectionOwner, LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
+import { ChaincodeError } from '../../ports/chaincode-errors.ts'
+import type { Identity } from '../../ports/identity.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
+import { fieldKey, metadataKey, NAMESPACES, RECORDS } from '../lifecycle/state-layout.ts'
+import { type Collection, findCollection, isCollectionMember } from '../private-data/collections.ts'
+import type { EndorserChannel } from './endorser-channel.ts'
+import type { TransactionSimulator } from './simulator.ts'
+
+/** What a chaincode does with a collection. Every client may read hashes. */
+export type CollectionUse = 'hash' | 'read' | 'write' | 'purge'
+
+interface Invoked {
+  readonly simulator: TransactionSimulator
+  readonly channel: EndorserChannel
+  /** The chaincode. */
+  readonly namespace: string
+  readonly creator: Identity
+  readonly isInit: boolean
+}
+
+/**
+ * Decides whether one invocation may use a private data collection. The rules and messages are those of Fabric's
+ * core/chaincode/handler.go: `memberOnlyRead` and `memberOnlyWrite` apply to the client that created the proposal.
+ */
+export class CollectionAccess {
+  private readonly invoked: Invoked
+  private configs: Awaitable<readonly StaticCollectionConfig[]> | undefined
+
+  constructor(invoked: Invoked) {
+    this.invoked = invoked
+  }
+
+  /** @throws ChaincodeError PRIVATE_DATA_NOT_ALLOWED, PRIVATE_DATA_UNKNOWN_COLLECTION, PRIVATE_DATA_ACCESS_DENIED */
+  check(name: string, use: CollectionUse): Awaitable<void> {
+    const { channel, namespace, creator, isInit } = this.invoked
+    if (isInit) throw new ChaincodeError('PRIVATE_DATA_NOT_ALLOWED', 'private data APIs are not allowed in chaincode Init()')
+    if (use === 'purge' && !channel.config.capabilities.application.has('V2_5')) {
+      const message = 'purge private data is not enabled, channel application capability of V2_5 or later is required'
+      throw new ChaincodeError('PRIVATE_DATA_NOT_ALLOWED', message)
+    }
+    this.configs ??= this.readConfigs()
+    return andThen(this.configs, (configs) => {
+      const collection = this.find(configs, name)
+      const isMemberOnly = use === 'read' ? collection.memberOnlyRead : use !== 'hash' && collection.memberOnlyWrite
+      if (!isMemberOnly || isCollectionMember(collection, creator, channel.config.membership)) return
+      const access = use === 'read' ? 'read' : 'write'
+      const message = `tx creator does not have ${access} access permission on privatedata in chaincodeName:${namespace} collectionName: ${name}`
+      throw new ChaincodeError('PRIVATE_DATA_ACCESS_DENIED', message, { namespace, collection: name, mspId: creator.mspId })
+    })
+  }
+
+  private find(configs: readonly StaticCollectionConfig[], name: string): Collection {
+    const { channel, namespace } = this.invoked
+    const owner = implicitCollectionOwner(name)
+    const isForeign = owner !== undefined && !channel.config.organizations.application.some(({ mspId }) => mspId === owner)
+    const collection = isForeign ? undefined : findCollection(configs, namespace, name)
+    if (collection !== undefined) return collection
+    const message = `collection ${channel.name}/${namespace}/${name} could not be found`
+    throw new ChaincodeError('PRIVATE_DATA_UNKNOWN_COLLECTION', message, { namespace, collection: name })
+  }
+
+  /** As in Fabric, the entire definition goes into the read set. */
+  private readConfigs(): Awaitable<StaticCollectionConfig[]> {
+    const { simulator, namespace } = this.invoked
+    const fields = RECORDS.ChaincodeDefinition.map((field) => fieldKey(NAMESPACES, namespace, field))
+    return andThen(simulator.getStates(LIFECYCLE_NAMESPACE, [metadataKey(NAMESPACES, namespace), ...fields]), (values) => {
+      const packed = values[1 + RECORDS.ChaincodeDefinition.indexOf('Collections')]
+      const { config } = CollectionConfigPackage.decode((packed && LifecycleStateData.decode(packed).bytes) ?? new Uint8Array(0))
+      return config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? [])
+    })
+  }
+}

@@ -1,0 +1,94 @@
+import type { StaticCollectionConfig } from '../../model/messages/collection.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
+import { MSPPrincipalClassification, MSPRole, OrganizationUnit } from '../../model/messages/msp-principal.ts'
+import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
+import { implicitCollectionOwner } from '../../model/namespace.ts'
+import { decoded } from '../../model/protobuf/errors.ts'
+import type { Identity, Membership, Principal } from '../../ports/identity.ts'
+import type { StateReader } from '../../ports/state-db.ts'
+import { readDefinition } from '../lifecycle/definitions.ts'
+
+/** A private data collection of a chaincode, named or implicit. */
+export interface Collection {
+  readonly namespace: string
+  readonly name: string
+  /** The MSP IDs of the member organizations. */
+  readonly members: readonly string[]
+  /** An OR of the principals that are members. Undefined for an implicit collection. */
+  readonly memberPolicy: SignaturePolicyEnvelope | undefined
+  /** The minimum and maximum number of other peers to which an endorser sends the private data. */
+  readonly requiredPeerCount: number
+  readonly maxPeerCount: number
+  /** The number of blocks for which a value lives after the block that wrote it; 0 means forever. */
+  readonly blockToLive: number
+  readonly memberOnlyRead: boolean
+  readonly memberOnlyWrite: boolean
+}
+
+export function collectionOf(namespace: string, config: StaticCollectionConfig): Collection {
+  const { name, requiredPeerCount, maximumPeerCount, blockToLive, memberOnlyRead, memberOnlyWrite } = config
+  const memberPolicy = config.memberOrgsPolicy?.signaturePolicy
+  return {
+    namespace,
+    name,
+    members: [...new Set(memberPolicy?.identities.flatMap((principal) => organizationOf(principal) ?? []))],
+    memberPolicy,
+    requiredPeerCount,
+    maxPeerCount: maximumPeerCount,
+    // A value beyond 2^53 means forever.
+    blockToLive: typeof blockToLive === 'number' ? blockToLive : 0,
+    memberOnlyRead,
+    memberOnlyWrite,
+  }
+}
+
+/** Finds a named collection in a chaincode's definition, or builds an implicit one with the settings of Fabric's sample core.yaml. */
+export function findCollection(
+  configs: readonly StaticCollectionConfig[],
+  namespace: string,
+  name: string,
+): Collection | undefined {
+  const owner = implicitCollectionOwner(name)
+  if (owner === undefined) {
+    const config = configs.find((each) => each.name === name)
+    return config && collectionOf(namespace, config)
+  }
+  return {
+    namespace,
+    name,
+    members: [owner],
+    memberPolicy: undefined,
+    requiredPeerCount: 0,
+    maxPeerCount: 1,
+    blockToLive: 0,
+    memberOnlyRead: false,
+    memberOnlyWrite: false,
+  }
+}
+
+/** Returns a collection as it is currently defined. @throws DefinitionError DEFINITION_MALFORMED */
+export async function readCollection(state: StateReader, namespace: string, name: string): Promise<Collection | undefined> {
+  const definition = implicitCollectionOwner(name) === undefined ? await readDefinition(state, namespace) : undefined
+  return findCollection(definition?.collections ?? [], namespace, name)
+}
+
+/** Whether an identity, which `membership` has validated, is a member of a collection. */
+export function isCollectionMember({ memberPolicy, members }: Collection, identity: Identity, membership: Membership): boolean {
+  if (memberPolicy === undefined) return members.includes(identity.mspId)
+  return memberPolicy.identities.some((principal) => membership.satisfies(identity, principal))
+}
+
+function organizationOf({ principalClassification, principal }: Principal): string | undefined {
+  return decoded(() => {
+    switch (principalClassification) {
+      case MSPPrincipalClassification.ROLE:
+        return MSPRole.decode(principal).mspIdentifier
+      case MSPPrincipalClassification.ORGANIZATION_UNIT:
+        return OrganizationUnit.decode(principal).mspIdentifier
+      case MSPPrincipalClassification.IDENTITY:
+        return SerializedIdentity.decode(principal).mspid
+      default:
+        return undefined
+    }
+  })
+}

@@ -1,0 +1,31 @@
+import type { BlockWriteSet, PrivateWriteSet } from '../../ports/private-data.ts'
+import { coreToken } from '../../ports/tokens.ts'
+
+/** A private write set of which a block has the hash. */
+export interface WantedWriteSet {
+  readonly txNumber: number
+  readonly txId: string
+  readonly namespace: string
+  readonly collection: string
+  /** The SHA-256 of the complete set. */
+  readonly hash: Uint8Array
+  /** Whether the transaction is valid. */
+  readonly isValid: boolean
+  /** The serialized identities of the transaction's endorsers. */
+  readonly endorsers: readonly Uint8Array[]
+}
+
+/** Brings private write sets from their endorsement to the commit on the member peers. A peer has one for each channel. */
+export interface PrivateDataExchange {
+  /** Called before the peer signs an endorsement, which fails if this rejects. */
+  distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string): Promise<void>
+  /**
+   * Called between the validation and the commit of a block, with the sets of all collections, whether or not the peer
+   * is a member. The ledger verifies what is returned and records the rest as missing.
+   *
+   * @param signal aborts when the peer stops
+   */
+  collect(blockNumber: number, wanted: readonly WantedWriteSet[], signal: AbortSignal): Promise<readonly BlockWriteSet[]>
+}
+
+export const PrivateDataExchangeToken = coreToken<PrivateDataExchange>('PrivateDataExchange')

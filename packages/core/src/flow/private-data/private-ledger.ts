@@ -1,0 +1,255 @@
+import { Mutex } from '../../concurrency/mutex.ts'
+import type { Block } from '../../model/block.ts'
+import { hashedKey, hashedNamespace, isLocalNamespace } from '../../model/namespace.ts'
+import { sha256 } from '../../model/sha256.ts'
+import type { BlockWriteSet } from '../../ports/private-data.ts'
+import type { Height, StateWrite } from '../../ports/state-db.ts'
+import { type HashedWriteSet, hashedWriteSets } from './block-writes.ts'
+import { Eraser, type PrivateLedgerDeps } from './eraser.ts'
+import type { WantedWriteSet } from './exchange.ts'
+import {
+  after,
+  type CollectionName,
+  distinctWrites,
+  firstEntry,
+  INDEX_NAMESPACE,
+  indexDelete,
+  missingEntry,
+  scanIndex,
+  type WriteRef,
+} from './index-layout.ts'
+import { PrivateState } from './private-state.ts'
+import { BlockWrites, decodeWriteSet, encodeWriteSet, expectedHashes, type KeyWrite, matches, setId } from './write-set.ts'
+
+/** A private write set of a valid transaction of which the peer lacks at least one key. */
+export interface MissingWriteSet extends CollectionName, Height {}
+
+/** A private value whose transaction is not known. */
+export interface PrivateValue extends CollectionName {
+  readonly key: string
+  readonly value: Uint8Array
+}
+
+/**
+ * The private data of one channel on one peer.
+ *
+ * Write sets are durable in the private data store before their block is stored, and the state changes last. The state's
+ * private part is a function of the blocks and that store, so the usual replay of blocks completes it after a crash.
+ * Nothing is stored before it has been verified, key by key, against the hashes in the chain.
+ */
+export class PrivateLedger {
+  private readonly deps: PrivateLedgerDeps
+  private readonly privateState: PrivateState
+  private readonly eraser: Eraser
+  /** Serializes changes to the write sets of committed blocks. */
+  private readonly mutex = new Mutex()
+  /** What `prepare` stored for the block that commits next, which saves reading it back. */
+  private prepared: { readonly blockNumber: number; readonly sets: HashedWriteSet[]; readonly held: BlockWrites } | undefined
+
+  constructor(deps: PrivateLedgerDeps) {
+    this.deps = deps
+    this.privateState = new PrivateState(deps.state)
+    this.eraser = new Eraser(deps, this.privateState, this.mutex)
+  }
+
+  /** Starts background erasure. Call it after recovery. */
+  start(): Promise<void> {
+    return this.eraser.start()
+  }
+
+  /** Erases what is due, and stops. */
+  async stop(): Promise<void> {
+    await this.eraser.stop()
+    await this.mutex.idle()
+  }
+
+  /**
+   * Obtains, verifies and stores the private write sets of the next block. Returns undefined if it has none.
+   *
+   * @param collect returns those of the wanted sets that are available
+   */
+  prepare(
+    block: Block,
+    flags: Uint8Array,
+    collect: (wanted: readonly WantedWriteSet[]) => Promise<readonly BlockWriteSet[]>,
+  ): Promise<void> | undefined {
+    const sets = hashedWriteSets(block, flags)
+    this.prepared = { blockNumber: block.number, sets, held: new BlockWrites() }
+    return sets.length === 0 ? undefined : this.obtain(block.number, sets, this.prepared.held, collect)
+  }
+
+  /**
+   * Returns the private writes that go with a block's public ones, or undefined if there are none.
+   *
+   * @param writes the block's other writes to the state
+   */
+  stateWrites(block: Block, writes: readonly StateWrite[]): Promise<StateWrite[]> | undefined {
+    const prepared = this.prepared?.blockNumber === block.number ? this.prepared : undefined
+    this.prepared = undefined
+    const sets = prepared?.sets ?? hashedWriteSets(block)
+    const hashWrites = writes.filter(({ namespace }) => namespace.includes('\u0000') && !isLocalNamespace(namespace))
+    if (sets.length + hashWrites.length === 0) return undefined
+    return (async () => {
+      const held = prepared?.held ?? new BlockWrites(await this.deps.store.get(block.number))
+      const derived = await this.privateState.blockWrites(block.number, sets, held, hashWrites)
+      this.eraser.note(derived)
+      return derived
+    })()
+  }
+
+  /** Reports that the ledger's height has grown. */
+  committed(): void {
+    this.eraser.schedule()
+  }
+
+  /** Returns the write sets of a committed block, including those of invalid transactions, without expired sets and purged keys. */
+  async get(blockNumber: number): Promise<BlockWriteSet[]> {
+    const { store, height } = this.deps
+    const visible: BlockWriteSet[] = []
+    for (const set of blockNumber < height() ? await store.get(blockNumber) : []) {
+      if (await this.privateState.isExpired(set, blockNumber, height())) continue
+      const entries = decodeWriteSet(set.rwset) ?? new Map()
+      const purged = await this.privateState.purged({ ...set, blockNumber }, [...entries.keys()])
+      for (const keyHash of purged) entries.delete(keyHash)
+      if (entries.size > 0) visible.push(purged.length === 0 ? set : { ...set, rwset: encodeWriteSet(entries.values()) })
+    }
+    return visible
+  }
+
+  /** Returns the collections of which the peer lacks data, whether or not it is a member. */
+  async incompleteCollections(): Promise<CollectionName[]> {
+    const found: CollectionName[] = []
+    for (let from = missingEntry.all; ; from = after(missingEntry.prefix(found.at(-1)!))) {
+      const entry = await firstEntry(this.deps.state, missingEntry.all, from)
+      if (entry === undefined) return found
+      const { namespace, collection } = missingEntry.parse(entry.key)
+      found.push({ namespace, collection })
+    }
+  }
+
+  /** Yields the unexpired write sets of a collection that the peer lacks, oldest first. */
+  async *missing(namespace: string, collection: string): AsyncGenerator<MissingWriteSet, void> {
+    let last: Height | undefined
+    for await (const { key } of scanIndex(this.deps.state, missingEntry.prefix({ namespace, collection }))) {
+      const ref = missingEntry.parse(key)
+      const { blockNumber, txNumber } = ref
+      if (last?.blockNumber === blockNumber && last.txNumber === txNumber) continue
+      if (await this.privateState.isExpired(ref, blockNumber, this.deps.height())) continue
+      if ((await this.privateState.purged(ref, [ref.keyHash])).length > 0) continue
+      last = ref
+      yield { namespace, collection, blockNumber, txNumber }
+    }
+  }
+
+  /**
+   * Fills gaps with write sets from other peers. Keys that are not missing, have expired or were purged are ignored.
+   *
+   * @returns the number of sets that supplied a missing key, and the number that were rejected because they contradict a hash
+   */
+  async restore(sets: readonly (BlockWriteSet & Height)[]): Promise<{ restored: number; mismatched: number }> {
+    const counts = { restored: 0, mismatched: 0 }
+    for (const [blockNumber, ofBlock] of Map.groupBy(sets, (set) => set.blockNumber)) {
+      await this.addLate(blockNumber, async () => {
+        const late: LateWrite[] = []
+        for (const set of ofBlock) {
+          const verified = await this.verifyLate(set)
+          if (verified === undefined) counts.mismatched++
+          else if (verified.length > 0) counts.restored++
+          for (const write of verified ?? []) late.push(write)
+        }
+        return late
+      })
+    }
+    return counts
+  }
+
+  /** Stores those of the values that are current according to the state's hashes. */
+  async importValues(values: Iterable<PrivateValue>): Promise<void> {
+    const late: LateWrite[] = []
+    for (const { namespace, collection, key, value } of values) {
+      const keyHash = hashedKey(key)
+      const hash = await this.deps.state.get(hashedNamespace(namespace, collection), keyHash)
+      if (hash === undefined) continue
+      const ref = { namespace, collection, keyHash, ...hash.version }
+      const write = { key, value, writesMetadata: false }
+      if ((await this.privateState.lateValueWrites(ref, write)).length > 0) late.push({ ref, write })
+    }
+    for (const [blockNumber, ofBlock] of Map.groupBy(late, ({ ref }) => ref.blockNumber))
+      await this.addLate(blockNumber, async () => ofBlock)
+  }
+
+  private async obtain(
+    blockNumber: number,
+    sets: readonly HashedWriteSet[],
+    held: BlockWrites,
+    collect: (wanted: readonly WantedWriteSet[]) => Promise<readonly BlockWriteSet[]>,
+  ): Promise<void> {
+    const { store, logger } = this.deps
+    // The store is ahead of the blocks after a crash between the two writes.
+    const stored = await store.get(blockNumber)
+    const hashes = new Map(stored.map((set) => [setId(set), sha256(set.rwset)]))
+    const wanted = sets.filter((set) => Buffer.compare(hashes.get(setId(set)) ?? Buffer.alloc(0), set.hash) !== 0)
+    const collected = wanted.length === 0 ? [] : await collect(wanted)
+    const byId = new Map(sets.map((set) => [setId(set), set.hashed]))
+    for (const set of [...stored, ...collected]) {
+      const hashed = byId.get(setId(set))
+      const expected = hashed && expectedHashes(hashed)
+      const entries = [...(decodeWriteSet(set.rwset) ?? [])]
+      if (entries.every(([keyHash, write]) => matches(write, expected?.get(keyHash)))) {
+        for (const [keyHash, write] of entries) held.add(set, keyHash, write)
+      } else {
+        const { txNumber, namespace, collection } = set
+        logger.warn(
+          { block: blockNumber, txNumber, namespace, collection },
+          'dropped private data that does not match its hashes',
+        )
+      }
+    }
+    if (collected.length > 0) await store.put(blockNumber, held.encode())
+  }
+
+  /** Returns the keys of a set that fill gaps, or undefined if the set is malformed or contradicts a hash. */
+  private async verifyLate(set: BlockWriteSet & Height): Promise<LateWrite[] | undefined> {
+    const { namespace, collection, blockNumber, txNumber } = set
+    const entries = decodeWriteSet(set.rwset)
+    if (entries === undefined) return undefined
+    for (const keyHash of await this.privateState.purged(set, [...entries.keys()])) entries.delete(keyHash)
+    const writes = [...entries].map(([keyHash, write]) => ({
+      ref: { namespace, collection, blockNumber, txNumber, keyHash },
+      write,
+    }))
+    const expected = await this.deps.state.getMany(
+      INDEX_NAMESPACE,
+      writes.map(({ ref }) => missingEntry.key(ref)),
+    )
+    const late = writes.filter(({ write }, i) => matches(write, expected[i]?.value))
+    // A snapshot has a key's hash at the version of its last metadata write, whose set has no value.
+    const isMismatched = writes.some(({ write }, i) => expected[i] && write.value && !matches(write, expected[i].value))
+    if (isMismatched) return undefined
+    return late.length > 0 && (await this.privateState.isExpired(set, blockNumber, this.deps.height())) ? [] : late
+  }
+
+  /** Adds writes to a committed block. No block commits between `verified` and the change, so no purge can be missed. */
+  private addLate(blockNumber: number, verified: () => Promise<readonly LateWrite[]>): Promise<void> {
+    const { store, amend } = this.deps
+    return this.mutex.run(() =>
+      amend(async () => {
+        const late = await verified()
+        if (late.length === 0) return []
+        const held = new BlockWrites(await store.get(blockNumber))
+        const writes: StateWrite[] = []
+        for (const { ref, write } of late) {
+          held.add(ref, ref.keyHash, write)
+          writes.push(indexDelete(missingEntry.key(ref), ref), ...(await this.privateState.lateValueWrites(ref, write)))
+        }
+        await store.put(blockNumber, held.encode())
+        return distinctWrites(writes)
+      }),
+    )
+  }
+}
+
+interface LateWrite {
+  readonly ref: WriteRef
+  readonly write: KeyWrite
+}
