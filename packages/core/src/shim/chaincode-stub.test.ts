@@ -249,7 +249,9 @@ it('an absent private key reads as empty, and a hash without its value is an err
   expect(await run((stub) => stub.getMultiplePrivateData(collection, ['k', 'l']))).toEqual([Buffer.alloc(0), Buffer.alloc(0)])
   const written = (stub: ChaincodeStub) => stub.getPrivateData(collection, 'k')
   const hashes = { [hashedKey('k')]: 'hash' }
-  await expect(run(written, hashes, {}, hashedNamespace('cc', collection))).rejects.toMatchObject({ code: 'PRIVATE_DATA_UNAVAILABLE' })
+  await expect(run(written, hashes, {}, hashedNamespace('cc', collection))).rejects.toMatchObject({
+    code: 'PRIVATE_DATA_UNAVAILABLE',
+  })
 })
 
 it('a key endorsement policy reads back what it was built from', () => {

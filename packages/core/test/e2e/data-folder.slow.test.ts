@@ -197,6 +197,8 @@ describe("reopening a network's data folder", () => {
       return seen
     }
     const first = await open()
+    // The deployment's approvals may share a block.
+    await asset1(first).submit('put', 'a', '1')
     expect(await take(first, 2)).toEqual([0, 1])
     await first.stop()
     await using second = await open()

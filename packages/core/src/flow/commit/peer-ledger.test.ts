@@ -4,10 +4,10 @@ import { plainProvider } from '../../../test/support/channel/plain-identity.fixt
 import { definitionWrites, type Plan, transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { BlockFileStore } from '../../adapters/block-store/block-file-store.ts'
 import { type MemoryDisk, memoryDisk } from '../../adapters/disk/memory-disk.ts'
+import { ManualClock } from '../../adapters/environment/clock.ts'
 import { seededRandom } from '../../adapters/environment/random.ts'
 import { silentLogger as logger } from '../../adapters/environment/silent-logger.ts'
 import { MemoryHistory } from '../../adapters/history/memory-history.ts'
-import { ManualClock } from '../../adapters/environment/clock.ts'
 import { PrivateFileStore } from '../../adapters/private-data/private-file-store.ts'
 import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
 import { genesisBlock } from '../../channel/genesis/genesis-block.ts'
@@ -40,7 +40,15 @@ const openBlocks = (disk: MemoryDisk): Promise<BlockStore> =>
 
 async function open({ disk, state, history }: Stores): Promise<PeerLedger> {
   const privateStore = new PrivateFileStore(disk, 'private', seededRandom(2))
-  return PeerLedger.open({ channel: CHANNEL, blocks: await openBlocks(disk), state, history, privateStore, clock: new ManualClock(), logger })
+  return PeerLedger.open({
+    channel: CHANNEL,
+    blocks: await openBlocks(disk),
+    state,
+    history,
+    privateStore,
+    clock: new ManualClock(),
+    logger,
+  })
 }
 
 /** A ledger with its genesis block and the definition of `cc`, committed by a lifecycle transaction. */

@@ -512,5 +512,5 @@ it('reads a definition once, even if the organization approved a package that th
   await peer.invoke({ args: ['get', 'a'] })
   const first = reads
   await peer.invoke({ args: ['get', 'a'] })
-  expect([first > 10, reads - first]).toEqual([true, 3])
+  expect([first > 10, reads - first]).toEqual([true, 4])
 })

@@ -65,7 +65,11 @@ describe('the chaincode interest of a transaction', () => {
     ['a read of a key with a policy does not count', ['get guarded', 'put a'], [plain]],
     ['a malformed key-level policy is ignored', ['put malformed'], [plain]],
     ['a chaincode that is called counts', ['put a', 'call'], [plain, { ...plain, name: 'other' }]],
-    ['a read of a private value needs the members of its collection', ['pvtget k'], [plain, { ...plain, collectionNames: [OWN] }]],
+    [
+      'a read of a private value needs the members of its collection',
+      ['pvtget k'],
+      [plain, { ...plain, collectionNames: [OWN] }],
+    ],
     ['a read of its hash does not', ['hash k'], [plain]],
     ['a private write needs only its collection', ['pvtput k'], [{ ...plain, collectionNames: [OWN], noPrivateReads: true }]],
     ['a private read and write need only the members', ['pvtget k', 'pvtput k'], [{ ...plain, collectionNames: [OWN] }]],

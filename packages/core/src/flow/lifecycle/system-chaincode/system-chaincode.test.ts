@@ -102,7 +102,12 @@ function apply(response: ProposalResponse, ...peers: TestPeer[]): void {
   for (const peer of peers) {
     // Only the endorser has the private values.
     const values = peer.distributed.splice(0).flatMap(({ namespace, collection, rwset }) =>
-      KVRWSet.decode(rwset).writes.map(({ key, value }) => ({ namespace: privateNamespace(namespace, collection), key, value, metadata: undefined })),
+      KVRWSet.decode(rwset).writes.map(({ key, value }) => ({
+        namespace: privateNamespace(namespace, collection),
+        key,
+        value,
+        metadata: undefined,
+      })),
     )
     peer.commit([...writes, ...values])
   }
@@ -369,9 +374,7 @@ describe('_lifecycle', () => {
   it('lists the chaincodes that use a package', async () => {
     const packages = new PackageRegistry(new PackageStore(memoryDisk()))
     const peer: TestPeer = testPeer({
-      systemChaincodes: [
-        new LifecycleChaincode('Org1MSP', packages, () => packageReferences([peer.channel], 'Org1MSP')),
-      ],
+      systemChaincodes: [new LifecycleChaincode('Org1MSP', packages, () => packageReferences([peer.channel], 'Org1MSP'))],
       localMembership: () => fakeMembership(['Org1MSP']),
     })
     const { response } = await install(peer, chaincodePackage('cc', 'ccaas', {}))
