@@ -248,7 +248,7 @@ describe('style', () => {
     }
     for (const file of packages)
       if (
-        /\/src\/(index|plugin|host|testing|worker|benchmark|simulator|model\/index|verify\/main|chaincode\/plugin|main)\.ts$/.test(
+        /\/src\/(index|plugin|host|testing|worker|benchmark|simulator|model\/index|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
           file.path,
         )
       )

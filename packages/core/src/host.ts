@@ -10,6 +10,7 @@ export type { CommitOutcome, EventsCall, PreparedTransaction, ProposalCall, Stat
 export { pluginSpecifiers, resolveModule } from './compose/plugins/find-plugin.ts'
 export type { LoadedService, NetworkPlugins } from './compose/plugins/network-plugins.ts'
 export { loadPlugins } from './compose/plugins/network-plugins.ts'
+export { projectType } from './compose/plugins/project-type.ts'
 export { Cancellation } from './concurrency/cancellation.ts'
 export { formatAddress, isWildcardAddress } from './config/address.ts'
 export { DEFAULTS } from './config/defaults.ts'

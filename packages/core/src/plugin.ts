@@ -4,6 +4,7 @@
 // `@heddle/core/plugin`: the ports, the pipeline services, and the building blocks for implementing them.
 
 export { BlockStoreError } from './adapters/block-store/errors.ts'
+export { forEachLine } from './adapters/chaincode/worker/console-lines.ts'
 export { CryptoError } from './adapters/crypto/errors.ts'
 export type { CryptoChoice } from './adapters/crypto/providers.ts'
 export { DeliverClient, type DeliverClientOptions, type DeliverSink } from './adapters/dissemination/deliver-client.ts'
@@ -41,6 +42,7 @@ export type { GatewayConnection } from './client/connection.ts'
 export { backoffDelay, withJitter } from './concurrency/backoff.ts'
 export { BoundedMap } from './concurrency/bounded-map.ts'
 export { type InFlightHandle, InFlightMap, InFlightSet } from './concurrency/in-flight.ts'
+export { KeyedMutex } from './concurrency/keyed-mutex.ts'
 export { Mutex } from './concurrency/mutex.ts'
 export { sleep } from './concurrency/sleep.ts'
 export type { StateHolder } from './flow/commit/commit-lock.ts'

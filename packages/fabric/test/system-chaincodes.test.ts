@@ -245,8 +245,8 @@ describe('_lifecycle over protos.Endorser', () => {
       chaincodePackage('d', 'ccaas', { 'connection.json': '{"address":"x:1","tls_required":true}' }),
       'chaincode tls root cert not provided',
     ],
-    ['an unsupported type', chaincodePackage('e', 'golang', {}), "packages of type 'golang'"],
-    ['a module that escapes its folder', chaincodePackage('f', 'node', { 'src/../../x': '' }), 'lies outside its folder'],
+    ['an unsupported type', chaincodePackage('e', 'car', {}), "packages of type 'car'"],
+    ['a module that escapes its folder', chaincodePackage('f', 'node', { 'src/../../x': '' }), 'leads outside its folder'],
     [
       'a module on a peer without a disk',
       chaincodePackage('g', 'node', { 'src/package.json': '{}', 'src/index.js': '' }),

@@ -66,6 +66,14 @@ export const DEFAULTS = {
     value: '@heddle/fabric/chaincode',
     reason: "Implements Fabric's chaincode protocol. Used only for a chaincode that has a server.",
   },
+  'processChaincode.use': {
+    value: '@heddle/fabric/processes',
+    reason: 'Builds with the toolchains of the machine and needs no Docker. Used only for projects and installed packages.',
+  },
+  allowedChaincode: {
+    value: ['module', 'process', 'sandbox', 'external'],
+    reason: 'Only administrators can add chaincode, and unconfined processes need a separate opt-in.',
+  },
   'chaincodes.server.dialTimeout': { value: 3000, reason: "Fabric's default for connection.json, in milliseconds." },
   'dissemination.use': {
     value: 'deliver',

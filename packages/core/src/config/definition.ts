@@ -92,6 +92,8 @@ export interface ChaincodeDefinition {
   /** The module that exports it: a path relative to the config file, or a package. */
   readonly module?: string
   readonly export?: string
+  /** The folder of a Go, Java or Node.js project that each peer builds and runs in a process, relative to the config file. */
+  readonly project?: string
   readonly version?: string
   /** The sequence of the definition. Default: 1, or the sequence on the ledger. */
   readonly sequence?: number
@@ -109,6 +111,9 @@ export interface ChaincodeDefinition {
   /** The runtime for this chaincode. Default: the network's runtime. */
   readonly runtime?: PluginChoice<'chaincodeRuntime'>
 }
+
+/** Where a chaincode runs: in the peer's own process, in a child process, in a sandbox, or as an external server. */
+export type ChaincodeMode = 'module' | 'process' | 'sandbox' | 'external'
 
 /** An external chaincode process that uses Fabric's chaincode protocol. Files are PEM, relative to the config file. */
 export interface ChaincodeServerDefinition {
@@ -181,6 +186,10 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   readonly chaincodeRuntime?: PluginChoice<'chaincodeRuntime', T['chaincodeRuntime']>
   /** The runtime for `ccaas` packages. Without it, a peer installs such a package but cannot run it. */
   readonly externalChaincode?: PluginChoice<'chaincodeRuntime', T['externalChaincode']>
+  /** The runtime that builds and starts projects and installed packages. `{ options }` configures the default one. */
+  readonly processChaincode?: PluginChoice<'chaincodeRuntime'> | { readonly options: Readonly<Record<string, unknown>> }
+  /** How the peers may run chaincode. They refuse to load or install any other kind. Default: all. */
+  readonly allowedChaincode?: readonly ChaincodeMode[]
   readonly dissemination?: PluginChoice<'dissemination', T['dissemination']>
   readonly blockStore?: PluginChoice<'blockStore', T['blockStore']>
   readonly storage?: StorageDefinition
@@ -255,6 +264,8 @@ export interface ChaincodeConfig {
   readonly chaincode: unknown
   readonly module: string | undefined
   readonly export: string | undefined
+  /** An absolute path. */
+  readonly project: string | undefined
   readonly version: string
   readonly sequence: number | undefined
   readonly endorsement: string
@@ -329,6 +340,8 @@ export interface NetworkConfig {
   readonly identity: PluginReference<'identity'>
   readonly chaincodeRuntime: PluginReference<'chaincodeRuntime'>
   readonly externalChaincode: PluginReference<'chaincodeRuntime'> | undefined
+  readonly processChaincode: PluginReference<'chaincodeRuntime'>
+  readonly allowedChaincode: readonly ChaincodeMode[]
   readonly dissemination: PluginReference<'dissemination'>
   readonly blockStore: PluginReference<'blockStore'>
   /** The absolute path of the data folder, or undefined for in-memory storage. */

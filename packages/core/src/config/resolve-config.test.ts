@@ -118,7 +118,10 @@ describe('resolveConfig', () => {
       { organizations: ['Org1'], chaincodes: { asset: { module: './a.js', endorsement: 'AND("Org2MSP.peer")' } } },
       /names the MSP 'Org2MSP', which is not defined; did you mean 'Org1MSP'\?/,
     ],
-    [{ organizations: ['Org1'], chaincodes: { asset: {} } }, /needs either 'module', 'server' or, in code, 'chaincode'/],
+    [
+      { organizations: ['Org1'], chaincodes: { asset: {} } },
+      /needs either 'module', 'project', 'server' or, in code, 'chaincode'/,
+    ],
     [{ organizations: ['Org1'], chaincodes: { asset: { module: './a.js', server: 'localhost:9999' } } }, /needs either 'module'/],
     [{ organizations: ['Org1'], chaincodes: { asset: { server: {} } } }, /server needs either 'address'/],
     [

@@ -72,7 +72,9 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       }
     },
   )
-  const chaincodes = Object.entries(definition.chaincodes ?? {}).map(([name, each]) => chaincode(name, each ?? {}, channels))
+  const chaincodes = Object.entries(definition.chaincodes ?? {}).map(([name, each]) =>
+    chaincode(name, each ?? {}, channels, origin),
+  )
   const folder = folderOf(definition, origin)
   const config: NetworkConfig = {
     name: definition.name ?? DEFAULTS.name.value,
@@ -87,6 +89,8 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     identity: reference(definition.identity, DEFAULTS['identity.use'].value),
     chaincodeRuntime: reference(definition.chaincodeRuntime, origin.from === 'file' ? 'worker' : 'inline'),
     externalChaincode: definition.externalChaincode === undefined ? undefined : reference(definition.externalChaincode, ''),
+    processChaincode: reference(definition.processChaincode, DEFAULTS['processChaincode.use'].value),
+    allowedChaincode: definition.allowedChaincode ?? DEFAULTS.allowedChaincode.value,
     dissemination: reference(definition.dissemination, DEFAULTS['dissemination.use'].value),
     blockStore: reference(definition.blockStore, DEFAULTS['blockStore.use'].value),
     folder,
@@ -164,12 +168,18 @@ function batchOf(given: Partial<BatchConfig> | undefined): BatchConfig {
   }
 }
 
-function chaincode(name: string, given: ChaincodeDefinition, channels: readonly ChannelMembers[]): ChaincodeConfig {
+function chaincode(
+  name: string,
+  given: ChaincodeDefinition,
+  channels: readonly ChannelMembers[],
+  origin: ConfigOrigin,
+): ChaincodeConfig {
   return {
     name,
     chaincode: given.chaincode,
     module: given.module,
     export: given.export,
+    project: given.project === undefined ? undefined : absolute(given.project, origin),
     version: given.version ?? DEFAULTS['chaincodes.version'].value,
     sequence: given.sequence,
     endorsement: given.endorsement ?? DEFAULTS['chaincodes.endorsement'].value,
@@ -211,19 +221,29 @@ function orderingChoice({ ordering, orderers }: OrderingDefinition): OrderingCho
 }
 
 /** Validates and resolves a chaincode that is deployed to a running network. */
-export function resolveChaincode(name: string, given: ChaincodeDefinition, channels: readonly ChannelMembers[]): ChaincodeConfig {
+export function resolveChaincode(
+  name: string,
+  given: ChaincodeDefinition,
+  channels: readonly ChannelMembers[],
+  base?: string,
+): ChaincodeConfig {
   throwIfAny('CONFIG_INVALID', checkShape(NETWORK_SCHEMA.properties!.chaincodes!, { [name]: given }), { from: 'code' })
-  const config = chaincode(name, given, channels)
+  const config = chaincode(name, given, channels, { from: 'code', base })
   throwIfAny('CONFIG_INVALID', endorsementProblems(config), { from: 'code' })
   throwIfAny('CONFIG_CONTRADICTION', sourceProblems(config), { from: 'code' })
   return config
 }
 
-function reference<K extends PluginKind>(choice: PluginChoice<K> | undefined, fallback: string): PluginReference<K> {
+function reference<K extends PluginKind>(
+  choice: PluginChoice<K> | Pick<PluginReference, 'options'> | undefined,
+  fallback: string,
+): PluginReference<K> {
   if (choice === undefined) return { use: fallback, options: {} }
   const plugin = (given: unknown) => (pluginObject(given) ?? given) as string | Plugin<K, never>
   if (typeof choice === 'object' && 'use' in choice)
     return { use: plugin(choice.use), options: (choice.options ?? {}) as PluginReference['options'] }
+  if (typeof choice === 'object' && Object.keys(choice).every((key) => key === 'options'))
+    return { use: fallback, options: {}, ...choice }
   return { use: plugin(choice), options: {} }
 }
 
@@ -327,8 +347,8 @@ function addressProblems(config: NetworkConfig): Problem[] {
 
 function sourceProblems(each: ChaincodeConfig): Problem[] {
   const path = ['chaincodes', each.name]
-  const given = [each.chaincode, each.module, each.server].filter((source) => source !== undefined)
-  if (given.length !== 1) return [{ path, message: "needs either 'module', 'server' or, in code, 'chaincode'" }]
+  const given = [each.chaincode, each.module, each.project, each.server].filter((source) => source !== undefined)
+  if (given.length !== 1) return [{ path, message: "needs either 'module', 'project', 'server' or, in code, 'chaincode'" }]
   if (each.server !== undefined) return serverProblems(each.server, [...path, 'server'])
   if (each.export !== undefined && each.module === undefined) return [{ path: [...path, 'export'], message: "requires 'module'" }]
   return []

@@ -50,7 +50,7 @@ function plugin(path: DefaultPath, description: string): Schema {
   return withDefault(path, pluginChoice(description))
 }
 
-function pluginChoice(description: string, more: Schema['properties'] = {}): Schema {
+function pluginChoice(description: string, more: Schema['properties'] = {}, required = ['use']): Schema {
   const use: Schema = {
     anyOf: [
       {
@@ -68,7 +68,7 @@ function pluginChoice(description: string, more: Schema['properties'] = {}): Sch
       {
         type: 'object',
         properties: { use, options: { type: 'object', additionalProperties: {} }, ...more },
-        required: ['use'],
+        required,
         additionalProperties: false,
       },
       PLUGIN_OBJECT,
@@ -242,6 +242,11 @@ const CHAINCODE: Schema = {
       description:
         'Module that exports the chaincode: a path relative to this file (for a folder, the main file in its package.json), or a package.',
     },
+    project: {
+      type: 'string',
+      minLength: 1,
+      description: 'Folder of a Go, Java or Node.js project that each peer builds and runs in a process, relative to this file.',
+    },
     export: { type: 'string', minLength: 1, description: 'Name of the export. Default: `default`.' },
     version: withDefault('chaincodes.version', { type: 'string', minLength: 1, maxLength: 64 }),
     sequence: {
@@ -307,6 +312,16 @@ export const NETWORK_SCHEMA: Schema = {
     identity: plugin('identity.use', 'Identities and signatures.'),
     chaincodeRuntime: plugin('chaincodeRuntime.use', 'Where chaincode runs.'),
     externalChaincode: pluginChoice('Runtime of chaincode servers. Default: none.'),
+    processChaincode: withDefault(
+      'processChaincode.use',
+      pluginChoice('Runtime that builds and starts projects and installed packages.', {}, []),
+    ),
+    allowedChaincode: withDefault('allowedChaincode', {
+      type: 'array',
+      items: { type: 'string', enum: DEFAULTS.allowedChaincode.value },
+      uniqueItems: true,
+      description: 'How the peers may run chaincode: in their own process, in a child process, in a sandbox, or as a server.',
+    }),
     dissemination: plugin('dissemination.use', 'How blocks reach peers.'),
     blockStore: plugin('blockStore.use', 'Where blocks are stored.'),
     storage: withDefault('storage', {

@@ -147,6 +147,9 @@ export interface ChaincodeListener {
   readonly tls?: { readonly key: string; readonly certificate: string; readonly clientAuthority: string }
 }
 
+/** The language of a chaincode project, named as in the metadata.json of a Fabric package. */
+export type ProjectType = 'golang' | 'java' | 'node'
+
 /** The location of a chaincode's code. */
 export type ChaincodeSource =
   /**
@@ -161,6 +164,26 @@ export type ChaincodeSource =
    * register with the name under which it is loaded, or with one of `ids`.
    */
   | { readonly kind: 'server'; readonly connection: ChaincodeConnection | ChaincodeListener; readonly ids?: readonly string[] }
+  /** The absolute path of a project to build. Its contents may change, but only together with `version`. */
+  | { readonly kind: 'project'; readonly type: ProjectType; readonly folder: string; readonly version: string }
+  /** The source code in an installed package. `path` comes from its metadata.json: for Go, the import path of the main package. */
+  | {
+      readonly kind: 'package'
+      readonly type: ProjectType
+      readonly id: string
+      readonly label: string
+      readonly path: string
+      /** Reads the files of the project, by relative path. No path leads outside the project. */
+      files(): Promise<ReadonlyMap<string, Uint8Array>>
+    }
+
+/** A project or package that has been built. */
+export interface ChaincodeBuild {
+  /** The absolute path of the project, with its dependencies restored. */
+  readonly folder: string
+  /** Call this once, when the files are no longer needed. */
+  release(): Promise<void>
+}
 
 /** Runs chaincode, for example on the peer's own thread, in a worker thread or in another process. */
 export interface ChaincodeRuntime extends Lifecycle {
@@ -171,4 +194,11 @@ export interface ChaincodeRuntime extends Lifecycle {
    * @throws ChaincodeError CHAINCODE_LOAD_FAILED
    */
   load(name: string, source: ChaincodeSource): Promise<ChaincodeInstance>
+  /**
+   * Builds a project or package without starting it, so that a sandbox can load the result. Only the runtime named by
+   * `processChaincode` needs it.
+   *
+   * @throws ChaincodeError CHAINCODE_LOAD_FAILED
+   */
+  build?(name: string, source: ChaincodeSource): Promise<ChaincodeBuild>
 }

@@ -62,7 +62,14 @@ export interface PluginKinds {
     capabilities: { readonly durable: boolean; readonly snapshot: boolean; readonly richQuery: boolean }
   }
   identity: { product: IdentityProvider; capabilities: { readonly verifies: boolean } }
-  chaincodeRuntime: { product: ChaincodeRuntime; capabilities: { readonly isolated: boolean } }
+  chaincodeRuntime: {
+    product: ChaincodeRuntime
+    capabilities: {
+      readonly isolated: boolean
+      /** Whether chaincode has no access to files, the network or the environment. Default: false. */
+      readonly sandboxed?: boolean
+    }
+  }
   dissemination: { product: Dissemination; capabilities: Record<never, never> }
   blockStore: { product: BlockStoreProvider; capabilities: { readonly durable: boolean } }
   certificateAuthority: { product: AuthorityService; capabilities: Record<never, never> }

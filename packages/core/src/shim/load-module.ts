@@ -25,7 +25,7 @@ function load(name: string, source: ChaincodeSource): Promise<LoadedChaincode> {
     case 'module':
       return loadModule(name, source)
     default: {
-      const message = `chaincode ${name} is a server and needs a runtime for external chaincode`
+      const message = `chaincode ${name} is a ${source.kind} and needs a runtime for chaincode in other processes`
       throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name, kind: source.kind })
     }
   }

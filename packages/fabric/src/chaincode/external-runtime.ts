@@ -54,7 +54,7 @@ export class ExternalRuntime implements ChaincodeRuntime {
   async load(name: string, source: ChaincodeSource): Promise<ChaincodeInstance> {
     if (this.stopped) throw stoppedError()
     if (source.kind !== 'server') {
-      const message = `chaincode ${name} is ${source.kind === 'object' ? 'an object' : 'a module'} in this process; this runtime only accepts chaincode servers`
+      const message = `chaincode ${name} is ${source.kind === 'object' ? 'an object' : `a ${source.kind}`}; this runtime only accepts chaincode servers`
       throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name })
     }
     const ids = [name, ...(source.ids ?? [])]

@@ -1,25 +1,30 @@
 import { DEFAULTS } from '../../config/defaults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
-import type { ChaincodePlugins } from '../../node/peer/chaincode/chaincode-loader.ts'
+import type { ChaincodePlugins } from '../../node/peer/chaincode/chaincode-runtimes.ts'
 import type { PluginContext } from '../../ports/plugin.ts'
 import { sourceOf } from './chaincode-source.ts'
+import { resolveModule } from './find-plugin.ts'
 import { loadPlugin } from './load-plugin.ts'
 import type { NetworkPlugins } from './network-plugins.ts'
 import { CHAINCODE, pluginStep } from './plugin-step.ts'
 
 /** Connects a peer's chaincode loader to the plugins that the configuration names. */
 export function chaincodePlugins(
-  { base, externalChaincode }: NetworkConfig,
+  { base, externalChaincode, processChaincode, allowedChaincode }: NetworkConfig,
   plugins: NetworkPlugins,
   context: PluginContext,
 ): ChaincodePlugins {
   return {
-    isIsolated: plugins.chaincodeRuntime.capabilities.isolated,
+    capabilities: plugins.chaincodeRuntime.capabilities,
+    allowed: allowedChaincode,
     external: externalChaincode ?? { use: DEFAULTS['externalChaincode.use'].value, options: {} },
-    createRuntime: async (reference) => (await loadPlugin('chaincodeRuntime', reference, base)).create(context),
-    async load(runtime, chaincode) {
-      const source = await sourceOf(chaincode, context.node, base)
-      return pluginStep(runtime, context, () => runtime.load(chaincode.name, source), CHAINCODE)
+    processes: processChaincode,
+    async find(reference) {
+      const plugin = await loadPlugin('chaincodeRuntime', reference, base)
+      return { capabilities: plugin.capabilities, create: () => plugin.create(context) }
     },
+    sourceOf: (chaincode) => sourceOf(chaincode, context.node, base),
+    mainModuleOf: (folder) => resolveModule(folder, base),
+    load: (runtime, name, source) => pluginStep(runtime, context, () => runtime.load(name, source), CHAINCODE),
   }
 }

@@ -6,12 +6,14 @@ import { ConfigError } from '../../config/errors.ts'
 import { packageIdOf } from '../../node/peer/chaincode/chaincode-registry.ts'
 import type { ChaincodeConnection, ChaincodeListener, ChaincodeSource } from '../../ports/chaincode.ts'
 import { resolveModule } from './find-plugin.ts'
+import { projectType } from './project-type.ts'
 
 /** Returns whether two chaincode configurations refer to the same code. */
 export function isSameCode(one: ChaincodeConfig, other: ChaincodeConfig): boolean {
   return (
     one.chaincode === other.chaincode &&
     one.module === other.module &&
+    one.project === other.project &&
     one.export === other.export &&
     JSON.stringify(one.server) === JSON.stringify(other.server)
   )
@@ -25,7 +27,13 @@ export function isSameCode(one: ChaincodeConfig, other: ChaincodeConfig): boolea
  * missing address
  */
 export async function sourceOf(chaincode: ChaincodeConfig, node: string, base: string | undefined): Promise<ChaincodeSource> {
-  const { name, version, server, module, export: exported } = chaincode
+  const { name, version, server, project, module, export: exported } = chaincode
+  if (project !== undefined) {
+    const type = await projectType(project).catch((cause: Error) => {
+      throw invalid(`${name}.project`, `is not a chaincode project: ${cause.message}`, cause)
+    })
+    return { kind: 'project', type, folder: project, version }
+  }
   if (server !== undefined) {
     const ids = server.id === undefined ? [packageIdOf(name, version), name, `${name}:${version}`] : [server.id]
     return { kind: 'server', connection: await connectionOf(name, server, node, base), ids }
@@ -45,7 +53,7 @@ async function connectionOf(
   base: string | undefined,
 ): Promise<ChaincodeConnection | ChaincodeListener> {
   const found = listen?.[node] ?? (typeof address === 'string' ? address : address?.[node])
-  if (found === undefined) throw invalid(name, `has no address for ${node}`)
+  if (found === undefined) throw invalid(`${name}.server`, `has no address for ${node}`)
   const pem = (path: string): Promise<string> => pemOf(name, path, base)
   if (listen !== undefined) {
     if (tls === undefined) return { listen: found }
@@ -73,16 +81,11 @@ async function pemOf(name: string, path: string, base: string | undefined): Prom
   try {
     return await readFile(resolve(folder, path), 'utf8')
   } catch (cause) {
-    throw invalid(name, `names the file ${path}, which cannot be read: ${(cause as Error).message}`, cause)
+    throw invalid(`${name}.server`, `names the file ${path}, which cannot be read: ${(cause as Error).message}`, cause)
   }
 }
 
-function invalid(name: string, reason: string, cause?: unknown): ConfigError {
-  const message = `chaincodes.${name}.server ${reason}`
-  return new ConfigError(
-    'CONFIG_INVALID',
-    message,
-    { problems: [{ path: `chaincodes.${name}.server`, message: reason }] },
-    { cause },
-  )
+function invalid(key: string, reason: string, cause?: unknown): ConfigError {
+  const message = `chaincodes.${key} ${reason}`
+  return new ConfigError('CONFIG_INVALID', message, { problems: [{ path: `chaincodes.${key}`, message: reason }] }, { cause })
 }

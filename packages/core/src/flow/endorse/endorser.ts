@@ -311,10 +311,10 @@ export class Endorser {
   private withTimeout(running: Promise<Outcome>, proposal: ParsedProposal, context: TransactionContext): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       const invocation = new Invocation(proposal, context, this.timeLimit, reject)
-      const deadline = this.deadlines.set(invocation)
+      const deadline = isInstallation(proposal) ? undefined : this.deadlines.set(invocation)
       const scope = this.invocations.add(invocation)
       const settle = (): void => {
-        this.deadlines.cancel(deadline)
+        if (deadline !== undefined) this.deadlines.cancel(deadline)
         this.invocations.delete(scope)
         context.end()
       }
@@ -374,6 +374,11 @@ class Invocation implements Expiring {
     this.context.abort(error)
     this.reject(error)
   }
+}
+
+/** An installation builds its package, which can take minutes. The runtime that builds it has its own timeouts. */
+function isInstallation({ chaincode, args }: ParsedProposal): boolean {
+  return chaincode === LIFECYCLE_NAMESPACE && Buffer.from(args[0] ?? NONE).toString() === 'InstallChaincode'
 }
 
 function badSignature({ mspId }: Identity): EndorserError {

@@ -141,7 +141,12 @@ export class NetworkChaincodes {
   ): Promise<void> {
     const sequence = definition.sequence ?? ((await this.committed(channel, name))?.sequence ?? 0) + 1
     this.deps.generation.assertStill(generation)
-    const chaincode = resolveChaincode(name, { ...definition, sequence, channels: [channel] }, this.deps.channels.members)
+    const chaincode = resolveChaincode(
+      name,
+      { ...definition, sequence, channels: [channel] },
+      this.deps.channels.members,
+      this.deps.config.base,
+    )
     const replaced = this.installed.get(channel)?.get(name)
     let isInstalled = false
     if (replaced !== undefined) this.retained = [...this.retained, replaced]

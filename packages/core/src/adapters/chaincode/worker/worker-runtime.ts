@@ -62,7 +62,7 @@ export class WorkerRuntime implements ChaincodeRuntime {
   async load(name: string, source: ChaincodeSource): Promise<ChaincodeInstance> {
     if (this.stopped) throw new ChaincodeError('CHAINCODE_RUNTIME_STOPPED', 'the runtime was stopped')
     if (source.kind !== 'module') {
-      const what = source.kind === 'object' ? 'an object of this thread' : 'a server'
+      const what = source.kind === 'object' ? 'an object of this thread' : `a ${source.kind}`
       const message = `chaincode ${name} is ${what}; a worker needs a module, or use another runtime`
       throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name })
     }

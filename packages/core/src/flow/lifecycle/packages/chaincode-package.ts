@@ -1,3 +1,4 @@
+import { posix } from 'node:path'
 import { promisify } from 'node:util'
 import { gunzip } from 'node:zlib'
 import { LifecycleRefusal } from '../system-chaincode/refusal.ts'
@@ -10,6 +11,7 @@ const MAX_UNPACKED_BYTES = 256 * 1024 * 1024
 /** The longest label. Fabric has no limit, but the label is part of every package ID. */
 const MAX_LABEL_CHARS = 256
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]*$/
+const SYMBOLIC_LINK = '2'
 
 const unzip = promisify(gunzip)
 
@@ -18,6 +20,8 @@ export interface ChaincodePackage {
   readonly label: string
   /** The lowercase type, such as `node`, `golang`, `java` or `ccaas`. */
   readonly type: string
+  /** The path in metadata.json, or an empty string. For Go, it is the import path of the main package. */
+  readonly path: string
   /** The code, as a gzipped tar archive. */
   readonly code: Uint8Array
 }
@@ -37,28 +41,48 @@ export async function parseChaincodePackage(bytes: Uint8Array): Promise<Chaincod
   return { ...parsed(metadata), code: code.slice() }
 }
 
-/** Returns the regular files of a package's code, by path. @throws LifecycleRefusal */
+/**
+ * Returns the regular files of a package's code, by path. Links are never followed or created.
+ *
+ * @throws LifecycleRefusal if a path or a link leads outside the archive
+ */
 export async function codeFiles({ code }: ChaincodePackage): Promise<ReadonlyMap<string, Uint8Array>> {
   const files = new Map<string, Uint8Array>()
-  for (const { name, type, content } of entriesOf(await unpacked(code)))
-    if (type === '0') files.set(name.replace(/^(\.?\/)+/, ''), content)
+  for (const { name, type, link, content } of entriesOf(await unpacked(code))) {
+    // Old releases of Fabric begin each name with a slash.
+    const path = name.replace(/^(\.\/)+|^\/(?=src\/|META-INF\/)/, '')
+    const target = posix.normalize(type === SYMBOLIC_LINK && !link.startsWith('/') ? `${posix.dirname(path)}/${link}` : link)
+    if (escapes(path) || escapes(target))
+      throw new LifecycleRefusal(
+        `the package has an entry '${name.slice(0, 200)}' that leads outside its folder; package it again`,
+      )
+    if (type === '0') files.set(posix.normalize(path), content)
+  }
   return files
 }
 
-function parsed(metadata: Uint8Array): { label: string; type: string } {
-  let value: { label?: unknown; type?: unknown } | null
+function escapes(path: string): boolean {
+  return /^\/|[\\\0]/.test(path) || path.split('/').includes('..')
+}
+
+function parsed(metadata: Uint8Array): Omit<ChaincodePackage, 'code'> {
+  let value: { label?: unknown; type?: unknown; path?: unknown } | null
   try {
     value = JSON.parse(Buffer.from(metadata).toString())
   } catch {
     throw invalidPackage('could not unmarshal metadata.json as json')
   }
-  const { label, type } = value ?? {}
+  const { label, type, path } = value ?? {}
   if (typeof label !== 'string' || label.length > MAX_LABEL_CHARS || !LABEL.test(label)) {
     throw invalidPackage(
       `invalid label '${String(label).slice(0, MAX_LABEL_CHARS)}'. Label must be non-empty, can only consist of alphanumerics, symbols from '.+-_', and can only begin with alphanumerics`,
     )
   }
-  return { label, type: typeof type === 'string' ? type.toLowerCase().slice(0, 100) : '' }
+  return {
+    label,
+    type: typeof type === 'string' ? type.toLowerCase().slice(0, 100) : '',
+    path: typeof path === 'string' ? path : '',
+  }
 }
 
 function* entriesOf(archive: Uint8Array): ReturnType<typeof readTar> {

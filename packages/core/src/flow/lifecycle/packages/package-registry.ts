@@ -14,8 +14,13 @@ export interface InstalledPackage {
   readonly type: string | undefined
 }
 
-/** Prepares an installed package to be run. @throws LifecycleRefusal if it cannot be run */
-export type Build = (installed: InstalledPackage, contents: ChaincodePackage) => Promise<void> | void
+/**
+ * Prepares an installed package to be run.
+ *
+ * @param isNew false for a package that was installed before the peer started
+ * @throws LifecycleRefusal if it cannot be run
+ */
+export type Build = (installed: InstalledPackage, contents: ChaincodePackage, isNew: boolean) => Promise<void> | void
 
 /** The chaincode packages of a peer by package ID, which is the label, a colon and the SHA-256 in hex. */
 export class PackageRegistry {
@@ -44,7 +49,7 @@ export class PackageRegistry {
         if (bytes === undefined) throw new LifecycleRefusal('the stored package does not match its hash')
         const contents = await parseChaincodePackage(bytes)
         const installed = packageOf(contents, hash)
-        await build(installed, contents)
+        await build(installed, contents, false)
         this.packages.set(installed.packageId, installed)
       } catch (err) {
         if (!(err instanceof LifecycleRefusal)) throw err
@@ -87,7 +92,7 @@ export class PackageRegistry {
       throw new LifecycleRefusal(`chaincode already successfully installed (package ID '${packageId}')`)
     if (this.packages.size >= MAX_PACKAGES) throw new LifecycleRefusal(`more than ${MAX_PACKAGES} packages are installed`)
     const installed = packageOf(contents, hash)
-    await this.build(installed, contents)
+    await this.build(installed, contents, true)
     await store.put(hash, bytes)
     this.packages.set(packageId, installed)
     return installed

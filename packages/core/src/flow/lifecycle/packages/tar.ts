@@ -3,6 +3,8 @@ export interface TarEntry {
   readonly name: string
   /** The type flag, such as `0` for a regular file, `5` for a directory and `2` for a symbolic link. */
   readonly type: string
+  /** The target of a link, cut off at 100 bytes; empty for other entries. */
+  readonly link: string
   readonly content: Uint8Array
 }
 
@@ -35,7 +37,7 @@ export function* readTar(archive: Uint8Array): Generator<TarEntry, void, undefin
     if (flag === 'x') longName = paxPath(content) ?? longName
     else if (flag === 'L') longName = text(content, 0, content.length)
     else if (flag !== 'g') {
-      yield { name: longName ?? nameOf(header), type: flag, content }
+      yield { name: longName ?? nameOf(header), type: flag, link: text(header, 157, 100), content }
       longName = undefined
     }
   }

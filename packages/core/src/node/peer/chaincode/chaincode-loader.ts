@@ -1,29 +1,16 @@
-import { awaitAll } from '../../../concurrency/await-all.ts'
 import { DEFAULTS } from '../../../config/defaults.ts'
-import type { ChaincodeConfig, PluginReference } from '../../../config/definition.ts'
+import type { ChaincodeConfig } from '../../../config/definition.ts'
 import type { ChaincodePackage } from '../../../flow/lifecycle/packages/chaincode-package.ts'
 import type { InstalledPackage } from '../../../flow/lifecycle/packages/package-registry.ts'
+import { HeddleError } from '../../../model/errors.ts'
 import type { ChaincodeInstance, ChaincodeRuntime } from '../../../ports/chaincode.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Environment } from '../../../ports/environment.ts'
-import { notRunning } from '../../errors.ts'
 import type { ChaincodePreloader } from './chaincode-preloader.ts'
 import type { ChaincodeRegistry } from './chaincode-registry.ts'
-import { InstalledChaincode, packageContents, unpackModule } from './installed-chaincode.ts'
+import { type ChaincodePlugins, ChaincodeRuntimes } from './chaincode-runtimes.ts'
+import { buildError, InstalledChaincode, packageSource, storedFiles, unpackModule } from './installed-chaincode.ts'
 import { withTimeLimit } from './time-limit.ts'
-
-type RuntimeReference = PluginReference<'chaincodeRuntime'>
-
-/** The plugin mechanism, as far as loading chaincode needs it. */
-export interface ChaincodePlugins {
-  /** Whether the default runtime runs code outside the peer's thread. */
-  readonly isIsolated: boolean
-  /** The runtime plugin for chaincode that runs as a server. */
-  readonly external: RuntimeReference
-  createRuntime(reference: RuntimeReference): Promise<ChaincodeRuntime>
-  /** Finds the code of a configured chaincode and loads it into a runtime. */
-  load(runtime: ChaincodeRuntime, chaincode: ChaincodeConfig): Promise<ChaincodeInstance>
-}
 
 export interface ChaincodeLoaderDeps {
   readonly node: string
@@ -38,27 +25,24 @@ export interface ChaincodeLoaderDeps {
 /** Loads configured chaincodes and installed packages into their runtimes, and adds them to the peer's registry. */
 export class ChaincodeLoader {
   private readonly deps: ChaincodeLoaderDeps
-  /** Runtimes that were created for particular chaincodes. */
-  private readonly runtimes: ChaincodeRuntime[] = []
-  private external: Promise<ChaincodeRuntime> | undefined
+  private readonly runtimes: ChaincodeRuntimes
   /** Each timer closes a replaced version. */
   private readonly retiring = new Set<Timer>()
-  private isStopped = false
 
   constructor(deps: ChaincodeLoaderDeps) {
     this.deps = deps
+    this.runtimes = new ChaincodeRuntimes(deps.node, deps.runtime, deps.plugins)
   }
 
   /** Registers the packages that were installed before the peer started. */
   start(): Promise<void> {
     const { registry, environment } = this.deps
-    return registry.packages.open((installed, contents) => this.build(installed, contents), environment.logger)
+    return registry.packages.open((installed, contents, isNew) => this.build(installed, contents, isNew), environment.logger)
   }
 
   async stop(): Promise<void> {
-    this.isStopped = true
     for (const timer of this.retiring) timer.cancel()
-    await awaitAll(this.runtimes.splice(0).map(async (runtime) => runtime.stop()))
+    await this.runtimes.stop()
   }
 
   /** Loads a configured chaincode, unless its version is loaded already. */
@@ -88,50 +72,37 @@ export class ChaincodeLoader {
 
   private async instantiate(chaincode: ChaincodeConfig): Promise<ChaincodeInstance> {
     const { name, timeout } = chaincode
-    const instance = await this.deps.plugins.load(await this.runtimeFor(chaincode), chaincode)
+    const instance = await this.runtimes.load(name, await this.deps.plugins.sourceOf(chaincode), chaincode.runtime)
     // The endorser enforces the longest timeout of all chaincodes.
     return timeout < DEFAULTS['chaincodes.timeout'].value
       ? withTimeLimit(instance, name, timeout, this.deps.environment.clock)
       : instance
   }
 
-  /** Prepares an installed package. Its code is loaded at the first invocation. @throws LifecycleRefusal */
-  private async build({ packageId }: InstalledPackage, contents: ChaincodePackage): Promise<void> {
-    const { node, environment, runtime, registry, preloader, plugins } = this.deps
-    const code = await packageContents(contents, node)
-    if (code.kind === 'server') {
-      const source = { kind: 'server', connection: code.connection, ids: [packageId] } as const
-      registry.addPackage(packageId, new InstalledChaincode(async () => (await this.externalRuntime()).load(packageId, source)))
-      return
+  /**
+   * Registers an installed package, whose code is loaded on first use. A new package is built and started once, so that one
+   * that cannot run is refused before a definition depends on it.
+   *
+   * @throws LifecycleRefusal
+   */
+  private async build(installed: InstalledPackage, contents: ChaincodePackage, isNew: boolean): Promise<void> {
+    const { node, environment, registry, preloader } = this.deps
+    const { packageId, label } = installed
+    let source = await packageSource(packageId, contents, node)
+    if (source.kind === 'package' && source.type === 'node')
+      source = { kind: 'module', url: await unpackModule(environment.disk, packageId, await source.files()) }
+    try {
+      this.runtimes.allowedMode(label, source)
+      // A server needs the package ID in order to start, so it cannot be running yet.
+      if (isNew && source.kind === 'package') await (await this.runtimes.load(packageId, source)).close()
+    } catch (error) {
+      throw error instanceof HeddleError ? buildError(error.message) : error
     }
-    const url = await unpackModule(environment.disk, packageId, code)
-    const chaincode = new InstalledChaincode(() => runtime.load(packageId, { kind: 'module', url }))
+    // The code may be large, so it is read from the store again if it has to be built again.
+    const stored = source.kind === 'package' ? { ...source, files: storedFiles(registry.packages, installed) } : source
+    const chaincode = new InstalledChaincode(this.runtimes.load.bind(this.runtimes, packageId, stored))
     registry.addPackage(packageId, chaincode)
-    // Code that runs in the peer's own thread could crash the peer, so it is not run before a client invokes it.
-    if (plugins.isIsolated) preloader.add(packageId, chaincode)
-  }
-
-  private runtimeFor({ runtime, server }: ChaincodeConfig): Promise<ChaincodeRuntime> | ChaincodeRuntime {
-    if (runtime !== undefined) return this.startRuntime(runtime)
-    return server === undefined ? this.deps.runtime : this.externalRuntime()
-  }
-
-  /** All chaincode servers share one runtime, which is created on first use. */
-  private externalRuntime(): Promise<ChaincodeRuntime> {
-    // A failure is not cached: its cause may be gone by the next call.
-    this.external ??= this.startRuntime(this.deps.plugins.external).catch((error: unknown) => {
-      this.external = undefined
-      throw error
-    })
-    return this.external
-  }
-
-  private async startRuntime(reference: RuntimeReference): Promise<ChaincodeRuntime> {
-    const runtime = await this.deps.plugins.createRuntime(reference)
-    this.runtimes.push(runtime)
-    if (!this.isStopped) await runtime.start()
-    if (!this.isStopped) return runtime
-    await runtime.stop()
-    throw notRunning('peer', this.deps.node)
+    if (source.kind === 'package' || (source.kind === 'module' && this.deps.plugins.capabilities.isolated))
+      preloader.add(packageId, chaincode)
   }
 }

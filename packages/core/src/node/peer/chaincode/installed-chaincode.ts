@@ -1,56 +1,60 @@
 import { pathToFileURL } from 'node:url'
 import { parseDuration } from '../../../channel/config/duration.ts'
-import { type ChaincodePackage, codeFiles } from '../../../flow/lifecycle/packages/chaincode-package.ts'
+import { type ChaincodePackage, codeFiles, parseChaincodePackage } from '../../../flow/lifecycle/packages/chaincode-package.ts'
+import type { InstalledPackage, PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
 import { LifecycleRefusal } from '../../../flow/lifecycle/system-chaincode/refusal.ts'
 import type {
   ChaincodeConnection,
   ChaincodeInstance,
   ChaincodeResponse,
+  ChaincodeSource,
   Invocation,
   LedgerAccess,
+  ProjectType,
 } from '../../../ports/chaincode.ts'
 import type { Disk } from '../../../ports/disk.ts'
 import { CHAINCODE_ABSENCE_TIMEOUT_MS, DEFAULT_DIAL_TIMEOUT_MS, MAX_DIAL_TIMEOUT_MS } from '../../limits.ts'
 
-/** The runnable contents of a package: the address of a chaincode server, or a Node.js module. */
-export type PackageContents =
-  | { readonly kind: 'server'; readonly connection: ChaincodeConnection }
-  | { readonly kind: 'module'; readonly files: ReadonlyMap<string, Uint8Array>; readonly main: string }
-
 const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):([0-9]{1,5})$/
 const SERVER_TYPES = new Set(['ccaas', 'external'])
-const NODE_TYPES = new Set(['node', 'javascript', 'typescript'])
+const PROJECT_TYPES = new Map<string, ProjectType>([
+  ['golang', 'golang'],
+  ['java', 'java'],
+  ['node', 'node'],
+  ['javascript', 'node'],
+  ['typescript', 'node'],
+])
 const SOURCE_FOLDER = 'src/'
 
 /**
- * Parses a package, so that one that cannot run is rejected at installation.
+ * Returns what a package asks the peer to run: a connection to a chaincode server, or source code.
  *
  * @param node the peer's name, which replaces `{{.peername}}` in connection.json
  * @throws LifecycleRefusal
  */
-export async function packageContents(contents: ChaincodePackage, node: string): Promise<PackageContents> {
-  const { type } = contents
-  if (SERVER_TYPES.has(type)) return { kind: 'server', connection: connectionOf(await codeFiles(contents), node) }
-  if (NODE_TYPES.has(type)) return moduleOf(await codeFiles(contents))
-  throw buildError(
-    `packages of type '${type}' are not supported; run the chaincode as a server and install a package of type ccaas`,
-  )
+export async function packageSource(id: string, contents: ChaincodePackage, node: string): Promise<ChaincodeSource> {
+  if (SERVER_TYPES.has(contents.type))
+    return { kind: 'server', connection: connectionOf(await codeFiles(contents), node), ids: [id] }
+  const { label, path } = contents
+  const type = PROJECT_TYPES.get(contents.type)
+  if (type !== undefined) return { kind: 'package', type, id, label, path, files: () => sourceFiles(contents) }
+  throw buildError(`packages of type '${contents.type}' are not supported; the types are golang, java, node and ccaas`)
 }
 
-function moduleOf(files: ReadonlyMap<string, Uint8Array>): PackageContents {
-  const source = new Map<string, Uint8Array>()
-  for (const [path, content] of files) {
-    if (!path.startsWith(SOURCE_FOLDER)) continue
-    const name = path.slice(SOURCE_FOLDER.length)
-    if (name.split('/').some((part) => part === '..' || part === '' || part.includes('\\') || part.includes('\0')))
-      throw buildError(`its code has a file '${path.slice(0, 200)}', which lies outside its folder`)
-    source.set(name, content)
+/** Returns a function that reads the source files of a package from the peer's store. */
+export function storedFiles(packages: PackageRegistry, installed: InstalledPackage) {
+  return async (): Promise<ReadonlyMap<string, Uint8Array>> => {
+    const bytes = await packages.bytesOf(installed)
+    if (bytes === undefined) throw buildError('the stored package is damaged; restart the peer and install it again')
+    return sourceFiles(await parseChaincodePackage(bytes))
   }
-  const description = json(source.get('package.json'), 'src/package.json')
-  const given = typeof description.main === 'string' ? description.main.replace(/^\.\//, '') : 'index.js'
-  const main = [given, `${given}.js`, `${given}/index.js`].find((name) => source.has(name))
-  if (main === undefined) throw buildError(`src/package.json names the main file '${given.slice(0, 200)}', which does not exist`)
-  return { kind: 'module', files: source, main }
+}
+
+async function sourceFiles(contents: ChaincodePackage): Promise<ReadonlyMap<string, Uint8Array>> {
+  const source = new Map<string, Uint8Array>()
+  for (const [path, content] of await codeFiles(contents))
+    if (path.startsWith(SOURCE_FOLDER)) source.set(path.slice(SOURCE_FOLDER.length), content)
+  return source
 }
 
 function connectionOf(files: ReadonlyMap<string, Uint8Array>, node: string): ChaincodeConnection {
@@ -97,7 +101,8 @@ function json(bytes: Uint8Array | undefined, name: string): Readonly<Record<stri
   throw buildError(`${name} is not a JSON object`)
 }
 
-function buildError(reason: string): LifecycleRefusal {
+/** Returns the refusal with which Fabric reports a package that cannot run. */
+export function buildError(reason: string): LifecycleRefusal {
   return new LifecycleRefusal(`could not build chaincode: ${reason}`)
 }
 
@@ -142,11 +147,11 @@ export class InstalledChaincode implements ChaincodeInstance {
  *
  * @throws LifecycleRefusal if the disk is in memory
  */
-export async function unpackModule(
-  disk: Disk,
-  packageId: string,
-  { files, main }: PackageContents & { readonly kind: 'module' },
-): Promise<string> {
+export async function unpackModule(disk: Disk, packageId: string, files: ReadonlyMap<string, Uint8Array>): Promise<string> {
+  const description = json(files.get('package.json'), 'src/package.json')
+  const given = typeof description.main === 'string' ? description.main.replace(/^\.\//, '') : 'index.js'
+  const main = [given, `${given}.js`, `${given}/index.js`].find((name) => files.has(name))
+  if (main === undefined) throw buildError(`src/package.json names the main file '${given.slice(0, 200)}', which does not exist`)
   const folder = `chaincodes/${packageId.slice(packageId.lastIndexOf(':') + 1)}`
   const path = disk.realPath(`${folder}/src/${main}`)
   if (path === undefined) throw buildError('this peer has no data folder in which to unpack a module')

@@ -1,0 +1,78 @@
+import { existsSync } from 'node:fs'
+import { copyFile, readdir, stat } from 'node:fs/promises'
+import { delimiter, join } from 'node:path'
+import process from 'node:process'
+import type { BuildContext, Builder } from '../builder.ts'
+
+/** The main class of the contract API, which Fabric uses for a chaincode that consists of several jars. */
+const CONTRACT_ROUTER = 'org.hyperledger.fabric.contract.ContractRouter'
+
+/**
+ * Builds Java chaincode as Fabric's javaenv image does: a Gradle or Maven project into one jar with its dependencies,
+ * and a folder of jars not at all. The jars are copied, because the next build replaces them while this one is running.
+ */
+export const javaBuilder: Builder = {
+  type: 'java',
+
+  async build(context) {
+    const has = (name: string): boolean => existsSync(join(context.folder, name))
+    let jars: readonly string[]
+    if (has('build.gradle') || has('build.gradle.kts')) jars = [await buildWithGradle(context)]
+    else if (has('pom.xml')) jars = [await buildWithMaven(context)]
+    else jars = await jarsIn(context.folder, true)
+    if (jars.length === 0) throw new Error('the project has no build.gradle, pom.xml or jar')
+    for (const [index, jar] of jars.entries()) {
+      const copy = join(context.output, `${index}.jar`)
+      // With a separate user, the peer must not follow links that the build may have created.
+      await (context.options.user === undefined ? copyFile(jar, copy) : context.run('cp', [jar, copy]))
+    }
+  },
+
+  async launch({ folder, output, options }) {
+    const home = options.env.JAVA_HOME ?? process.env.JAVA_HOME
+    const jars = await jarsIn(output, false)
+    const main = jars.length === 1 ? ['-jar', jars[0]!] : ['-cp', jars.join(delimiter), CONTRACT_ROUTER]
+    return { command: home ? join(home, 'bin', 'java') : 'java', args: main, cwd: folder, transport: 'grpc' }
+  },
+}
+
+async function buildWithGradle(context: BuildContext): Promise<string> {
+  // A daemon would outlive the peer.
+  await runTool(context, 'gradle', 'gradle/wrapper/gradle-wrapper.jar', ['--no-daemon', '--console=plain', '-q', 'shadowJar'])
+  return builtJar(join(context.folder, 'build', 'libs'), 'the Shadow plugin')
+}
+
+async function buildWithMaven(context: BuildContext): Promise<string> {
+  // The JVM ignores HOME, and a separate user may have no home folder of its own.
+  const home = context.options.user === undefined ? [] : ['-Dmaven.repo.local=${env.HOME}/.m2/repository']
+  await runTool(context, 'mvn', '.mvn/wrapper/maven-wrapper.properties', [
+    ...['-B', '-q', ...home, '-Dmaven.test.skip=true', 'package'],
+  ])
+  return builtJar(join(context.folder, 'target'), 'maven-shade-plugin')
+}
+
+/** Runs the project's wrapper script if it is complete, and otherwise the installed tool. */
+function runTool({ folder, run }: BuildContext, tool: string, wrapperFile: string, args: readonly string[]): Promise<string> {
+  const hasWrapper = [`${tool}w`, wrapperFile].every((name) => existsSync(join(folder, name)))
+  // Packages do not keep the executable bit.
+  return hasWrapper ? run('bash', [`./${tool}w`, ...args]) : run(tool, args)
+}
+
+/** Returns chaincode.jar, the name that Fabric requires, or else the largest jar, which has the dependencies. */
+async function builtJar(folder: string, plugin: string): Promise<string> {
+  const named = join(folder, 'chaincode.jar')
+  if (existsSync(named)) return named
+  const jars = existsSync(folder) ? await jarsIn(folder, false) : []
+  const sized = await Promise.all(jars.map(async (path) => ({ path, size: (await stat(path)).size })))
+  const [largest] = sized.sort((a, b) => b.size - a.size)
+  if (largest !== undefined) return largest.path
+  throw new Error(`the build left no jar in ${folder}; use ${plugin} to create chaincode.jar with its dependencies`)
+}
+
+async function jarsIn(folder: string, recursive: boolean): Promise<string[]> {
+  const names = await readdir(folder, { recursive })
+  return names
+    .filter((name) => name.endsWith('.jar'))
+    .sort()
+    .map((name) => join(folder, name))
+}

@@ -1,0 +1,125 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import process from 'node:process'
+import type { Duplex } from 'node:stream'
+import { forEachLine } from '@heddle/core/plugin'
+import { MAX_OUTPUT_TAIL_CHARS, OUTPUT_DRAIN_MS } from './limits.ts'
+import type { OsUser } from './os-user.ts'
+
+export interface ChildOptions {
+  readonly command: string
+  readonly args: readonly string[]
+  readonly cwd: string
+  /** The complete environment. */
+  readonly env: NodeJS.ProcessEnv
+  readonly user: OsUser | undefined
+  /** Whether the process gets a duplex socket as file descriptor 3. */
+  readonly hasPipe?: boolean
+  /** A string that is removed from the output. */
+  readonly secret?: string
+  onLine(line: string, stream: 'stdout' | 'stderr'): void
+}
+
+/** How a process ended. */
+export interface Exit {
+  readonly isSuccess: boolean
+  /** Completes a sentence whose subject is the process, such as `exited with status 1`. */
+  readonly description: string
+}
+
+/** On Windows, libuv puts children in a job object that ends with the parent. Other systems need a process group. */
+const HAS_PROCESS_GROUPS = process.platform !== 'win32'
+
+/**
+ * Reads a process group ID, waits for the end of its input, and kills the group. The kernel closes that input however
+ * the peer ends, including by SIGKILL.
+ */
+const REAPER_SCRIPT = 'read group || exit; read _; kill -s KILL -- "-$group"'
+
+/** A child process that, together with its descendants, does not outlive this process. */
+export class Child {
+  /** Resolves when the process has ended and its output has been read. It never rejects. */
+  readonly exited: Promise<Exit>
+  private readonly process: ChildProcess
+  private outputTail = ''
+  private hasExited = false
+
+  constructor({ command, args, cwd, env, user, hasPipe = false, secret, onLine }: ChildOptions) {
+    // The reaper runs as the peer's user and in its own session, so neither Ctrl-C nor a separate user can end it.
+    const reaper = HAS_PROCESS_GROUPS
+      ? spawn('/bin/sh', ['-c', REAPER_SCRIPT], { detached: true, env: {}, stdio: ['pipe', 'ignore', 'ignore'] })
+      : undefined
+    // Without its reaper, the process would be unsupervised.
+    reaper?.on('error', () => this.kill())
+    reaper?.stdin?.on('error', () => {})
+    try {
+      this.process = spawn(command, args, {
+        ...{ cwd, env, uid: user?.uid, gid: user?.gid, detached: HAS_PROCESS_GROUPS },
+        stdio: hasPipe ? ['ignore', 'pipe', 'pipe', 'pipe'] : ['ignore', 'pipe', 'pipe'],
+      })
+    } catch (error) {
+      reaper?.stdin?.end()
+      throw error
+    }
+    const child = this.process
+    if (child.pid !== undefined) reaper?.stdin?.write(`${child.pid}\n`)
+    for (const name of ['stdout', 'stderr'] as const) {
+      const stream = child[name]
+      if (!stream) continue
+      forEachLine(stream, (raw) => {
+        const line = secret === undefined ? raw : raw.replaceAll(secret, '***')
+        this.outputTail = `${this.outputTail}\n${line}`.slice(-MAX_OUTPUT_TAIL_CHARS)
+        onLine(line, name)
+      })
+    }
+    this.exited = new Promise((resolve) => {
+      let drain: NodeJS.Timeout | undefined
+      child.on('error', (error) => {
+        if (child.pid !== undefined) return
+        reaper?.stdin?.end()
+        resolve({ isSuccess: false, description: spawnFailure(error, cwd, user) })
+      })
+      child.on('exit', () => {
+        // Descendants may still be running.
+        this.kill()
+        this.hasExited = true
+        reaper?.kill('SIGKILL')
+        drain = setTimeout(() => {
+          for (const stream of child.stdio) stream?.destroy()
+        }, OUTPUT_DRAIN_MS)
+      })
+      child.on('close', (status, signal) => {
+        clearTimeout(drain)
+        resolve({ isSuccess: status === 0, description: signal ? `was ended by ${signal}` : `exited with status ${status}` })
+      })
+    })
+  }
+
+  /** The peer's end of file descriptor 3; undefined if the process has none or could not be started. */
+  get pipe(): Duplex | undefined {
+    return (this.process.stdio?.[3] ?? undefined) as Duplex | undefined
+  }
+
+  /** Appends the end of the process's output to a message. */
+  withOutput(message: string): string {
+    const output = this.outputTail.trim()
+    return output === '' ? message : `${message}:\n${output}`
+  }
+
+  /** Kills the process and its descendants. Chaincode keeps no state, so there is no graceful shutdown. */
+  kill(): void {
+    const { pid } = this.process
+    if (pid === undefined || this.hasExited) return
+    try {
+      process.kill(HAS_PROCESS_GROUPS ? -pid : pid, 'SIGKILL')
+    } catch {
+      // The group is already empty.
+    }
+  }
+}
+
+function spawnFailure({ code, message }: NodeJS.ErrnoException, cwd: string, user: OsUser | undefined): string {
+  if (code === 'ENOENT') return "was not found; install it and add it to the peer's PATH"
+  if (code === 'EACCES' && user !== undefined)
+    return `cannot be run by user ${user.name} in ${cwd}; give that user access to the program and to that folder`
+  return `could not be started: ${message}`
+}

@@ -1,0 +1,60 @@
+import type { Clock, Logger } from '@heddle/core/plugin'
+import type { BuildContext, Builder, Project } from './builder.ts'
+import { Child } from './child.ts'
+import { buildEnvironment } from './environment.ts'
+import { MAX_TOOL_OUTPUT_CHARS } from './limits.ts'
+import type { ProcessOptions } from './options.ts'
+import type { OsUser } from './os-user.ts'
+
+export interface BuildDeps {
+  /** The separate user and its home folder, which holds the caches of the build tools. */
+  readonly account: { readonly user: OsUser; readonly home: string } | undefined
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Aborts the build. */
+  readonly signal: AbortSignal
+}
+
+/** @throws Error unless the operator allows unconfined code */
+export function requireUnconfined({ unconfined, development }: ProcessOptions, step: string): void {
+  if (unconfined || development) return
+  throw new Error(
+    `${step} runs unconfined and could read the peer's keys. If you trust the code, set processChaincode.options.unconfined to true in the peer's configuration, preferably with a separate OS user`,
+  )
+}
+
+/** Runs a builder within the build timeout. @throws Error with the cause and the tool's output */
+export async function runBuild(builder: Builder, project: Project, { account, clock, logger, signal }: BuildDeps): Promise<void> {
+  const { name, folder, options } = project
+  const timeout = new AbortController()
+  const timer = clock.setTimer(options.buildTimeout, () =>
+    timeout.abort(new Error(`the build exceeded ${options.buildTimeout} ms (processChaincode.options.buildTimeout)`)),
+  )
+  const aborted = AbortSignal.any([signal, timeout.signal])
+  const environment = buildEnvironment(options, account?.home)
+
+  const run: BuildContext['run'] = async (command, args, { cwd = folder, env } = {}) => {
+    aborted.throwIfAborted()
+    let output = ''
+    const child = new Child({
+      ...{ command, args, cwd, user: account?.user, env: { ...environment, ...env } },
+      onLine(line, stream) {
+        logger.debug({ chaincode: name, line }, 'build output')
+        if (stream === 'stdout' && output.length < MAX_TOOL_OUTPUT_CHARS) output += `${line}\n`
+      },
+    })
+    const kill = (): void => child.kill()
+    aborted.addEventListener('abort', kill)
+    const { isSuccess, description } = await child.exited
+    aborted.removeEventListener('abort', kill)
+    if (isSuccess) return output
+    throw new Error(child.withOutput(aborted.aborted ? (aborted.reason as Error).message : `${command} ${description}`))
+  }
+
+  logger.info({ chaincode: name, type: builder.type, folder }, 'building chaincode')
+  try {
+    await builder.build({ ...project, run, requireUnconfined: (step) => requireUnconfined(options, step) })
+  } finally {
+    timer.cancel()
+  }
+}
