@@ -2,8 +2,8 @@
 
 /** The timeout for each orderer. */
 export const BROADCAST_TIMEOUT_MS = 15_000
-/** The timeout for each node. */
-export const JOIN_TIMEOUT_MS = 15_000
+/** The timeout of a request to one node, such as joining it to a channel. */
+export const NODE_REQUEST_TIMEOUT_MS = 15_000
 export const CA_TIMEOUT_MS = 30_000
 export const CA_MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 /** The largest configurable invocation timeout, so that a debugger can pause the chaincode. */

@@ -11,6 +11,7 @@ import { configCommand } from './commands/config.ts'
 import { devCommand } from './commands/dev.ts'
 import { initCommand } from './commands/init.ts'
 import { pluginCommand } from './commands/plugin.ts'
+import { privateDataCommand } from './commands/private-data.ts'
 import { transactCommands } from './commands/transact.ts'
 import { upCommands } from './commands/up.ts'
 import { verifyCommand } from './commands/verify.ts'
@@ -35,6 +36,7 @@ export function commandLine(output: Output): Command {
   blocksCommand(program, output)
   channelCommand(program, output)
   chaincodeCommand(program, output)
+  privateDataCommand(program, output)
   caCommand(program, output)
   verifyCommand(program, output)
   benchCommand(program, output)

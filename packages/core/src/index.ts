@@ -30,10 +30,10 @@ export type { Policy, PolicyManager, PolicyShape } from './channel/policy/policy
 export { parseSignaturePolicy, signaturePolicyToString } from './channel/policy/policy-text.ts'
 /** Changes to a decoded channel configuration, for `channel.update`. */
 export * as configEdits from './channel/update/edit-config.ts'
-export { ChannelClient, type EventOptions } from './client/channel-client.ts'
+export { type BlockAndPrivateData, ChannelClient, type EventOptions, type PrivateDataWrite } from './client/channel-client.ts'
 export { type Checkpoint, type Checkpointer, fileCheckpointer, inMemoryCheckpointer } from './client/checkpointer.ts'
 export { Commit, type CommitStatus } from './client/commit.ts'
-export type { ChaincodeEvent, Conflict, EventPosition, GatewayConnection } from './client/connection.ts'
+export type { BlockWithWriteSets, ChaincodeEvent, Conflict, EventPosition, GatewayConnection } from './client/connection.ts'
 export { Contract, SubmittedTransaction } from './client/contract.ts'
 export {
   CommitError,
@@ -128,6 +128,7 @@ export { NodeError } from './node/errors.ts'
 export type { ParticipationInfo } from './node/orderer/participation.ts'
 export type { CommitEvent, LedgerReader } from './node/peer/ledger-reader.ts'
 export type { PeerChannelStatus } from './node/peer/peer-channel.ts'
+export type { MissingPrivateData } from './node/peer/private-data/reconciler.ts'
 export type { ServiceProgress, ServiceStatus } from './node/peer/service-plugins/service.ts'
 export { CertificateAuthority } from './pki/ca/certificate-authority.ts'
 export type { SubjectName } from './pki/ca/certificate-encoding.ts'

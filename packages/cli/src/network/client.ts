@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { type Address, loadConfigFile, validationCodeName } from '@heddle/core'
 import { formatAddress, isWildcardAddress, readTlsRoot } from '@heddle/core/host'
+import { ProposalResponse, ProposedTransaction, SignedProposal } from '@heddle/core/model'
 import {
   CommitError,
   CommitStatusError,
@@ -15,6 +16,9 @@ import {
   signers,
 } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
+import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
+
+const PROCESS_PROPOSAL = '/protos.Endorser/ProcessProposal'
 
 /** Selects the user, the peer and the channel. */
 export interface ClientOptions {
@@ -32,8 +36,8 @@ export interface NetworkClient extends Disposable {
   /** The MSP ID of the user's organization. */
   readonly mspId: string
   readonly peer: string
-  /** Makes a raw unary gRPC call to the peer. */
-  unary(path: string, message: Uint8Array, timeoutMs: number): Promise<Uint8Array>
+  /** Invokes a system chaincode on the peer itself. Its gateway might pass the proposal on to another peer. */
+  askPeer(chaincode: string, name: string, argument: string | Uint8Array): Promise<ProposalResponse['response']>
 }
 
 /**
@@ -72,10 +76,11 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     'grpc.max_receive_message_length': -1,
     'grpc.enable_channelz': 0,
   })
+  const signer = signers.newPrivateKeySigner(createPrivateKey(key))
   const gateway = connect({
     client,
     identity: { mspId: organization.mspId, credentials: certificate },
-    signer: signers.newPrivateKeySigner(createPrivateKey(key)),
+    signer,
     hash: hash.sha256,
   })
   return {
@@ -83,13 +88,22 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     channel,
     mspId: organization.mspId,
     peer,
-    unary: (path, message, timeoutMs) =>
-      new Promise((resolve, reject) => {
-        const plain = (bytes: Uint8Array): Buffer => Buffer.from(bytes)
-        client.makeUnaryRequest(path, plain, plain, message, { deadline: Date.now() + timeoutMs }, (error, answer) =>
+    async askPeer(chaincode, name, argument) {
+      const proposal = gateway
+        .getNetwork('')
+        .getContract(chaincode)
+        .newProposal(name, { arguments: [argument] })
+      const signature = await signer(proposal.getDigest())
+      const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
+      const plain = (bytes: Uint8Array): Buffer => Buffer.from(bytes)
+      const reply = await new Promise<Buffer>((resolve, reject) => {
+        const deadline = Date.now() + NODE_REQUEST_TIMEOUT_MS
+        client.makeUnaryRequest(PROCESS_PROPOSAL, plain, plain, SignedProposal.encode(signed), { deadline }, (error, answer) =>
           error === null ? resolve(answer!) : reject(error),
         )
-      }),
+      })
+      return ProposalResponse.decode(reply).response
+    },
     [Symbol.dispose]: () => {
       gateway.close()
       client.close()

@@ -1,11 +1,8 @@
-import { createPrivateKey } from 'node:crypto'
 import { request as httpsRequest } from 'node:https'
 import { type Address, type NetworkConfig, systemClock, systemRandom } from '@heddle/core'
 import { openTlsAuthority } from '@heddle/core/host'
-import { ProposalResponse, ProposedTransaction, SignedProposal } from '@heddle/core/model'
-import { signers } from '@hyperledger/fabric-gateway'
-import { JOIN_TIMEOUT_MS } from '../limits.ts'
-import { type ClientOptions, connectTo, localAddress, userOf } from './client.ts'
+import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
+import { type ClientOptions, connectTo, localAddress } from './client.ts'
 
 /** The result of joining a node to a channel. `refused` is the reason if it failed. */
 export interface JoinOutcome {
@@ -48,7 +45,7 @@ export async function joinPeers(
     for (const peer of peers)
       if (organizations.includes(organization) && config.services.some(({ name }) => name === peer)) {
         const as = { ...options, organization, peer, as: 'admin' }
-        outcomes.push(await outcomeOf(peer, () => joinPeer(config.folder!, as, genesis)))
+        outcomes.push(await outcomeOf(peer, () => joinPeer(as, genesis)))
       }
   return outcomes
 }
@@ -85,7 +82,7 @@ async function joinOrderer(
       cert: certificate,
       key: privateKey,
       agent: false,
-      signal: AbortSignal.timeout(JOIN_TIMEOUT_MS),
+      signal: AbortSignal.timeout(NODE_REQUEST_TIMEOUT_MS),
       headers: { 'content-type': encoded.headers.get('content-type')!, 'content-length': body.length },
     })
     call.on('error', reject)
@@ -101,19 +98,9 @@ async function joinOrderer(
   if (status !== 201) throw new Error(`responded with ${status}: ${text.trim()}`)
 }
 
-async function joinPeer(folder: string, options: ClientOptions & { organization: string }, genesis: Uint8Array): Promise<void> {
+async function joinPeer(options: ClientOptions, genesis: Uint8Array): Promise<void> {
   using client = await connectTo(options)
-  const { gateway } = client
-  // The client library sends proposals to the gateway, but this one is for the peer itself and must go to its endorser.
-  const proposal = gateway
-    .getNetwork('')
-    .getContract('cscc')
-    .newProposal('JoinChain', { arguments: [genesis] })
-  const { key } = await userOf(folder, 'peer', options.organization, 'admin')
-  const signature = await signers.newPrivateKeySigner(createPrivateKey(key))(proposal.getDigest())
-  const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
-  const reply = await client.unary('/protos.Endorser/ProcessProposal', SignedProposal.encode(signed), JOIN_TIMEOUT_MS)
-  const { response } = ProposalResponse.decode(reply)
+  const response = await client.askPeer('cscc', 'JoinChain', genesis)
   // The peers of an organization that rejoins still have the channel.
   const isJoined = response?.message.includes('already exists with state [ACTIVE]') === true
   if (response?.status !== OK && !isJoined) throw new Error(response?.message ?? 'empty response')

@@ -1,4 +1,6 @@
 import type { Block } from '../model/block.ts'
+import { KVRWSet } from '../model/messages/kv-rwset.ts'
+import type { BlockWriteSet } from '../ports/private-data.ts'
 import type { Checkpointer } from './checkpointer.ts'
 import type { ChaincodeEvent, EventPosition, EventsCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
@@ -17,6 +19,24 @@ export interface EventOptions {
   /** Resumes after this checkpoint. The application must advance the checkpoint after it processes each event. */
   readonly checkpoint?: Pick<Checkpointer, 'read'>
   readonly signal?: AbortSignal
+}
+
+/** A key that a transaction wrote or deleted in a private data collection. */
+export interface PrivateDataWrite {
+  /** The index of the transaction in its block. It may be invalid; see the block's validation flags. */
+  readonly txNumber: number
+  readonly chaincode: string
+  readonly collection: string
+  readonly key: string
+  /** Undefined for a delete. */
+  readonly value: Uint8Array | undefined
+}
+
+/** A block and its private data. */
+export interface BlockAndPrivateData {
+  readonly block: Block
+  /** In the order of the transactions. Expired and purged keys are left out. */
+  readonly privateData: readonly PrivateDataWrite[]
 }
 
 /** A client's view of one channel. */
@@ -61,6 +81,19 @@ export class ChannelClient {
     return this.stream(options, call, (signal) => this.context.connection.blocks(call, signal))
   }
 
+  /**
+   * Streams blocks like `blockEvents`, each with the private data that a peer of the client's organization has for it. Data that
+   * the peer obtains later is not sent afterward; read the block again for it.
+   */
+  blockAndPrivateDataEvents(options: EventOptions = {}): AsyncIterable<BlockAndPrivateData> {
+    const call = this.call(options)
+    const { connection } = this.context
+    return this.stream(options, call, async function* (signal) {
+      for await (const { block, writeSets } of connection.blocksWithWriteSets(call, signal))
+        yield { block, privateData: writeSets.flatMap(writesOf) }
+    })
+  }
+
   private call(options: EventOptions): EventsCall {
     return { channel: this.name, identity: this.context.identity.identity, ...position(options) }
   }
@@ -74,6 +107,17 @@ export class ChannelClient {
     const { endSignals } = this.context
     return new EventStream(open, signal === undefined ? endSignals : [signal, ...endSignals], startBlock === undefined)
   }
+}
+
+function writesOf({ txNumber, namespace: chaincode, collection, rwset }: BlockWriteSet): PrivateDataWrite[] {
+  // The application gets copies, because a peer in this process may still use the bytes.
+  return KVRWSet.decode(new Uint8Array(rwset)).writes.map(({ key, isDelete, value }) => ({
+    txNumber,
+    chaincode,
+    collection,
+    key,
+    value: isDelete ? undefined : value,
+  }))
 }
 
 /** @throws GatewayError GATEWAY_BAD_ARGUMENT */

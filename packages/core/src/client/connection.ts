@@ -1,6 +1,7 @@
 import type { Cancellation } from '../concurrency/cancellation.ts'
 import type { Block } from '../model/block.ts'
 import type { ChaincodeResponse } from '../ports/chaincode.ts'
+import type { BlockWriteSet } from '../ports/private-data.ts'
 
 /** A signed proposal, ready to send. */
 export interface ProposalCall {
@@ -92,8 +93,14 @@ export interface EventsCall extends EventPosition {
   readonly identity: Uint8Array
 }
 
+/** A block, with the private write sets that the peer has for it and that the caller may read. */
+export interface BlockWithWriteSets {
+  readonly block: Block
+  readonly writeSets: readonly BlockWriteSet[]
+}
+
 /**
- * The interface between a client and a network: the five calls of Fabric's gateway service, plus a block stream. An
+ * The interface between a client and a network: the five calls of Fabric's gateway service, plus block streams. An
  * implementation may call a peer in the same process or a remote one. Calls reject with EvaluateError, EndorseError,
  * SubmitError or CommitStatusError.
  */
@@ -107,4 +114,6 @@ export interface GatewayConnection {
   commitStatus(call: StatusCall, cancellation: Cancellation | undefined): Promise<CommitOutcome>
   chaincodeEvents(call: EventsCall & { readonly chaincode: string }, signal: AbortSignal): AsyncIterable<ChaincodeEvent>
   blocks(call: EventsCall, signal: AbortSignal): AsyncIterable<Block>
+  /** Only a peer of the gateway's own organization serves this stream, because others hold different collections. */
+  blocksWithWriteSets(call: EventsCall, signal: AbortSignal): AsyncIterable<BlockWithWriteSets>
 }

@@ -8,7 +8,6 @@ import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
 import { Endorser, EndorserOptionsToken } from '../flow/endorse/endorser.ts'
 import { PackageStore } from '../flow/lifecycle/packages/package-store.ts'
 import { PrivateDataExchangeToken } from '../flow/private-data/exchange.ts'
-import { LocalExchange } from '../flow/private-data/local-exchange.ts'
 import { BlockValidator } from '../flow/validate/block-validator.ts'
 import { OwnSignatures, OwnSignaturesToken } from '../flow/validate/own-signatures.ts'
 import { ChaincodeLoader } from '../node/peer/chaincode/chaincode-loader.ts'
@@ -22,6 +21,8 @@ import { LedgerReader } from '../node/peer/ledger-reader.ts'
 import { committerOptions, openLedger } from '../node/peer/open-ledger.ts'
 import { PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
 import { EndorserChannelsToken, PeerNode, PeerNodeToken } from '../node/peer/peer-node.ts'
+import { PeerExchange, type PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
+import { PrivateDataService, PrivateDataServiceToken } from '../node/peer/private-data/private-data-service.ts'
 import { coreToken } from '../ports/tokens.ts'
 import { Context } from './context.ts'
 import { BLOCK_STORE_PROVIDER, NODE_PROVIDERS } from './node.ts'
@@ -34,6 +35,8 @@ export const ChaincodeLoaderToken = coreToken<ChaincodeLoader>('ChaincodeLoader'
 export const ChaincodePreloaderToken = coreToken<ChaincodePreloader>('ChaincodePreloader')
 /** How many blocks may wait between acceptance and commit. */
 export const PendingBlocksToken = coreToken<number>('PendingBlocks')
+export const PrivateDataOptionsToken = coreToken<PrivateDataOptions>('PrivateDataOptions')
+const PeerExchangeToken = coreToken<PeerExchange>('PeerExchange')
 
 const { NodeName, ChannelName, Disk, Environment, Signer, BlockStore, StateDB, HistoryStore } = Tokens
 const { Config, Genesis, Plugins, PluginContext } = Context
@@ -107,7 +110,6 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   }),
 
   // Receive
-  useFactory(PrivateDataExchangeToken, [], { create: () => new LocalExchange() }),
   useClass(DisseminationHostToken, DisseminationHost),
 
   // Validate
@@ -140,6 +142,18 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
     create: committerOptions,
   }),
   useClass(Tokens.Committer, Committer),
+
+  // Distribute private data
+  useFactory(PeerExchangeToken, [PrivateDataOptionsToken, Signer, Environment, PeerLedgerToken], {
+    create: (options, { mspId }, environment, ledger) =>
+      PeerExchange.open({ ...options, mspId, environment, ledger, folder: `${ledgerFolder(ledger.channel)}/transient` }),
+    stop: close,
+  }),
+  useFactory(PrivateDataExchangeToken, [PeerExchangeToken], { create: (exchange) => exchange }),
+  useFactory(PrivateDataServiceToken, [PeerExchangeToken, Tokens.Committer, Environment], {
+    create: (exchange, committer, environment) => new PrivateDataService(exchange, committer, environment),
+    stop,
+  }),
 
   // Read
   useClass(Tokens.LedgerReader, LedgerReader),

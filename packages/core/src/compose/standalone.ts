@@ -1,6 +1,7 @@
 // One channel of one node without a network around it, assembled by the same providers as in a network.
 
 import { Retrier, RetrierToken } from '../concurrency/retrier.ts'
+import { DEFAULTS } from '../config/defaults.ts'
 import { type ChainSupportDeps, OrderingOptionsToken } from '../flow/order/chain-support.ts'
 import { OrderError } from '../flow/order/errors.ts'
 import { type OrderingHost, OrderingHostToken } from '../flow/order/ordering-host.ts'
@@ -8,11 +9,12 @@ import type { Block } from '../model/block.ts'
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '../node/peer/chaincode/chaincode-registry.ts'
 import { type BlockSources, BlockSourcesToken } from '../node/peer/dissemination-host.ts'
 import { type PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
+import type { PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
 import type { HistoryStore } from '../ports/history.ts'
 import type { StateDB } from '../ports/state-db.ts'
 import { Context } from './context.ts'
 import { ORDERER_CHANNEL_PROVIDERS } from './orderer.ts'
-import { PEER_CHANNEL_PROVIDERS, PendingBlocksToken } from './peer.ts'
+import { PEER_CHANNEL_PROVIDERS, PendingBlocksToken, PrivateDataOptionsToken } from './peer.ts'
 import { Scope } from './scope.ts'
 import { Tokens } from './tokens.ts'
 
@@ -26,6 +28,8 @@ export interface PeerChannelPorts extends ChannelPorts {
   readonly history: HistoryStore
   readonly sources: BlockSources
   readonly pendingBlocks: number
+  /** The peers to ask for private data. Default: none. */
+  readonly peers?: PrivateDataOptions['peers']
 }
 
 /**
@@ -49,6 +53,11 @@ export async function openPeerChannel(ports: PeerChannelPorts): Promise<PeerChan
     .set(Tokens.HistoryStore, ports.history)
     .set(BlockSourcesToken, ports.sources)
     .set(PendingBlocksToken, ports.pendingBlocks)
+    .set(PrivateDataOptionsToken, {
+      peers: ports.peers ?? (() => []),
+      timeoutMs: DEFAULTS['limits.privateDataTimeout'].value,
+      transientStoreBytes: DEFAULTS['limits.transientStoreBytes'].value,
+    })
     .set(ChaincodeRegistryToken, new ChaincodeRegistry())
   await scope.open(PEER_CHANNEL_PROVIDERS)
   return scope.get(PeerChannelToken)

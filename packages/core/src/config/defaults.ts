@@ -94,4 +94,13 @@ export const DEFAULTS = {
     reason:
       'Enough to overlap validation with signature checks; more only uses memory. Pending blocks are also limited to 16 MB.',
   },
+  'limits.privateDataTimeout': {
+    value: 5000,
+    reason:
+      "Long enough for a round trip and a sync on a busy peer. A block waits no longer than this for one member's private data.",
+  },
+  'limits.transientStoreBytes': {
+    value: 128 * 1024 * 1024,
+    reason: 'Room for 2,500 concurrent endorsements with 50 KB of private data each. It is used only while they are in flight.',
+  },
 } as const satisfies Record<string, Default>

@@ -217,6 +217,10 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
     readonly concurrentGatewayCalls?: number
     readonly concurrentDeliverStreams?: number
     readonly pendingBlocks?: number
+    /** The timeout of a push or pull of private data, in milliseconds. */
+    readonly privateDataTimeout?: number
+    /** The most private data of uncommitted transactions that a peer holds for each channel, in bytes. */
+    readonly transientStoreBytes?: number
   }
 }
 
@@ -363,6 +367,8 @@ export interface NetworkConfig {
     readonly concurrentGatewayCalls: number
     readonly concurrentDeliverStreams: number
     readonly pendingBlocks: number
+    readonly privateDataTimeout: number
+    readonly transientStoreBytes: number
   }
 }
 

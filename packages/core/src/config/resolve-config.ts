@@ -115,6 +115,8 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       concurrentGatewayCalls: definition.limits?.concurrentGatewayCalls ?? DEFAULTS['limits.concurrentGatewayCalls'].value,
       concurrentDeliverStreams: definition.limits?.concurrentDeliverStreams ?? DEFAULTS['limits.concurrentDeliverStreams'].value,
       pendingBlocks: definition.limits?.pendingBlocks ?? DEFAULTS['limits.pendingBlocks'].value,
+      privateDataTimeout: definition.limits?.privateDataTimeout ?? DEFAULTS['limits.privateDataTimeout'].value,
+      transientStoreBytes: definition.limits?.transientStoreBytes ?? DEFAULTS['limits.transientStoreBytes'].value,
     },
   }
   throwIfAny('CONFIG_INVALID', [...channels.flatMap(channelPolicyProblems), ...chaincodes.flatMap(endorsementProblems)], origin)

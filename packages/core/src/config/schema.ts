@@ -445,6 +445,14 @@ export const NETWORK_SCHEMA: Schema = {
         concurrentGatewayCalls: withDefault('limits.concurrentGatewayCalls', COUNT(1_000_000)),
         concurrentDeliverStreams: withDefault('limits.concurrentDeliverStreams', COUNT(1_000_000)),
         pendingBlocks: withDefault('limits.pendingBlocks', COUNT(1000)),
+        privateDataTimeout: withDefault('limits.privateDataTimeout', {
+          ...COUNT(600_000),
+          description: 'Timeout of a push or pull of private data in milliseconds.',
+        }),
+        transientStoreBytes: withDefault('limits.transientStoreBytes', {
+          ...COUNT(2 ** 31),
+          description: 'Maximum bytes of uncommitted private data that a peer holds for each channel.',
+        }),
       },
     },
   },

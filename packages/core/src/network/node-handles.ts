@@ -12,6 +12,7 @@ import type { ParticipationInfo } from '../node/orderer/participation.ts'
 import { Discovery } from '../node/peer/discovery/discovery.ts'
 import type { PeerChannel, PeerChannelStatus } from '../node/peer/peer-channel.ts'
 import { PeerServices } from '../node/peer/peer-services.ts'
+import type { MissingPrivateData } from '../node/peer/private-data/reconciler.ts'
 import type { ServiceStatus } from '../node/peer/service-plugins/service.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { NetworkComponents } from './open-network.ts'
@@ -91,6 +92,14 @@ export class Peer {
   /** Returns a hex hash of all chaincode data without versions, for comparing networks. It reads the whole state. */
   contentHash(channel: string): Promise<string> {
     return this.channelOf(channel).ledger.contentHash()
+  }
+
+  /**
+   * Returns the private data that the peer lacks in the collections of which its organization is a member; empty if it has all. The
+   * peer keeps asking the other members for it.
+   */
+  async missingPrivateData(channel: string): Promise<readonly MissingPrivateData[]> {
+    return this.channelOf(channel).privateData.missing()
   }
 
   /** Returns a committed block with its validation codes, or undefined if `number` is at or above the height. */

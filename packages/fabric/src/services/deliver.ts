@@ -11,8 +11,9 @@ import {
   HeaderType,
   PeerDeliverResponse,
   sha256,
+  TxPvtReadWriteSet,
 } from '@heddle/core/model'
-import type { Waiter } from '../grpc/call-limiter.ts'
+import type { BlockWriteSet, Identity } from '@heddle/core/plugin'
 import type { Method, Methods, StreamCall } from '../grpc/method.ts'
 import { MAX_CLOCK_SKEW_MS, MAX_QUEUED_SEEKS } from './limits.ts'
 
@@ -25,22 +26,26 @@ export interface DeliverOptions {
   readonly concurrency: number
 }
 
+type Encode = (block: Block, channel: string, reader: Identity) => Uint8Array | Promise<Uint8Array>
+
 type Open = (
   channel: string,
   envelope: Uint8Array,
   signal: AbortSignal,
-  read: (reader: Waiter) => void,
+  read: (reader: Identity) => void,
 ) => AsyncGenerator<Block, void, undefined>
 
-/** Returns the protos.Deliver service of a peer, which serves full and filtered blocks. */
+/** Returns the protos.Deliver service of a peer, which serves full blocks, filtered blocks, and blocks with private data. */
 export function peerDeliverService(peer: PeerServices, options: DeliverOptions): Methods {
   const status = (code: number): Uint8Array => PeerDeliverResponse.encode({ status: code })
-  const deliver = (resource: 'event/Block' | 'event/FilteredBlock', encode: (block: Block) => Uint8Array): Method =>
+  const deliver = (resource: 'event/Block' | 'event/FilteredBlock', encode: Encode): Method =>
     method((channel, envelope, signal, read) => peer.deliver(resource, channel, envelope, signal, read), encode, status, options)
   return {
     '/protos.Deliver/Deliver': deliver('event/Block', blockResponse),
     '/protos.Deliver/DeliverFiltered': deliver('event/FilteredBlock', filteredResponse),
-    '/protos.Deliver/DeliverWithPrivateData': deliver('event/Block', privateResponse),
+    '/protos.Deliver/DeliverWithPrivateData': deliver('event/Block', async (block, channel, reader) =>
+      privateResponse(block, await peer.privateData(channel, block.number, reader)),
+    ),
   }
 }
 
@@ -51,12 +56,7 @@ export function ordererDeliverService(orderer: OrdererServices, options: Deliver
   return { '/orderer.AtomicBroadcast/Deliver': method(open, blockResponse, status, options) }
 }
 
-function method(
-  open: Open,
-  encode: (block: Block) => Uint8Array,
-  status: (code: number) => Uint8Array,
-  options: DeliverOptions,
-): Method {
+function method(open: Open, encode: Encode, status: (code: number) => Uint8Array, options: DeliverOptions): Method {
   return {
     kind: 'stream',
     concurrency: options.concurrency,
@@ -72,7 +72,7 @@ class DeliverStream {
   private readonly call: StreamCall
   private readonly kind: {
     readonly open: Open
-    readonly encode: (block: Block) => Uint8Array
+    readonly encode: Encode
     readonly status: (code: number) => Uint8Array
     readonly options: DeliverOptions
   }
@@ -127,9 +127,14 @@ class DeliverStream {
       if (error instanceof DecodeError || error instanceof BadSeek) return FabricStatus.BAD_REQUEST
       throw error
     }
+    let reader: Identity | undefined
+    const onAuthorized = (identity: Identity): void => {
+      reader = identity
+      call.markWaiting(identity)
+    }
     try {
-      for await (const block of kind.open(channel, envelope, signal, (reader) => call.markWaiting(reader))) {
-        if (!call.send(kind.encode(block))) await call.drained()
+      for await (const block of kind.open(channel, envelope, signal, onAuthorized)) {
+        if (!call.send(await kind.encode(block, channel, reader!))) await call.drained()
         if (signal.aborted) break
       }
       return FabricStatus.SUCCESS
@@ -179,9 +184,21 @@ function encodeBlockResponse(block: Block): Uint8Array {
   return field(2, block.encode())
 }
 
-/** Encodes BlockAndPrivateData with no private data, because no transaction can write any. */
-function privateResponse(block: Block): Uint8Array {
-  return field(4, field(1, block.encode()))
+/** Encodes a response with a protos.BlockAndPrivateData: the block, and a map from transaction number to rwset.TxPvtReadWriteSet. */
+function privateResponse(block: Block, writeSets: readonly BlockWriteSet[]): Uint8Array {
+  const entries = [...Map.groupBy(writeSets, ({ txNumber }) => txNumber)].map(([txNumber, ofTransaction]) => {
+    const nsPvtRwset = [...Map.groupBy(ofTransaction, ({ namespace }) => namespace)].map(([namespace, sets]) => ({
+      namespace,
+      collectionPvtRwset: sets.map(({ collection, rwset }) => ({ collectionName: collection, rwset })),
+    }))
+    const key = Uint8Array.of(1 << 3, ...varint(txNumber))
+    return field(2, Buffer.concat([key, field(2, TxPvtReadWriteSet.encode({ nsPvtRwset }))]))
+  })
+  return field(4, Buffer.concat([field(1, block.encode()), ...entries]))
+}
+
+function varint(value: number): number[] {
+  return value > 0x7f ? [(value & 0x7f) | 0x80, ...varint(value >>> 7)] : [value]
 }
 
 /**
@@ -189,10 +206,7 @@ function privateResponse(block: Block): Uint8Array {
  * block in field 2.
  */
 function field(number: number, message: Uint8Array): Uint8Array {
-  const head: number[] = [(number << 3) | 2]
-  let length = message.length
-  for (; length > 0x7f; length >>>= 7) head.push((length & 0x7f) | 0x80)
-  head.push(length)
+  const head = [(number << 3) | 2, ...varint(message.length)]
   const bytes = new Uint8Array(head.length + message.length)
   bytes.set(head)
   bytes.set(message, head.length)

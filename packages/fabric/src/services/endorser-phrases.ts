@@ -14,7 +14,7 @@ export function isRejection({ code = '' }: Failure): boolean {
 
 /** Returns whether the peer accepted the proposal, but could not run the chaincode or distribute its private data. */
 export function isSimulationFailure({ code = '' }: Failure): boolean {
-  return /^(CHAINCODE|PRIVATE_DATA)_/.test(code)
+  return /^(CHAINCODE|PRIVATE_DATA|TRANSIENT_STORE)_/.test(code)
 }
 
 /** Returns whether the peer does not run the chaincode. Fabric's gateway learns that from discovery, and never calls such a peer. */

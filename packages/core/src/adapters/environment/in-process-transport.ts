@@ -42,6 +42,11 @@ export class InProcessHub {
     return new InProcessTransport(this, self, metrics, services)
   }
 
+  /** Makes a running node present another identity from now on, after its certificate was renewed. */
+  rotate({ name, identity }: RemoteNode): void {
+    this.#nodes.get(name)?.rotate({ name, identity })
+  }
+
   /** Partitions two nodes, for tests. Messages are lost, requests fail and streams end. */
   cut(a: string, b: string): void {
     this.#partitions.add(linkKey(a, b))
@@ -79,7 +84,7 @@ export class InProcessHub {
 class InProcessTransport implements Transport {
   readonly self: string
   readonly #hub: InProcessHub
-  readonly #identity: RemoteNode
+  #identity: RemoteNode
   readonly #dropped: Counter
   readonly #services: Services
   /** The queued one-way messages, by sender. */
@@ -172,6 +177,10 @@ class InProcessTransport implements Transport {
 
   withdraw(service: string, channel: string): void {
     this.#services.withdraw(service, channel)
+  }
+
+  rotate(identity: RemoteNode): void {
+    this.#identity = identity
   }
 
   /** Fails everything that is in flight with another node. */

@@ -89,6 +89,7 @@ export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends
     this.credentials = member
     this.rotateSigner?.(member)
     this.deps.scope.get(Context.Resources).wire?.rotate(member)
+    this.deps.scope.get(Context.Hub).rotate(member)
   }
 
   /** Prevents any further start. The node is no longer part of the network, which would therefore not stop it. */

@@ -2,6 +2,7 @@ import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import type { GatewayConnection } from '../../client/connection.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
+import type { NetworkConfig } from '../../config/definition.ts'
 import { peerAddress } from '../../config/node-address.ts'
 import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '../../flow/order/furthest-peer.ts'
 import type { Block } from '../../model/block.ts'
@@ -14,6 +15,7 @@ import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
 import { PeerAdministrationToken } from '../../node/peer/endorser-options.ts'
 import { type PeerChannel, PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { type PeerNode, PeerNodeToken } from '../../node/peer/peer-node.ts'
+import type { PeerName } from '../../node/peer/private-data/remote-peers.ts'
 import type { PublicEndpoint } from '../../node/peer-state.ts'
 import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-transport.ts'
 import { serveGateway, withdrawGateway } from '../../node/rpc/gateway-over-transport.ts'
@@ -31,6 +33,7 @@ import {
   PEER_CHANNEL_PROVIDERS,
   PEER_PROVIDERS,
   PendingBlocksToken,
+  PrivateDataOptionsToken,
 } from '../peer.ts'
 import { pluginStep } from '../plugins/plugin-step.ts'
 import type { Scope } from '../scope.ts'
@@ -171,6 +174,8 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       directory: deps.listeners,
       isNodeAddress: ({ host, port }) => peerAddresses.some((each) => each.host === host && each.port === port),
     })
+    const { privateDataTimeout: timeoutMs, transientStoreBytes } = config.limits
+    scope.set(PrivateDataOptionsToken, { timeoutMs, transientStoreBytes, peers: this.knownPeers(config, name) })
     await this.openChannelScope(scope, name, PEER_CHANNEL_PROVIDERS)
     const channel = scope.get(PeerChannelToken)
     const { committer, ledger } = channel
@@ -180,6 +185,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     wire?.configured(this.name, name, committer.config.membership)
     committer.onConfig(({ membership }) => wire?.configured(this.name, name, membership))
     scope.assertOpen()
+    channel.privateData.start()
     await disseminationStep(scope, () => node.join(channel))
     serveEndorser(transport, name, node)
     serveGateway(transport, name, deps.gatewayOf(this))
@@ -191,6 +197,18 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       withdrawEndorser(transport, name)
       withdrawGateway(transport, name)
     })
+  }
+
+  /** Returns a function that lists the configured peers, which may join a channel at any time, and those added to the channel since. */
+  private knownPeers(config: NetworkConfig, channel: string): () => readonly PeerName[] {
+    const { channels, organizations } = this.deps
+    const configured = config.organizations.flatMap(({ mspId, peers }) => peers.map((node) => ({ node, mspId })))
+    const names = new Set(configured.map(({ node }) => node))
+    const added = (node: string): PeerName[] =>
+      names.has(node)
+        ? []
+        : [...organizations.values()].filter((each) => each.find(node) !== undefined).map(({ mspId }) => ({ node, mspId }))
+    return () => configured.concat([...(channels.get(channel)?.peers ?? [])].flatMap(added))
   }
 
   /**

@@ -57,6 +57,8 @@ export interface EndorserChannel {
   readonly blocks?: EndorserBlocks | undefined
   /** Maps an error before the client receives it, because a lagging peer may reject a proposal that it would accept later. */
   readonly mapError?: ((cause: unknown) => unknown) | undefined
+  /** Returns the report of the private data that the peer lacks, which must be serializable as JSON. */
+  readonly missingPrivateData?: (() => Promise<readonly object[]>) | undefined
   /** Returns the number of the last config block. */
   readonly lastConfigBlock?: (() => Awaitable<number>) | undefined
 }

@@ -12,6 +12,7 @@ import { type Committer, CommitterToken } from './committer.ts'
 import { type DisseminationHost, DisseminationHostToken } from './dissemination-host.ts'
 import { type LedgerReader, LedgerReaderToken } from './ledger-reader.ts'
 import { OrdererHeightTracker } from './orderer-height-tracker.ts'
+import { type PrivateDataService, PrivateDataServiceToken } from './private-data/private-data-service.ts'
 
 /** Errors that a block the peer has not committed yet may resolve. */
 const MAY_BE_STALE: ReadonlySet<string> = new Set(['CHAINCODE_NOT_DEFINED', 'CHAINCODE_NOT_APPROVED', 'CHAINCODE_NOT_INSTALLED'])
@@ -49,6 +50,7 @@ export class PeerChannel {
     @inject(PortTokens.BlockStore) private readonly blockStore: BlockStore,
     @inject(ChaincodeRegistryToken) private readonly chaincodes: ChaincodeRegistry,
     @inject(PrivateDataExchangeToken) private readonly exchange: PrivateDataExchange,
+    @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
   ) {
     this.channel = host.channel
     this.node = host.node
@@ -142,6 +144,7 @@ export class PeerChannel {
         byHash: (hash) => blockStore.byHash(hash),
         transaction: (txId) => blockStore.transaction(txId),
       },
+      missingPrivateData: () => this.privateData.missing(),
       lastConfigBlock: () => committer.configBlock,
       mapError: (cause) => this.retryableIfBehind(cause),
     }

@@ -5,6 +5,7 @@ import { OrderError } from '../../flow/order/errors.ts'
 import type { Block } from '../../model/block.ts'
 import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
 import type { Identity, IdentityProvider, SignedData } from '../../ports/identity.ts'
+import type { BlockWriteSet } from '../../ports/private-data.ts'
 import { notRunning, unknownChannel } from '../errors.ts'
 import type { PublicEndpoint } from '../peer-state.ts'
 import type { Discovery } from './discovery/discovery.ts'
@@ -105,6 +106,16 @@ export class PeerServices {
       authorize: (config, identity) => checkAccess(resource, config, identity),
     })
     return retryableUntilMember(found, service.forClient(envelope, signal, onAuthorized))
+  }
+
+  /**
+   * Returns the private write sets of a committed block that a reader may see, for DeliverWithPrivateData.
+   *
+   * @param reader the identity that `deliver` authorized
+   * @throws NodeError NODE_STOPPED, NODE_UNKNOWN_CHANNEL
+   */
+  async privateData(channel: string, blockNumber: number, reader: Identity): Promise<readonly BlockWriteSet[]> {
+    return this.channelOf(channel).privateData.readable(blockNumber, reader.bytes)
   }
 
   private running(): PeerNode {

@@ -1,8 +1,28 @@
+import { bytes, embed, repeated, string, uint32 } from '../../model/protobuf/field.ts'
+import { message } from '../../model/protobuf/message.ts'
 import { NodeError } from '../errors.ts'
 import { MAX_BINARY_PARTS, MAX_FIELDS_BYTES, MAX_LIST_ITEMS } from './limits.ts'
 
 /** The call types of the gateway service. The type is the first byte of a message. */
-export const GatewayCall = { EVALUATE: 0, ENDORSE: 1, SUBMIT: 2, COMMIT_STATUS: 3, EVENTS: 4, BLOCKS: 5 } as const
+export const GatewayCall = {
+  EVALUATE: 0,
+  ENDORSE: 1,
+  SUBMIT: 2,
+  COMMIT_STATUS: 3,
+  EVENTS: 4,
+  BLOCKS: 5,
+  PRIVATE_BLOCKS: 6,
+} as const
+
+const WriteSet = message('heddle.BlockWriteSet', {
+  txNumber: uint32(1),
+  namespace: string(2),
+  collection: string(3),
+  rwset: bytes(4),
+})
+
+/** An item of the PRIVATE_BLOCKS stream. */
+export const PrivateBlock = message('heddle.PrivateBlock', { block: bytes(1), writeSets: repeated(embed(2, WriteSet)) })
 
 /** A decoded gateway message: the call type, JSON fields and binary parts. */
 export interface GatewayMessage {

@@ -9,6 +9,7 @@ import {
   GatewayCall,
   type GatewayMessage,
   numberField,
+  PrivateBlock,
   textField,
   textsField,
 } from './gateway-codec.ts'
@@ -75,6 +76,11 @@ async function* stream(
   const position = { channel, identity: from.identity, startBlock }
   if (call === GatewayCall.BLOCKS) {
     for await (const block of gateway.blocks(position, signal)) yield block.encode()
+    return
+  }
+  if (call === GatewayCall.PRIVATE_BLOCKS) {
+    for await (const { block, writeSets } of gateway.blocksWithWriteSets(position, signal))
+      yield PrivateBlock.encode({ block: block.encode(), writeSets })
     return
   }
   if (call !== GatewayCall.EVENTS) throw unknownCall(call)

@@ -1,4 +1,5 @@
 import type {
+  BlockWithWriteSets,
   ChaincodeEvent,
   CommitOutcome,
   EventsCall,
@@ -35,6 +36,7 @@ import {
   encodeGatewayMessage,
   GatewayCall,
   type GatewayMessage,
+  PrivateBlock,
   textField,
   textsField,
 } from './gateway-codec.ts'
@@ -166,6 +168,20 @@ export class RemoteGateway implements GatewayConnection {
     }
   }
 
+  async *blocksWithWriteSets(
+    { channel, startBlock }: EventsCall,
+    signal: AbortSignal,
+  ): AsyncGenerator<BlockWithWriteSets, void, undefined> {
+    let next = startBlock
+    const request = () => encodeGatewayMessage(GatewayCall.PRIVATE_BLOCKS, { startBlock: next })
+    for await (const item of this.read(channel, request, () => next, signal, this.deps.mspId)) {
+      const { block: bytes, writeSets } = PrivateBlock.decode(item)
+      const block = Block.decode(bytes)
+      next = block.number + 1
+      yield { block, writeSets }
+    }
+  }
+
   /** Returns the peers that may see a proposal. With transient data, these belong to the client's organization or to one that it names. */
   private trustedPeers(call: ProposalCall, step: 'evaluate' | 'endorse'): readonly GatewayPeer[] {
     const { channel, transactionId, proposalBytes, organizations } = call
@@ -230,6 +246,7 @@ export class RemoteGateway implements GatewayConnection {
     request: () => Uint8Array,
     position: () => number | undefined,
     signal: AbortSignal,
+    onlyMspId?: string,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     this.checkChannel(channel)
     const transport = await this.deps.transport()
@@ -237,10 +254,15 @@ export class RemoteGateway implements GatewayConnection {
     // Each peer may fail once between consecutive items.
     const failed = new Set<string>()
     while (!signal.aborted) {
-      const peer = this.peers(channel).find(({ node }) => !failed.has(node))
+      const peer = this.peers(channel).find(({ node, mspId }) => !failed.has(node) && mspId === (onlyMspId ?? mspId))
       if (peer === undefined) {
         const data = { channel, nextBlock: position() }
-        throw new EventsError('EVENTS_UNAVAILABLE', `no peer of channel ${channel} is available`, data, { cause })
+        throw new EventsError(
+          'EVENTS_UNAVAILABLE',
+          `no peer of ${onlyMspId === undefined ? '' : `${onlyMspId} on `}channel ${channel} is available`,
+          data,
+          { cause },
+        )
       }
       try {
         for await (const item of transport.stream({ to: peer.node, service: GATEWAY, channel }, request(), signal)) {

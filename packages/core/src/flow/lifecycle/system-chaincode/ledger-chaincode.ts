@@ -9,7 +9,10 @@ import { failure, type SystemChaincode, type SystemInvocation, success } from '.
 const NONE = new Uint8Array(0)
 const NUMBER = /^\d{1,20}$/
 
-type Query = (blocks: EndorserBlocks, argument: Uint8Array) => Promise<Uint8Array | undefined>
+/** Heddle's addition to Fabric's functions. It returns JSON, and has the ACL of GetChainInfo. */
+const MISSING_PRIVATE_DATA = 'GetMissingPrivateData'
+
+type Query = (blocks: EndorserBlocks, argument: Uint8Array, channel: EndorserChannel) => Promise<Uint8Array | undefined>
 
 const QUERIES: ReadonlyMap<string, Query> = new Map<string, Query>([
   ['GetChainInfo', (blocks) => chainInfo(blocks)],
@@ -17,6 +20,10 @@ const QUERIES: ReadonlyMap<string, Query> = new Map<string, Query>([
   ['GetBlockByHash', async (blocks, hash) => (await blocks.byHash(hash))?.encode()],
   ['GetBlockByTxID', async (blocks, txId) => (await byTransaction(blocks, txId))?.block.encode()],
   ['GetTransactionByID', (blocks, txId) => processedTransaction(blocks, txId)],
+  [
+    MISSING_PRIVATE_DATA,
+    async (_blocks, _argument, channel) => Buffer.from(JSON.stringify((await channel.missingPrivateData?.()) ?? [])),
+  ],
 ])
 
 /** Fabric's `qscc`, which returns blocks and transactions to the readers of a channel. It uses no simulator. */
@@ -36,18 +43,19 @@ export class LedgerChaincode implements SystemChaincode {
     if (!isOuter) return failure(500, 'Rejecting invoke of QSCC from another chaincode because of potential for deadlocks')
     const query = QUERIES.get(name)
     if (query === undefined) return failure(500, `Requested function ${name.slice(0, 100)} not found.`)
-    if (name !== 'GetChainInfo' && args.length < 3) return failure(500, `missing 3rd argument for ${name}`)
+    const resource = name === MISSING_PRIVATE_DATA ? 'GetChainInfo' : name
+    if (resource !== 'GetChainInfo' && args.length < 3) return failure(500, `missing 3rd argument for ${name}`)
     const channel = this.channel(channelId)
     if (channel?.blocks === undefined) return failure(500, `Invalid chain ID, ${channelId.slice(0, 250)}`)
     try {
       // Check access on the queried channel, not the proposal's; Fabric's CLI names no channel in the proposal.
-      checkAccess(`qscc/${name}`, channelId)
+      checkAccess(`qscc/${resource}`, channelId)
     } catch (error) {
       if (!(error instanceof EndorserError)) throw error
       return failure(500, `access denied for [${name}][${channelId}]: [${error.message}]`)
     }
     const argument = args[2] ?? NONE
-    const found = await query(channel.blocks, argument)
+    const found = await query(channel.blocks, argument, channel)
     return found === undefined ? failure(500, missing(name, argument)) : success(found)
   }
 }

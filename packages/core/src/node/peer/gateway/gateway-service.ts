@@ -1,4 +1,5 @@
 import type {
+  BlockWithWriteSets,
   ChaincodeEvent,
   CommitOutcome,
   Conflict,
@@ -170,7 +171,7 @@ export class GatewayService implements GatewayConnection {
     signal: AbortSignal,
   ): AsyncGenerator<ChaincodeEvent, void, undefined> {
     const { chaincode, startBlock, afterTransactionId } = call
-    for await (const block of this.read('gateway/ChaincodeEvents', call, signal)) {
+    for await (const block of this.read('gateway/ChaincodeEvents', call, signal, (block) => block)) {
       const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
       const resumes = afterTransactionId !== undefined && block.number === startBlock
       for (let i = resumes ? indexAfter(block, flags, afterTransactionId) : 0; i < block.data.length; i++) {
@@ -186,10 +187,25 @@ export class GatewayService implements GatewayConnection {
   }
 
   blocks(call: EventsCall, signal: AbortSignal): AsyncGenerator<Block, void, undefined> {
-    return this.read('event/Block', call, signal)
+    return this.read('event/Block', call, signal, (block) => block)
   }
 
-  private async *read(resource: Readable, call: EventsCall, signal: AbortSignal): AsyncGenerator<Block, void, undefined> {
+  blocksWithWriteSets(call: EventsCall, signal: AbortSignal): AsyncGenerator<BlockWithWriteSets, void, undefined> {
+    const withWriteSets = async (block: Block, { privateData }: PeerChannel): Promise<BlockWithWriteSets> => ({
+      block,
+      writeSets: await privateData.readable(block.number, call.identity),
+    })
+    return this.read('event/Block', call, signal, withWriteSets, this.nodes.mspId)
+  }
+
+  /** @param onlyMspId restricts the failover to the peers of one organization */
+  private async *read<T>(
+    resource: Readable,
+    call: EventsCall,
+    signal: AbortSignal,
+    itemOf: (block: Block, peer: PeerChannel) => T | Promise<T>,
+    onlyMspId?: string,
+  ): AsyncGenerator<T, void, undefined> {
     const { channel, identity } = call
     const refused = (message: string, cause: unknown) => new EventsError('EVENTS_REFUSED', message, { channel }, { cause })
     let next = call.startBlock
@@ -204,6 +220,11 @@ export class GatewayService implements GatewayConnection {
       const peer = this.peer(channel)
       if (peer === undefined)
         throw new EventsError('EVENTS_UNAVAILABLE', ...this.noPeerError(channel, { channel, nextBlock: next }))
+      if (peer.mspId !== (onlyMspId ?? peer.mspId))
+        throw new EventsError('EVENTS_UNAVAILABLE', `no peer of ${onlyMspId} is running on channel ${channel}`, {
+          channel,
+          nextBlock: next,
+        })
       this.admit(resource, peer, identity, refused)
       // Start at the next block to be ordered, and skip blocks that the peer is still catching up on.
       next ??= peer.catchUpTarget ?? peer.committed
@@ -212,8 +233,9 @@ export class GatewayService implements GatewayConnection {
           checkGeneration()
           // Check again for each block, because a config update can revoke access.
           this.admit(resource, peer, identity, refused)
+          const item = await itemOf(block, peer)
           next = block.number + 1
-          yield block
+          yield item
         }
       } catch (error) {
         // If the peer halted, fail over to another one.

@@ -86,6 +86,10 @@ export class RetryingGateway implements GatewayConnection {
   blocks(call: EventsCall, signal: AbortSignal) {
     return this.connection.blocks(call, signal)
   }
+
+  blocksWithWriteSets(call: EventsCall, signal: AbortSignal) {
+    return this.connection.blocksWithWriteSets(call, signal)
+  }
 }
 
 function isRestarting(error: unknown): boolean {

@@ -1,0 +1,29 @@
+import { errorFamily } from '../../../model/errors.ts'
+
+/** Errors in distributing private data between peers. */
+export class PrivateDataError extends errorFamily('PrivateDataError', {
+  PRIVATE_DATA_NOT_DISTRIBUTED: {
+    duty: 'retry',
+    meaning:
+      "Fewer peers than the collection's `requiredPeerCount` stored the private data, so the proposal was not endorsed. Start the members' peers, or lower the count.",
+  },
+  PRIVATE_DATA_PEER_REFUSED: {
+    duty: 'tell-operator',
+    meaning:
+      'A request for private data was refused: the caller is not a peer of the channel, or its certificate is revoked or expired.',
+  },
+  PRIVATE_DATA_PEER_BUSY: { duty: 'retry', meaning: 'Too many requests for private data are in flight between two peers.' },
+  PRIVATE_DATA_TIMEOUT: {
+    duty: 'retry',
+    meaning: 'A peer did not answer a request for private data within `limits.privateDataTimeout`.',
+  },
+  TRANSIENT_STORE_FULL: {
+    duty: 'retry',
+    meaning:
+      'The peer holds too much private data of transactions that were endorsed and not ordered yet. Submit them, wait a minute, or raise `limits.transientStoreBytes`.',
+  },
+  TRANSIENT_STORE_FORMAT_UNKNOWN: {
+    duty: 'tell-operator',
+    meaning: 'A file of the transient store has an unknown format. Use the version that wrote it.',
+  },
+}) {}

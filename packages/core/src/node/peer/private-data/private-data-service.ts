@@ -1,0 +1,77 @@
+import { LEGACY_LIFECYCLE_NAMESPACE } from '../../../flow/lifecycle/definitions.ts'
+import { isCollectionMember } from '../../../flow/private-data/collections.ts'
+import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
+import type { Block } from '../../../model/block.ts'
+import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
+import type { Environment } from '../../../ports/environment.ts'
+import type { BlockWriteSet } from '../../../ports/private-data.ts'
+import { coreToken } from '../../../ports/tokens.ts'
+import type { Committer } from '../committer.ts'
+import type { PeerExchange } from './peer-exchange.ts'
+import { type MissingPrivateData, Reconciler } from './reconciler.ts'
+import { PrivateDataServer } from './server.ts'
+
+export const PrivateDataServiceToken = coreToken<PrivateDataService>('PrivateDataService')
+
+/** The side of private data distribution that follows a channel's commits: it serves peers and readers, cleans up and reconciles. */
+export class PrivateDataService {
+  private readonly server: PrivateDataServer
+  private readonly reconciler: Reconciler
+
+  constructor(
+    private readonly exchange: PeerExchange,
+    private readonly committer: Committer,
+    environment: Environment,
+  ) {
+    this.server = new PrivateDataServer(exchange, committer, environment)
+    this.reconciler = new Reconciler(exchange, environment.clock)
+    committer.onCommit((block, validated) => this.committed(block, validated))
+  }
+
+  /** Starts to serve and ask other peers. The transport must know the channel's members by now. */
+  start(): void {
+    this.server.start()
+    this.reconciler.request()
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.server.stop(), this.reconciler.stop()])
+  }
+
+  /** Returns the gaps in the collections of which the peer's organization is a member. */
+  missing(): Promise<MissingPrivateData[]> {
+    return this.reconciler.missing()
+  }
+
+  /**
+   * Returns the write sets of a committed block that a reader of the channel may see. As in Fabric (core/peer/deliverevents.go),
+   * only `memberOnlyRead` hides any, by the definition that preceded the block.
+   *
+   * @param reader a serialized identity that is valid under the current config
+   */
+  async readable(blockNumber: number, reader: Uint8Array): Promise<BlockWriteSet[]> {
+    const { ledger } = this.exchange
+    const { membership } = this.committer.config
+    const identity = membership.identity(reader)
+    const isReadable = async ({ namespace, collection }: BlockWriteSet): Promise<boolean> => {
+      const definition = await this.exchange.collections.get({ namespace, collection })
+      return definition !== undefined && (!definition.memberOnlyRead || isCollectionMember(definition, identity, membership))
+    }
+    const decisions = new Map<string, boolean>()
+    const sets: BlockWriteSet[] = []
+    for (const set of await ledger.privateData.get(blockNumber)) {
+      const name = `${set.namespace}\u0000${set.collection}`
+      if (!decisions.has(name)) decisions.set(name, await isReadable(set))
+      if (decisions.get(name) === true) sets.push(set)
+    }
+    return sets.sort((a, b) => a.txNumber - b.txNumber)
+  }
+
+  private committed(block: Block, validated: ValidatedBlock): void {
+    const { exchange } = this
+    const changesDefinitions = [LIFECYCLE_NAMESPACE, LEGACY_LIFECYCLE_NAMESPACE].some((name) => validated.updates.touches(name))
+    if (changesDefinitions) exchange.collections.clear()
+    exchange.committed(block, validated)
+    if (changesDefinitions || exchange.lastIncompleteBlock === block.number) this.reconciler.request()
+  }
+}

@@ -1,0 +1,97 @@
+import type { Collection } from '../../../flow/private-data/collections.ts'
+import { messageOf } from '../../../model/errors.ts'
+import { PrivateDataError } from './errors.ts'
+import { MAX_BATCH_SETS, MAX_QUEUED_OFFERS } from './limits.ts'
+import { type ReferenceInput, Status } from './protocol.ts'
+import type { RemotePeers } from './remote-peers.ts'
+import type { WriteSetId } from './transient-store.ts'
+
+interface Offer {
+  readonly reference: ReferenceInput
+  /** Receives undefined if the peer stored the write set, and otherwise the reason why it did not. */
+  readonly done: (failure: string | undefined) => void
+}
+
+const FAILURES: Readonly<Record<number, string>> = {
+  [Status.NOT_A_MEMBER]: 'it is not a member of the collection in its copy of the ledger',
+  [Status.STORE_FULL]: 'its transient store is full',
+}
+
+/** Pushes write sets to members of their collections. Each peer has one request in flight, and the offers behind it form the next. */
+export class Pusher {
+  /** The waiting offers of each peer that has a request in flight. */
+  private readonly queues = new Map<string, Offer[]>()
+
+  constructor(
+    private readonly channel: string,
+    private readonly peers: RemotePeers,
+  ) {}
+
+  /**
+   * Offers a write set of the transient store to `maxPeerCount` members, replacing each that fails with another. Resolves as soon as
+   * `requiredPeerCount` of them have it on disk; the other offers continue in the background.
+   *
+   * @throws PrivateDataError PRIVATE_DATA_NOT_DISTRIBUTED
+   */
+  push(reference: WriteSetId & { readonly creator: string }, collection: Collection): Promise<void> {
+    const { requiredPeerCount: required, maxPeerCount } = collection
+    const candidates = maxPeerCount === 0 ? [] : this.peers.of(collection.members)
+    return new Promise((resolve, reject) => {
+      const failures: string[] = []
+      let stored = 0
+      let next = 0
+      const fail = (reason: string): void => reject(this.notDistributed(reference, reason, required, stored))
+      const offerNext = (): void => {
+        const node = candidates[next++]
+        if (node !== undefined) this.enqueue(node, { reference, done: (failure) => answered(node, failure) })
+      }
+      const answered = (node: string, failure: string | undefined): void => {
+        if (failure === undefined) {
+          if (++stored === required) resolve()
+          return
+        }
+        failures.push(`${node}: ${failure}`)
+        if (candidates.length - failures.length >= required) offerNext()
+        else fail(`fewer than ${required} other peers stored it (${failures.join('; ')})`)
+      }
+      // Fabric's wording, which clients look for.
+      if (candidates.length < required)
+        return fail(`required to disseminate to at least ${required} peers, but know of only ${candidates.length} eligible peers`)
+      if (required === 0) resolve()
+      for (let count = Math.min(maxPeerCount, candidates.length); count > 0; count--) offerNext()
+    })
+  }
+
+  private enqueue(node: string, offer: Offer): void {
+    const queue = this.queues.get(node)
+    if (queue === undefined) void this.drain(node, [offer])
+    else if (queue.length < MAX_QUEUED_OFFERS) queue.push(offer)
+    else offer.done('too many write sets are waiting for it')
+  }
+
+  private async drain(node: string, queue: Offer[]): Promise<void> {
+    this.queues.set(node, queue)
+    while (queue.length > 0) {
+      const batch = queue.splice(0, MAX_BATCH_SETS)
+      try {
+        const answers = await this.peers.offer(
+          node,
+          batch.map(({ reference }) => reference),
+        )
+        for (const [index, { done }] of batch.entries()) {
+          const status = answers[index]?.status ?? Status.MISSING
+          done(status === Status.OK ? undefined : (FAILURES[status] ?? 'it could not fetch the write set'))
+        }
+      } catch (error) {
+        // The waiting offers would each sit through the same timeout.
+        for (const { done } of [...batch, ...queue.splice(0)]) done(messageOf(error))
+      }
+    }
+    this.queues.delete(node)
+  }
+
+  private notDistributed({ txId, namespace, collection }: WriteSetId, reason: string, required: number, stored: number): Error {
+    const message = `failed to distribute private collection, txID ${txId}, channel ${this.channel}: collection ${collection} of chaincode ${namespace}: ${reason}`
+    return new PrivateDataError('PRIVATE_DATA_NOT_DISTRIBUTED', message, { txId, namespace, collection, required, stored })
+  }
+}

@@ -1,0 +1,212 @@
+import { sleep } from '../../../concurrency/sleep.ts'
+import { type Collection, isCollectionMember } from '../../../flow/private-data/collections.ts'
+import { HeddleError, isVerdict } from '../../../model/errors.ts'
+import { MSPRoleType, rolePrincipal } from '../../../model/messages/msp-principal.ts'
+import { decoded } from '../../../model/protobuf/errors.ts'
+import { defaultDecodeLimits } from '../../../model/protobuf/limits.ts'
+import { sha256 } from '../../../model/sha256.ts'
+import type { Environment } from '../../../ports/environment.ts'
+import type { Identity } from '../../../ports/identity.ts'
+import type { BlockWriteSet } from '../../../ports/private-data.ts'
+import type { RemoteNode } from '../../../ports/transport.ts'
+import { NodeError } from '../../errors.ts'
+import { channelMember } from '../channel-member.ts'
+import type { Committer } from '../committer.ts'
+import { PrivateDataError } from './errors.ts'
+import { MAX_BATCH_SETS, MAX_NAME_LENGTH, MAX_REQUESTS_PER_PEER, MAX_RESPONSE_BYTES } from './limits.ts'
+import type { PeerExchange } from './peer-exchange.ts'
+import { type Answer, type AnswerInput, OFFER, PULL, type Reference, Request, Response, Status } from './protocol.ts'
+
+const REQUEST_LIMITS = { ...defaultDecodeLimits, maxElements: MAX_BATCH_SETS }
+
+/** An authenticated request. */
+interface Call extends Request {
+  readonly from: RemoteNode
+  readonly signal: AbortSignal
+}
+
+/** Answers the offers and pulls of other peers. Every request is checked against the current channel config and collection definitions. */
+export class PrivateDataServer {
+  /** The number of requests in flight, by caller. */
+  private readonly callers = new Map<string, number>()
+  private readonly running = new Set<Promise<unknown>>()
+  private readonly stopping = new AbortController()
+
+  constructor(
+    private readonly exchange: PeerExchange,
+    private readonly committer: Pick<Committer, 'config' | 'committed' | 'reach'>,
+    private readonly environment: Pick<Environment, 'clock' | 'transport'>,
+  ) {}
+
+  start(): void {
+    const { transport } = this.environment
+    const { channel } = this.exchange.ledger
+    transport.onRequest(OFFER, channel, (from, bytes, signal) => this.serve(from, bytes, signal, (call) => this.accept(call)))
+    transport.onRequest(PULL, channel, (from, bytes, signal) => this.serve(from, bytes, signal, (call) => this.supply(call)))
+  }
+
+  /** Resolves when no request uses the stores anymore. */
+  async stop(): Promise<void> {
+    for (const service of [OFFER, PULL]) this.environment.transport.withdraw(service, this.exchange.ledger.channel)
+    this.stopping.abort()
+    await Promise.allSettled(this.running)
+  }
+
+  private async serve(from: RemoteNode, bytes: Uint8Array, signal: AbortSignal, answer: (call: Call) => Promise<AnswerInput[]>) {
+    const { callers, exchange } = this
+    this.authenticate(from)
+    const inFlight = callers.get(from.name) ?? 0
+    if (inFlight >= MAX_REQUESTS_PER_PEER) {
+      exchange.metrics.refused('busy', from.name)
+      throw new PrivateDataError('PRIVATE_DATA_PEER_BUSY', `${from.name} has ${inFlight} requests in flight`, { node: from.name })
+    }
+    const request = decoded(() => Request.decode(bytes, REQUEST_LIMITS))
+    if (request === undefined || !request.references.every(isWellFormed)) {
+      exchange.metrics.refused('malformed', from.name)
+      throw new NodeError('NODE_BAD_CALL', 'malformed request for private data')
+    }
+    callers.set(from.name, inFlight + 1)
+    const answering = answer({ ...request, from, signal })
+    this.running.add(answering)
+    try {
+      return Response.encode({ answers: await answering })
+    } finally {
+      this.running.delete(answering)
+      const left = callers.get(from.name)! - 1
+      if (left === 0) callers.delete(from.name)
+      else callers.set(from.name, left)
+    }
+  }
+
+  /** Returns the caller's identity if it is a peer of the channel. Clients and orderers never get or supply private data here. */
+  private authenticate(from: RemoteNode): Identity {
+    const { config } = this.committer
+    let reason = 'its certificate does not have the peer role'
+    try {
+      channelMember(from.identity, config, this.environment.clock.now())
+      const identity = config.membership.identity(from.identity)
+      if (config.membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.PEER))) return identity
+    } catch (error) {
+      if (!isVerdict(error)) throw error
+      reason = error.message
+    }
+    this.exchange.metrics.refused('not_a_peer', from.name)
+    const message = `${from.name} may not exchange private data on channel ${config.channel}: ${reason}`
+    throw new PrivateDataError('PRIVATE_DATA_PEER_REFUSED', message, { node: from.name })
+  }
+
+  /** Answers a pull. This is the only place from which values leave the peer for another one. */
+  private async supply(call: Call): Promise<AnswerInput[]> {
+    const { store, ledger } = this.exchange
+    const { membership } = this.committer.config
+    const caller = this.authenticate(call.from)
+    const definitions = await this.eligible(call, (collection) => isCollectionMember(collection, caller, membership))
+    // The caller may have been revoked while this peer caught up.
+    this.authenticate(call.from)
+    const answers: AnswerInput[] = []
+    let block: { readonly number: number; readonly sets: ReadonlyMap<number, readonly BlockWriteSet[]> } | undefined
+    const committed = async ({
+      namespace,
+      collection,
+      hash,
+      blockNumber,
+      txNumber,
+    }: Reference): Promise<Uint8Array | undefined> => {
+      const number = Number(blockNumber)
+      if (block?.number !== number)
+        block = { number, sets: Map.groupBy(await ledger.privateData.get(number), (set) => set.txNumber) }
+      const rwset = block.sets.get(txNumber)?.find((set) => set.namespace === namespace && set.collection === collection)?.rwset
+      // A set from which keys were purged no longer has its hash. Reconciliation names no hash, and verifies key by key.
+      return rwset !== undefined && (hash.length === 0 || Buffer.compare(sha256(rwset), hash) === 0) ? rwset : undefined
+    }
+    let bytes = 0
+    for (const [index, reference] of call.references.entries()) {
+      if (definitions[index] === undefined) {
+        answers.push({ status: Status.NOT_A_MEMBER })
+        continue
+      }
+      // The transient store comes first, because a write set leaves it only after the ledger has it.
+      const rwset = store.get(reference) ?? (await committed(reference))
+      bytes += rwset?.length ?? 0
+      if (answers.length > 0 && (bytes > MAX_RESPONSE_BYTES || call.signal.aborted || this.stopping.signal.aborted)) break
+      answers.push(rwset === undefined ? { status: Status.MISSING } : { status: Status.OK, rwset })
+    }
+    return answers
+  }
+
+  /** Answers an offer. As in Fabric, the sender need not be a member: any peer may endorse a transaction that only writes. */
+  private async accept(call: Call): Promise<AnswerInput[]> {
+    const { exchange } = this
+    const { store, metrics } = exchange
+    const sender = this.authenticate(call.from)
+    const definitions = await this.eligible(call, (collection) => exchange.isMember(collection))
+    const statuses = definitions.map((definition): number => (definition === undefined ? Status.NOT_A_MEMBER : Status.MISSING))
+    const writes: Promise<unknown>[] = []
+    const acknowledge = (index: number, durable: Promise<void>): void => {
+      const failed = (err: unknown): void => metrics.logger.error({ err }, 'failed to write to the transient store')
+      writes.push(durable.then(() => (statuses[index] = Status.OK), failed))
+    }
+    const { mspIds } = this.committer.config.membership
+    const wanted = call.references.flatMap((reference, index) => {
+      if (definitions[index] === undefined) return []
+      const durable = store.durable(reference)
+      if (durable !== undefined) acknowledge(index, durable)
+      // The sender must not be able to invent accounts, each of which would get a share of the store.
+      const creator = mspIds.includes(reference.creator) ? reference.creator : sender.mspId
+      return durable === undefined ? [{ ...reference, creator, index }] : []
+    })
+    const receive = (reference: (typeof wanted)[number], { rwset }: Answer): void => {
+      const { index } = reference
+      if (Buffer.compare(sha256(rwset), reference.hash) !== 0) {
+        metrics.refused('hash_mismatch', call.from.name)
+        return
+      }
+      try {
+        acknowledge(index, exchange.keep(reference, rwset, definitions[index], sender.mspId))
+        metrics.received.push.add()
+      } catch (error) {
+        if (!(error instanceof HeddleError) || error.code !== 'TRANSIENT_STORE_FULL') throw error
+        statuses[index] = Status.STORE_FULL
+      }
+    }
+    try {
+      if (wanted.length > 0) await exchange.peers.pull(call.from.name, wanted, this.stopping.signal, receive)
+    } finally {
+      await Promise.all([...writes, exchange.sweeper.releaseCommitted(wanted.map(({ txId }) => txId))])
+    }
+    return statuses.map((status) => ({ status }))
+  }
+
+  /**
+   * Returns the definition of each reference's collection; undefined for those that `allows` rejects. Before it rejects any, it
+   * briefly waits for the caller's height, because the definition may be in a block that this peer is about to commit.
+   */
+  private async eligible(call: Call, allows: (collection: Collection) => boolean): Promise<(Collection | undefined)[]> {
+    const { collections, metrics, timeoutMs } = this.exchange
+    const decide = async (): Promise<(Collection | undefined)[]> => {
+      const definitions = await Promise.all(call.references.map((reference) => collections.get(reference)))
+      const allowed = new Set([...new Set(definitions)].filter((definition) => definition !== undefined && allows(definition)))
+      return definitions.map((definition) => (allowed.has(definition) ? definition : undefined))
+    }
+    const isBehind = this.committer.committed < call.height
+    let definitions = await decide()
+    if (isBehind && definitions.includes(undefined)) {
+      const done = new AbortController()
+      const signal = AbortSignal.any([done.signal, call.signal, this.stopping.signal])
+      await Promise.race([
+        this.committer.reach(Number(call.height), signal),
+        sleep(this.environment.clock, timeoutMs / 2, signal),
+      ])
+      done.abort()
+      definitions = await decide()
+    }
+    const refused = definitions.filter((definition) => definition === undefined).length
+    if (refused > 0) metrics.refused('not_a_member', call.from.name, refused)
+    return definitions
+  }
+}
+
+function isWellFormed({ namespace, collection, txId, hash, creator }: Reference): boolean {
+  const isName = (name: string): boolean => name.length <= MAX_NAME_LENGTH && !name.includes('\u0000')
+  return [namespace, collection, txId, creator].every(isName) && hash.length <= 32
+}
