@@ -19,6 +19,7 @@ export class CommandError extends errorFamily('CommandError', {
     meaning: "No node of the organization has an address under 'services', or the network was never started.",
   },
   COMMAND_NO_IDENTITY: { duty: 'fix-input', meaning: 'The data folder has no certificate and key for that user.' },
+  COMMAND_NO_KEY: { duty: 'fix-input', meaning: 'The state of the chaincode has no value for that key on this peer.' },
   COMMAND_UNREACHABLE: { duty: 'retry', meaning: 'No node responds at the configured address. Check that it is running.' },
   COMMAND_REFUSED: {
     duty: 'fix-input',

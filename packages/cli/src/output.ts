@@ -4,7 +4,7 @@ import { SIGNAL_DEBOUNCE_MS } from './limits.ts'
 
 /** A command's output. Data goes to standard output and everything else to standard error. */
 export interface Output {
-  print(text: string): void
+  print(text: string | Uint8Array): void
   json(value: unknown): void
   log(line: string): void
 }

@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs'
-import process from 'node:process'
 import { Command, CommanderError } from 'commander'
 import { benchCommand } from './commands/bench.ts'
 import { blocksCommand } from './commands/blocks.ts'
@@ -18,6 +17,8 @@ import { verifyCommand } from './commands/verify.ts'
 import { EXIT_MEANINGS, Exit, statusOf } from './exit.ts'
 import { hintOf } from './hints.ts'
 import type { Output } from './output.ts'
+import { stateCommand } from './commands/state.ts'
+import process from 'node:process'
 
 /** Defines all commands. Their actions are imported only when they run. */
 export function commandLine(output: Output): Command {
@@ -34,6 +35,7 @@ export function commandLine(output: Output): Command {
   upCommands(program, output)
   transactCommands(program, output)
   blocksCommand(program, output)
+  stateCommand(program, output)
   channelCommand(program, output)
   chaincodeCommand(program, output)
   privateDataCommand(program, output)

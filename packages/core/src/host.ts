@@ -26,6 +26,12 @@ export type {
   ServiceConfig,
 } from './config/definition.ts'
 export { editorSchema, type SchemaPlugin } from './config/editor-schema.ts'
+export {
+  STATE_CHAINCODE,
+  type StateRecord,
+  type StateRequest,
+  type StateResponse,
+} from './flow/lifecycle/system-chaincode/state-chaincode.ts'
 export { type ErrorEntry, errorCatalog } from './model/errors.ts'
 export { channelAddresses } from './network/channel-definition.ts'
 export { checkConfigEdit, readOrderingConfig } from './network/check-config-edit.ts'

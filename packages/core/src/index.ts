@@ -71,6 +71,7 @@ export type {
   Address,
   BatchDefinition,
   ChaincodeDefinition,
+  ChaincodeIndex,
   ChaincodeMode,
   ChaincodeServerDefinition,
   ChannelDefinition,

@@ -50,6 +50,7 @@ export type { CommittableBlock, PeerLedger, PeerLedgerDeps } from './flow/commit
 export type { ChainTail } from './flow/deliver/chain-tail.ts'
 export type { EndorseOptions, Endorser } from './flow/endorse/endorser.ts'
 export { type ParsedProposal, parseProposal } from './flow/endorse/proposal.ts'
+export { listState, queryState, type StatePage, type StatePageOptions } from './flow/endorse/state-pages.ts'
 export {
   type BatchingConfig,
   type BatchingOptions,

@@ -20,7 +20,7 @@ export async function verify(folder: string, { json }: { readonly json?: true },
     return
   }
   const report = await reading
-  const { commitHashEqual, commitHashes } = report
+  const { commitHashEqual, commitHashes, stateEqual } = report
   output.print(
     [
       `channel        ${report.channel || '(unknown)'}`,
@@ -28,6 +28,7 @@ export async function verify(folder: string, { json }: { readonly json?: true },
       `transactions   ${report.transactions}, ${report.valid} of them valid`,
       `flags          ${report.flagsEqual ? 'equal' : 'DIFFERENT'}`,
       `commit hashes  ${commitHashEqual === null ? 'none stored' : commitHashEqual ? `equal (${commitHashes})` : 'DIFFERENT'}`,
+      `stored state   ${stateEqual === null ? 'not compared' : stateEqual ? 'equal' : 'DIFFERENT'}`,
       `block hash     ${report.blockHash}`,
       `commit hash    ${report.commitHash || '(none)'}`,
       `content hash   ${report.contentHash}`,

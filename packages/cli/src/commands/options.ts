@@ -9,11 +9,11 @@ export function example(...lines: readonly string[]): string {
 }
 
 /** Adds the options of a command that connects to a running network. */
-export function withClient(command: Command): Command {
+export function withClient(command: Command, defaultUser = "the organization's first client"): Command {
   return command
     .option(...CONFIG)
     .option('--organization <name>', 'organization to act as (default: the first)')
-    .option('--as <user>', "user to act as (default: the organization's first client)")
+    .option('--as <user>', `user to act as (default: ${defaultUser})`)
     .option('--peer <name>', "peer to connect to (default: the organization's first peer that serves clients)")
     .option('--channel <name>', 'channel (default: the first)')
 }

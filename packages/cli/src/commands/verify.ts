@@ -11,7 +11,8 @@ export function verifyCommand(program: Command, output: Output): void {
     .option('--json', 'print the report as one JSON object')
     .addHelpText(
       'after',
-      '\nBlocks missing from the end cannot be detected: compare the block count with that of another peer.\n' +
+      "\nA peer's LevelDB state in the folder is compared with the replayed one, using a copy in the temporary folder.\n" +
+        'Blocks missing from the end cannot be detected: compare the block count with that of another peer.\n' +
         'The exit status is 0 if everything matches, 1 if something differs or no ledger is found, and 2 for invalid arguments.',
     )
     .addHelpText('after', example('heddle verify data/nodes/peer0.org1'))

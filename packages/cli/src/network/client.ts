@@ -99,7 +99,7 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
       const reply = await new Promise<Buffer>((resolve, reject) => {
         const deadline = Date.now() + NODE_REQUEST_TIMEOUT_MS
         client.makeUnaryRequest(PROCESS_PROPOSAL, plain, plain, SignedProposal.encode(signed), { deadline }, (error, answer) =>
-          error === null ? resolve(answer!) : reject(error),
+          error === null ? resolve(answer!) : reject(callError(error)),
         )
       })
       return ProposalResponse.decode(reply).response
@@ -178,6 +178,11 @@ async function readFirstFile(folder: string, user: string): Promise<Buffer> {
 const UNAVAILABLE = 14
 /** UNKNOWN, DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE leave open whether an orderer accepted the envelope. */
 const UNCERTAIN: readonly number[] = [2, 4, 13, UNAVAILABLE]
+
+function callError(cause: grpc.ServiceError): CommandError {
+  const code = cause.code === UNAVAILABLE ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED'
+  return new CommandError(code, cause.message, { status: cause.code }, { cause })
+}
 
 /** Runs `work` and converts errors of Fabric's gateway client to command errors. */
 export async function withCommandErrors(work: () => Promise<void>): Promise<void> {

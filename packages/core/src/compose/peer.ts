@@ -13,6 +13,7 @@ import { OwnSignatures, OwnSignaturesToken } from '../flow/validate/own-signatur
 import { ChaincodeLoader } from '../node/peer/chaincode/chaincode-loader.ts'
 import { ChaincodePreloader } from '../node/peer/chaincode/chaincode-preloader.ts'
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '../node/peer/chaincode/chaincode-registry.ts'
+import { ChannelIndexes, ChannelIndexesToken } from '../node/peer/chaincode/channel-indexes.ts'
 import { Committer, CommitterOptionsToken } from '../node/peer/committer.ts'
 import { DisseminationHost, DisseminationHostToken } from '../node/peer/dissemination-host.ts'
 import { endorserOptions, PeerAdministrationToken } from '../node/peer/endorser-options.ts'
@@ -157,5 +158,6 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
 
   // Read
   useClass(Tokens.LedgerReader, LedgerReader),
+  useClass(ChannelIndexesToken, ChannelIndexes),
   useClass(PeerChannelToken, PeerChannel),
 ]

@@ -1,3 +1,4 @@
+import type { IndexDefinition } from '../ports/state-db.ts'
 import type { Plugin, PluginKind, PluginReference } from '../ports/plugin.ts'
 import type { ChaincodeValue } from './chaincode-value.ts'
 
@@ -108,12 +109,20 @@ export interface ChaincodeDefinition {
   readonly server?: string | ChaincodeServerDefinition
   /** The timeout of one invocation, in milliseconds. */
   readonly timeout?: number
+  /** Indexes for rich queries, in addition to those in the META-INF folder of its code. */
+  readonly indexes?: readonly ChaincodeIndex[]
   /** The runtime for this chaincode. Default: the network's runtime. */
   readonly runtime?: PluginChoice<'chaincodeRuntime'>
 }
 
 /** Where a chaincode runs: in the peer's own process, in a child process, in a sandbox, or as an external server. */
 export type ChaincodeMode = 'module' | 'process' | 'sandbox' | 'external'
+
+/** An index for the rich queries of a chaincode. */
+export interface ChaincodeIndex extends IndexDefinition {
+  /** The private collection whose values are indexed. Default: the public state. */
+  readonly collection?: string | undefined
+}
 
 /** An external chaincode process that uses Fabric's chaincode protocol. Files are PEM, relative to the config file. */
 export interface ChaincodeServerDefinition {
@@ -277,6 +286,7 @@ export interface ChaincodeConfig {
   readonly channels: readonly string[]
   readonly organizations: readonly string[] | undefined
   readonly timeout: number
+  readonly indexes: readonly ChaincodeIndex[]
   readonly server: ChaincodeServerConfig | undefined
   readonly runtime: PluginReference<'chaincodeRuntime'> | undefined
 }

@@ -189,6 +189,7 @@ function chaincode(
     channels: given.channels ?? channels.map((channel) => channel.name),
     organizations: given.organizations,
     timeout: given.timeout ?? DEFAULTS['chaincodes.timeout'].value,
+    indexes: given.indexes ?? [],
     server: given.server === undefined ? undefined : serverConfig(given.server),
     runtime: given.runtime === undefined ? undefined : reference(given.runtime, ''),
   }

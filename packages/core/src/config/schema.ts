@@ -262,6 +262,21 @@ const CHAINCODE: Schema = {
     initRequired: withDefault('chaincodes.initRequired', { type: 'boolean' }),
     channels: { ...NAMES, description: 'Default: all.' },
     organizations: { ...NAMES, description: 'Organizations whose peers run it. Default: all.' },
+    indexes: {
+      type: 'array',
+      description: 'Indexes for rich queries, in addition to those in the META-INF folder of the code.',
+      items: {
+        type: 'object',
+        additionalProperties: false,
+        required: ['name', 'fields'],
+        properties: {
+          name: { type: 'string', minLength: 1, description: 'Name of the index.' },
+          designDocument: { type: 'string', minLength: 1, description: 'What `use_index` calls it. Default: its name.' },
+          fields: { type: 'array', minItems: 1, items: { type: 'string' }, description: 'Fields such as `owner.name`.' },
+          collection: { type: 'string', minLength: 1, description: 'Private collection to index. Default: the public state.' },
+        },
+      },
+    },
     server: SERVER,
     timeout: withDefault('chaincodes.timeout', {
       ...COUNT(3_600_000),

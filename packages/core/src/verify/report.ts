@@ -15,6 +15,8 @@ export type DifferenceKind =
   /** An unused metadata slot is not empty. */
   | 'metadata'
   | 'commit-hash'
+  /** The peer's state database is corrupt, or differs from the state after this block. */
+  | 'state'
 
 /** A mismatch between the stored ledger and the recomputed one. */
 export interface Difference {
@@ -44,6 +46,8 @@ export interface VerifyReport {
   readonly commitHashEqual: boolean | null
   /** The number of commit hashes that were compared. */
   readonly commitHashes: number
+  /** True if the stored state equals the replayed one at the block where it stands, or null if none was compared. */
+  readonly stateEqual: boolean | null
   readonly firstDifference: Difference | null
   /** The number of differences. Later ones may be consequences of the first. */
   readonly differences: number

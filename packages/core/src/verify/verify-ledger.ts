@@ -19,11 +19,14 @@ import { TxValidationCode, validationCodeName } from '../model/validation-code.t
 import type { IdentityProvider } from '../ports/identity.ts'
 import { chainDifferences, dataDifference, lastConfigAfter, metadataDifferences, readStored } from './block-checks.ts'
 import type { Difference, DifferenceKind, VerifyReport } from './report.ts'
+import { corruption, type StateDifference, type StoredState, stateDifferences } from './stored-state.ts'
 
 /** Options for verifying a ledger. */
 export interface VerifyOptions {
   /** Validates identities and signatures. It must not share a result cache with the nodes that wrote the ledger. */
   readonly provider: IdentityProvider
+  /** The peer's state database. It may lag behind the blocks, and is compared with the replayed state at its save point. */
+  readonly state?: StoredState | undefined
   /** Called after each block. */
   readonly progress?: (done: { readonly blocks: number; readonly transactions: number }) => void
 }
@@ -78,6 +81,10 @@ class LedgerVerifier {
   private commitHashes = 0
   private flagsEqual = true
   private commitHashEqual = true
+  private stateEqual: boolean | null = null
+  /** The block at which the stored state stands. */
+  private stateBlock: number | undefined
+  private unreadableState: StateDifference | undefined
   private complete = true
   private first: Difference | null = null
   private differences = 0
@@ -89,6 +96,11 @@ class LedgerVerifier {
   async open(): Promise<void> {
     await this.state.open()
     await this.stateCommit.open()
+    try {
+      this.stateBlock = (await this.options.state?.savePoint())?.blockNumber
+    } catch (error) {
+      this.unreadableState = corruption(error)
+    }
   }
 
   /** Returns false if verification cannot continue. */
@@ -127,6 +139,7 @@ class LedgerVerifier {
       await this.validateAndCommit(prepared, config)
     }
     this.remember(block)
+    if (block.number === this.stateBlock) await this.compareState(this.options.state!)
     this.options.progress?.({ blocks: this.height, transactions: this.transactions })
     return true
   }
@@ -136,6 +149,9 @@ class LedgerVerifier {
       this.record({ block: 0, transaction: null, what: 'file', expected: 'block 0', got: 'nothing' })
       this.complete = false
     }
+    if (this.unreadableState !== undefined) this.stateDiffers(this.unreadableState)
+    if (this.complete && this.stateBlock !== undefined && this.stateBlock >= this.height)
+      this.stateDiffers({ expected: 'no state after the last block', got: `the state of block ${this.stateBlock}` })
     const compared = this.commitHashes > 0 || !this.complete
     return {
       verified: this.first === null,
@@ -146,6 +162,7 @@ class LedgerVerifier {
       flagsEqual: this.flagsEqual && this.complete,
       commitHashEqual: compared ? this.commitHashEqual && this.complete : null,
       commitHashes: this.commitHashes,
+      stateEqual: this.stateEqual,
       firstDifference: this.first,
       differences: this.differences,
       blockHash: hexOf(this.lastHash),
@@ -255,6 +272,16 @@ class LedgerVerifier {
     this.commitHashEqual = false
     if (previous !== undefined && isCommitHash(stored, () => hashAfter(commitHashOf(previous)))) return
     this.differs(block, 'commit-hash', hexOf(expected), hexOf(stored))
+  }
+
+  private async compareState(stored: StoredState): Promise<void> {
+    this.stateEqual = true
+    for await (const difference of stateDifferences(this.state, stored)) this.stateDiffers(difference)
+  }
+
+  private stateDiffers(difference: StateDifference): void {
+    this.stateEqual = false
+    this.record({ block: Math.max(0, this.height - 1), transaction: null, what: 'state', ...difference })
   }
 
   private remember(block: Block): void {

@@ -2,8 +2,8 @@ import type { ClassicLevel } from 'classic-level'
 
 /** The layer of a classic-level batch below its checks and encodings. Strings are written as UTF-8, and bytes unchanged. */
 interface NativeBatch {
-  _put(key: string, value: string | Uint8Array): void
-  _del(key: string): void
+  _put(key: string | Uint8Array, value: string | Uint8Array): void
+  _del(key: string | Uint8Array): void
   _clear(): void
   _write(options: object): Promise<void>
 }
@@ -25,13 +25,13 @@ export class LevelBatch {
     this.#native = db.batch() as unknown as NativeBatch
   }
 
-  put(key: string, value: string | Uint8Array): this {
+  put(key: string | Uint8Array, value: string | Uint8Array): this {
     this.#native._put(key, value)
     this.#bytes += key.length + value.length
     return this
   }
 
-  del(key: string): this {
+  del(key: string | Uint8Array): this {
     this.#native._del(key)
     this.#bytes += key.length
     return this

@@ -23,12 +23,16 @@ export interface LevelStoreOptions {
   readonly contents: string
   /** The version of the adapter's format. A folder with another version is rejected. */
   readonly format: string
+  /** An earlier version that is accepted too. The adapter converts it. */
+  readonly olderFormat?: string
   /** The size of LevelDB's cache of uncompressed blocks. */
   readonly cacheBytes: number
   /** The size of a write buffer. Up to two are in memory. */
   readonly writeBufferBytes: number
   /** Whether table checksums are verified before the store is opened. Default: true. */
   readonly checkTables?: boolean
+  /** How many bytes of tables are verified even if they were intact within the last day. Default: none. */
+  readonly recheckedBytes?: number
 }
 
 /**
@@ -55,12 +59,15 @@ const UTF8 = { valueEncoding: 'utf8' } as const
  */
 export class LevelStore {
   readonly db: ClassicLevel<string, Buffer>
+  /** The format in which the store was found. */
+  readonly format: string
   readonly #path: string
   #count: number
   /** An empty batch that is ready for reuse. */
   #idle: LevelBatch | undefined
 
-  private constructor(path: string, db: ClassicLevel<string, Buffer>, count: number) {
+  private constructor(path: string, db: ClassicLevel<string, Buffer>, count: number, format: string) {
+    this.format = format
     this.#path = path
     this.db = db
     this.#count = count
@@ -70,7 +77,8 @@ export class LevelStore {
   static async open(path: string, options: LevelStoreOptions): Promise<LevelStore> {
     // Check before LevelDB opens the tables: a compaction would give a corrupt value a valid checksum, and a table that
     // is being written looks corrupt.
-    const checked = options.checkTables === false ? Promise.resolve([]) : corruptTables(path, systemClock.now())
+    const checked =
+      options.checkTables === false ? Promise.resolve([]) : corruptTables(path, systemClock.now(), options.recheckedBytes)
     const corrupt = await checked.catch((error: unknown) => Promise.reject(levelFailure(error)))
     // The constructor starts opening the database.
     const db = new ClassicLevel<string, Buffer>(path, {
@@ -90,7 +98,7 @@ export class LevelStore {
     }
     try {
       // LevelDB ignores an unfinished table but reuses its number when it replays the log, so check such tables again.
-      const used = corrupt.length === 0 ? [] : corrupt.filter((table) => isUsed(db, table))
+      const used = corrupt.length === 0 ? [] : corrupt.filter((table) => usedTables(db).includes(table))
       for (const table of used) if (!(await isTableIntact(path, table))) throw corruptTable(path, table)
       const format = db.getSync('\0f')?.toString()
       // Stores of older releases do not record their contents.
@@ -101,16 +109,29 @@ export class LevelStore {
       }
       if (format === undefined)
         await db.batch().put('\0f', Buffer.from(options.format)).put('\0k', Buffer.from(options.contents)).write()
-      else if (format !== options.format) {
+      else if (format !== options.format && format !== options.olderFormat) {
         throw new LevelFailure('format', `${path} has format ${format}; this version reads format ${options.format}`)
       }
       const count = countOf(db)
       if ((await countAtCleanClose(path)) !== count) await checkMarks(db, path, count)
-      return new LevelStore(path, db, count)
+      return new LevelStore(path, db, count, format ?? options.format)
     } catch (error) {
       await db.close()
       throw levelFailure(error)
     }
+  }
+
+  /** Verifies the checksums of all tables, regardless of earlier results. Throws LevelFailure. */
+  async checkTables(): Promise<void> {
+    for (const table of usedTables(this.db)) {
+      // A compaction may remove a table meanwhile.
+      if (!(await isTableIntact(this.#path, table)) && usedTables(this.db).includes(table)) throw corruptTable(this.#path, table)
+    }
+  }
+
+  /** Adds a change of the store's format to a batch. */
+  withFormat(batch: LevelBatch, format: string): LevelBatch {
+    return batch.put('\0f', format)
   }
 
   get(key: string): Buffer | undefined {
@@ -151,10 +172,10 @@ export class LevelStore {
   }
 }
 
-/** Returns whether a table belongs to the store. A crash may leave an unfinished one that does not. */
-function isUsed(db: ClassicLevel<string, Buffer>, table: number): boolean {
+/** Returns the tables that belong to the store. A crash may leave an unfinished one that does not. */
+function usedTables(db: ClassicLevel<string, Buffer>): number[] {
   // The property has one line per table: number, ':', size, key range.
-  return new RegExp(`^ ${table}:`, 'm').test(db.getProperty('leveldb.sstables'))
+  return [...db.getProperty('leveldb.sstables').matchAll(/^ (\d+):/gm)].map((match) => Number(match[1]))
 }
 
 function corruptTable(path: string, table: number, cause?: unknown): LevelFailure {

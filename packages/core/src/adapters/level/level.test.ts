@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, it } from 'vitest'
 import { LevelHistory } from '../history/level-history.ts'
 import { MemoryHistory } from '../history/memory-history.ts'
 import { LevelStateDB } from '../state-db/level/level-state-db.ts'
-import { decodeHeight, decodeValue, encodeHeight, encodeValue } from '../state-db/level/value-codec.ts'
+import { decodeSavePoint, decodeValue, encodeSavePoint, encodeValue } from '../state-db/level/value-codec.ts'
 import { nameEnd, nameKey, numberKey, parseNumberKey, splitName } from './keys.ts'
 import { LevelStore } from './level-store.ts'
 import { corruptTables } from './table-check.ts'
@@ -54,17 +54,27 @@ describe('stored values', () => {
   it('round-trip', () => {
     fc.assert(
       fc.property(fc.uint8Array(), fc.option(fc.uint8Array(), { nil: undefined }), height, (value, metadata, version) => {
-        const back = decodeValue(encodeValue(value, metadata, version))
+        const back = decodeValue('cc', 'k', encodeValue('cc', 'k', value, metadata, version))
         assert.deepEqual(back, { value, metadata, version })
-        assert.deepEqual(decodeHeight(encodeHeight(version)), version)
+        assert.deepEqual(decodeSavePoint(encodeSavePoint(version)), version)
       }),
     )
   })
 
-  it('throw RangeError when truncated before the value', () => {
-    const bytes = encodeValue(new Uint8Array(3), new Uint8Array(300), { blockNumber: 2 ** 40, txNumber: 9 })
-    for (let length = 0; length < bytes.length - 3; length++)
-      assert.throws(() => decodeValue(bytes.subarray(0, length)), RangeError)
+  it('are rejected when any bit is flipped, when they are truncated, and under another key', () => {
+    const bytes = Buffer.from(
+      encodeValue('cc', 'k', Buffer.from('1357'), new Uint8Array(130), { blockNumber: 2 ** 40, txNumber: 9 }),
+    )
+    const corrupt = { code: 'STATE_DB_CORRUPT' }
+    for (let bit = 0; bit < 8 * bytes.length; bit++) {
+      const damaged = Buffer.from(bytes)
+      damaged[bit >> 3]! ^= 1 << (bit & 7)
+      assert.throws(() => decodeValue('cc', 'k', damaged), corrupt)
+    }
+    for (let length = 0; length < bytes.length; length++)
+      assert.throws(() => decodeValue('cc', 'k', bytes.subarray(0, length)), corrupt)
+    assert.throws(() => decodeValue('cc', 'j', bytes), corrupt)
+    assert.throws(() => decodeValue('cb', 'k', bytes), corrupt)
   })
 })
 

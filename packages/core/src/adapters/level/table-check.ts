@@ -38,11 +38,13 @@ interface Handle {
  * that were intact within the last day are checked only if they were modified.
  *
  * @param now the system time in milliseconds since the epoch
+ * @param recheckedBytes the total size of tables that are checked regardless of earlier results
  */
-export async function corruptTables(folder: string, now: number): Promise<number[]> {
+export async function corruptTables(folder: string, now: number, recheckedBytes = 0): Promise<number[]> {
   const { since, tables } = await earlierResults(folder, now)
   const corrupt: number[] = []
   const intact: string[] = []
+  let budget = recheckedBytes
   for (const name of await readdir(folder).catch(() => [])) {
     const digits = /^(\d+)\.(?:ldb|sst)$/.exec(name)?.[1]
     if (digits === undefined) continue
@@ -50,7 +52,8 @@ export async function corruptTables(folder: string, now: number): Promise<number
       const path = join(folder, name)
       const { size, mtimeMs } = await stat(path)
       const line = `${name} ${size} ${mtimeMs}`
-      if (tables.has(line) || isIntact(await readFile(path))) intact.push(line)
+      budget -= size
+      if ((budget < 0 && tables.has(line)) || isIntact(await readFile(path))) intact.push(line)
       else corrupt.push(Number(digits))
     } catch (error) {
       // If another process has the store open, tables may disappear. Opening the store reports that.

@@ -2,6 +2,7 @@ import { DEFAULTS } from '../../config/defaults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import type { ChaincodePlugins } from '../../node/peer/chaincode/chaincode-runtimes.ts'
 import type { PluginContext } from '../../ports/plugin.ts'
+import { indexesOf } from './chaincode-indexes.ts'
 import { sourceOf } from './chaincode-source.ts'
 import { resolveModule } from './find-plugin.ts'
 import { loadPlugin } from './load-plugin.ts'
@@ -24,6 +25,7 @@ export function chaincodePlugins(
       return { capabilities: plugin.capabilities, create: () => plugin.create(context) }
     },
     sourceOf: (chaincode) => sourceOf(chaincode, context.node, base),
+    indexesOf: (chaincode) => indexesOf(chaincode, base),
     mainModuleOf: (folder) => resolveModule(folder, base),
     load: (runtime, name, source) => pluginStep(runtime, context, () => runtime.load(name, source), CHAINCODE),
   }

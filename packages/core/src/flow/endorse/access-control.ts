@@ -15,6 +15,7 @@ const PEER_RESOURCES: Readonly<Record<string, 'ADMIN' | 'MEMBER'>> = Object.free
   '_lifecycle/ApproveChaincodeDefinitionForMyOrg': 'ADMIN',
   '_lifecycle/QueryApprovedChaincodeDefinition': 'ADMIN',
   '_lifecycle/QueryApprovedChaincodeDefinitions': 'ADMIN',
+  '_state/Read': 'ADMIN',
   'cscc/JoinChain': 'ADMIN',
   'cscc/JoinChainBySnapshot': 'ADMIN',
   'cscc/JoinBySnapshotStatus': 'ADMIN',

@@ -52,6 +52,8 @@ export interface EndorserChannel {
   readonly packageIds?: (() => readonly string[]) | undefined
   /** Stores and distributes the private writes of a transaction that is about to be endorsed. */
   distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string): Promise<void>
+  /** Called for each rich query of a chaincode. */
+  readonly onQuery?: ((namespace: string, query: string) => void) | undefined
   /** Yields the modifications of a key, newest first; absent if history is disabled. */
   readonly history?: ((namespace: string, key: string) => AsyncIterable<KeyModification>) | undefined
   readonly blocks?: EndorserBlocks | undefined

@@ -42,7 +42,7 @@ const ENTRY_BYTES = 24
 export class TransactionSimulator {
   private readonly snapshot: StateSnapshot
   private readonly limits: SimulationLimits
-  private readonly channel: Pick<EndorserChannel, 'packageIds'> | undefined
+  private readonly channel: Pick<EndorserChannel, 'packageIds' | 'onQuery'> | undefined
   private readonly set = new ReadWriteSetBuilder()
   private readonly ranges: RangeRecord[] = []
   private scans: Set<Scan> | undefined
@@ -56,7 +56,7 @@ export class TransactionSimulator {
 
   constructor(
     snapshot: StateSnapshot,
-    options: { limits?: SimulationLimits; channel?: Pick<EndorserChannel, 'packageIds'> } = {},
+    options: { limits?: SimulationLimits; channel?: Pick<EndorserChannel, 'packageIds' | 'onQuery'> } = {},
   ) {
     this.snapshot = snapshot
     this.limits = options.limits ?? defaultSimulationLimits
@@ -156,8 +156,9 @@ export class TransactionSimulator {
     if (this.snapshot.query === undefined) {
       throw new ChaincodeError('CHAINCODE_QUERY_NOT_SUPPORTED', 'this state database has no rich queries')
     }
-    if (collection !== undefined)
-      return this.scanPrivate(page, () => this.snapshot.query!(privateNamespace(namespace, collection), query))
+    const queried = collection === undefined ? namespace : privateNamespace(namespace, collection)
+    this.channel?.onQuery?.(queried, query)
+    if (collection !== undefined) return this.scanPrivate(page, () => this.snapshot.query!(queried, query))
     const size = this.openPage(page)
     const iterator = this.snapshot.query(namespace, query, size === undefined ? undefined : { size, bookmark: page!.bookmark })
     let count = 0

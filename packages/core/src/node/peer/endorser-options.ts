@@ -6,6 +6,7 @@ import { packageReferences } from '../../flow/lifecycle/packages/package-referen
 import { ConfigChaincode } from '../../flow/lifecycle/system-chaincode/config-chaincode.ts'
 import { LedgerChaincode } from '../../flow/lifecycle/system-chaincode/ledger-chaincode.ts'
 import { LifecycleChaincode } from '../../flow/lifecycle/system-chaincode/lifecycle-chaincode.ts'
+import { StateChaincode } from '../../flow/lifecycle/system-chaincode/state-chaincode.ts'
 import type { Block } from '../../model/block.ts'
 import type { Membership, Signer } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
@@ -21,7 +22,7 @@ export interface PeerAdministration {
 
 export const PeerAdministrationToken = coreToken<PeerAdministration>('PeerAdministration')
 
-/** Returns the settings of a peer's endorser, with Fabric's system chaincodes `_lifecycle`, `qscc` and `cscc`. */
+/** Returns the settings of a peer's endorser, with Fabric's system chaincodes `_lifecycle`, `qscc` and `cscc`, and Heddle's `_state`. */
 export function endorserOptions(
   config: NetworkConfig,
   { mspId }: Signer,
@@ -36,6 +37,7 @@ export function endorserOptions(
     systemChaincodes: [
       new LifecycleChaincode(mspId, packages, () => packageReferences(all(), mspId)),
       new LedgerChaincode(channel),
+      new StateChaincode(channel),
       new ConfigChaincode({ all, join: (genesis) => administration.join(genesis) }),
     ],
     localMembership: () => administration.localMembership(),

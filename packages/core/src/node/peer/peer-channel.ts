@@ -8,6 +8,7 @@ import type { Environment } from '../../ports/environment.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { NodeError } from '../errors.ts'
 import { type ChaincodeRegistry, ChaincodeRegistryToken } from './chaincode/chaincode-registry.ts'
+import { type ChannelIndexes, ChannelIndexesToken } from './chaincode/channel-indexes.ts'
 import { type Committer, CommitterToken } from './committer.ts'
 import { type DisseminationHost, DisseminationHostToken } from './dissemination-host.ts'
 import { type LedgerReader, LedgerReaderToken } from './ledger-reader.ts'
@@ -49,6 +50,7 @@ export class PeerChannel {
     @inject(DisseminationHostToken) readonly host: DisseminationHost,
     @inject(PortTokens.BlockStore) private readonly blockStore: BlockStore,
     @inject(ChaincodeRegistryToken) private readonly chaincodes: ChaincodeRegistry,
+    @inject(ChannelIndexesToken) private readonly indexes: ChannelIndexes,
     @inject(PrivateDataExchangeToken) private readonly exchange: PrivateDataExchange,
     @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
   ) {
@@ -69,6 +71,7 @@ export class PeerChannel {
       this.ordererHeights.configured()
     })
     committer.onCommit(() => this.ordererHeights.committed())
+    indexes.start()
   }
 
   /** The number of committed blocks. */
@@ -118,6 +121,7 @@ export class PeerChannel {
 
   stop(): Promise<void> {
     this.ordererHeights.stop()
+    this.indexes.stop()
     return this.committer.stop()
   }
 
@@ -134,6 +138,7 @@ export class PeerChannel {
       chaincode: (definition) => chaincodes.find(definition),
       packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
       distribute: (txId, sets, creatorMspId) => this.exchange.distribute(txId, sets, creatorMspId),
+      onQuery: (namespace, query) => void this.indexes.check(namespace, query),
       history: (namespace, key) => ledger.history(namespace, key),
       blocks: {
         // Not the block store's height: a block is stored before its state, and a client that learns a height relies on the state.

@@ -48,6 +48,12 @@ export async function openLedgerFolder(folder: string): Promise<AsyncIterable<St
   return segments(found[0]!)
 }
 
+/** Returns where a peer keeps the LevelDB state of the only ledger below a folder, if that place is below the folder too. */
+export async function stateFolderIn(folder: string): Promise<string | undefined> {
+  const [blocks, another] = await findSegments(folder)
+  return blocks === undefined || another !== undefined || blocks === folder ? undefined : join(blocks, '..', 'state')
+}
+
 async function refuseSnapshot(folder: string): Promise<void> {
   if (!(await list(folder)).some(({ name }) => name === SNAPSHOT_INFO_FILE)) return
   const message = `the peer of ${folder} joined by a snapshot and lacks the blocks before it: verify the ledger of a peer that has them all`

@@ -1,6 +1,8 @@
 import { BoundedMap } from '../../../concurrency/bounded-map.ts'
+import { Mutex } from '../../../concurrency/mutex.ts'
 import {
   type Height,
+  type IndexDefinition,
   isAbove,
   type KeyedValue,
   type StateDB,
@@ -12,12 +14,17 @@ import {
 } from '../../../ports/state-db.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
-import { LevelStore, levelFailure } from '../../level/level-store.ts'
+import { LevelStore } from '../../level/level-store.ts'
 import { StateError } from '../memory/errors.ts'
+import { findInIndexes, type IndexedSource } from '../rich-query/find-in-indexes.ts'
 import { openJsonQuery } from '../rich-query/open-json-query.ts'
+import type { QuerySource } from '../rich-query/query-source.ts'
+import { addChecksums, FORMAT, UNCHECKED_FORMAT } from './add-checksums.ts'
+import { levelStateError } from './level-error.ts'
+import { LevelIndexes } from './level-indexes.ts'
 import { SharedSnapshot } from './shared-snapshot.ts'
 import { ValueCache } from './value-cache.ts'
-import { decodeHeight, decodeValue, encodeHeight, encodeValue } from './value-codec.ts'
+import { decodeSavePoint, decodeValue, encodeSavePoint, encodeValue, SAVE_POINT_KEY } from './value-codec.ts'
 
 /** The options of the built-in plugin `level`. */
 export interface LevelStateOptions {
@@ -36,15 +43,18 @@ export interface LevelStateOptions {
   readonly checkTables?: boolean
 }
 
-const FORMAT = '1'
-const SAVE_POINT = 'p'
+/**
+ * A flipped bit in a key hides its value, which no checksum of values can reveal. Each start therefore verifies this many
+ * bytes of tables even if they were intact recently.
+ */
+const RECHECKED_TABLE_BYTES = 32 << 20
 /** From this many keys on, reading in the thread pool costs the main thread less than reading synchronously. */
 const MIN_ASYNC_READ_KEYS = 64
 /** The maximum number of open snapshots and iterators. */
 const MAX_READERS = 10_000
 
 /**
- * World state in LevelDB. Keys: `p` for the save point, and `s` NAMESPACE KEY for values.
+ * World state in LevelDB. Keys: `p` for the save point, `s` NAMESPACE KEY for values, and those of {@link LevelIndexes}.
  *
  * Reads are synchronous, because getSync is about ten times cheaper than a trip through the thread pool. While a batch
  * is being written, readers see the previous state through a snapshot. They see the entire batch once `commit`
@@ -56,7 +66,9 @@ export class LevelStateDB implements StateDB {
   readonly #options: Required<LevelStateOptions>
   readonly #cache: ValueCache
   readonly #prefixes = new BoundedMap<string, string>(10_000)
+  readonly #writes = new Mutex()
   #store: LevelStore | undefined
+  #indexes: LevelIndexes | undefined
   #savePoint: Height | undefined
   /** The number of batches committed since the database was opened. */
   #batch = 0
@@ -78,13 +90,19 @@ export class LevelStateDB implements StateDB {
       this.#store = await LevelStore.open(this.#path, {
         contents: 'a world state',
         format: FORMAT,
+        olderFormat: UNCHECKED_FORMAT,
         cacheBytes: this.#options.blockCacheBytes,
         writeBufferBytes: this.#options.writeBufferBytes,
         checkTables: this.#options.checkTables,
+        recheckedBytes: RECHECKED_TABLE_BYTES,
       })
-      const savePoint = this.#store.get(SAVE_POINT)
-      this.#savePoint = savePoint && decodeHeight(savePoint)
+      await addChecksums(this.#store)
+      const savePoint = this.#store.get(SAVE_POINT_KEY)
+      this.#savePoint = savePoint && decodeSavePoint(savePoint)
+      this.#indexes = new LevelIndexes(this.#store, this.#writes)
+      await this.#indexes.open()
     } catch (error) {
+      await this.close()
       throw this.#error(error)
     }
   }
@@ -92,6 +110,8 @@ export class LevelStateDB implements StateDB {
   async close(): Promise<void> {
     const store = this.#store
     this.#store = undefined
+    this.#indexes?.close()
+    await this.#writes.idle()
     this.#cache.clear()
     await store?.close()
   }
@@ -159,7 +179,7 @@ export class LevelStateDB implements StateDB {
       },
       query: (namespace, query, page) => {
         check()
-        return openJsonQuery({ range: (start) => snapshot.range(namespace, start, '') }, query, page)
+        return openJsonQuery(this.#querySource(namespace, shared), query, page)
       },
       release: () => {
         if (released) return
@@ -171,8 +191,19 @@ export class LevelStateDB implements StateDB {
   }
 
   query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
-    const snapshot = this.snapshot()
-    return openJsonQuery({ range: (start) => snapshot.range(namespace, start, ''), close: () => snapshot.release() }, query, page)
+    const shared = this.#acquire()
+    try {
+      return openJsonQuery(this.#querySource(namespace, shared), query, page)
+    } finally {
+      this.#release(shared)
+    }
+  }
+
+  async setIndexes(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
+    this.#open()
+    await this.#indexes!.set(namespace, definitions).catch((error: unknown) => Promise.reject(this.#error(error)))
+    // The shared snapshot may predate the indexes. A commit in progress reads from it, and replaces it when it ends.
+    if (!this.#committing) this.#latest = undefined
   }
 
   async commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {
@@ -189,10 +220,7 @@ export class LevelStateDB implements StateDB {
     const before = this.#share()
     this.#committing = true
     try {
-      const batch = store.batch()
-      this.#fill(batch, writes)
-      batch.put(SAVE_POINT, encodeHeight(savePoint))
-      await store.write(batch)
+      await this.#writes.run(() => store.write(this.#fill(store.batch(), writes).put(SAVE_POINT_KEY, encodeSavePoint(savePoint))))
       this.#batch++
       this.#savePoint = savePoint
       this.#latest = undefined
@@ -215,7 +243,7 @@ export class LevelStateDB implements StateDB {
       for (let page = await iterator.nextv(1000); page.length > 0; page = await iterator.nextv(1000)) {
         for (const [stored, bytes] of page) {
           const { name, rest } = splitName(stored.slice(1))
-          yield { namespace: name, key: rest, ...this.#decode(bytes, name, rest) }
+          yield { namespace: name, key: rest, ...decodeValue(name, rest, bytes) }
         }
       }
     } catch (error) {
@@ -226,12 +254,32 @@ export class LevelStateDB implements StateDB {
     }
   }
 
-  #fill(batch: LevelBatch, writes: readonly StateWrite[]): void {
+  #fill(batch: LevelBatch, writes: readonly StateWrite[]): LevelBatch {
+    this.#indexes!.update(batch, writes, (namespace, key) => this.get(namespace, key))
     for (let i = 0; i < writes.length; i++) {
       const write = writes[i]!
       const key = this.#prefix(write.namespace) + write.key
       if (write.value === undefined) batch.del(key)
-      else batch.put(key, encodeValue(write.value, write.metadata, write.version))
+      else batch.put(key, encodeValue(write.namespace, write.key, write.value, write.metadata, write.version))
+    }
+    return batch
+  }
+
+  /** The source holds the snapshot until it is closed. */
+  #querySource(namespace: string, shared: SharedSnapshot): QuerySource {
+    shared.hold()
+    this.#readers++
+    const indexes = this.#indexes!
+    const range = (start: string): StateIterator => this.#iterate(namespace, start, '', shared, () => {})
+    const values = { range, getMany: (keys: readonly string[]) => keys.map((key) => this.#load(namespace, key, shared)) }
+    return {
+      range,
+      find: (query, after) => {
+        this.#open()
+        const scan: IndexedSource['scan'] = (index, rows) => indexes.scan(namespace, index, rows, shared.level)
+        return findInIndexes({ ...values, scan, indexes: indexes.ready(namespace, shared.level) }, query, after)
+      },
+      close: () => this.#release(shared),
     }
   }
 
@@ -252,7 +300,7 @@ export class LevelStateDB implements StateDB {
     } catch (error) {
       throw this.#error(error)
     }
-    return bytes && this.#decode(bytes, namespace, key)
+    return bytes && decodeValue(namespace, key, bytes)
   }
 
   async #loadMany(
@@ -275,7 +323,7 @@ export class LevelStateDB implements StateDB {
     for (let j = 0; j < missing.length; j++) {
       const i = missing[j]!
       const bytes = found[j]
-      values[i] = bytes && this.#decode(bytes, namespace, keys[i]!)
+      values[i] = bytes && decodeValue(namespace, keys[i]!, bytes)
       // If a commit happened meanwhile, the value may be stale and must not be cached.
       if (shared.batch === this.#batch) this.#cache.store(namespace, keys[i]!, values[i], shared.batch)
     }
@@ -311,7 +359,7 @@ export class LevelStateDB implements StateDB {
         if (page.length === 0) await close()
         return page.map(([stored, bytes]) => {
           const key = stored.slice(prefix.length)
-          const { value, metadata, version } = this.#decode(bytes, namespace, key)
+          const { value, metadata, version } = decodeValue(namespace, key, bytes)
           return { key, value, metadata, version }
         })
       },
@@ -326,19 +374,6 @@ export class LevelStateDB implements StateDB {
       this.#prefixes.set(namespace, prefix)
     }
     return prefix
-  }
-
-  #decode(bytes: Uint8Array, namespace: string, key: string): VersionedValue {
-    try {
-      return decodeValue(bytes)
-    } catch (error) {
-      throw new StateError(
-        'STATE_DB_CORRUPT',
-        `the value of ${JSON.stringify(key)} is corrupt`,
-        { namespace, key },
-        { cause: error },
-      )
-    }
   }
 
   /** Returns the shared snapshot of the latest batch and adds a holder. */
@@ -373,16 +408,6 @@ export class LevelStateDB implements StateDB {
   }
 
   #error(error: unknown): StateError {
-    if (error instanceof StateError) return error as StateError
-    const failure = levelFailure(error)
-    const data = { folder: this.#path }
-    const options = { cause: error }
-    if (failure.kind === 'locked') return new StateError('STATE_DB_LOCKED', `${this.#path} is already open`, data, options)
-    if (failure.kind === 'format' || failure.kind === 'foreign')
-      return new StateError('STATE_DB_FORMAT_UNKNOWN', failure.message, data, options)
-    if (failure.kind === 'closed') return new StateError('STATE_DB_CLOSED', 'the state database is closed', data, options)
-    const what = `${this.#path}: ${failure.message}`
-    if (failure.kind === 'failed') return new StateError('STATE_DB_FAILED', what, data, options)
-    return new StateError('STATE_DB_CORRUPT', `${what}. Remove the folder: it is rebuilt from the blocks`, data, options)
+    return levelStateError(this.#path, error)
   }
 }

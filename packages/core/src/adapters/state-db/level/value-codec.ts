@@ -1,11 +1,16 @@
 import type { Height, VersionedValue } from '../../../ports/state-db.ts'
+import { StateError } from '../memory/errors.ts'
+import { valueChecksum } from '../value-checksum.ts'
 
 /*
- * A stored value: varint block number, varint transaction number, varint (0, or 1 + length of the metadata), metadata, value.
- * Varints are little-endian groups of seven bits, as in protobuf.
+ * A stored value: varint block number, varint transaction number, varint (0, or 1 + length of the metadata), metadata, value,
+ * `valueChecksum` (u32). Varints are little-endian groups of seven bits, as in protobuf.
  */
 
+export const SAVE_POINT_KEY = 'p'
+
 const MAX_VARINT_BYTES = 8
+const CHECKSUM_BYTES = 4
 
 /** The maximum size of the three varints. */
 const MAX_PREFIX_BYTES = 3 * MAX_VARINT_BYTES
@@ -13,9 +18,15 @@ const SCRATCH_BYTES = 4096
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
 
 /** Encodes a value. For a small value the result is a view of a scratch buffer, valid only until the next call. */
-export function encodeValue(value: Uint8Array, metadata: Uint8Array | undefined, version: Height): Buffer {
+export function encodeValue(
+  namespace: string,
+  key: string,
+  value: Uint8Array,
+  metadata: Uint8Array | undefined,
+  version: Height,
+): Buffer {
   const metadataLength = metadata === undefined ? 0 : metadata.length
-  const maxBytes = MAX_PREFIX_BYTES + metadataLength + value.length
+  const maxBytes = MAX_PREFIX_BYTES + metadataLength + value.length + CHECKSUM_BYTES
   const bytes = maxBytes <= SCRATCH_BYTES ? scratch : Buffer.allocUnsafeSlow(maxBytes)
   let at = writeVarint(bytes, 0, version.blockNumber)
   at = writeVarint(bytes, at, version.txNumber)
@@ -25,11 +36,27 @@ export function encodeValue(value: Uint8Array, metadata: Uint8Array | undefined,
     at += metadataLength
   }
   bytes.set(value, at)
-  return bytes.subarray(0, at + value.length)
+  return bytes.subarray(0, bytes.writeUInt32LE(valueChecksum(namespace, key, value, metadata, version), at + value.length))
 }
 
-/** Decodes a value. Value and metadata are views of `bytes`. Throws RangeError if the bytes are malformed. */
-export function decodeValue(bytes: Uint8Array): VersionedValue {
+/** Decodes a value and verifies its checksum. Value and metadata are views of `bytes`. @throws StateError STATE_DB_CORRUPT */
+export function decodeValue(namespace: string, key: string, bytes: Buffer): VersionedValue {
+  try {
+    const end = bytes.length - CHECKSUM_BYTES
+    const checksum = bytes.readUInt32LE(end)
+    const found = decodeUnchecked(plain(bytes, 0, end))
+    if (checksum !== valueChecksum(namespace, key, found.value, found.metadata, found.version))
+      throw new RangeError('checksum mismatch')
+    return found
+  } catch (cause) {
+    const what = `the stored value of ${JSON.stringify(key.slice(0, 250))} in ${JSON.stringify(namespace)} is corrupt`
+    const message = `${what}. Stop the peer and remove the channel's state folder: it is rebuilt from the blocks`
+    throw new StateError('STATE_DB_CORRUPT', message, { namespace, key }, { cause })
+  }
+}
+
+/** Decodes a value without its checksum. Throws RangeError if the bytes are malformed. */
+export function decodeUnchecked(bytes: Uint8Array): VersionedValue {
   const cursor = { at: 0 }
   const blockNumber = readVarint(bytes, cursor)
   const txNumber = readVarint(bytes, cursor)
@@ -44,14 +71,13 @@ export function decodeValue(bytes: Uint8Array): VersionedValue {
   }
 }
 
-export function encodeHeight({ blockNumber, txNumber }: Height): Buffer {
-  const bytes = Buffer.alloc(2 * MAX_VARINT_BYTES)
-  return bytes.subarray(0, writeVarint(bytes, writeVarint(bytes, 0, blockNumber), txNumber))
+/** The save point is stored as the version of an empty value. */
+export function encodeSavePoint(height: Height): Buffer {
+  return encodeValue('', SAVE_POINT_KEY, new Uint8Array(0), undefined, height)
 }
 
-export function decodeHeight(bytes: Uint8Array): Height {
-  const cursor = { at: 0 }
-  return { blockNumber: readVarint(bytes, cursor), txNumber: readVarint(bytes, cursor) }
+export function decodeSavePoint(bytes: Buffer): Height {
+  return decodeValue('', SAVE_POINT_KEY, bytes).version
 }
 
 function writeVarint(bytes: Uint8Array, position: number, value: number): number {

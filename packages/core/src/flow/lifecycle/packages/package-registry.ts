@@ -1,8 +1,10 @@
 import { Mutex } from '../../../concurrency/mutex.ts'
+import type { ChaincodeIndex } from '../../../config/definition.ts'
 import { sha256Hex } from '../../../model/sha256.ts'
 import type { Logger } from '../../../ports/logger.ts'
 import { LifecycleRefusal } from '../system-chaincode/refusal.ts'
-import { type ChaincodePackage, parseChaincodePackage } from './chaincode-package.ts'
+import { type ChaincodePackage, codeFiles, parseChaincodePackage } from './chaincode-package.ts'
+import { parseIndexFiles } from './index-files.ts'
 import type { PackageStore } from './package-store.ts'
 
 const MAX_PACKAGES = 1_000
@@ -25,6 +27,8 @@ export type Build = (installed: InstalledPackage, contents: ChaincodePackage, is
 /** The chaincode packages of a peer by package ID, which is the label, a colon and the SHA-256 in hex. */
 export class PackageRegistry {
   private readonly packages = new Map<string, InstalledPackage>()
+  private readonly indexes = new Map<string, readonly ChaincodeIndex[]>()
+  private readonly listeners = new Set<() => void>()
   private readonly store: PackageStore | undefined
   /** Serializes installations, because two of the same package would write the same file. */
   private readonly installMutex = new Mutex()
@@ -50,7 +54,9 @@ export class PackageRegistry {
         const contents = await parseChaincodePackage(bytes)
         const installed = packageOf(contents, hash)
         await build(installed, contents, false)
-        this.packages.set(installed.packageId, installed)
+        const { indexes, problems } = parseIndexFiles(await codeFiles(contents))
+        for (const problem of problems) logger.warn({ packageId: installed.packageId, problem }, 'an index is ignored')
+        this.register(installed, indexes)
       } catch (err) {
         if (!(err instanceof LifecycleRefusal)) throw err
         logger.error({ hash, err }, 'an installed chaincode package cannot be used: install it again')
@@ -59,8 +65,24 @@ export class PackageRegistry {
   }
 
   /** Registers code that was supplied directly and not as a package. */
-  add(packageId: string, label: string): void {
-    this.packages.set(packageId, { packageId, label, type: undefined })
+  add(packageId: string, label: string, indexes: readonly ChaincodeIndex[] = []): void {
+    this.register({ packageId, label, type: undefined }, indexes)
+  }
+
+  /** Calls the listener after each package that is added or installed, until the returned function is called. */
+  onAdd(listener: () => void): () => void {
+    this.listeners.add(listener)
+    return () => this.listeners.delete(listener)
+  }
+
+  /** Returns the indexes that a package declares, or undefined if it is not installed. */
+  indexesOf(packageId: string): readonly ChaincodeIndex[] | undefined {
+    return this.indexes.get(packageId)
+  }
+
+  /** Whether any package declares an index. */
+  get hasIndexes(): boolean {
+    return this.indexes.values().some((each) => each.length > 0)
   }
 
   /** Installs a package in Fabric's format; resolves when it is durable. @throws LifecycleRefusal */
@@ -92,10 +114,18 @@ export class PackageRegistry {
       throw new LifecycleRefusal(`chaincode already successfully installed (package ID '${packageId}')`)
     if (this.packages.size >= MAX_PACKAGES) throw new LifecycleRefusal(`more than ${MAX_PACKAGES} packages are installed`)
     const installed = packageOf(contents, hash)
+    const { indexes, problems } = parseIndexFiles(await codeFiles(contents))
+    if (problems.length > 0) throw new LifecycleRefusal(`could not install chaincode: ${problems[0]}`)
     await this.build(installed, contents, true)
     await store.put(hash, bytes)
-    this.packages.set(packageId, installed)
+    this.register(installed, indexes)
     return installed
+  }
+
+  private register(installed: InstalledPackage, indexes: readonly ChaincodeIndex[]): void {
+    this.packages.set(installed.packageId, installed)
+    this.indexes.set(installed.packageId, indexes)
+    for (const listener of this.listeners) listener()
   }
 }
 

@@ -49,7 +49,9 @@ export class ChaincodeLoader {
   async load(chaincode: ChaincodeConfig): Promise<void> {
     const { registry } = this.deps
     const { name, version } = chaincode
-    if (!registry.has(name, version)) registry.add(name, version, await this.instantiate(chaincode))
+    if (registry.has(name, version)) return
+    const indexes = await this.deps.plugins.indexesOf(chaincode)
+    registry.add(name, version, await this.instantiate(chaincode), indexes)
   }
 
   /**

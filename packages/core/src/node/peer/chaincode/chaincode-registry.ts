@@ -1,3 +1,4 @@
+import type { ChaincodeIndex } from '../../../config/definition.ts'
 import type { RunningDefinition } from '../../../flow/endorse/endorser-channel.ts'
 import { PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
 import type { PackageStore } from '../../../flow/lifecycle/packages/package-store.ts'
@@ -26,11 +27,11 @@ export class ChaincodeRegistry {
     this.packages = new PackageRegistry(store)
   }
 
-  add(name: string, version: string, instance: ChaincodeInstance): void {
+  add(name: string, version: string, instance: ChaincodeInstance, indexes: readonly ChaincodeIndex[] = []): void {
     const packageId = packageIdOf(name, version)
     this.loaded.set(`${name}\u0000${version}`, instance)
     this.byPackage.set(packageId, instance)
-    this.packages.add(packageId, packageLabel(name, version))
+    this.packages.add(packageId, packageLabel(name, version), indexes)
   }
 
   /** Replaces the instance of a version. Returns the previous instance, which the caller must close. */
@@ -55,6 +56,11 @@ export class ChaincodeRegistry {
   find({ name, version, packageId }: Pick<RunningDefinition, 'name' | 'version' | 'packageId'>): ChaincodeInstance | undefined {
     const approved = packageId === undefined ? undefined : this.byPackage.get(packageId)
     return approved ?? this.loaded.get(`${name}\u0000${version}`)
+  }
+
+  /** Returns the indexes of the code that {@link find} returns. */
+  indexesOf({ name, version, packageId }: RunningDefinition): readonly ChaincodeIndex[] | undefined {
+    return this.packages.indexesOf(packageId ?? '') ?? this.packages.indexesOf(packageIdOf(name, version))
   }
 
   async close(): Promise<void> {

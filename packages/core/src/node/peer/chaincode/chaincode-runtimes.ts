@@ -1,5 +1,5 @@
 import { awaitAll } from '../../../concurrency/await-all.ts'
-import type { ChaincodeConfig, ChaincodeMode, PluginReference } from '../../../config/definition.ts'
+import type { ChaincodeConfig, ChaincodeIndex, ChaincodeMode, PluginReference } from '../../../config/definition.ts'
 import type { ChaincodeInstance, ChaincodeRuntime, ChaincodeSource } from '../../../ports/chaincode.ts'
 import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
 import type { PluginKinds } from '../../../ports/plugin.ts'
@@ -10,6 +10,8 @@ type Capabilities = PluginKinds['chaincodeRuntime']['capabilities']
 
 /** The plugin mechanism, as far as loading chaincode needs it. */
 export interface ChaincodePlugins {
+  /** Returns the indexes of a configured chaincode. */
+  indexesOf(chaincode: ChaincodeConfig): Promise<readonly ChaincodeIndex[]>
   /** The capabilities of the default runtime. */
   readonly capabilities: Capabilities
   readonly allowed: readonly ChaincodeMode[]

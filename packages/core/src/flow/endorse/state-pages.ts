@@ -1,0 +1,95 @@
+import { compareUtf8 } from '../../model/utf8.ts'
+import { ChaincodeError } from '../../ports/chaincode-errors.ts'
+import type { KeyedValue, Namespace, QueryStatistics, StateIterator, StateReader } from '../../ports/state-db.ts'
+
+/** Selects a page of entries. */
+export interface StatePageOptions {
+  /** The number of entries, at most 1,000. Default: 100. */
+  readonly limit?: number | undefined
+  /** The bookmark of the previous page. */
+  readonly bookmark?: string | undefined
+}
+
+/** Entries of the world state. A page ends early once its values exceed 4 MiB. */
+export interface StatePage {
+  readonly entries: readonly KeyedValue[]
+  /** Continues after this page, which may yield an empty one. Undefined after the last page. */
+  readonly bookmark: string | undefined
+  /** For a rich query, how it was run, if the store reports that. */
+  readonly statistics?: QueryStatistics | undefined
+}
+
+const DEFAULT_PAGE_ENTRIES = 100
+const MAX_PAGE_ENTRIES = 1_000
+const MAX_PAGE_BYTES = 4 << 20
+
+/**
+ * Returns a page of the entries whose keys begin with `prefix`, in key order and including composite keys. It applies no
+ * access control.
+ *
+ * @throws ChaincodeError CHAINCODE_BAD_ARGUMENT for an invalid limit
+ */
+export async function listState(
+  state: StateReader,
+  namespace: Namespace,
+  { prefix = '', limit, bookmark }: StatePageOptions & { readonly prefix?: string | undefined } = {},
+): Promise<StatePage> {
+  const size = pageSize(limit)
+  const next = bookmark ? `${Buffer.from(bookmark, 'base64url')}\0` : prefix
+  const iterator = state.range(namespace, compareUtf8(next, prefix) > 0 ? next : prefix, '')
+  try {
+    const { items: entries, isLast } = await fillPage(oneByOne(iterator, prefix), size)
+    return { entries, bookmark: isLast ? undefined : Buffer.from(entries.at(-1)!.key).toString('base64url') }
+  } finally {
+    await iterator.close()
+  }
+}
+
+/**
+ * Returns a page of the results of a rich query. It applies no access control.
+ *
+ * @throws QueryError for an invalid query or bookmark; ChaincodeError CHAINCODE_BAD_ARGUMENT, CHAINCODE_QUERY_NOT_SUPPORTED
+ */
+export async function queryState(
+  state: StateReader,
+  namespace: Namespace,
+  query: string,
+  { limit, bookmark = '' }: StatePageOptions = {},
+): Promise<StatePage> {
+  if (state.query === undefined)
+    throw new ChaincodeError('CHAINCODE_QUERY_NOT_SUPPORTED', 'this state database has no rich queries')
+  const size = pageSize(limit)
+  const iterator = state.query(namespace, query, { size, bookmark })
+  try {
+    const { items: entries, isLast } = await fillPage(oneByOne(iterator, ''), size)
+    const next = isLast ? undefined : await iterator.bookmark?.()
+    return { entries, bookmark: next || undefined, statistics: await iterator.statistics?.() }
+  } finally {
+    await iterator.close()
+  }
+}
+
+/** @throws ChaincodeError CHAINCODE_BAD_ARGUMENT */
+export function pageSize(limit = DEFAULT_PAGE_ENTRIES): number {
+  if (Number.isInteger(limit) && limit > 0) return Math.min(limit, MAX_PAGE_ENTRIES)
+  throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', `a page cannot have ${limit} results`, { pageSize: limit })
+}
+
+/** Takes items until the page is full. `isLast` is true if the source ended first. */
+export async function fillPage<T extends { readonly value: Uint8Array }>(
+  source: AsyncIterable<T>,
+  size: number,
+): Promise<{ readonly items: readonly T[]; readonly isLast: boolean }> {
+  const items: T[] = []
+  let bytes = 0
+  for await (const item of source) {
+    bytes += item.value.length
+    if (items.push(item) === size || bytes > MAX_PAGE_BYTES) return { items, isLast: false }
+  }
+  return { items, isLast: true }
+}
+
+/** Reads no entry ahead, because the bookmark of a query follows the last entry that was read. */
+async function* oneByOne(iterator: StateIterator, prefix: string): AsyncGenerator<KeyedValue> {
+  for (let [entry] = await iterator.next(1); entry?.key.startsWith(prefix); [entry] = await iterator.next(1)) yield entry
+}

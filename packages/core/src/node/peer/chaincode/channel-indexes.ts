@@ -1,0 +1,137 @@
+import { planQuery } from '../../../adapters/state-db/rich-query/index-plan.ts'
+import { OrderedIndex } from '../../../adapters/state-db/rich-query/ordered-index.ts'
+import { Mutex } from '../../../concurrency/mutex.ts'
+import { approvedDefinitions } from '../../../flow/lifecycle/packages/package-references.ts'
+import { inject, injectable } from '../../../injection.ts'
+import { hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE, privateNamespace } from '../../../model/namespace.ts'
+import type { Timer } from '../../../ports/clock.ts'
+import type { Logger } from '../../../ports/logger.ts'
+import type { IndexDefinition, StateDB } from '../../../ports/state-db.ts'
+import { coreToken, PortTokens } from '../../../ports/tokens.ts'
+import { type Committer, CommitterToken } from '../committer.ts'
+import { type DisseminationHost, DisseminationHostToken } from '../dissemination-host.ts'
+import { type LedgerReader, LedgerReaderToken } from '../ledger-reader.ts'
+import { type ChaincodeRegistry, ChaincodeRegistryToken } from './chaincode-registry.ts'
+
+/** How long the peer waits after the state database failed to build indexes. */
+const RETRY_MS = 30_000
+/** Clients can invent kinds of queries, so only this many are reported. */
+const MAX_WARNINGS = 1_000
+
+export const ChannelIndexesToken = coreToken<ChannelIndexes>('ChannelIndexes')
+
+/**
+ * Keeps the indexes of a channel's state equal to those of the code that the peer runs, and warns of queries that none
+ * of them serves. It works in the background: until an index is built, queries scan and return the same results.
+ */
+@injectable()
+export class ChannelIndexes {
+  private readonly logger: Logger
+  /** The indexes of the current code, by namespace. */
+  private readonly declared = new Map<string, readonly OrderedIndex[]>()
+  /** What the state database has built since the peer started, as JSON by namespace. */
+  private readonly built = new Map<string, string>()
+  private readonly reads = new Mutex()
+  private readonly builds = new Mutex()
+  private readonly warned = new Set<string>()
+  private readonly unsubscribe: (() => void)[] = []
+  private retry: Timer | undefined
+  private isReadQueued = false
+  private isStopped = false
+
+  constructor(
+    @inject(PortTokens.StateDB) private readonly state: StateDB,
+    @inject(CommitterToken) private readonly committer: Committer,
+    @inject(LedgerReaderToken) private readonly ledger: LedgerReader,
+    @inject(DisseminationHostToken) private readonly host: DisseminationHost,
+    @inject(ChaincodeRegistryToken) private readonly chaincodes: ChaincodeRegistry,
+  ) {
+    this.logger = host.environment.logger.child({ subsystem: 'ledger', channel: host.channel })
+  }
+
+  start(): void {
+    const approvals = hashedNamespace(LIFECYCLE_NAMESPACE, implicitCollection(this.host.mspId))
+    this.unsubscribe.push(
+      this.chaincodes.packages.onAdd(() => this.refresh()),
+      this.committer.onCommit((_, { updates }) => {
+        if (updates.touches(LIFECYCLE_NAMESPACE) || updates.touches(approvals)) this.refresh()
+      }),
+    )
+    this.refresh()
+  }
+
+  /** Closing the state database interrupts a build in progress. */
+  stop(): void {
+    this.isStopped = true
+    this.retry?.cancel()
+    for (const each of this.unsubscribe) each()
+  }
+
+  /** Logs a warning for the first query of its kind that no index serves. It names fields, but no values. */
+  async check(namespace: string, text: string): Promise<void> {
+    if (this.warned.size >= MAX_WARNINGS) return
+    try {
+      const query = (await import('../../../adapters/state-db/rich-query/parse-query.ts')).parseQuery(text)
+      await this.reads.idle()
+      if (planQuery(this.declared.get(namespace) ?? [], query) !== undefined) return
+      const fields = query.conditions.slice(0, 10).map(({ field }) => field.slice(0, 100))
+      const kind = JSON.stringify([namespace, ...fields.toSorted()])
+      if (this.warned.has(kind)) return
+      this.warned.add(kind)
+      this.logger.warn(
+        { namespace, fields },
+        'a rich query has no index and scans all values; add an index whose first field the query requires',
+      )
+    } catch {
+      // The query is malformed, which the state database reports, or it is in that database's own language.
+    }
+  }
+
+  private refresh(): void {
+    if (this.isReadQueued || this.isStopped) return
+    if (this.state.setIndexes === undefined && this.declared.size === 0 && !this.chaincodes.packages.hasIndexes) return
+    this.isReadQueued = true
+    this.reads
+      .run(() => this.read())
+      .then(() => this.builds.run(() => this.build()))
+      .catch((err: unknown) => {
+        if (this.isStopped) return
+        this.logger.warn({ err }, 'failed to build indexes; queries scan until a later attempt succeeds')
+        this.retry?.cancel()
+        this.retry = this.host.environment.clock.setTimer(RETRY_MS, () => this.refresh(), true)
+      })
+  }
+
+  private async read(): Promise<void> {
+    this.isReadQueued = false
+    if (this.isStopped) return
+    const channel = { name: this.host.channel, config: this.committer.config, snapshot: () => this.ledger.snapshot(), packageIds: () => this.chaincodes.packages.list().map(({ packageId }) => packageId) }
+    for (const definition of await approvedDefinitions(channel, this.host.mspId)) {
+      const indexes = this.chaincodes.indexesOf(definition)
+      // The code is not installed yet, and will probably need the existing indexes.
+      if (indexes === undefined) continue
+      const { name } = definition
+      for (const namespace of this.declared.keys())
+        if (namespace.startsWith(privateNamespace(name, ''))) this.declared.set(namespace, [])
+      this.declared.set(name, [])
+      for (const { collection, ...index } of indexes) {
+        const namespace = collection === undefined ? name : privateNamespace(name, collection)
+        this.declared.set(namespace, [...(this.declared.get(namespace) ?? []), new OrderedIndex(index)])
+      }
+    }
+  }
+
+  private async build(): Promise<void> {
+    for (const [namespace, indexes] of this.declared) {
+      const definitions: IndexDefinition[] = indexes.map(({ definition }) => definition)
+      const text = JSON.stringify(definitions)
+      if (this.isStopped || this.state.setIndexes === undefined || this.built.get(namespace) === text) continue
+      this.built.delete(namespace)
+      const details = { namespace, indexes: definitions.map(({ name }) => name) }
+      if (indexes.length > 0) this.logger.info(details, 'building indexes')
+      await this.state.setIndexes(namespace, definitions)
+      this.built.set(namespace, text)
+      if (indexes.length > 0) this.logger.info(details, 'indexes are ready')
+    }
+  }
+}
