@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import process from 'node:process'
 import { Command, CommanderError } from 'commander'
 import { benchCommand } from './commands/bench.ts'
 import { blocksCommand } from './commands/blocks.ts'
@@ -11,14 +12,13 @@ import { devCommand } from './commands/dev.ts'
 import { initCommand } from './commands/init.ts'
 import { pluginCommand } from './commands/plugin.ts'
 import { privateDataCommand } from './commands/private-data.ts'
+import { stateCommand } from './commands/state.ts'
 import { transactCommands } from './commands/transact.ts'
 import { upCommands } from './commands/up.ts'
 import { verifyCommand } from './commands/verify.ts'
 import { EXIT_MEANINGS, Exit, statusOf } from './exit.ts'
 import { hintOf } from './hints.ts'
 import type { Output } from './output.ts'
-import { stateCommand } from './commands/state.ts'
-import process from 'node:process'
 
 /** Defines all commands. Their actions are imported only when they run. */
 export function commandLine(output: Output): Command {

@@ -69,7 +69,8 @@ async function* pages({ read, ...target }: Read, options: StateOptions): AsyncGe
   do {
     const request: StateRequest = { ...target, channel: client.channel, collection, limit: remaining, bookmark }
     const answer = await client.askPeer(STATE_CHAINCODE, read, JSON.stringify(request))
-    if (answer?.status !== OK) throw new CommandError('COMMAND_REFUSED', `${client.peer}: ${answer?.message}`, { status: answer?.status })
+    if (answer?.status !== OK)
+      throw new CommandError('COMMAND_REFUSED', `${client.peer}: ${answer?.message}`, { status: answer?.status })
     const response = JSON.parse(Buffer.from(answer.payload).toString()) as StateResponse
     yield response
     remaining -= response.records.length

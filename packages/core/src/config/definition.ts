@@ -1,5 +1,5 @@
-import type { IndexDefinition } from '../ports/state-db.ts'
 import type { Plugin, PluginKind, PluginReference } from '../ports/plugin.ts'
+import type { IndexDefinition } from '../ports/state-db.ts'
 import type { ChaincodeValue } from './chaincode-value.ts'
 
 export type { PluginReference }

@@ -12,7 +12,10 @@ export type PackageReferences = Map<string, { readonly chaincodes: { readonly na
  *
  * @param mspId the organization of the peer
  */
-export async function approvedDefinitions(channel: Pick<EndorserChannel, 'name' | 'config' | 'snapshot' | 'packageIds'>, mspId: string): Promise<readonly EndorsementDefinition[]> {
+export async function approvedDefinitions(
+  channel: Pick<EndorserChannel, 'name' | 'config' | 'snapshot' | 'packageIds'>,
+  mspId: string,
+): Promise<readonly EndorsementDefinition[]> {
   const simulator = new TransactionSimulator(await channel.snapshot(), { channel })
   try {
     const definitions = new RunningDefinitions(channel.name, mspId)

@@ -91,7 +91,11 @@ async function current(channel: EndorserChannel, read: string, request: StateReq
   }
 }
 
-async function pageOf(state: StateReader, read: string, { chaincode, collection, argument, ...page }: StateRequest): Promise<StatePage> {
+async function pageOf(
+  state: StateReader,
+  read: string,
+  { chaincode, collection, argument, ...page }: StateRequest,
+): Promise<StatePage> {
   const namespace = collection === undefined ? chaincode : privateNamespace(chaincode, collection)
   if (read === 'list') return listState(state, namespace, { ...page, prefix: argument })
   if (read === 'query') return queryState(state, namespace, argument, page)

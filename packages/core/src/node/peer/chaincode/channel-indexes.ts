@@ -105,7 +105,12 @@ export class ChannelIndexes {
   private async read(): Promise<void> {
     this.isReadQueued = false
     if (this.isStopped) return
-    const channel = { name: this.host.channel, config: this.committer.config, snapshot: () => this.ledger.snapshot(), packageIds: () => this.chaincodes.packages.list().map(({ packageId }) => packageId) }
+    const channel = {
+      name: this.host.channel,
+      config: this.committer.config,
+      snapshot: () => this.ledger.snapshot(),
+      packageIds: () => this.chaincodes.packages.list().map(({ packageId }) => packageId),
+    }
     for (const definition of await approvedDefinitions(channel, this.host.mspId)) {
       const indexes = this.chaincodes.indexesOf(definition)
       // The code is not installed yet, and will probably need the existing indexes.
