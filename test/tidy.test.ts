@@ -34,6 +34,7 @@ const LAYERS: readonly string[] = [
   'plugin.ts',
   'host.ts',
   'testing.ts',
+  'chaincode.ts',
   'worker.ts',
   'index.ts',
 ]
@@ -244,11 +245,11 @@ describe('style', () => {
       reached.add(path)
       for (const { target } of file.imports) if (target !== undefined) visit(target)
       // A worker is started by URL, a program by its path.
-      for (const [, name] of file.text.matchAll(/['"]\.\/([a-z0-9-]+\.ts)['"]/g)) visit(path.replace(/[^/]+$/, name ?? ''))
+      for (const [, name] of file.text.matchAll(/['"]\.\/([a-z0-9/-]+\.ts)['"]/g)) visit(path.replace(/[^/]+$/, name ?? ''))
     }
     for (const file of packages)
       if (
-        /\/src\/(index|plugin|host|testing|worker|benchmark|simulator|model\/index|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
+        /\/src\/(index|plugin|host|testing|worker|benchmark|simulator|model\/index|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
           file.path,
         )
       )

@@ -50,6 +50,7 @@ interface Summary {
   /** For how many milliseconds each migration paused writes. */
   readonly writePausesMs: readonly number[]
   readonly dissemination: string
+  readonly chaincodeRuntime: string
   readonly ledger: string
 }
 
@@ -83,12 +84,15 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
   const network = await startNetwork(config)
   try {
     const status = network.status()
+    const { use } = config.chaincodes.find(({ name }) => name === CHAINCODE)?.runtime ?? config.chaincodeRuntime
+    const chaincodeRuntime = typeof use === 'string' ? use : use.name
     reporter.facts([
       ['organizations', network.organizations.join(', ')],
       ['peers', status.peers.map(({ name }) => name).join(', ')],
       ['ordering', `${status.ordering}, ${status.orderers.length} orderer${status.orderers.length === 1 ? '' : 's'}`],
       ['dissemination', status.dissemination],
       ['state', status.stateDb],
+      ['chaincode', chaincodeRuntime],
     ])
     const killer = options.killLeader ? await LeaderKiller.of(network, reporter) : undefined
     const migrations = new Migrations(network, channelOf(network), options.migrate, reporter)
@@ -128,6 +132,7 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
       migrations: handovers,
       writePausesMs: migrations.pauses,
       dissemination: status.dissemination,
+      chaincodeRuntime,
       ledger,
     }
     reporter.facts([
@@ -160,6 +165,7 @@ async function configOf(options: Options): Promise<NetworkConfig> {
     ...config,
     folder,
     ...(options.ordering === undefined ? {} : await orderedBy(options.ordering, config)),
+    ...(options.runtime === undefined ? {} : { chaincodeRuntime: { use: options.runtime, options: {} } }),
     ...(options.dissemination === undefined ? {} : { dissemination: { use: options.dissemination, options: {} } }),
   }
 }

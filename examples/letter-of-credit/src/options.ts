@@ -9,6 +9,7 @@ export interface Options {
   /** The plugins to migrate to, in order. */
   readonly migrate: readonly string[]
   readonly dissemination: string | undefined
+  readonly runtime: string | undefined
   readonly killLeader: boolean
   readonly client: boolean
   readonly json: boolean
@@ -32,6 +33,7 @@ Then reads the ledger back from disk and verifies it from the genesis block.
   --client               run only the client; the nodes of --config run as separate processes (heddle node start),
                          and heddle verify checks their ledgers
   --dissemination NAME   override the dissemination plugin: a package, a path, or the NAME of @heddle/NAME
+  --runtime NAME         override the chaincode runtime: inline, worker, sandbox, a package or a path
   --json                 print only one JSON object at the end
   --help                 show this help
 
@@ -50,6 +52,7 @@ export function readOptions(args: readonly string[]): Options {
       ordering: text,
       migrate: text,
       dissemination: text,
+      runtime: text,
       'kill-leader': flag,
       client: flag,
       json: flag,
@@ -57,7 +60,9 @@ export function readOptions(args: readonly string[]): Options {
     },
     strict: true,
   })
-  const nodeOption = (['ordering', 'migrate', 'dissemination', 'kill-leader'] as const).find((name) => values[name] !== undefined)
+  const nodeOption = (['ordering', 'migrate', 'dissemination', 'runtime', 'kill-leader'] as const).find(
+    (name) => values[name] !== undefined,
+  )
   if (values.client === true && nodeOption !== undefined)
     throw new Error(`--${nodeOption} cannot be used with --client, which runs no nodes`)
   if (values.migrate !== undefined && values['kill-leader'] === true)
@@ -67,6 +72,7 @@ export function readOptions(args: readonly string[]): Options {
     letters: resolve(values.letters ?? join(home, 'letters.json')),
     ordering: specifier(values.ordering, '@heddle/consensus-'),
     dissemination: values.dissemination === 'deliver' ? 'deliver' : specifier(values.dissemination, '@heddle/'),
+    runtime: values.runtime,
     migrate: values.migrate?.split(',').map((name) => specifier(name, '@heddle/consensus-')!) ?? [],
     killLeader: values['kill-leader'] ?? false,
     client: values.client ?? false,

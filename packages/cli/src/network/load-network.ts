@@ -7,11 +7,12 @@ const PROVIDED: Readonly<Record<string, () => Promise<{ readonly default: unknow
   '@heddle/consensus-raft': () => import('@heddle/consensus-raft'),
   '@heddle/consensus-kafka': () => import('@heddle/consensus-kafka'),
   '@heddle/consensus-bft': () => import('@heddle/consensus-bft'),
+  '@heddle/chaincode-sandbox': () => import('@heddle/chaincode-sandbox'),
   '@heddle/gossip': () => import('@heddle/gossip'),
   '@heddle/ca': () => import('@heddle/ca'),
 }
 
-const SLOTS = ['ordering', 'dissemination', 'certificateAuthority'] as const
+const SLOTS = ['ordering', 'dissemination', 'chaincodeRuntime', 'certificateAuthority'] as const
 
 /**
  * Loads a network file. A plugin that the project has installed takes precedence over the bundled one.

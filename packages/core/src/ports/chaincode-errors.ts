@@ -41,6 +41,10 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
     meaning:
       'The worker or process of the chaincode ended while it was running several invocations, and this one is not known to be the cause. Nothing was endorsed.',
   },
+  CHAINCODE_LIMIT_EXCEEDED: {
+    duty: 'fix-chaincode',
+    meaning: 'An invocation needs more fuel, memory or call depth than its runtime allows. `data.limit` names the limit.',
+  },
   CHAINCODE_BAD_RESPONSE: {
     duty: 'fix-chaincode',
     meaning:

@@ -12,13 +12,14 @@ const PACKAGE_NAME = /^(@[\w.-]+\/)?[\w.-]+(?=\/|$)/
 
 /**
  * Returns the modules that a plugin name may refer to, in the order in which they are tried. A short name stands for
- * `@heddle/NAME` or `heddle-NAME`, where the NAME of an ordering plugin has the prefix `consensus-`. The name as written comes
- * last, because a package such as `redis` is more likely a plugin's dependency than the plugin.
+ * `@heddle/NAME` or `heddle-NAME`, where the NAME of an ordering plugin has the prefix `consensus-`. Heddle's own
+ * chaincode runtimes are named `@heddle/chaincode-NAME`. The name as written comes last, because a package such as `redis`
+ * is more likely a plugin's dependency than the plugin.
  */
 export function pluginSpecifiers(kind: PluginKind, use: string): readonly string[] {
   if (!SHORT_NAME.test(use) || use.startsWith('heddle-')) return [use]
   const name = kind === 'ordering' ? `consensus-${use}` : use
-  return [`@heddle/${name}`, `heddle-${name}`, use]
+  return [`@heddle/${kind === 'chaincodeRuntime' ? 'chaincode-' : ''}${name}`, `heddle-${name}`, use]
 }
 
 /** Resolves a name to a built-in plugin, or else to the default export of a module. */
