@@ -13,6 +13,7 @@ export { loadPlugins } from './compose/plugins/network-plugins.ts'
 export { projectType } from './compose/plugins/project-type.ts'
 export { Cancellation } from './concurrency/cancellation.ts'
 export { formatAddress, isWildcardAddress } from './config/address.ts'
+export { collectionConfigs, collectionPackage, readCollectionsFile } from './config/collections.ts'
 export { DEFAULTS } from './config/defaults.ts'
 export type {
   AuthorityConfig,

@@ -67,6 +67,7 @@ export { builtin } from './compose/plugins/builtin-plugins.ts'
 export { type LoadedPlugin, loadPlugin } from './compose/plugins/load-plugin.ts'
 export { Tokens } from './compose/tokens.ts'
 export type { ChaincodeValue } from './config/chaincode-value.ts'
+export type { CollectionDefinition } from './config/collections.ts'
 export type {
   Address,
   BatchDefinition,

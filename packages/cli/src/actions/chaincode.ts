@@ -4,6 +4,7 @@ import {
   ApproveChaincodeDefinitionForMyOrgArgs,
   CheckCommitReadinessArgs,
   CheckCommitReadinessResult,
+  CollectionConfigPackage,
   CommitChaincodeDefinitionArgs,
   InstallChaincodeArgs,
   InstallChaincodeResult,
@@ -15,7 +16,7 @@ import {
   QueryInstalledChaincodesResult,
 } from '@heddle/core/model'
 import { committedDefinitions, definitionWithApprovals, evaluate, LIFECYCLE } from '../chaincode/committed.ts'
-import { policyBytes, readable } from '../chaincode/definition.ts'
+import { collectionsIn, policyBytes, readable } from '../chaincode/definition.ts'
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectTo, type NetworkClient, withCommandErrors } from '../network/client.ts'
@@ -36,6 +37,7 @@ export interface DefinitionOptions extends ClientOptions {
   readonly sequence?: string
   readonly chaincodeVersion?: string
   readonly endorsement?: string
+  readonly collectionsConfig?: string
   readonly initRequired?: true
   readonly packageId?: string
   readonly json?: true
@@ -201,6 +203,7 @@ interface Proposed {
   readonly validationPlugin: string
   readonly validationParameter: Uint8Array
   readonly initRequired: boolean
+  readonly collections: CollectionConfigPackage | undefined
 }
 
 async function definitionOf(client: NetworkClient, name: string, options: DefinitionOptions): Promise<Proposed> {
@@ -215,6 +218,7 @@ async function definitionOf(client: NetworkClient, name: string, options: Defini
     validationPlugin: 'vscc',
     validationParameter: policyBytes(endorsement),
     initRequired: initRequired === true,
+    collections: collectionsIn(options.collectionsConfig),
   }
 }
 
@@ -226,7 +230,11 @@ async function committedDefinition(client: NetworkClient, name: string, options:
   const { sequence, chaincodeVersion, endorsement, initRequired, packageId } = options
   if (sequence !== undefined || (await nextSequence(client, name)) === 1) return undefined
   const committed = await definitionWithApprovals(client, name)
+  const collections = collectionsIn(options.collectionsConfig)
   const isOther =
+    (collections !== undefined &&
+      Buffer.compare(CollectionConfigPackage.encode(collections), CollectionConfigPackage.encode(committed.collections ?? {})) !==
+        0) ||
     (chaincodeVersion !== undefined && chaincodeVersion !== committed.version) ||
     (endorsement !== undefined && Buffer.compare(policyBytes(endorsement), committed.validationParameter) !== 0) ||
     (initRequired === true && !committed.initRequired)

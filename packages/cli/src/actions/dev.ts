@@ -16,6 +16,7 @@ export interface DevOptions {
   readonly channel: string
   readonly organizations: string
   readonly endorsement?: string
+  readonly collectionsConfig?: string
   readonly chaincodeServer?: readonly string[]
   readonly inspect?: string | true
   readonly folder: string
@@ -54,12 +55,18 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const names = projects.map(({ name }, i) => options.name?.[i] ?? name)
   const { organizations, chaincodes } = devArguments(options, servers, names)
   const inspect = options.inspect === undefined ? undefined : await inspectPorts(options.inspect, organizations)
-  const { channel, endorsement } = options
+  const { channel, endorsement, collectionsConfig } = options
   const folder = resolve(options.folder)
   const developed = projects.map((project, i) => {
     const name = names[i]!
     // Each organization has one debugger port, which goes to the first chaincode.
-    const deployment = new Deployment(project, { channel, name, endorsement, inspect: i === 0 ? inspect : undefined })
+    const deployment = new Deployment(project, {
+      channel,
+      name,
+      endorsement,
+      collectionsConfig,
+      inspect: i === 0 ? inspect : undefined,
+    })
     const built = deployment.build(compiled[i])
     // A build may fail while an earlier one is still awaited.
     built.catch(() => {})

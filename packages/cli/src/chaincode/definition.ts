@@ -1,5 +1,6 @@
 import { parseSignaturePolicy, signaturePolicyToString } from '@heddle/core'
-import { ApplicationPolicy, DecodeError } from '@heddle/core/model'
+import { collectionConfigs, collectionPackage, readCollectionsFile } from '@heddle/core/host'
+import { ApplicationPolicy, type CollectionConfigPackage, DecodeError } from '@heddle/core/model'
 
 /** A chaincode definition in readable form. */
 export interface ReadableDefinition {
@@ -8,6 +9,8 @@ export interface ReadableDefinition {
   readonly version: string
   readonly endorsement: string
   readonly initRequired: boolean
+  /** The names of the private data collections; absent if there are none. */
+  readonly collections?: readonly string[]
 }
 
 interface Definition {
@@ -15,10 +18,22 @@ interface Definition {
   readonly version: string
   readonly validationParameter: Uint8Array
   readonly initRequired: boolean
+  readonly collections: CollectionConfigPackage | undefined
 }
 
-export function readable(name: string, { sequence, version, validationParameter, initRequired }: Definition): ReadableDefinition {
-  return { name, sequence: Number(sequence), version, endorsement: policyText(validationParameter), initRequired }
+export function readable(name: string, definition: Definition): ReadableDefinition {
+  const { sequence, version, validationParameter, initRequired } = definition
+  const collections =
+    definition.collections?.config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig?.name ?? []) ?? []
+  return {
+    ...{ name, sequence: Number(sequence), version, endorsement: policyText(validationParameter), initRequired },
+    ...(collections.length === 0 ? {} : { collections }),
+  }
+}
+
+/** Reads the collections of a definition from a collections_config.json. @throws ConfigError */
+export function collectionsIn(file: string | undefined): CollectionConfigPackage | undefined {
+  return file === undefined ? undefined : collectionPackage(collectionConfigs(readCollectionsFile(file)))
 }
 
 /** Encodes a signature policy or a reference to a channel policy. @throws PolicyError */

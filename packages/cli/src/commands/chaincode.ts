@@ -87,6 +87,7 @@ function withDefinition(command: Command): Command {
       '--endorsement <policy>',
       "endorsement policy, such as AND('Org1MSP.peer','Org2MSP.peer'), or the path of a channel policy",
     )
+    .option('--collections-config <file>', "private data collections, in the format of Fabric's collections_config.json")
     .option('--init-required', 'require a call to Init before any other invocation')
     .option('--json', 'print one JSON object')
 }

@@ -19,6 +19,7 @@ export function devCommand(program: Command, output: Output): void {
       '--endorsement <policy>',
       "endorsement policy, such as OR('Org1MSP.peer','Org2MSP.peer') (default: a majority of the organizations)",
     )
+    .option('--collections-config <file>', "private data collections (default: collections_config.json in a chaincode's folder)")
     .option('--chaincode-server <name=host:port>', 'add a chaincode that runs as an external server; may be repeated', collect)
     .option('--inspect [port]', "let debuggers attach to the chaincode: Org1's peer on this port (9229), Org2's on the next")
     .option('--folder <path>', 'data folder for identities and ledgers', '.heddle/dev')

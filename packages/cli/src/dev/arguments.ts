@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import type { ChaincodeDefinition } from '@heddle/core'
 import { CommandError } from '../errors.ts'
 
@@ -8,7 +9,12 @@ import { CommandError } from '../errors.ts'
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
 export function devArguments(
-  options: { readonly organizations: string; readonly endorsement?: string; readonly name?: readonly string[] },
+  options: {
+    readonly organizations: string
+    readonly endorsement?: string
+    readonly collectionsConfig?: string
+    readonly name?: readonly string[]
+  },
   servers: readonly string[],
   names: readonly string[],
 ): { organizations: number; chaincodes: Record<string, ChaincodeDefinition> } {
@@ -23,6 +29,7 @@ export function devArguments(
     chaincodes[name] = {
       server: { address },
       ...(options.endorsement === undefined ? {} : { endorsement: options.endorsement }),
+      ...(options.collectionsConfig === undefined ? {} : { collections: resolve(options.collectionsConfig) }),
     }
   }
   const extraName = names.length === 0 ? undefined : options.name?.[names.length]

@@ -1,4 +1,5 @@
-import { join } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import process from 'node:process'
 import type { Network } from '@heddle/core'
 import { Mutex } from '@heddle/core/plugin'
@@ -15,6 +16,8 @@ export interface DeploymentOptions {
   readonly name: string
   /** A signature policy, or undefined for the channel's default, a majority. */
   readonly endorsement: string | undefined
+  /** The path of a collections_config.json, or undefined for the one in the project's folder, if any. */
+  readonly collectionsConfig?: string | undefined
   readonly inspect: InspectPorts | undefined
 }
 
@@ -64,8 +67,10 @@ export class Deployment {
 
   /** Returns the chaincode definition for a build. */
   definition({ module, version }: Build) {
-    const { endorsement } = this.options
-    return { module, version, ...(endorsement === undefined ? {} : { endorsement }) }
+    const { endorsement, collectionsConfig } = this.options
+    const collections = resolve(collectionsConfig ?? join(this.project.folder, 'collections_config.json'))
+    const hasCollections = collectionsConfig !== undefined || existsSync(collections)
+    return { module, version, ...(endorsement === undefined ? {} : { endorsement }), ...(hasCollections ? { collections } : {}) }
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { Plugin, PluginKind, PluginReference } from '../ports/plugin.ts'
 import type { IndexDefinition } from '../ports/state-db.ts'
 import type { ChaincodeValue } from './chaincode-value.ts'
+import type { CollectionDefinition } from './collections.ts'
 
 export type { PluginReference }
 
@@ -101,6 +102,8 @@ export interface ChaincodeDefinition {
   /** Signature policy (`AND('Org1MSP.peer', ...)`) or the path of a channel policy. */
   readonly endorsement?: string
   readonly initRequired?: boolean
+  /** Private data collections, or the path of Fabric's collections_config.json relative to the config file. */
+  readonly collections?: string | readonly CollectionDefinition[]
   /** Default: all channels. */
   readonly channels?: readonly string[]
   /** The organizations whose peers run it. Default: all members of the channel. */
@@ -283,6 +286,7 @@ export interface ChaincodeConfig {
   readonly sequence: number | undefined
   readonly endorsement: string
   readonly initRequired: boolean
+  readonly collections: readonly CollectionDefinition[]
   readonly channels: readonly string[]
   readonly organizations: readonly string[] | undefined
   readonly timeout: number

@@ -1,10 +1,18 @@
 import { PolicyError } from '../channel/errors.ts'
 import { parseApplicationPolicy } from '../channel/policy/application-policy.ts'
 import type { Problem } from './check-shape.ts'
+import { collectionProblems } from './collections.ts'
 import type { ChaincodeConfig } from './definition.ts'
 
-/** Returns the syntax problem in a chaincode's endorsement policy, if any. */
-export function endorsementProblems({ name, endorsement }: Pick<ChaincodeConfig, 'name' | 'endorsement'>): Problem[] {
+/** Returns the problems in a chaincode's endorsement policy and collections. */
+export function chaincodePolicyProblems(chaincode: ChaincodeConfig): Problem[] {
+  return [
+    ...endorsementProblems(chaincode),
+    ...collectionProblems(chaincode.collections, ['chaincodes', chaincode.name, 'collections']),
+  ]
+}
+
+function endorsementProblems({ name, endorsement }: ChaincodeConfig): Problem[] {
   try {
     parseApplicationPolicy(endorsement)
     return []

@@ -6,34 +6,12 @@ import { formatAddress, parseAddress } from './address.ts'
 import { channelPolicyProblems, channelRuleProblems } from './channel-rules.ts'
 import { checkShape, type Problem, pathText, pluginObject } from './check-shape.ts'
 import { DEFAULTS } from './defaults.ts'
-import type {
-  Address,
-  AuthorityConfig,
-  BatchConfig,
-  ChaincodeConfig,
-  ChaincodeDefinition,
-  ChaincodeServerConfig,
-  ChannelDefinition,
-  ChannelMembers,
-  NetworkConfig,
-  NetworkDefinition,
-  NodeAddressConfig,
-  NodeDefinition,
-  OrdererDefinition,
-  OrdererOrganizationConfig,
-  OrderingChoice,
-  OrderingDefinition,
-  OrganizationConfig,
-  OrganizationDefinition,
-  PluginChoice,
-  PluginReference,
-  ServiceConfig,
-  ServiceDefinition,
-} from './definition.ts'
-import { endorsementProblems, unknownMspsIn } from './endorsement-policy.ts'
+import type { Address, AuthorityConfig, BatchConfig, ChaincodeConfig, ChaincodeDefinition, ChaincodeServerConfig, ChannelDefinition, ChannelMembers, NetworkConfig, NetworkDefinition, NodeAddressConfig, NodeDefinition, OrdererDefinition, OrdererOrganizationConfig, OrderingChoice, OrderingDefinition, OrganizationConfig, OrganizationDefinition, PluginChoice, PluginReference, ServiceConfig, ServiceDefinition } from './definition.ts'
+import { unknownMspsIn, chaincodePolicyProblems } from './endorsement-policy.ts'
 import { ConfigError } from './errors.ts'
 import { suggestion } from './nearest.ts'
 import { NETWORK_SCHEMA } from './schema.ts'
+import { readCollectionsFile } from './collections.ts'
 
 /** The origin of a definition, which determines some defaults. */
 export interface ConfigOrigin {
@@ -119,7 +97,11 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       transientStoreBytes: definition.limits?.transientStoreBytes ?? DEFAULTS['limits.transientStoreBytes'].value,
     },
   }
-  throwIfAny('CONFIG_INVALID', [...channels.flatMap(channelPolicyProblems), ...chaincodes.flatMap(endorsementProblems)], origin)
+  throwIfAny(
+    'CONFIG_INVALID',
+    [...channels.flatMap(channelPolicyProblems), ...chaincodes.flatMap(chaincodePolicyProblems)],
+    origin,
+  )
   throwIfAny('CONFIG_CONTRADICTION', contradictions(config), origin)
   return frozen(config)
 }
@@ -186,6 +168,10 @@ function chaincode(
     sequence: given.sequence,
     endorsement: given.endorsement ?? DEFAULTS['chaincodes.endorsement'].value,
     initRequired: given.initRequired ?? DEFAULTS['chaincodes.initRequired'].value,
+    collections:
+      typeof given.collections === 'string'
+        ? readCollectionsFile(absolute(given.collections, origin))
+        : (given.collections ?? []),
     channels: given.channels ?? channels.map((channel) => channel.name),
     organizations: given.organizations,
     timeout: given.timeout ?? DEFAULTS['chaincodes.timeout'].value,
@@ -232,7 +218,7 @@ export function resolveChaincode(
 ): ChaincodeConfig {
   throwIfAny('CONFIG_INVALID', checkShape(NETWORK_SCHEMA.properties!.chaincodes!, { [name]: given }), { from: 'code' })
   const config = chaincode(name, given, channels, { from: 'code', base })
-  throwIfAny('CONFIG_INVALID', endorsementProblems(config), { from: 'code' })
+  throwIfAny('CONFIG_INVALID', chaincodePolicyProblems(config), { from: 'code' })
   throwIfAny('CONFIG_CONTRADICTION', sourceProblems(config), { from: 'code' })
   return config
 }
@@ -440,6 +426,10 @@ function contradictions(config: NetworkConfig): Problem[] {
     })
     for (const { mspId, known } of unknownMspsIn(each.endorsement, [...config.organizations, ...config.orderers]))
       report([...path, 'endorsement'], `names the MSP '${mspId}', which is not defined${suggestion(mspId, known)}`)
+    each.collections.forEach(({ policy, endorsementPolicy }, index) => {
+      for (const { mspId, known } of unknownMspsIn(`${policy} ${endorsementPolicy?.signaturePolicy}`, config.organizations))
+        report([...path, 'collections', index], `names the MSP '${mspId}', which is not defined${suggestion(mspId, known)}`)
+    })
     each.organizations?.forEach((name, index) => {
       if (!names.includes(name))
         report(

@@ -231,6 +231,36 @@ const SERVER: Schema = {
   ],
 }
 
+const PEER_COUNT: Schema = { type: 'integer', minimum: 0, maximum: 0x7fffffff }
+
+/** The schema of Fabric's collections_config.json. */
+export const COLLECTIONS_SCHEMA: Schema = {
+  type: 'array',
+  items: {
+    type: 'object',
+    additionalProperties: false,
+    required: ['name', 'policy'],
+    properties: {
+      name: { type: 'string', maxLength: 256, pattern: '^[A-Za-z0-9-][A-Za-z0-9_-]*$' },
+      policy: { type: 'string', description: "Members, such as OR('Org1MSP.member','Org2MSP.member')." },
+      requiredPeerCount: {
+        ...PEER_COUNT,
+        description: 'Other member peers that must store a write before it is endorsed. Default: 0.',
+      },
+      maxPeerCount: { ...PEER_COUNT, description: 'Other member peers to which an endorser sends a write. Default: 1.' },
+      blockToLive: { type: 'integer', minimum: 0, description: 'Blocks for which a value lives. Default: 0, forever.' },
+      memberOnlyRead: { type: 'boolean', description: 'Whether only clients of members may read values. Default: false.' },
+      memberOnlyWrite: { type: 'boolean', description: 'Whether only clients of members may write. Default: false.' },
+      endorsementPolicy: {
+        type: 'object',
+        additionalProperties: false,
+        description: "Endorsement policy of writes. Default: the chaincode's.",
+        properties: { signaturePolicy: { type: 'string' }, channelConfigPolicy: { type: 'string' } },
+      },
+    },
+  },
+}
+
 const CHAINCODE: Schema = {
   type: 'object',
   additionalProperties: false,
@@ -260,6 +290,10 @@ const CHAINCODE: Schema = {
       description: "Signature policy such as AND('Org1MSP.peer','Org2MSP.peer'), or the path of a channel policy.",
     }),
     initRequired: withDefault('chaincodes.initRequired', { type: 'boolean' }),
+    collections: {
+      anyOf: [{ type: 'string', minLength: 1 }, COLLECTIONS_SCHEMA],
+      description: "Private data collections: a list, or the path of Fabric's collections_config.json relative to this file.",
+    },
     channels: { ...NAMES, description: 'Default: all.' },
     organizations: { ...NAMES, description: 'Organizations whose peers run it. Default: all.' },
     indexes: {

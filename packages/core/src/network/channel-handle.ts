@@ -340,8 +340,8 @@ export class NetworkChannel {
 
   /**
    * Deploys or upgrades a chaincode: installs the code, approves the definition for each organization, and commits it.
-   * An upgrade may change the code (with a new version) or the endorsement policy. Deployments of one chaincode run in
-   * the order of the calls.
+   * An upgrade may change the code (with a new version), the endorsement policy or the collections. Deployments of one
+   * chaincode run in the order of the calls.
    *
    * Transactions continue during an upgrade. Those that are endorsed before the definition commits and ordered after it
    * fail with an MVCC conflict and can be proposed again.

@@ -117,6 +117,7 @@ const STATE_DB: PortContract = {
     close: CLOSE,
     savePoint: { ...READ, result: ['return { blockNumber, txNumber } or undefined', optional(isHeight)] },
     snapshot: { ...REQUEST, isIdempotent: false, returns: StateSnapshot },
+    erase: { timing: 'promise' },
     setIndexes: { timing: 'promise' },
     commit: {
       ...WRITE,

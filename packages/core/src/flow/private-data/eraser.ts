@@ -155,13 +155,13 @@ export class Eraser {
       const stored = await store.get(blockNumber)
       if (stored.length === 0) continue
       const bySet = Map.groupBy(refs, setId)
-      const remaining = stored.flatMap((set) => {
-        const gone = bySet.get(setId(set))
-        if (gone === undefined) return set
+      const remaining: BlockWriteSet[] = []
+      for (const set of stored) {
         const entries = decodeWriteSet(set.rwset) ?? new Map()
-        for (const { keyHash } of gone) entries.delete(keyHash)
-        return entries.size === 0 ? [] : { ...set, rwset: encodeWriteSet(entries.values()) }
-      })
+        for (const { keyHash } of bySet.get(setId(set)) ?? []) entries.delete(keyHash)
+        if (entries.size > 0 || !(await this.privateState.isExpired(set, blockNumber, this.deps.height())))
+          remaining.push({ ...set, rwset: encodeWriteSet(entries.values()) })
+      }
       replacements.set(blockNumber, remaining)
       for (const { rwset } of remaining) bytes += rwset.length
       if (bytes < REWRITE_BYTES) continue

@@ -102,7 +102,10 @@ export class PrivateLedger {
     this.eraser.schedule()
   }
 
-  /** Returns the write sets of a committed block, including those of invalid transactions, without expired sets and purged keys. */
+  /**
+   * Returns the write sets of a committed block, including those of invalid transactions, without expired sets and purged
+   * keys. As in Fabric, a set whose keys were all purged is returned empty.
+   */
   async get(blockNumber: number): Promise<BlockWriteSet[]> {
     const { store, height } = this.deps
     const visible: BlockWriteSet[] = []
@@ -111,7 +114,7 @@ export class PrivateLedger {
       const entries = decodeWriteSet(set.rwset) ?? new Map()
       const purged = await this.privateState.purged({ ...set, blockNumber }, [...entries.keys()])
       for (const keyHash of purged) entries.delete(keyHash)
-      if (entries.size > 0) visible.push(purged.length === 0 ? set : { ...set, rwset: encodeWriteSet(entries.values()) })
+      visible.push(purged.length === 0 ? set : { ...set, rwset: encodeWriteSet(entries.values()) })
     }
     return visible
   }
@@ -194,9 +197,13 @@ export class PrivateLedger {
     for (const set of [...stored, ...collected]) {
       const hashed = byId.get(setId(set))
       const expected = hashed && expectedHashes(hashed)
-      const entries = [...(decodeWriteSet(set.rwset) ?? [])]
-      if (entries.every(([keyHash, write]) => matches(write, expected?.get(keyHash)))) {
-        for (const [keyHash, write] of entries) held.add(set, keyHash, write)
+      const entries = decodeWriteSet(set.rwset)
+      if (
+        expected !== undefined &&
+        entries !== undefined &&
+        [...entries].every(([keyHash, write]) => matches(write, expected.get(keyHash)))
+      ) {
+        held.add(set, entries)
       } else {
         const { txNumber, namespace, collection } = set
         logger.warn(
@@ -239,7 +246,7 @@ export class PrivateLedger {
         const held = new BlockWrites(await store.get(blockNumber))
         const writes: StateWrite[] = []
         for (const { ref, write } of late) {
-          held.add(ref, ref.keyHash, write)
+          held.add(ref, [[ref.keyHash, write]])
           writes.push(indexDelete(missingEntry.key(ref), ref), ...(await this.privateState.lateValueWrites(ref, write)))
         }
         await store.put(blockNumber, held.encode())

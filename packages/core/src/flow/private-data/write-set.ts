@@ -71,19 +71,19 @@ export class BlockWrites {
   private readonly sets = new Map<string, SetName & { readonly entries: KeyWrites }>()
 
   constructor(stored: readonly BlockWriteSet[] = []) {
-    for (const set of stored) for (const [keyHash, write] of decodeWriteSet(set.rwset) ?? []) this.add(set, keyHash, write)
+    for (const set of stored) this.add(set, decodeWriteSet(set.rwset) ?? [])
   }
 
   get(set: SetName): ReadonlyMap<string, KeyWrite> | undefined {
     return this.sets.get(setId(set))?.entries
   }
 
-  add(name: SetName, keyHash: string, write: KeyWrite): void {
+  add(name: SetName, entries: Iterable<readonly [keyHash: string, write: KeyWrite]>): void {
     const { txNumber, namespace, collection } = name
     const id = setId(name)
     const set = this.sets.get(id) ?? { txNumber, namespace, collection, entries: new Map() }
     this.sets.set(id, set)
-    set.entries.set(keyHash, write)
+    for (const [keyHash, write] of entries) set.entries.set(keyHash, write)
   }
 
   /** Returns the sets by transaction, namespace and collection. */

@@ -1,20 +1,38 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { compileApplicationPolicy, parseApplicationPolicy } from '../../channel/policy/application-policy.ts'
 import { unsatisfiableReasons } from '../../channel/policy/satisfiability.ts'
+import { collectionConfigs, collectionPackage } from '../../config/collections.ts'
 import type { ChaincodeConfig } from '../../config/definition.ts'
 import { ConfigError } from '../../config/errors.ts'
 import { suggestion } from '../../config/nearest.ts'
 import { ApplicationPolicy } from '../../model/messages/application-policy.ts'
+import { CollectionConfigPackage, type StaticCollectionConfig } from '../../model/messages/collection.ts'
 
 /** The fields of a chaincode definition that organizations approve. */
 export type DefinitionParameters = ReturnType<typeof parametersOf>
 
 /** The fields by which a committed definition is compared with a configured one. */
-export type Definition = Pick<DefinitionParameters, 'sequence' | 'version' | 'validationParameter' | 'initRequired'>
+export type Definition = Pick<
+  DefinitionParameters,
+  'sequence' | 'version' | 'validationParameter' | 'initRequired' | 'collections'
+>
 
-export function parametersOf({ name, version, endorsement, initRequired }: ChaincodeConfig, sequence: number) {
+export function parametersOf(
+  { name, version, endorsement, initRequired, collections: declared }: ChaincodeConfig,
+  sequence: number,
+) {
+  const collections: readonly StaticCollectionConfig[] = collectionConfigs(declared)
   const validationParameter = ApplicationPolicy.encode(parseApplicationPolicy(endorsement))
-  return { sequence, name, version, endorsementPlugin: 'escc', validationPlugin: 'vscc', validationParameter, initRequired }
+  return {
+    sequence,
+    name,
+    version,
+    endorsementPlugin: 'escc',
+    validationPlugin: 'vscc',
+    validationParameter,
+    initRequired,
+    collections,
+  }
 }
 
 /** Describes how two definitions differ, apart from their sequence. */
@@ -25,6 +43,8 @@ export function differences(wanted: Definition, committed: Definition): string[]
     found.push('a different endorsement policy')
   if (wanted.initRequired !== committed.initRequired)
     found.push(`initRequired ${wanted.initRequired}, ledger ${committed.initRequired}`)
+  const encoded = ({ collections }: Definition) => CollectionConfigPackage.encode(collectionPackage(collections))
+  if (Buffer.compare(encoded(wanted), encoded(committed)) !== 0) found.push('different collections')
   return found
 }
 
@@ -54,10 +74,19 @@ export function checkSame(
  *
  * @throws ConfigError CONFIG_CONTRADICTION
  */
-export function checkEndorsement({ name, endorsement }: ChaincodeConfig, config: ChannelConfig): void {
+export function checkEndorsement({ name, endorsement, collections }: ChaincodeConfig, config: ChannelConfig): void {
+  checkPolicy(name, 'endorsement', endorsement, config)
+  for (const [index, { endorsementPolicy }] of collections.entries()) {
+    const { signaturePolicy, channelConfigPolicy: path } = endorsementPolicy ?? {}
+    const policy = signaturePolicy || (path?.startsWith('/') ? path : undefined)
+    if (policy !== undefined) checkPolicy(name, `collections[${index}].endorsementPolicy`, policy, config)
+  }
+}
+
+function checkPolicy(name: string, option: string, endorsement: string, config: ChannelConfig): void {
   const { channel } = config
   const invalid = (reason: string, policy: string): ConfigError =>
-    new ConfigError('CONFIG_CONTRADICTION', `chaincodes.${name}.endorsement ${reason}`, { channel, chaincode: name, policy })
+    new ConfigError('CONFIG_CONTRADICTION', `chaincodes.${name}.${option} ${reason}`, { channel, chaincode: name, policy })
   const policy = parseApplicationPolicy(endorsement)
   const { channelConfigPolicyReference: path } = policy
   if (path !== undefined && config.policies.policy(path) === undefined) {

@@ -1,5 +1,6 @@
 import type { Gateway } from '../../client/gateway.ts'
 import type { CallOptions } from '../../client/options.ts'
+import { collectionPackage } from '../../config/collections.ts'
 import { HeddleError } from '../../model/errors.ts'
 import {
   ApproveChaincodeDefinitionForMyOrgArgs,
@@ -17,6 +18,10 @@ import type { Definition, DefinitionParameters } from './definition-parameters.t
 
 /** The status with which `_lifecycle` responds to a name that has no definition. */
 const NOT_FOUND = 404
+
+function argumentsOf({ collections, ...parameters }: DefinitionParameters) {
+  return { ...parameters, collections: collections.length === 0 ? undefined : collectionPackage(collections) }
+}
 
 /** Calls `_lifecycle` on one channel as the administrator of one organization. */
 export class LifecycleClient {
@@ -41,7 +46,8 @@ export class LifecycleClient {
       const found = QueryChaincodeDefinitionResult.decode(
         await this.contract.evaluate('QueryChaincodeDefinition', args, this.queryOptions),
       )
-      return { ...found, sequence: Number(found.sequence) }
+      const collections = found.collections?.config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? []) ?? []
+      return { ...found, sequence: Number(found.sequence), collections }
     } catch (error) {
       if (error instanceof HeddleError && error.code === 'EVALUATE_REFUSED' && error.data.status === NOT_FOUND) return undefined
       throw error
@@ -55,7 +61,7 @@ export class LifecycleClient {
       return committed.sequence > parameters.sequence || committed.approvals.get(this.mspId) === true
     const result = await this.contract.evaluate(
       'CheckCommitReadiness',
-      CheckCommitReadinessArgs.encode(parameters),
+      CheckCommitReadinessArgs.encode(argumentsOf(parameters)),
       this.queryOptions,
     )
     return CheckCommitReadinessResult.decode(result).approvals.get(this.mspId) === true
@@ -74,12 +80,12 @@ export class LifecycleClient {
 
   async approve(parameters: DefinitionParameters): Promise<void> {
     const source = { localPackage: { packageId: packageIdOf(parameters.name, parameters.version) } }
-    const args = ApproveChaincodeDefinitionForMyOrgArgs.encode({ ...parameters, source })
+    const args = ApproveChaincodeDefinitionForMyOrgArgs.encode({ ...argumentsOf(parameters), source })
     await this.contract.submit('ApproveChaincodeDefinitionForMyOrg', args, this.ownPeers)
   }
 
   async commit(parameters: DefinitionParameters): Promise<void> {
-    await this.contract.submit('CommitChaincodeDefinition', CommitChaincodeDefinitionArgs.encode(parameters))
+    await this.contract.submit('CommitChaincodeDefinition', CommitChaincodeDefinitionArgs.encode(argumentsOf(parameters)))
   }
 
   private get contract() {

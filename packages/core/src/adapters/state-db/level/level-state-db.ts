@@ -12,6 +12,8 @@ import {
   type StateWrite,
   type VersionedValue,
 } from '../../../ports/state-db.ts'
+import { systemClock } from '../../environment/clock.ts'
+import { eraseRanges } from '../../level/erase-ranges.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
 import { LevelStore } from '../../level/level-store.ts'
@@ -52,6 +54,8 @@ const RECHECKED_TABLE_BYTES = 32 << 20
 const MIN_ASYNC_READ_KEYS = 64
 /** The maximum number of open snapshots and iterators. */
 const MAX_READERS = 10_000
+/** How long erasure waits for readers. It is longer than the default timeout of a chaincode invocation. */
+const READERS_TIMEOUT_MS = 35_000
 
 /**
  * World state in LevelDB. Keys: `p` for the save point, `s` NAMESPACE KEY for values, and those of {@link LevelIndexes}.
@@ -74,6 +78,7 @@ export class LevelStateDB implements StateDB {
   #batch = 0
   /** The snapshot of the latest batch, while it has holders. */
   #latest: SharedSnapshot | undefined
+  readonly #snapshots = new Set<SharedSnapshot>()
   #committing = false
   #readers = 0
 
@@ -236,6 +241,14 @@ export class LevelStateDB implements StateDB {
     }
   }
 
+  async erase(namespaces: readonly string[]): Promise<void> {
+    // Index entries (`i`) contain the values of fields. The lower bound lacks the last byte of a name's terminator.
+    const ranges = namespaces.flatMap((name) =>
+      ['i', 's'].map((kind) => [kind + nameKey(name).slice(0, -1), kind + nameEnd(name)] as const),
+    )
+    await eraseRanges(this.#open().db, ranges, () => this.#readersEnded()).catch((error) => Promise.reject(this.#error(error)))
+  }
+
   async *entries(): AsyncIterable<StateWrite & { value: Uint8Array }> {
     const shared = this.#acquire()
     const iterator = this.#open().db.iterator({ gte: 's', lt: 't', snapshot: shared.level, highWaterMarkBytes: 1 << 20 })
@@ -379,7 +392,10 @@ export class LevelStateDB implements StateDB {
   /** Returns the shared snapshot of the latest batch and adds a holder. */
   #share(): SharedSnapshot {
     const { db } = this.#open()
-    if (this.#latest === undefined) this.#latest = new SharedSnapshot(db.snapshot(), this.#batch, this.#savePoint)
+    if (this.#latest === undefined) {
+      this.#latest = new SharedSnapshot(db.snapshot(), this.#batch, this.#savePoint)
+      this.#snapshots.add(this.#latest)
+    }
     this.#latest.hold()
     return this.#latest
   }
@@ -399,7 +415,21 @@ export class LevelStateDB implements StateDB {
   }
 
   #drop(shared: SharedSnapshot): void {
-    if (shared.drop() && this.#latest === shared) this.#latest = undefined
+    if (!shared.drop()) return
+    this.#snapshots.delete(shared)
+    if (this.#latest === shared) this.#latest = undefined
+  }
+
+  #readersEnded(): Promise<void> {
+    // Later readers get a snapshot of their own. A commit in progress sees to that when it ends.
+    if (!this.#committing) this.#latest = undefined
+    const closed = [...this.#snapshots].map(
+      (shared) => new Promise<void>((resolve) => Object.assign(shared, { onClose: resolve })),
+    )
+    return new Promise((resolve, reject) => {
+      const timer = systemClock.setTimer(READERS_TIMEOUT_MS, () => reject(new Error('a reader holds an old snapshot')), true)
+      void Promise.all(closed).then(() => resolve(timer.cancel()))
+    })
   }
 
   #open(): LevelStore {

@@ -7,6 +7,8 @@ export class SharedSnapshot {
   readonly batch: number
   readonly height: Height | undefined
   #holders = 0
+  /** Called when the last holder is removed. */
+  onClose: (() => void) | undefined
 
   constructor(level: AbstractSnapshot, batch: number, height: Height | undefined) {
     this.level = level
@@ -23,6 +25,7 @@ export class SharedSnapshot {
     if (--this.#holders > 0) return false
     // classic-level closes a snapshot synchronously, so the promise need not be awaited.
     this.level.close().catch(() => {})
+    this.onClose?.()
     return true
   }
 }

@@ -1,0 +1,104 @@
+import { readFileSync } from 'node:fs'
+import { PolicyError } from '../channel/errors.ts'
+import { parseSignaturePolicy } from '../channel/policy/policy-text.ts'
+import { messageOf } from '../model/errors.ts'
+import type { ApplicationPolicy } from '../model/messages/application-policy.ts'
+import type { CollectionConfigPackage, StaticCollectionConfig } from '../model/messages/collection.ts'
+import type { SignaturePolicy } from '../model/messages/policies.ts'
+import { checkShape, type Problem, pathText } from './check-shape.ts'
+import { ConfigError } from './errors.ts'
+import { COLLECTIONS_SCHEMA } from './schema.ts'
+
+/** A private data collection, in the form of an entry of Fabric's collections_config.json. */
+export interface CollectionDefinition {
+  readonly name: string
+  /** The members, as an OR of principals: `OR('Org1MSP.member', 'Org2MSP.member')`. Their peers store the values. */
+  readonly policy: string
+  /** The number of other member peers that must have stored a write before a peer endorses it. Default: 0. */
+  readonly requiredPeerCount?: number
+  /** The number of other member peers to which an endorser sends a write. Default: 1. */
+  readonly maxPeerCount?: number
+  /** The number of blocks for which a value lives after the block that wrote it. An upgrade cannot change it. Default: 0, forever. */
+  readonly blockToLive?: number
+  /** Whether only clients that are members may read values. Default: false. */
+  readonly memberOnlyRead?: boolean
+  /** Whether only clients that are members may write. Default: false. */
+  readonly memberOnlyWrite?: boolean
+  /** The endorsement policy of writes, with one of the two properties. Default: the chaincode's policy. */
+  readonly endorsementPolicy?: { readonly signaturePolicy?: string; readonly channelConfigPolicy?: string }
+}
+
+/** Fabric's default. */
+const MAX_PEER_COUNT = 1
+
+/** Reads and validates a collections_config.json. @throws ConfigError CONFIG_FILE_UNREADABLE, CONFIG_SYNTAX, CONFIG_INVALID */
+export function readCollectionsFile(path: string): readonly CollectionDefinition[] {
+  let collections: readonly CollectionDefinition[]
+  try {
+    collections = JSON.parse(readFileSync(path, 'utf8'))
+  } catch (cause) {
+    if (cause instanceof SyntaxError) throw new ConfigError('CONFIG_SYNTAX', `${path}: ${cause.message}`, { path }, { cause })
+    throw new ConfigError('CONFIG_FILE_UNREADABLE', `cannot read ${path}: ${messageOf(cause)}`, { path }, { cause })
+  }
+  const malformed = checkShape(COLLECTIONS_SCHEMA, collections)
+  const problems = malformed.length > 0 ? malformed : collectionProblems(collections, [])
+  if (problems.length === 0) return collections
+  const lines = problems.map((problem) => `${path}: ${pathText(problem.path) || 'the file'} ${problem.message}`)
+  throw new ConfigError('CONFIG_INVALID', lines.join('\n'), { path })
+}
+
+/** Returns the problems of well-shaped collections that do not depend on the channel. @param at their path in the configuration */
+export function collectionProblems(collections: readonly CollectionDefinition[], at: Problem['path']): Problem[] {
+  const problems: Problem[] = []
+  for (const [index, collection] of collections.entries()) {
+    const { name, policy, requiredPeerCount = 0, maxPeerCount = MAX_PEER_COUNT, endorsementPolicy } = collection
+    const report = (message: string, ...path: string[]): void => void problems.push({ path: [...at, index, ...path], message })
+    const parsed = (text: string, ...path: string[]): SignaturePolicy | undefined => {
+      try {
+        return parseSignaturePolicy(text).rule
+      } catch (error) {
+        if (!(error instanceof PolicyError)) throw error
+        return void report(`is not a valid policy: ${error.message}`, ...path)
+      }
+    }
+    if (collections.findIndex((each) => each.name === name) < index) report(`repeats the name '${name}'`, 'name')
+    if (requiredPeerCount > maxPeerCount) report(`must not exceed maxPeerCount, which is ${maxPeerCount}`, 'requiredPeerCount')
+    if (!isAnyOf(parsed(policy, 'policy')))
+      report("must list the members with OR, as in OR('Org1MSP.member', 'Org2MSP.member')", 'policy')
+    const { signaturePolicy, channelConfigPolicy } = endorsementPolicy ?? {}
+    if (signaturePolicy && channelConfigPolicy)
+      report("needs either 'signaturePolicy' or 'channelConfigPolicy'", 'endorsementPolicy')
+    if (signaturePolicy) parsed(signaturePolicy, 'endorsementPolicy', 'signaturePolicy')
+  }
+  return problems
+}
+
+function isAnyOf(rule: SignaturePolicy | undefined): boolean {
+  return rule?.nOutOf === undefined || (rule.nOutOf.n === 1 && rule.nOutOf.rules.every(isAnyOf))
+}
+
+/** Converts valid collections to their form in a chaincode definition, as Fabric's `peer` does. */
+export function collectionConfigs(collections: readonly CollectionDefinition[]): StaticCollectionConfig[] {
+  return collections.map((each) => ({
+    name: each.name,
+    memberOrgsPolicy: { signaturePolicy: parseSignaturePolicy(each.policy) },
+    requiredPeerCount: each.requiredPeerCount ?? 0,
+    maximumPeerCount: each.maxPeerCount ?? MAX_PEER_COUNT,
+    blockToLive: each.blockToLive ?? 0,
+    memberOnlyRead: each.memberOnlyRead ?? false,
+    memberOnlyWrite: each.memberOnlyWrite ?? false,
+    endorsementPolicy: applicationPolicy(each.endorsementPolicy ?? {}),
+  }))
+}
+
+export function collectionPackage(configs: readonly StaticCollectionConfig[]): CollectionConfigPackage {
+  return { config: configs.map((staticCollectionConfig) => ({ staticCollectionConfig })) }
+}
+
+function applicationPolicy({
+  signaturePolicy,
+  channelConfigPolicy,
+}: NonNullable<CollectionDefinition['endorsementPolicy']>): ApplicationPolicy | undefined {
+  if (signaturePolicy) return { signaturePolicy: parseSignaturePolicy(signaturePolicy), channelConfigPolicyReference: undefined }
+  return channelConfigPolicy ? { signaturePolicy: undefined, channelConfigPolicyReference: channelConfigPolicy } : undefined
+}

@@ -1,0 +1,192 @@
+import { randomBytes } from 'node:crypto'
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type CollectionDefinition, createNetwork, defineChaincode, KeyEndorsementPolicy, type Network } from '@heddle/core'
+import { ApproveChaincodeDefinitionForMyOrgArgs, QueryApprovedChaincodeDefinitionArgs, sha256 } from '@heddle/core/model'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { text } from '../support/network/asset.fixture.ts'
+
+const vault = defineChaincode({
+  put: (stub, collection, key) => stub.putPrivateData(collection!, key!, stub.getTransient().get('value')!),
+  get: (stub, collection, key) => stub.getPrivateData(collection!, key!),
+  del: (stub, collection, key) => stub.deletePrivateData(collection!, key!),
+  purge: (stub, collection, key) => stub.purgePrivateData(collection!, key!),
+  guard(stub, collection, key) {
+    const policy = new KeyEndorsementPolicy()
+    policy.addOrgs('PEER', 'Org1MSP')
+    return stub.setPrivateDataValidationParameter(collection!, key!, policy.getPolicy())
+  },
+  range: (stub, collection) => keysOf(stub.getPrivateDataByRange(collection!, '', '')),
+  query: (stub, collection, query) => keysOf(stub.getPrivateDataQueryResult(collection!, query!)),
+  tick: (stub) => stub.putState('tick', stub.getTxID()),
+})
+
+async function keysOf(results: AsyncIterable<{ key: string }>): Promise<string> {
+  const keys: string[] = []
+  for await (const { key } of results) keys.push(key)
+  return keys.join()
+}
+
+const ORG1 = "OR('Org1MSP.member')"
+const own = { policy: ORG1, maxPeerCount: 0, memberOnlyRead: true, endorsementPolicy: { signaturePolicy: ORG1 } }
+const COLLECTIONS: CollectionDefinition[] = [
+  { name: 'kept', ...own },
+  { name: 'brief', ...own, blockToLive: 2 },
+]
+
+let folder: string
+let network: Network
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'heddle-private-'))
+})
+afterEach(async () => {
+  await network?.stop()
+  await rm(folder, { recursive: true })
+})
+
+async function open(collections: string | CollectionDefinition[] = COLLECTIONS): Promise<void> {
+  const chaincodes = { vault: { chaincode: vault, collections } }
+  network = await createNetwork({ organizations: ['Org1', 'Org2'], storage: { folder: join(folder, 'data') }, chaincodes })
+}
+
+const contract = (organization = 'Org1') => network.gateway(organization).contract('vault')
+const call = (name: string, ...args: string[]) => contract().submit(name, ...args, { endorsingOrganizations: ['Org1MSP'] })
+const get = async (collection: string, key: string) => text(await contract().evaluate('get', collection, key))
+
+/** Writes a value that compression cannot disguise, and returns it. */
+async function put(collection: string, key: string, value = randomBytes(24).toString('base64')): Promise<string> {
+  await contract().submit('put', collection, key, { transient: { value: Buffer.from(value) } })
+  return value
+}
+
+async function tick(blocks: number): Promise<void> {
+  for (let i = 0; i < blocks; i++) await contract().submit('tick')
+}
+
+async function filesWith(value: string): Promise<string[]> {
+  const found: string[] = []
+  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name)
+    // A compaction may remove a file meanwhile.
+    if (entry.isFile() && (await readFile(path).catch(() => Buffer.alloc(0))).includes(value))
+      found.push(path.slice(folder.length))
+  }
+  return found
+}
+
+const erased = (...values: string[]) =>
+  vi.waitFor(async () => expect((await Promise.all(values.map(filesWith))).flat()).toEqual([]), {
+    timeout: 100_000,
+    interval: 250,
+  })
+
+async function ledgerOfOrg1(): Promise<string> {
+  const paths = await readdir(folder, { recursive: true })
+  return join(folder, paths.find((path) => path.endsWith(join('peer0.org1', 'ledgers', 'main')))!)
+}
+
+it('serves values, ranges and rich queries to members only, and stores values only at members', async () => {
+  await open()
+  const secret = await put('kept', 'a')
+  await put('kept', 'b', '{"price":5}')
+  await put('kept', 'c', '{"price":50}')
+  await put('kept', 'd', '{"price":60}')
+  await call('del', 'kept', 'd')
+  expect(await get('kept', 'a')).toBe(secret)
+  expect(text(await contract().evaluate('range', 'kept'))).toBe('a,b,c')
+  expect(text(await contract().evaluate('query', 'kept', '{"selector":{"price":{"$gt":10}}}'))).toBe('c')
+  await expect(contract('Org2').evaluate('get', 'kept', 'a')).rejects.toThrow('does not have read access permission')
+  const holders = await filesWith(secret)
+  expect(holders.length).toBeGreaterThan(0)
+  expect(holders.filter((path) => !path.includes('peer0.org1'))).toEqual([])
+})
+
+it('erases every version of a purged key and every expired value from the files of a running peer', async () => {
+  await open()
+  const [first, second, other] = [await put('kept', 'a'), await put('kept', 'a'), await put('kept', 'b')]
+  // A restart moves the values from LevelDB's log into its tables.
+  await network.stop()
+  await open()
+  const [third, brief] = [await put('kept', 'a'), await put('brief', 'a')]
+  for (const value of [first, second, third, brief]) expect(await filesWith(value)).not.toEqual([])
+  await call('purge', 'kept', 'a')
+  expect(await get('kept', 'a')).toBe('')
+  await tick(1)
+  expect(await get('brief', 'a')).toBe(brief)
+  await tick(1)
+  expect(await get('brief', 'a')).toBe('')
+  const anew = await put('kept', 'a')
+  await erased(first, second, third, brief)
+  expect([await get('kept', 'a'), await get('kept', 'b')]).toEqual([anew, other])
+})
+
+it('rebuilds private values from blocks and write sets, including one that outlives its write set', async () => {
+  await open()
+  const [kept, purged, renewed] = [await put('kept', 'a'), await put('kept', 'b'), await put('brief', 'a')]
+  await call('purge', 'kept', 'b')
+  await call('guard', 'brief', 'a')
+  await tick(1)
+  await network.stop()
+  expect(await filesWith(purged)).toEqual([])
+  await rm(join(await ledgerOfOrg1(), 'state'), { recursive: true })
+  await open()
+  expect([await get('kept', 'a'), await get('kept', 'b'), await get('brief', 'a')]).toEqual([kept, '', renewed])
+  await tick(2)
+  expect(await get('brief', 'a')).toBe('')
+  await erased(renewed)
+})
+
+it('imports the approvals file of an older release', async () => {
+  const lifecycle = () => network.gateway('Org1', { as: 'admin' }).contract('_lifecycle')
+  const approved = () =>
+    lifecycle().evaluate('QueryApprovedChaincodeDefinition', QueryApprovedChaincodeDefinitionArgs.encode({ name: 'next' }))
+  await open()
+  const approval = { name: 'next', sequence: 1, version: '7', source: { localPackage: { packageId: 'next:1' } } }
+  await lifecycle().submit('ApproveChaincodeDefinitionForMyOrg', ApproveChaincodeDefinitionForMyOrgArgs.encode(approval), {
+    endorsingOrganizations: ['Org1MSP'],
+  })
+  const expected = await approved()
+  const records: Uint8Array[] = [Buffer.from('heddle-private-values 1\n')]
+  const { state } = network.peer('peer0.org1').channel('main')
+  for (const { key, value } of await state.range('_lifecycle$$p_implicit_org_Org1MSP', '', '').next(100)) {
+    const fields = ['_lifecycle', '_implicit_org_Org1MSP', key, value].map((field) => Buffer.from(field))
+    const length = (n: number) => (n < 128 ? [n] : [(n & 127) | 128, n >> 7])
+    const body = Buffer.concat(fields.flatMap((field, i) => [Uint8Array.of(8 * i + 10, ...length(field.length)), field]))
+    const size = Buffer.alloc(4)
+    size.writeUInt32BE(body.length)
+    records.push(size, sha256(size).subarray(0, 4), sha256(body).subarray(0, 8), body)
+  }
+  await network.stop()
+  const ledger = await ledgerOfOrg1()
+  const remove = (name: string) => rm(join(ledger, name), { recursive: true })
+  await Promise.all(['state', 'private'].map(remove))
+  await open()
+  await expect(approved()).rejects.toThrow('not available')
+  await network.stop()
+  await mkdir(join(ledger, '../../private'), { recursive: true })
+  await writeFile(join(ledger, '../../private/values'), Buffer.concat(records))
+  await open()
+  expect(await approved()).toEqual(expected)
+  await network.stop()
+  await Promise.all(['state', '../../private/values'].map(remove))
+  await open()
+  expect(await approved()).toEqual(expected)
+})
+
+it('takes collections from a collections_config.json, and changes them only by an upgrade', async () => {
+  const file = join(folder, 'collections_config.json')
+  await writeFile(file, JSON.stringify(COLLECTIONS))
+  await open(file)
+  await put('kept', 'a')
+  await expect(put('later', 'a')).rejects.toThrow('collection main/vault/later could not be found')
+  await network.stop()
+  const more = [...COLLECTIONS, { name: 'later', ...own }]
+  await expect(open(more)).rejects.toThrow('different collections. To upgrade, set sequence: 2')
+  await open()
+  const upgrade = (collections: CollectionDefinition[]) =>
+    network.channel('main').deploy('vault', { chaincode: vault, collections })
+  await expect(upgrade(more.slice(1))).rejects.toThrow('existing collection [kept] missing')
+  await upgrade(more)
+  expect(await put('later', 'a')).toBe(await get('later', 'a'))
+})
