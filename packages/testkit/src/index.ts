@@ -31,6 +31,7 @@ export { type OrderedLogSubject, type OrderedLogSuite, orderedLogConformance } f
 export { keyedHashMsp, keyedHashProvider, keyedHashSigner } from './ordering-conformance/keyed-hash-identity.ts'
 export { plainEnvelope, textsOf } from './ordering-conformance/plain-envelope.ts'
 export { type OrderingSuite, orderingConformance } from './ordering-conformance/suite.ts'
+export { type PrivateDataSubject, type PrivateDataSuite, privateDataConformance } from './private-data-conformance/suite.ts'
 export { type StateDbSubject, type StateDbSuite, stateDbConformance } from './state-db-conformance/suite.ts'
 export type { Feature, Skip, SuiteOptions, TestApi, TestBody } from './test-api.ts'
 export { type TransportSubject, type TransportSuite, transportConformance } from './transport-conformance/suite.ts'

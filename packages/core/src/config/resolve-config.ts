@@ -5,13 +5,36 @@ import type { Plugin, PluginKind } from '../ports/plugin.ts'
 import { formatAddress, parseAddress } from './address.ts'
 import { channelPolicyProblems, channelRuleProblems } from './channel-rules.ts'
 import { checkShape, type Problem, pathText, pluginObject } from './check-shape.ts'
+import { readCollectionsFile } from './collections.ts'
 import { DEFAULTS } from './defaults.ts'
-import type { Address, AuthorityConfig, BatchConfig, ChaincodeConfig, ChaincodeDefinition, ChaincodeServerConfig, ChannelDefinition, ChannelMembers, NetworkConfig, NetworkDefinition, NodeAddressConfig, NodeDefinition, OrdererDefinition, OrdererOrganizationConfig, OrderingChoice, OrderingDefinition, OrganizationConfig, OrganizationDefinition, PluginChoice, PluginReference, ServiceConfig, ServiceDefinition } from './definition.ts'
-import { unknownMspsIn, chaincodePolicyProblems } from './endorsement-policy.ts'
+import type {
+  Address,
+  AuthorityConfig,
+  BatchConfig,
+  ChaincodeConfig,
+  ChaincodeDefinition,
+  ChaincodeServerConfig,
+  ChannelDefinition,
+  ChannelMembers,
+  NetworkConfig,
+  NetworkDefinition,
+  NodeAddressConfig,
+  NodeDefinition,
+  OrdererDefinition,
+  OrdererOrganizationConfig,
+  OrderingChoice,
+  OrderingDefinition,
+  OrganizationConfig,
+  OrganizationDefinition,
+  PluginChoice,
+  PluginReference,
+  ServiceConfig,
+  ServiceDefinition,
+} from './definition.ts'
+import { chaincodePolicyProblems, unknownMspsIn } from './endorsement-policy.ts'
 import { ConfigError } from './errors.ts'
 import { suggestion } from './nearest.ts'
 import { NETWORK_SCHEMA } from './schema.ts'
-import { readCollectionsFile } from './collections.ts'
 
 /** The origin of a definition, which determines some defaults. */
 export interface ConfigOrigin {

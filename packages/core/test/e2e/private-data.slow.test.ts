@@ -2,7 +2,16 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type CollectionDefinition, createNetwork, defineChaincode, KeyEndorsementPolicy, type Network } from '@heddle/core'
+import {
+  type CollectionDefinition,
+  createNetwork,
+  defineChaincode,
+  KeyEndorsementPolicy,
+  type LedgerReader,
+  type Network,
+  type Overrides,
+  Tokens,
+} from '@heddle/core'
 import { ApproveChaincodeDefinitionForMyOrgArgs, QueryApprovedChaincodeDefinitionArgs, sha256 } from '@heddle/core/model'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { text } from '../support/network/asset.fixture.ts'
@@ -37,6 +46,8 @@ const COLLECTIONS: CollectionDefinition[] = [
 
 let folder: string
 let network: Network
+/** The ledger of Org1's peer. */
+let reader: LedgerReader
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'heddle-private-'))
 })
@@ -47,7 +58,17 @@ afterEach(async () => {
 
 async function open(collections: string | CollectionDefinition[] = COLLECTIONS): Promise<void> {
   const chaincodes = { vault: { chaincode: vault, collections } }
-  network = await createNetwork({ organizations: ['Org1', 'Org2'], storage: { folder: join(folder, 'data') }, chaincodes })
+  const overrides: Overrides = {
+    channel(container, { node }) {
+      if (node.name === 'peer0.org1') container.wrap(Tokens.LedgerReader, (inner) => (reader = inner))
+    },
+  }
+  network = await createNetwork({
+    organizations: ['Org1', 'Org2'],
+    storage: { folder: join(folder, 'data') },
+    chaincodes,
+    overrides,
+  })
 }
 
 const contract = (organization = 'Org1') => network.gateway(organization).contract('vault')
@@ -140,7 +161,7 @@ it('rebuilds private values from blocks and write sets, including one that outli
 it('imports the approvals file of an older release', async () => {
   const lifecycle = () => network.gateway('Org1', { as: 'admin' }).contract('_lifecycle')
   const approved = () =>
-    lifecycle().evaluate('QueryApprovedChaincodeDefinition', QueryApprovedChaincodeDefinitionArgs.encode({ name: 'next' }))
+    lifecycle().evaluate('QueryApprovedChaincodeDefinition', QueryApprovedChaincodeDefinitionArgs.encode({ name: 'next' }), { endorsingOrganizations: ['Org1MSP'] })
   await open()
   const approval = { name: 'next', sequence: 1, version: '7', source: { localPackage: { packageId: 'next:1' } } }
   await lifecycle().submit('ApproveChaincodeDefinitionForMyOrg', ApproveChaincodeDefinitionForMyOrgArgs.encode(approval), {
@@ -148,8 +169,8 @@ it('imports the approvals file of an older release', async () => {
   })
   const expected = await approved()
   const records: Uint8Array[] = [Buffer.from('heddle-private-values 1\n')]
-  const { state } = network.peer('peer0.org1').channel('main')
-  for (const { key, value } of await state.range('_lifecycle$$p_implicit_org_Org1MSP', '', '').next(100)) {
+  const iterator = reader.state.range('_lifecycle$$p_implicit_org_Org1MSP', '', '')
+  for (const { key, value } of await iterator.next(100)) {
     const fields = ['_lifecycle', '_implicit_org_Org1MSP', key, value].map((field) => Buffer.from(field))
     const length = (n: number) => (n < 128 ? [n] : [(n & 127) | 128, n >> 7])
     const body = Buffer.concat(fields.flatMap((field, i) => [Uint8Array.of(8 * i + 10, ...length(field.length)), field]))
@@ -157,6 +178,7 @@ it('imports the approvals file of an older release', async () => {
     size.writeUInt32BE(body.length)
     records.push(size, sha256(size).subarray(0, 4), sha256(body).subarray(0, 8), body)
   }
+  await iterator.close()
   await network.stop()
   const ledger = await ledgerOfOrg1()
   const remove = (name: string) => rm(join(ledger, name), { recursive: true })

@@ -15,7 +15,11 @@ it('accepts that another process has already passed an intermediate sequence', a
   let queries = 0
   const evaluate = async (): Promise<Uint8Array> => {
     if (queries++ === 0) throw new EvaluateError('EVALUATE_REFUSED', 'not defined', { status: 404 } as never)
-    return QueryChaincodeDefinitionResult.encode({ ...parametersOf(chaincode, 3), collections: undefined, approvals: new Map([['Org1MSP', true]]) })
+    return QueryChaincodeDefinitionResult.encode({
+      ...parametersOf(chaincode, 3),
+      collections: undefined,
+      approvals: new Map([['Org1MSP', true]]),
+    })
   }
   const gateway = { channel: () => ({ contract: () => ({ evaluate }) }) } as unknown as Gateway
   const approvers = [new LifecycleClient('Org1MSP', gateway, 'main', true)]

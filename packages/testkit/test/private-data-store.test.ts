@@ -1,0 +1,74 @@
+import { describe, expect, it } from 'vitest'
+import { seededRandom } from '../../core/src/adapters/environment/random.ts'
+import { PrivateFileStore } from '../../core/src/adapters/private-data/private-file-store.ts'
+import { type FaultyDisk, faultyDisk } from '../src/disk/faulty-disk.ts'
+import { privateDataConformance } from '../src/private-data-conformance/suite.ts'
+
+const FOLDER = 'ledgers/c/private'
+const FILE = `${FOLDER}/000000000000.private`
+const newDisk = (seed = 0) => faultyDisk({ random: seededRandom(seed) })
+const open = (disk: FaultyDisk) => new PrivateFileStore(disk, FOLDER, seededRandom('salt'))
+const sets = (text: string) => [{ txNumber: 1, namespace: 'cc', collection: 'c', rwset: Buffer.from(text.repeat(700)) }]
+const letterIn = async (store: PrivateFileStore, block: number) =>
+  (await store.get(block)).map(({ rwset }) => String.fromCharCode(rwset[0]!)).join()
+
+privateDataConformance(
+  { describe, it },
+  {
+    name: 'files on a disk that loses unsynced writes',
+    async create() {
+      const disk = newDisk()
+      let store = open(disk)
+      return {
+        store,
+        async reopen() {
+          disk.crash()
+          store = open(disk)
+          return store
+        },
+        async contains(bytes) {
+          const files = await Promise.all((await disk.list(FOLDER)).map((name) => disk.open(`${FOLDER}/${name}`)))
+          const contents = await Promise.all(files.map((file) => file.read(0, file.size)))
+          return contents.some((content) => Buffer.from(content).includes(Buffer.from(bytes)))
+        },
+        dispose: () => store.close(),
+      }
+    },
+  },
+)
+
+it.each(['put', 'erase'])('a power failure at any step of %s leaves the old or the new write sets', async (call) => {
+  const outcomes = new Set<string>()
+  for (let steps = 0; steps < 120; steps++) {
+    const disk = newDisk(steps)
+    const store = open(disk)
+    await store.put(1, sets('a'))
+    await store.put(2, sets('b'))
+    const writing = (call === 'put' ? store.put(1, sets('c')) : store.erase(new Map([[1, sets('c')]]))).catch(() => {})
+    for (let i = 0; i < steps; i++) await Promise.resolve()
+    disk.crash()
+    await writing
+    const after = open(disk)
+    outcomes.add(`${await letterIn(after, 1)} ${await letterIn(after, 2)}`)
+    await after.erase(new Map([[2, []]]))
+    expect(await disk.list(FOLDER)).toHaveLength(1)
+  }
+  expect([...outcomes].sort()).toEqual(['a b', 'c b'])
+})
+
+it('reports a damaged frame that later frames show to have been durable', async () => {
+  const disk = newDisk()
+  const store = open(disk)
+  for (const block of [1, 2]) await store.put(block, sets('a'))
+  await store.close()
+  disk.flipBit(FILE, 100)
+  await expect(open(disk).get(2)).rejects.toMatchObject({ code: 'PRIVATE_STORE_CORRUPT' })
+})
+
+it('accepts no write after a failed sync', async () => {
+  const disk = newDisk()
+  const store = open(disk)
+  await store.put(1, sets('a'))
+  disk.failNext('datasync')
+  for (const block of [2, 3]) await expect(store.put(block, sets('b'))).rejects.toMatchObject({ code: 'PRIVATE_STORE_FAILED' })
+})
