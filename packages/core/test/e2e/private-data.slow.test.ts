@@ -161,7 +161,9 @@ it('rebuilds private values from blocks and write sets, including one that outli
 it('imports the approvals file of an older release', async () => {
   const lifecycle = () => network.gateway('Org1', { as: 'admin' }).contract('_lifecycle')
   const approved = () =>
-    lifecycle().evaluate('QueryApprovedChaincodeDefinition', QueryApprovedChaincodeDefinitionArgs.encode({ name: 'next' }), { endorsingOrganizations: ['Org1MSP'] })
+    lifecycle().evaluate('QueryApprovedChaincodeDefinition', QueryApprovedChaincodeDefinitionArgs.encode({ name: 'next' }), {
+      endorsingOrganizations: ['Org1MSP'],
+    })
   await open()
   const approval = { name: 'next', sequence: 1, version: '7', source: { localPackage: { packageId: 'next:1' } } }
   await lifecycle().submit('ApproveChaincodeDefinitionForMyOrg', ApproveChaincodeDefinitionForMyOrgArgs.encode(approval), {
@@ -184,7 +186,7 @@ it('imports the approvals file of an older release', async () => {
   const remove = (name: string) => rm(join(ledger, name), { recursive: true })
   await Promise.all(['state', 'private'].map(remove))
   await open()
-  await expect(approved()).rejects.toThrow('not available')
+  await expect(approved()).rejects.toMatchObject({ data: { details: [{ message: expect.stringContaining('not available') }] } })
   await network.stop()
   await mkdir(join(ledger, '../../private'), { recursive: true })
   await writeFile(join(ledger, '../../private/values'), Buffer.concat(records))

@@ -210,7 +210,9 @@ describe('the private data of a recorded Fabric network', () => {
         : message !== '' && error.replace('unsuppored', 'unsupported').endsWith(message)
     if (!isSame) different.push(`${block}:${tx} ${note}: ${message || Buffer.from(payload)}`)
     // An endorser sends nothing to another organization's implicit collection.
-    const sent = sets.filter(({ collection }) => [undefined, `Org${recorded.peers[0]}MSP`].includes(implicitCollectionOwner(collection)))
+    const sent = sets.filter(({ collection }) =>
+      [undefined, `Org${recorded.peers[0]}MSP`].includes(implicitCollectionOwner(collection)),
+    )
     if (block !== undefined) written.get(block)!.push(...sent.map((set) => ({ ...set, txNumber: tx })))
     compared++
   }
