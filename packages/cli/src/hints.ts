@@ -1,7 +1,6 @@
 /** CLI-specific advice by error code. Other errors get the advice for their duty. */
 const BY_CODE: Readonly<Record<string, string>> = {
-  COMMAND_NO_CHAINCODE:
-    'specify a folder with a package.json whose `main` is the chaincode, such as `heddle dev path/to/chaincode`',
+  COMMAND_NO_CHAINCODE: 'specify the folder of a Node.js, Go or Java chaincode project, such as `heddle dev path/to/chaincode`',
   COMMAND_PORT_TAKEN: 'stop the other program or change the addresses; `heddle dev --any-ports` picks free ports',
   CA_UNKNOWN_CERTIFICATE: 'if the CA was restored from an older backup, pass the certificate itself: `heddle ca revoke bob.pem`',
   SERVICE_LISTEN_FAILED: 'stop the other program, or change the address in the configuration',
@@ -9,7 +8,8 @@ const BY_CODE: Readonly<Record<string, string>> = {
   COMMAND_NO_IDENTITY: 'enroll the user with `heddle ca enroll` or choose another with --as; `heddle ca list` lists the users',
   COMMAND_UNREACHABLE: 'start the network with `heddle up` or the node with `heddle node start`, then retry',
   COMMAND_FILE_EXISTS: 'use --force to overwrite it',
-  CONFIG_FILE_UNREADABLE: 'create one with `heddle init`, or specify another file with -c FILE',
+  CONFIG_FILE_UNREADABLE:
+    'create one with `heddle init`, specify another file with -c FILE, or start `heddle dev` in this folder',
   CONFIG_INVALID: '`heddle config check FILE` lists all problems; `heddle config schema` provides a schema for editors',
   CONFIG_DIFFERS_FROM_LEDGER:
     'the ledger takes precedence: change the channel with `heddle channel update`, its consensus with `heddle channel migrate`, a chaincode with the next sequence, or revert the file',

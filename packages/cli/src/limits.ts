@@ -4,6 +4,8 @@
 export const BROADCAST_TIMEOUT_MS = 15_000
 /** The timeout of a request to one node, such as joining it to a channel. */
 export const NODE_REQUEST_TIMEOUT_MS = 15_000
+/** The peer builds a package before it responds, and applies its own timeouts to that. */
+export const INSTALL_TIMEOUT_MS = 3_600_000
 export const CA_TIMEOUT_MS = 30_000
 export const CA_MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 /** The largest configurable invocation timeout, so that a debugger can pause the chaincode. */

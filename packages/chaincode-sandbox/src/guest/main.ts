@@ -60,7 +60,7 @@ const commands = {
     dropTimers()
   },
   invoke(invocation: Invocation): void {
-    ledger = new RemoteLedger((operations) => host('operations', operations), invocation.isCalled)
+    ledger = new RemoteLedger((operations) => host('operations', operations), invocation)
     void run(invocation)
   },
   receive(replies: readonly LedgerReply[]): void {

@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import {
   ApproveChaincodeDefinitionForMyOrgArgs,
   CheckCommitReadinessArgs,
@@ -18,17 +18,22 @@ import {
 import { committedDefinitions, definitionWithApprovals, evaluate, LIFECYCLE } from '../chaincode/committed.ts'
 import { collectionsIn, policyBytes, readable } from '../chaincode/definition.ts'
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
+import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
+import { INSTALL_TIMEOUT_MS } from '../limits.ts'
 import { type ClientOptions, connectTo, type NetworkClient, withCommandErrors } from '../network/client.ts'
 import { type Output, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 import { readInput } from '../read-input.ts'
+
+const OK = 200
 
 export interface PackageOptions {
   readonly label?: string
   readonly server?: string
   readonly tlsRoot?: string
   readonly output?: string
+  readonly vendor?: true
   readonly force?: true
   readonly json?: true
 }
@@ -57,7 +62,7 @@ export async function packageChaincode(folder: string | undefined, options: Pack
   const rootCertificate = tlsRoot === undefined ? undefined : (await readInput(tlsRoot)).toString()
   const bytes =
     server === undefined
-      ? await packageFolder(resolve(folder!), label)
+      ? await packageFolder(resolve(folder!), label, options.vendor)
       : packageServer({ address: server, rootCertificate }, label)
   const file = resolve(options.output ?? `${label}.tar.gz`)
   await writeFile(file, bytes, { flag: options.force === true ? 'w' : 'wx' }).catch((cause: NodeJS.ErrnoException) => {
@@ -71,6 +76,7 @@ export async function packageChaincode(folder: string | undefined, options: Pack
 }
 
 async function labelOf(folder: string): Promise<string> {
+  if ((await typeOfProject(folder)) !== 'node') return `${basename(resolve(folder))}_1.0`
   const text = (await readInput(join(folder, 'package.json'))).toString()
   try {
     const { name, version } = JSON.parse(text) as { name?: string; version?: string }
@@ -87,13 +93,13 @@ export function install(file: string, options: JsonClientOptions, output: Output
     if (bytes[0] !== 0x1f || bytes[1] !== 0x8b)
       throw new CommandError('COMMAND_BAD_PACKAGE', `${file} is not a gzip file`, { path: file })
     const progress = progressLine()
-    progress.show(`installing ${bytes.length} bytes`)
-    const result = await evaluate(
-      client,
-      'InstallChaincode',
-      InstallChaincodeArgs.encode({ chaincodeInstallPackage: bytes }),
-    ).finally(() => progress.clear())
-    const { packageId, label } = InstallChaincodeResult.decode(result)
+    progress.show(`${client.peer} is building and starting the package`)
+    const args = InstallChaincodeArgs.encode({ chaincodeInstallPackage: bytes })
+    // The gateway would give up after 30 seconds.
+    const response = await client.askPeer(LIFECYCLE, 'InstallChaincode', args, INSTALL_TIMEOUT_MS).finally(() => progress.clear())
+    if (response?.status !== OK)
+      throw new CommandError('COMMAND_REFUSED', `${client.peer}: ${response?.message}`, { peer: client.peer })
+    const { packageId, label } = InstallChaincodeResult.decode(response.payload)
     if (options.json === true) output.json({ event: 'installed', peer: client.peer, packageId, label })
     else output.print(`${packageId}\n`)
   })

@@ -1,10 +1,13 @@
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import process from 'node:process'
 import type { ChaincodeDefinition } from '@heddle/core'
+import { findDevConfig } from '../dev/client-config.ts'
 import type { DevNetwork } from '../dev/dev-network.ts'
 import { readProject } from '../dev/project.ts'
 import { testOrganizations } from '../dev/test-network.ts'
-import { watchSources } from '../dev/watch.ts'
+import { watchProject } from '../dev/watch.ts'
+import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { DEBUG_TIMEOUT_MS } from '../limits.ts'
 import { type Output, signaled } from '../output.ts'
@@ -54,6 +57,11 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   ])
   const names = projects.map(({ name }, i) => options.name?.[i] ?? name)
   const { organizations, chaincodes } = devArguments(options, servers, names)
+  if (options.inspect !== undefined && projects[0] !== undefined && projects[0].type !== 'node')
+    throw new CommandError(
+      'COMMAND_BAD_ARGUMENT',
+      '--inspect is for Node.js; run other chaincode in a debugger with --chaincode-server',
+    )
   const inspect = options.inspect === undefined ? undefined : await inspectPorts(options.inspect, organizations)
   const { channel, endorsement, collectionsConfig } = options
   const folder = resolve(options.folder)
@@ -75,7 +83,11 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const fromStart: Record<string, ChaincodeDefinition> = { ...chaincodes }
   const versions = new Map<string, string>()
   await using threads = new PreloadedRuntimes()
-  for (const [i, { name, deployment, built }] of developed.entries()) {
+  for (const [i, { name, project, deployment, built }] of developed.entries()) {
+    if (project.type !== 'node') {
+      output.log(`building ${name}`)
+      continue
+    }
     if (inspect !== undefined && i === 0) {
       // The invocation timeout is fixed when a node starts.
       const build = await built
@@ -111,13 +123,13 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   isReady = true
   progress.clear()
   const milliseconds = Math.round(performance.now() - startedAt)
-  const { identities, endpoints } = network
+  const { identities, endpoints, config } = network
   const all = [...names, ...Object.keys(chaincodes)]
   const version = versions.get(names[0] ?? '') ?? null
   if (options.json === true)
     output.json({
       ...{ event: 'ready', milliseconds, channel, chaincode: all[0], chaincodes: all, version },
-      ...{ identities, endpoints, inspect: inspect ?? null },
+      ...{ identities, config, endpoints, inspect: inspect ?? null },
     })
   else output.print(description(network, { channel, names: all, milliseconds, inspect }))
   const redeploy = ({ name, deployment }: (typeof developed)[number]): void => {
@@ -132,14 +144,14 @@ export async function dev(given: readonly string[], options: DevOptions, output:
       },
     )
   }
-  const watches = options.watch ? developed.map((each) => watchSources(each.project.folder, () => redeploy(each))) : []
+  const watches = options.watch ? developed.map((each) => watchProject(each.project, () => redeploy(each))) : []
   await stopped
   for (const unwatch of watches) unwatch()
   output.log('stopping')
 }
 
 function description(
-  { endpoints, identities }: DevNetwork,
+  { endpoints, identities, config }: DevNetwork,
   {
     channel,
     names,
@@ -164,6 +176,7 @@ function description(
 
 ${nodes.join('')}
 identities  ${identities}
+try         heddle query ${names[0]} FUNCTION [ARGUMENT...]${config === findDevConfig(process.cwd()) && !existsSync('network.yaml') ? '' : ` -c ${config}`}
 ${debuggers}stop        Ctrl-C
 `
 }

@@ -12,9 +12,7 @@ export function missing(options: MissingOptions, output: Output): Promise<void> 
   return withCommandErrors(async () => {
     using client = await connectTo(options)
     const { peer, channel } = client
-    const response = await client.askPeer('qscc', 'GetMissingPrivateData', channel).catch((cause: Error) => {
-      throw new CommandError('COMMAND_UNREACHABLE', `${peer} did not answer: ${cause.message}`, { peer }, { cause })
-    })
+    const response = await client.askPeer('qscc', 'GetMissingPrivateData', channel)
     if (response?.status !== 200) throw new CommandError('COMMAND_REFUSED', `${peer}: ${response?.message}`, { peer })
     const gaps = JSON.parse(Buffer.from(response.payload).toString()) as readonly MissingPrivateData[]
     if (options.json === true) return output.json({ peer, channel, missing: gaps })

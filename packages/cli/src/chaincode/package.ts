@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto'
-import { readdir, readFile, stat } from 'node:fs/promises'
-import { join, relative, sep } from 'node:path'
+import { existsSync } from 'node:fs'
+import { readdir, readFile } from 'node:fs/promises'
+import { join, posix, relative, sep } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { compareUtf8 } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
+import { goModuleOf, isJavaOutput, typeOfProject } from './project.ts'
 import { type TarEntry, tarArchive } from './tar.ts'
 
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,255}$/
@@ -17,27 +19,57 @@ export interface ServerConnection {
 }
 
 /**
- * Creates a Fabric package from a Node.js folder. Everything except node_modules and dotfiles goes under `src/`, but
- * `META-INF` stays at the top level, as Fabric requires. The same files produce the same bytes, and thus the same
- * package ID, on every machine.
+ * Creates a Fabric package from a Node.js, Go or Java project. The source goes under `src/`, without dotfiles and build output,
+ * but `META-INF` goes to the top level, as Fabric requires. The same files produce the same bytes, and thus the same package ID,
+ * on every machine.
  *
+ * @param vendor whether to include node_modules, so that the peer needs no registry
  * @throws CommandError COMMAND_NO_CHAINCODE, COMMAND_BAD_ARGUMENT
  */
-export async function packageFolder(folder: string, label: string): Promise<Uint8Array> {
-  const found = await stat(join(folder, 'package.json')).catch(() => undefined)
-  if (found === undefined) throw new CommandError('COMMAND_NO_CHAINCODE', `${folder} has no package.json`, { folder })
-  const files = (await filesBelow(folder)).map((path) => relative(folder, path).split(sep).join('/'))
-  files.sort(compareUtf8)
+export async function packageFolder(folder: string, label: string, vendor = false): Promise<Uint8Array> {
+  const type = await typeOfProject(folder)
+  if (vendor && (type !== 'node' || !existsSync(join(folder, 'node_modules')))) {
+    const remedy = {
+      node: 'run `npm install --omit=dev`',
+      golang: 'omit it and run `go mod vendor`',
+      java: 'omit it and package the folder with the built jars',
+    }
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `--vendor needs a node_modules folder; ${remedy[type]}`, { folder })
+  }
+  const { root, path: mainPackage } = type === 'golang' ? await goPackageOf(folder) : { root: folder, path: '.' }
+  const isExcluded = (segments: readonly string[]): boolean => {
+    const name = segments.at(-1)!
+    if (segments.includes('node_modules')) return !vendor || name === '.bin' || name === '.cache'
+    return (name.startsWith('.') && name !== '.mvn') || (type === 'java' && isJavaOutput(segments))
+  }
+  const files = (await filesBelow(root, [], isExcluded)).map((path) => {
+    const own = slashed(relative(folder, path))
+    return { path, name: own.startsWith('META-INF/') ? own : `src/${slashed(relative(root, path))}` }
+  })
+  files.sort((a, b) => compareUtf8(slashed(a.path), slashed(b.path)))
   const entries: TarEntry[] = []
   let bytes = 0
-  for (const name of files) {
-    const content = await readFile(join(folder, name))
+  for (const { path, name } of files) {
+    const content = await readFile(path)
     bytes += content.length
     if (bytes > MAX_PACKAGE_BYTES)
       throw new CommandError('COMMAND_BAD_ARGUMENT', `${folder} holds more than ${MAX_PACKAGE_BYTES} bytes`, { folder })
-    entries.push({ name: name.startsWith('META-INF/') ? name : `src/${name}`, content })
+    entries.push({ name, content })
   }
-  return packed(label, 'node', { path: '.' }, entries)
+  return packed(label, type, { path: mainPackage }, entries)
+}
+
+/** Returns the root of the module that contains a Go package, and the package's import path. */
+async function goPackageOf(folder: string): Promise<{ root: string; path: string }> {
+  const root = goModuleOf(folder)
+  const module = root && /^\s*module\s+"?([^\s"]+)/m.exec(await readFile(join(root, 'go.mod'), 'utf8'))?.[1]
+  if (root === undefined || module === undefined)
+    throw new CommandError('COMMAND_NO_CHAINCODE', `${folder} is not in a Go module; run \`go mod init\` there`, { folder })
+  return { root, path: posix.join(module, slashed(relative(root, folder))) }
+}
+
+function slashed(path: string): string {
+  return path.split(sep).join('/')
 }
 
 /** Creates a Fabric package with the connection.json of a chaincode server. @throws CommandError COMMAND_BAD_ARGUMENT */
@@ -79,12 +111,17 @@ function zipped(entries: readonly TarEntry[]): Uint8Array {
   return bytes
 }
 
-async function filesBelow(folder: string): Promise<string[]> {
+async function filesBelow(
+  folder: string,
+  above: readonly string[],
+  isExcluded: (segments: readonly string[]) => boolean,
+): Promise<string[]> {
   const found: string[] = []
   for (const entry of await readdir(folder, { withFileTypes: true })) {
-    if (entry.name.startsWith('.') || entry.name === 'node_modules') continue
+    const segments = [...above, entry.name]
+    if (isExcluded(segments)) continue
     const path = join(folder, entry.name)
-    if (entry.isDirectory()) found.push(...(await filesBelow(path)))
+    if (entry.isDirectory()) found.push(...(await filesBelow(path, segments, isExcluded)))
     else if (entry.isFile()) found.push(path)
     else
       throw new CommandError('COMMAND_BAD_ARGUMENT', `${path} is not a regular file or folder; packages cannot contain links`, {

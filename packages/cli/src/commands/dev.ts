@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { DevOptions } from '../actions/dev.ts'
+import { DEV_FOLDER } from '../dev/client-config.ts'
 import type { Output } from '../output.ts'
 import { collect, example } from './options.ts'
 
@@ -10,9 +11,9 @@ export function devCommand(program: Command, output: Output): void {
     .description('run a local Fabric-compatible network and redeploy chaincode when its files change')
     .argument(
       '[folder...]',
-      'fabric-contract-api chaincode folders, in JavaScript or TypeScript (default: the current folder; none with --chaincode-server)',
+      'chaincode projects in JavaScript, TypeScript, Go or Java (default: the current folder; none with --chaincode-server)',
     )
-    .option('--name <name>', 'chaincode name (default: the package name); repeat once per folder', collect)
+    .option('--name <name>', 'chaincode name (default: the package or folder name); repeat once per folder', collect)
     .option('--channel <name>', 'channel name', 'mychannel')
     .option('--organizations <count>', 'number of organizations, each with one peer', '2')
     .option(
@@ -22,7 +23,7 @@ export function devCommand(program: Command, output: Output): void {
     .option('--collections-config <file>', "private data collections (default: collections_config.json in a chaincode's folder)")
     .option('--chaincode-server <name=host:port>', 'add a chaincode that runs as an external server; may be repeated', collect)
     .option('--inspect [port]', "let debuggers attach to the chaincode: Org1's peer on this port (9229), Org2's on the next")
-    .option('--folder <path>', 'data folder for identities and ledgers', '.heddle/dev')
+    .option('--folder <path>', 'data folder for identities and ledgers', DEV_FOLDER)
     .option('--keep', 'keep the ledgers and identities of the previous run')
     .option('--any-ports', 'use free ports instead of those of the test network (7050, 7051, 9051, ...)')
     .option('--no-watch', 'do not redeploy when files change')
@@ -31,6 +32,7 @@ export function devCommand(program: Command, output: Output): void {
       'after',
       example(
         'heddle dev asset-transfer-basic/chaincode-typescript --name basic',
+        'heddle dev asset-transfer-basic/chaincode-go --name basic',
         'heddle dev token auction',
         'heddle dev --inspect',
         'heddle dev --chaincode-server basic=127.0.0.1:9999',

@@ -1,4 +1,7 @@
+import { existsSync } from 'node:fs'
+import process from 'node:process'
 import type { Command } from 'commander'
+import { findDevConfig } from '../dev/client-config.ts'
 
 /** The option that names the configuration file. */
 export const CONFIG = ['-c, --config <file>', 'network.yaml or network.json', 'network.yaml'] as const
@@ -8,11 +11,15 @@ export function example(...lines: readonly string[]): string {
   return `\n${lines.length > 1 ? 'Examples' : 'Example'}:\n${lines.map((line) => `  $ ${line}\n`).join('')}`.trimEnd()
 }
 
-/** Adds the options of a command that connects to a running network. */
+/** Adds the options of a command that connects to a running network. Without a network.yaml, that is the one of `heddle dev`. */
 export function withClient(command: Command, defaultUser = "the organization's first client"): Command {
   return command
     .option(...CONFIG)
-    .option('--organization <name>', 'organization to act as (default: the first)')
+    .hook('preAction', () => {
+      if (command.getOptionValueSource('config') !== 'default' || existsSync(CONFIG[2])) return
+      command.setOptionValue('config', findDevConfig(process.cwd()) ?? CONFIG[2])
+    })
+    .option('--organization <name>', 'organization to act as, by name or MSP ID (default: the first)')
     .option('--as <user>', `user to act as (default: ${defaultUser})`)
     .option('--peer <name>', "peer to connect to (default: the organization's first peer that serves clients)")
     .option('--channel <name>', 'channel (default: the first)')

@@ -35,16 +35,17 @@ export function developmentAuthorities(
   })
 }
 
-async function serve(host: AuthorityHost, { ca }: TestOrganization): Promise<AuthorityServer> {
+async function serve(host: AuthorityHost, { ca, subjects: { commonNames } }: TestOrganization): Promise<AuthorityServer> {
   const { serveCertificateAuthority } = await import('@heddle/ca')
+  const enrollmentId = (name: string): string => (Object.hasOwn(commonNames, name) ? commonNames[name]! : name)
   const own = {
     ...host,
     name: ca.name.replace('-', '.'),
     hosts: [host.name, ...host.hosts],
     listen: { host: HOST, port: 0 },
-    // In the test network, `admin` is the CA's registrar, not the organization's administrator.
-    known: host.known.filter(({ name }) => name !== ca.registrar),
-    registry: async () => ((await host.registry?.()) ?? []).filter(({ name }) => name !== ca.registrar),
+    // The service knows these users by their enrollment IDs, under which they are registered below.
+    known: host.known.filter(({ name }) => !Object.hasOwn(commonNames, name)),
+    registry: async () => ((await host.registry?.()) ?? []).map((entry) => ({ ...entry, name: enrollmentId(entry.name) })),
   }
   return serveCertificateAuthority(own, {
     registrar: ca.registrar,

@@ -60,7 +60,8 @@ export class Deployment {
       if (!(error instanceof CompileError)) throw error
       throw new CommandError('COMMAND_COMPILE_FAILED', error.message, error.data, { cause: error })
     })
-    if (inspect === undefined && this.project.typescript === undefined) return { module: entry, version }
+    if (this.project.type !== 'node' || (inspect === undefined && this.project.typescript === undefined))
+      return { module: entry, version }
     const sourceMaps = this.project.typescript !== undefined
     return { module: await writeStartModule(folder, `${name}-${process.pid}-${build}`, { entry, inspect, sourceMaps }), version }
   }
@@ -70,7 +71,8 @@ export class Deployment {
     const { endorsement, collectionsConfig } = this.options
     const collections = resolve(collectionsConfig ?? join(this.project.folder, 'collections_config.json'))
     const hasCollections = collectionsConfig !== undefined || existsSync(collections)
-    return { module, version, ...(endorsement === undefined ? {} : { endorsement }), ...(hasCollections ? { collections } : {}) }
+    const code = this.project.type === 'node' ? { module } : { project: this.project.folder }
+    return { ...code, version, ...(endorsement === undefined ? {} : { endorsement }), ...(hasCollections ? { collections } : {}) }
   }
 
   /**

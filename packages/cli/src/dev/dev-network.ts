@@ -1,14 +1,27 @@
-import { mkdir, writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import solo from '@heddle/consensus-solo'
 import { type ChaincodeDefinition, createNetwork, type Network } from '@heddle/core'
 import type { Plugin } from '@heddle/core/plugin'
 import { type FabricServices, type ServerTls, ServiceError, serveFabric, TlsFolder } from '@heddle/fabric'
+import processes from '@heddle/fabric/processes'
 import { CommandError } from '../errors.ts'
 import { developmentAuthorities } from './certificate-authorities.ts'
+import { CLIENT_CONFIG_FILE } from './client-config.ts'
 import { writeConnectionProfile } from './connection-profile.ts'
 import { removeLastNetwork } from './last-network.ts'
-import { HOST, ORDERERS, PORT_HINT, type TestOrganization, testOrganizations } from './test-network.ts'
+import {
+  BATCH,
+  HOST,
+  ORDERERS,
+  PORT_HINT,
+  REGISTRAR_USER,
+  type TestOrganization,
+  testOrganizations,
+  USER,
+} from './test-network.ts'
+import { writeTutorialFiles } from './tutorial-files.ts'
 
 export interface DevNetworkOptions {
   /** The data folder for identities and ledgers. */
@@ -42,10 +55,9 @@ export interface DevNetwork extends AsyncDisposable {
   readonly endpoints: readonly DevEndpoint[]
   /** The folder that Fabric's samples call `organizations`. */
   readonly identities: string
+  /** The configuration file with which client commands reach the network. */
+  readonly config: string
 }
-
-/** The user that Fabric's samples act as. */
-const USER = 'User1'
 
 /**
  * Starts a network with the names, ports, folders and identities of Fabric's test network, so that clients written for
@@ -60,34 +72,33 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   // Identities without their ledgers would only be misleading.
   if (!keep) await removeLastNetwork(folder)
   const ca = ({ ca: { port } }: TestOrganization) => ({ address: `localhost:${port}`, listen: `${HOST}:${port}` })
+  const organizations = peers.map((each) => {
+    const { domain: name, mspId, group, subjects } = each
+    return { name, mspId, group, subjects, clients: [USER, REGISTRAR_USER], ca: ca(each) }
+  })
+  const { domain, mspId, group, subjects } = ORDERERS
+  const orderers = { organization: domain, mspId, group, subjects, nodes: ['orderer'], ca: ca(ORDERERS) }
+  // A channel that is kept has its own batch sizes.
+  const isNewChannel = !existsSync(join(folder, 'channels', `${channel}.block`))
   const network = await createNetwork({
     name: 'dev',
     base: import.meta.url,
-    organizations: peers.map((each) => ({
-      name: each.domain,
-      mspId: each.mspId,
-      group: each.group,
-      clients: [USER],
-      ca: ca(each),
-    })),
-    orderers: {
-      organization: ORDERERS.domain,
-      mspId: ORDERERS.mspId,
-      group: ORDERERS.group,
-      nodes: ['orderer'],
-      ca: ca(ORDERERS),
-    },
+    organizations,
+    orderers,
     ordering: { use: solo },
     certificateAuthority: { use: developmentAuthorities(all, anyPorts) },
-    channels: { [channel]: {} },
+    channels: { [channel]: isNewChannel ? { batch: BATCH } : {} },
     chaincodes: options.chaincodes,
     chaincodeRuntime: options.runtime,
+    processChaincode: processes({ development: true }),
     storage: { folder },
     ...(keep ? {} : { stateDb: 'memory' }),
     log: { level: 'error' },
   })
   let services: FabricServices | undefined
+  const config = join(folder, CLIENT_CONFIG_FILE)
   const stop = async (): Promise<void> => {
+    await rm(config, { force: true })
     await services?.stop()
     await network.stop()
   }
@@ -105,7 +116,13 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
     const identities = join(folder, 'organizations')
     const endpoints = await publish(network, services, identities, all)
     await startHook
-    return { network, endpoints, identities, [Symbol.asyncDispose]: stop }
+    const addresses = Object.fromEntries(all.map(({ node }) => [node, services!.address(node)]))
+    const forClients = { organizations, orderers, channels: { [channel]: {} }, services: addresses, storage: { folder: '.' } }
+    await writeFile(
+      config,
+      JSON.stringify(forClients, (key, value) => (key === 'ca' || key === 'subjects' ? undefined : value), 2),
+    )
+    return { network, endpoints, identities, config, [Symbol.asyncDispose]: stop }
   } catch (error) {
     await startHook?.catch(() => {})
     await stop()
@@ -143,6 +160,7 @@ async function publish(
       // members.
       writeFile(join(folder, 'ca-cert.pem'), `${certificate.trimEnd()}\n${served.tlsRoot}`),
       writeFile(join(organizationFolder, 'ca', `${name}-cert.pem`), certificate),
+      writeTutorialFiles(organizationFolder, organization, served.address.port),
     ])
     if (role === 'peer')
       await writeConnectionProfile(organizationFolder, {

@@ -3,12 +3,14 @@ import { readFile, stat } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { basename, join, resolve } from 'node:path'
 import type { ErrorData } from '@heddle/core'
+import type { ProjectType } from '@heddle/core/plugin'
 
 /** A folder with a chaincode package written for Fabric. */
 export interface ChaincodeProject {
   readonly folder: string
   /** The default chaincode name. */
   readonly name: string
+  readonly type: ProjectType
   /** The absolute path of the module to load or, for TypeScript, of its source. */
   readonly entry: string
   /** Undefined for JavaScript. */
@@ -23,15 +25,18 @@ export interface ChaincodeProject {
  */
 export async function readProject(given: string): Promise<ChaincodeProject> {
   const folder = resolve(given)
+  const { typeOfProject } = await import('../chaincode/project.ts')
+  const type = await typeOfProject(folder)
+  if (type !== 'node') return { folder, type, name: nameOf(basename(folder)), entry: folder, typescript: undefined }
   const manifest = await readManifest(folder)
   await checkInstalled(folder, manifest.dependencies)
   const name = nameOf(manifest.name ?? basename(folder))
   const main = typeof manifest.main === 'string' ? manifest.main : 'index.js'
   const source = await typescriptEntry(folder, main)
-  if (source !== undefined) return { folder, name, entry: source.entry, typescript: { sources: source.sources } }
+  if (source !== undefined) return { folder, type, name, entry: source.entry, typescript: { sources: source.sources } }
   for (const candidate of [main, `${main}.js`, join(main, 'index.js')]) {
     const entry = join(folder, candidate)
-    if (await isFile(entry)) return { folder, name, entry, typescript: undefined }
+    if (await isFile(entry)) return { folder, type, name, entry, typescript: undefined }
   }
   throw await noChaincode(`${folder}: package.json names the main module ${main}, which does not exist`, { folder, main })
 }

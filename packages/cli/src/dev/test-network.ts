@@ -1,3 +1,5 @@
+import type { OrganizationDefinition } from '@heddle/core'
+
 /** The network listens only on the loopback interface. */
 export const HOST = '127.0.0.1'
 
@@ -13,6 +15,8 @@ export interface TestOrganization {
   readonly role: 'peer' | 'orderer'
   readonly node: string
   readonly port: number
+  /** The distinguished names that `network.sh up -ca` creates. */
+  readonly subjects: Subjects
   readonly ca: {
     /** The name that clients pass as `caname`. */
     readonly name: string
@@ -24,7 +28,29 @@ export interface TestOrganization {
   }
 }
 
+type Subjects = Required<NonNullable<OrganizationDefinition['subjects']>>
+
+/** The user that Fabric's samples act as. */
+export const USER = 'User1'
+/** The user whose certificate is that of the CA's registrar. Its enrollment ID is `admin`, which is taken as a user name. */
+export const REGISTRAR_USER = 'Registrar'
 const REGISTRAR = 'admin'
+
+/** The batch sizes in the test network's configtx.yaml. */
+export const BATCH = { absoluteMaxBytes: 99 * 1024 * 1024, preferredMaxBytes: 512 * 1024 }
+
+/** The defaults of fabric-ca-client, with which all members enroll. */
+const MEMBERS = { country: 'US', state: 'North Carolina', organization: 'Hyperledger' }
+/** The locations of the CAs of Org1, Org2 and the organization that addOrg3.sh adds. */
+const CA_LOCATIONS = [
+  { country: 'US', state: 'North Carolina', locality: 'Durham' },
+  { country: 'UK', state: 'Hampshire', locality: 'Hursley' },
+  { country: 'US', state: 'North Carolina', locality: 'Raleigh' },
+] as const
+
+function subjects(ca: Subjects['ca'], admin: string): Subjects {
+  return { ca, members: MEMBERS, commonNames: { admin, [USER]: 'user1', [REGISTRAR_USER]: REGISTRAR } }
+}
 
 const registered = (...all: readonly (readonly [name: string, type: string])[]) =>
   all.map(([name, type]) => ({ name, type, secret: `${name}pw` }))
@@ -36,6 +62,7 @@ export const ORDERERS: TestOrganization = {
   role: 'orderer',
   node: 'orderer.example.com',
   port: 7050,
+  subjects: subjects({ country: 'US', state: 'New York', locality: 'New York' }, 'ordererAdmin'),
   ca: {
     name: 'ca-orderer',
     port: 9054,
@@ -60,6 +87,7 @@ export function testOrganization(number: number): TestOrganization {
     role: 'peer',
     node: `peer0.${domain}`,
     port,
+    subjects: subjects(CA_LOCATIONS[number - 1] ?? CA_LOCATIONS[2], `org${number}admin`),
     ca: {
       name: `ca-org${number}`,
       port: number === 2 ? 8054 : port + 3,

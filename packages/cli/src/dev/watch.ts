@@ -1,6 +1,14 @@
 import { type FSWatcher, readdirSync, watch } from 'node:fs'
-import { join, sep } from 'node:path'
+import { join, relative, sep } from 'node:path'
+import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
 import { WATCH_DEBOUNCE_MS } from '../limits.ts'
+import type { ChaincodeProject } from './project.ts'
+
+/** Like {@link watchSources}, for the files that a project's build reads. */
+export function watchProject({ folder, type }: Pick<ChaincodeProject, 'folder' | 'type'>, changed: () => void): () => void {
+  if (type === 'golang') return watchSources(goModuleOf(folder) ?? folder, changed)
+  return watchSources(folder, changed, (path) => type === 'java' && isJavaOutput(relative(folder, path).split(sep)))
+}
 
 /**
  * Calls `changed` after files in a folder change, ignoring the output of builds and package managers.
@@ -10,7 +18,7 @@ import { WATCH_DEBOUNCE_MS } from '../limits.ts'
  *
  * @returns a function that stops watching
  */
-export function watchSources(folder: string, changed: () => void): () => void {
+export function watchSources(folder: string, changed: () => void, isIgnored = (_path: string) => false): () => void {
   let timer: NodeJS.Timeout | undefined
   const watchers = new Map<string, FSWatcher>()
   const forget = (folder: string): void => {
@@ -23,7 +31,7 @@ export function watchSources(folder: string, changed: () => void): () => void {
   const follow = (path: string): void => {
     try {
       const watcher = watch(path, (event, name) => {
-        if (name === null || IGNORED.test(name)) return
+        if (name === null || IGNORED.test(name) || isIgnored(join(path, name))) return
         // The entry was created, removed or replaced, so any existing watcher may be stale.
         if (event === 'rename') {
           forget(join(path, name))
@@ -35,7 +43,7 @@ export function watchSources(folder: string, changed: () => void): () => void {
       watcher.on('error', () => forget(path))
       watchers.set(path, watcher)
       for (const entry of readdirSync(path, { withFileTypes: true }))
-        if (entry.isDirectory() && !IGNORED.test(entry.name)) follow(join(path, entry.name))
+        if (entry.isDirectory() && !IGNORED.test(entry.name) && !isIgnored(join(path, entry.name))) follow(join(path, entry.name))
     } catch (error) {
       forget(path)
       if (!IGNORED_ERRORS.includes((error as NodeJS.ErrnoException).code ?? '')) throw error

@@ -37,7 +37,12 @@ export interface NetworkClient extends Disposable {
   readonly mspId: string
   readonly peer: string
   /** Invokes a system chaincode on the peer itself. Its gateway might pass the proposal on to another peer. */
-  askPeer(chaincode: string, name: string, argument: string | Uint8Array): Promise<ProposalResponse['response']>
+  askPeer(
+    chaincode: string,
+    name: string,
+    argument: string | Uint8Array,
+    timeoutMs?: number,
+  ): Promise<ProposalResponse['response']>
 }
 
 /**
@@ -47,7 +52,12 @@ export interface NetworkClient extends Disposable {
  */
 export async function connectTo(options: ClientOptions): Promise<NetworkClient> {
   const config = await loadConfigFile(options.config)
-  const organization = chosen('organization', options.organization, config.organizations, ({ name }) => name)
+  // In Fabric's test network, Org1 has the name org1.example.com and the MSP ID Org1MSP.
+  const wanted = options.organization
+  const named =
+    config.organizations.find(({ name }) => name === wanted) ??
+    config.organizations.find(({ mspId }) => mspId === wanted || mspId === `${wanted}MSP`)
+  const organization = chosen('organization', named?.name ?? wanted, config.organizations, ({ name }) => name)
   const channel = chosen('channel', options.channel, config.channels, ({ name }) => name).name
   const { folder } = config
   const peer = options.peer ?? organization.peers.find((name) => config.services.some((each) => each.name === name))
@@ -88,7 +98,7 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     channel,
     mspId: organization.mspId,
     peer,
-    async askPeer(chaincode, name, argument) {
+    async askPeer(chaincode, name, argument, timeoutMs = NODE_REQUEST_TIMEOUT_MS) {
       const proposal = gateway
         .getNetwork('')
         .getContract(chaincode)
@@ -97,7 +107,7 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
       const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
       const plain = (bytes: Uint8Array): Buffer => Buffer.from(bytes)
       const reply = await new Promise<Buffer>((resolve, reject) => {
-        const deadline = Date.now() + NODE_REQUEST_TIMEOUT_MS
+        const deadline = Date.now() + timeoutMs
         client.makeUnaryRequest(PROCESS_PROPOSAL, plain, plain, SignedProposal.encode(signed), { deadline }, (error, answer) =>
           error === null ? resolve(answer!) : reject(callError(error)),
         )

@@ -89,6 +89,15 @@ export const DEFAULTS = {
   'limits.concurrentEndorsements': { value: 2500, reason: "Fabric's endorser limit." },
   'limits.concurrentGatewayCalls': { value: 2500, reason: "As many as a peer endorses at a time. Fabric's limit is 500." },
   'limits.concurrentDeliverStreams': { value: 2500, reason: "Fabric's limit." },
+  'limits.readWriteSetBytes': {
+    value: "the channel's absoluteMaxBytes, at least 10 MiB",
+    reason: 'A larger transaction could not be ordered. All endorsers of a channel need the same value.',
+  },
+  'limits.valueBytes': {
+    value: '2 MiB less than readWriteSetBytes, at least 8 MiB',
+    reason: 'This leaves room for the rest of the transaction. All endorsers of a channel need the same value.',
+  },
+  'limits.responseBytes': { value: 48 * 1024 * 1024, reason: "Fabric's messages of up to 100 MiB carry a response twice." },
   'limits.pendingBlocks': {
     value: 8,
     reason:

@@ -1,3 +1,4 @@
+import type { CertificateSubjects } from '../ports/certificate-authority.ts'
 import type { Plugin, PluginKind, PluginReference } from '../ports/plugin.ts'
 import type { IndexDefinition } from '../ports/state-db.ts'
 import type { ChaincodeValue } from './chaincode-value.ts'
@@ -45,6 +46,8 @@ export interface OrganizationDefinition {
   readonly peers?: number | readonly string[]
   /** Names of client identities that exist from the start. An `admin` always exists. */
   readonly clients?: readonly string[]
+  /** The distinguished names in its certificates. They are fixed when its CA is created. */
+  readonly subjects?: CertificateSubjects
   /** The address at which its certificate authority is served. Default: not served. */
   readonly ca?: NodeDefinition
 }
@@ -57,6 +60,8 @@ export interface OrdererDefinition {
   readonly group?: string
   /** The number of ordering nodes, or their names. */
   readonly nodes?: number | readonly string[]
+  /** The distinguished names in its certificates. They are fixed when its CA is created. */
+  readonly subjects?: CertificateSubjects
   /** The address at which its certificate authority is served. Default: not served. */
   readonly ca?: NodeDefinition
 }
@@ -233,12 +238,19 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
     readonly privateDataTimeout?: number
     /** The most private data of uncommitted transactions that a peer holds for each channel, in bytes. */
     readonly transientStoreBytes?: number
+    /** The size of one transaction's reads and writes. Default: the channel's `absoluteMaxBytes`, at least 10 MiB. */
+    readonly readWriteSetBytes?: number
+    /** The size of one value or event. Default: 2 MiB less than `readWriteSetBytes`, at least 8 MiB. */
+    readonly valueBytes?: number
+    /** The size of one chaincode response. Default: 48 MiB. */
+    readonly responseBytes?: number
   }
 }
 
 /** A peer organization, with defaults filled in. */
 export interface OrganizationConfig {
   readonly name: string
+  readonly subjects?: CertificateSubjects
   readonly mspId: string
   readonly group: string
   /** Names of its peers, unique in the network. */
@@ -249,6 +261,7 @@ export interface OrganizationConfig {
 /** An orderer organization, with defaults filled in. */
 export interface OrdererOrganizationConfig {
   readonly name: string
+  readonly subjects?: CertificateSubjects
   readonly mspId: string
   readonly group: string
   /** Names of its ordering nodes, unique in the network. */
@@ -383,6 +396,11 @@ export interface NetworkConfig {
     readonly pendingBlocks: number
     readonly privateDataTimeout: number
     readonly transientStoreBytes: number
+    /** Undefined if the limit follows the channel. */
+    readonly readWriteSetBytes: number | undefined
+    /** Undefined if the limit follows the channel. */
+    readonly valueBytes: number | undefined
+    readonly responseBytes: number
   }
 }
 

@@ -115,6 +115,9 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       concurrentEndorsements: definition.limits?.concurrentEndorsements ?? DEFAULTS['limits.concurrentEndorsements'].value,
       concurrentGatewayCalls: definition.limits?.concurrentGatewayCalls ?? DEFAULTS['limits.concurrentGatewayCalls'].value,
       concurrentDeliverStreams: definition.limits?.concurrentDeliverStreams ?? DEFAULTS['limits.concurrentDeliverStreams'].value,
+      readWriteSetBytes: definition.limits?.readWriteSetBytes,
+      valueBytes: definition.limits?.valueBytes,
+      responseBytes: definition.limits?.responseBytes ?? DEFAULTS['limits.responseBytes'].value,
       pendingBlocks: definition.limits?.pendingBlocks ?? DEFAULTS['limits.pendingBlocks'].value,
       privateDataTimeout: definition.limits?.privateDataTimeout ?? DEFAULTS['limits.privateDataTimeout'].value,
       transientStoreBytes: definition.limits?.transientStoreBytes ?? DEFAULTS['limits.transientStoreBytes'].value,
@@ -131,7 +134,8 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
 
 /** Resolves an organization given as a name or an object. */
 function organization(given: string | OrganizationDefinition): OrganizationConfig {
-  const { name, mspId, group, peers, clients }: OrganizationDefinition = typeof given === 'string' ? { name: given } : given
+  const { name, mspId, group, peers, clients, subjects }: OrganizationDefinition =
+    typeof given === 'string' ? { name: given } : given
   const domain = name.toLowerCase()
   const names =
     typeof peers === 'object'
@@ -142,6 +146,7 @@ function organization(given: string | OrganizationDefinition): OrganizationConfi
     mspId: mspId ?? `${name}MSP`,
     group: group ?? name,
     peers: names.map((peer) => `${peer}.${domain}`),
+    ...(subjects === undefined ? {} : { subjects }),
     clients: clients ?? DEFAULTS['organizations.clients'].value,
   }
 }
@@ -157,11 +162,18 @@ function ordererOrganizations(given: NetworkDefinition['orderers']): OrdererOrga
       organization: name = DEFAULTS['orderers.organization'].value,
       mspId,
       group = name,
+      subjects,
       nodes = DEFAULTS['orderers.nodes'].value,
     }) => {
       const domain = name.toLowerCase()
       const names = typeof nodes === 'number' ? Array.from({ length: nodes }, (_, i) => `orderer${i}`) : nodes
-      return { name, mspId: mspId ?? `${name}MSP`, group, nodes: names.map((node) => `${node}.${domain}`) }
+      return {
+        name,
+        mspId: mspId ?? `${name}MSP`,
+        group,
+        ...(subjects === undefined ? {} : { subjects }),
+        nodes: names.map((node) => `${node}.${domain}`),
+      }
     },
   )
 }

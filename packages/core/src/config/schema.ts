@@ -41,6 +41,8 @@ function describe(value: unknown): string {
 const NAME: Schema = { type: 'string', pattern: '^[A-Za-z][A-Za-z0-9._-]*$', maxLength: 64 }
 const NAMES: Schema = { type: 'array', items: NAME, minItems: 1, uniqueItems: true }
 const COUNT = (maximum: number): Schema => ({ type: 'integer', minimum: 1, maximum })
+/** A size of up to 100 MiB, which is Fabric's largest message. */
+const BYTES = (description: string): Schema => ({ ...COUNT(100 * 1024 * 1024), description })
 const FRACTION: Schema = { type: 'number', minimum: 0.01, maximum: 0.99 }
 const MSP_ID: Schema = { type: 'string', pattern: '^[A-Za-z0-9._-]+$', maxLength: 64 }
 
@@ -134,6 +136,21 @@ const GROUP = withDefault('organizations.group', {
   description: "Name of its group in channel configurations: `Name` in Fabric's configtx.yaml.",
 })
 
+/** RFC 5280 limits a common name and an organization to 64 characters. */
+const NAME_PART: Schema = { type: 'string', minLength: 1, maxLength: 64 }
+const LOCATION = { country: { type: 'string', pattern: '^[A-Z]{2}$' }, state: NAME_PART, locality: NAME_PART } as const
+
+const SUBJECTS: Schema = {
+  type: 'object',
+  description: "Distinguished names in the organization's certificates. They are fixed when its CA is created.",
+  additionalProperties: false,
+  properties: {
+    ca: { type: 'object', additionalProperties: false, properties: LOCATION },
+    members: { type: 'object', additionalProperties: false, properties: { ...LOCATION, organization: NAME_PART } },
+    commonNames: { type: 'object', additionalProperties: NAME_PART, description: 'Common name and enrollment ID by user.' },
+  },
+}
+
 const ORGANIZATION: Schema = {
   type: 'object',
   additionalProperties: false,
@@ -142,6 +159,7 @@ const ORGANIZATION: Schema = {
     name: NAME,
     mspId: withDefault('organizations.mspId', MSP_ID),
     group: GROUP,
+    subjects: SUBJECTS,
     peers: withDefault('organizations.peers', {
       description: 'Number of peers, or their names.',
       anyOf: [{ type: 'integer', minimum: 0, maximum: 100 }, NAMES],
@@ -158,6 +176,7 @@ const ORDERERS: Schema = {
     organization: withDefault('orderers.organization', NAME),
     mspId: withDefault('organizations.mspId', MSP_ID),
     group: GROUP,
+    subjects: SUBJECTS,
     nodes: withDefault('orderers.nodes', {
       description: 'Number of ordering nodes, or their names.',
       anyOf: [COUNT(100), NAMES],
@@ -493,6 +512,9 @@ export const NETWORK_SCHEMA: Schema = {
         concurrentEndorsements: withDefault('limits.concurrentEndorsements', COUNT(1_000_000)),
         concurrentGatewayCalls: withDefault('limits.concurrentGatewayCalls', COUNT(1_000_000)),
         concurrentDeliverStreams: withDefault('limits.concurrentDeliverStreams', COUNT(1_000_000)),
+        readWriteSetBytes: withDefault('limits.readWriteSetBytes', BYTES("Size of one transaction's reads and writes.")),
+        valueBytes: withDefault('limits.valueBytes', BYTES('Size of one value or event.')),
+        responseBytes: withDefault('limits.responseBytes', BYTES('Size of one chaincode response.')),
         pendingBlocks: withDefault('limits.pendingBlocks', COUNT(1000)),
         privateDataTimeout: withDefault('limits.privateDataTimeout', {
           ...COUNT(600_000),

@@ -83,6 +83,6 @@ async function serve(
   return { server, tlsRoot: tls.certificate }
 }
 
-function keysOf({ commonName, organization, certificate, privateKey, formerEnd }: AuthorityKeys): AuthorityKeys {
-  return { commonName, organization, certificate, privateKey, formerEnd }
+function keysOf({ commonName, organization, subjects, certificate, privateKey, formerEnd }: AuthorityKeys): AuthorityKeys {
+  return { commonName, organization, subjects, certificate, privateKey, formerEnd }
 }

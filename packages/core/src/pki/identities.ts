@@ -3,7 +3,7 @@ import { fabricAttributes, parseCertificate } from '../adapters/identity/certifi
 import { parseRevocationList } from '../adapters/identity/revocation-list.ts'
 import { suggestion } from '../config/nearest.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
-import type { RegistryEntry } from '../ports/certificate-authority.ts'
+import type { CertificateSubjects, RegistryEntry } from '../ports/certificate-authority.ts'
 import type { Clock } from '../ports/clock.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { Random } from '../ports/random.ts'
@@ -121,6 +121,7 @@ export class OrganizationIdentities {
     mspId: string,
     environment: { clock: Clock; random: Random; deterministic: boolean },
     authority?: CertificateAuthority | MspDefinition,
+    subjects?: CertificateSubjects,
   ) {
     this.name = name
     this.mspId = mspId
@@ -134,7 +135,7 @@ export class OrganizationIdentities {
     this.ca =
       authority ??
       CertificateAuthority.createRoot(
-        { commonName: `ca.${name.toLowerCase()}`, organization: name },
+        { commonName: `ca.${name.toLowerCase()}`, organization: name, subjects },
         { clock, random, deterministic },
       )
     // New channels must include the revocations made so far.

@@ -164,8 +164,7 @@ export async function openIdentities(
 
   const openOrganization = async (
     kind: 'peer' | 'orderer',
-    name: string,
-    mspId: string,
+    { name, mspId, subjects }: OrganizationConfig | OrdererOrganizationConfig,
     nodes: readonly string[],
   ): Promise<OrganizationIdentities> => {
     let identities: OrganizationIdentities | undefined
@@ -180,23 +179,30 @@ export async function openIdentities(
       folders.set(name, organizationFolder)
     }
     const { clock, random } = environment
-    identities ??= new OrganizationIdentities(name, mspId, { clock, random, deterministic: seed !== undefined })
+    identities ??= new OrganizationIdentities(
+      name,
+      mspId,
+      { clock, random, deterministic: seed !== undefined },
+      undefined,
+      subjects,
+    )
     if (folder !== undefined) identities.issuedByService = readService.bind(undefined, config, environment, identities)
     organizations.set(name, identities)
     return identities
   }
 
   const add = async (organization: OrganizationConfig): Promise<OrganizationIdentities> => {
-    const { name, mspId, peers, clients } = organization
-    const identities = await openOrganization('peer', name, mspId, peers)
+    const { peers, clients } = organization
+    const identities = await openOrganization('peer', organization, peers)
     for (const peer of peers) identities.member(peer, { role: 'peer' })
     identities.member('admin', { role: 'admin' })
     for (const client of clients) identities.member(client)
     return identities
   }
 
-  const addOrderers = async ({ name, mspId, nodes }: OrdererOrganizationConfig): Promise<void> => {
-    const identities = organizations.get(name) ?? (await openOrganization('orderer', name, mspId, nodes))
+  const addOrderers = async (organization: OrdererOrganizationConfig): Promise<void> => {
+    const { name, nodes } = organization
+    const identities = organizations.get(name) ?? (await openOrganization('orderer', organization, nodes))
     for (const node of nodes) identities.member(node, { role: 'orderer' })
     identities.member('admin', { role: 'admin' })
   }

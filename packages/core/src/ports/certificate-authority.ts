@@ -8,10 +8,28 @@ export interface AuthorityEndpoint {
   readonly port: number
 }
 
+/** The C, ST and L attributes of a distinguished name. */
+export interface SubjectLocation {
+  /** Two letters. */
+  readonly country?: string
+  readonly state?: string
+  readonly locality?: string
+}
+
+/** The distinguished names that a CA uses. Chaincode sees them in the ID of every client. */
+export interface CertificateSubjects {
+  readonly ca?: SubjectLocation
+  /** The default organization is that of the CA. */
+  readonly members?: SubjectLocation & { readonly organization?: string }
+  /** The common name and enrollment ID of users, by name. Default: the user's name. */
+  readonly commonNames?: Readonly<Record<string, string>>
+}
+
 /** The certificate and private key of a CA. */
 export interface AuthorityKeys {
   readonly commonName: string
   readonly organization?: string | undefined
+  readonly subjects?: CertificateSubjects | undefined
   /** The CA certificate, in PEM format. */
   readonly certificate: string
   /** The private key, in PKCS#8 PEM format. */

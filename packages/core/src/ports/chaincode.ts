@@ -24,6 +24,8 @@ export interface Invocation {
    * Default: false.
    */
   readonly isCalled?: boolean
+  /** The size limit of a value or event, for a runtime that checks writes before it forwards them. Default: 8 MiB. */
+  readonly maxValueBytes?: number
   /** The SerializedIdentity of the client, exactly as signed. */
   readonly creator: Uint8Array
   readonly nonce: Uint8Array

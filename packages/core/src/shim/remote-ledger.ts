@@ -1,6 +1,6 @@
 import { checkEvent, checkWritten } from '../flow/endorse/argument-checks.ts'
-import { defaultSimulationLimits } from '../flow/endorse/limits.ts'
-import type { ChaincodeResponse, HistoryPage, LedgerAccess, QueryPage } from '../ports/chaincode.ts'
+import { defaultSimulationLimits, type SimulationLimits } from '../flow/endorse/limits.ts'
+import type { ChaincodeResponse, HistoryPage, Invocation, LedgerAccess, QueryPage } from '../ports/chaincode.ts'
 import type { Awaitable } from '../ports/lifecycle.ts'
 import { compact, type LedgerOperation, type LedgerReply, type PlainError, restoredError } from './ledger-messages.ts'
 
@@ -21,6 +21,7 @@ interface Waiting {
  */
 export class RemoteLedger implements LedgerAccess {
   private readonly send: (operations: readonly LedgerOperation[]) => void
+  private readonly limits: SimulationLimits
   private pending: LedgerOperation[] = []
   private readonly waiting = new Map<number, Waiting>()
   private count = 0
@@ -29,9 +30,13 @@ export class RemoteLedger implements LedgerAccess {
 
   /**
    * @param send delivers operations to the host, whose replies must be passed to `receive`
-   * @param isCalled whether another chaincode called this one
    */
-  constructor(send: (operations: readonly LedgerOperation[]) => void, isCalled = false) {
+  constructor(
+    send: (operations: readonly LedgerOperation[]) => void,
+    invocation: Pick<Invocation, 'isCalled' | 'maxValueBytes'> = {},
+  ) {
+    const { isCalled = false, maxValueBytes = defaultSimulationLimits.maxValueBytes } = invocation
+    this.limits = { ...defaultSimulationLimits, maxValueBytes }
     this.send = send
     this.awaitsWrites = isCalled
   }
@@ -122,7 +127,7 @@ export class RemoteLedger implements LedgerAccess {
   }
 
   setEvent(name: string, payload: Uint8Array): void {
-    checkEvent(name, payload, defaultSimulationLimits)
+    checkEvent(name, payload, this.limits)
     this.enqueue('setEvent', name, compact(payload))
   }
 
@@ -151,7 +156,7 @@ export class RemoteLedger implements LedgerAccess {
 
   private write(key: string, size: number, method: keyof LedgerAccess, ...args: readonly unknown[]): Awaitable<void> {
     if (this.awaitsWrites) return this.request(method, ...args)
-    checkWritten(key, size, defaultSimulationLimits)
+    checkWritten(key, size, this.limits)
     this.enqueue(method, ...args)
   }
 }

@@ -1,5 +1,5 @@
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
-import type { SimulationLimits } from './limits.ts'
+import { raiseLimit, type SimulationLimits } from './limits.ts'
 
 // Checks of keys, values and events that do not depend on the state. A runtime that forwards writes without waiting for
 // the ledger runs them first: chaincode may return the error message, and every endorser must return the same response
@@ -20,7 +20,11 @@ export function checkWritten(key: string, size: number, limits: SimulationLimits
   checkKey(key, limits)
   if (size <= limits.maxValueBytes) return
   const data = { size, limit: limits.maxValueBytes }
-  throw new ChaincodeError('CHAINCODE_VALUE_TOO_LARGE', `${size} bytes exceed the limit of ${data.limit}`, data)
+  throw new ChaincodeError(
+    'CHAINCODE_VALUE_TOO_LARGE',
+    `${size} bytes exceed the limit of ${data.limit}; ${raiseLimit('valueBytes')}`,
+    data,
+  )
 }
 
 /** @throws ChaincodeError CHAINCODE_BAD_ARGUMENT, CHAINCODE_VALUE_TOO_LARGE */
@@ -28,5 +32,9 @@ export function checkEvent(name: string, payload: Uint8Array, { maxValueBytes: l
   if (name === '') throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'an event must have a name')
   if (!name.isWellFormed()) throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'the name of an event must be well-formed text')
   if (name.length + payload.length > limit)
-    throw new ChaincodeError('CHAINCODE_VALUE_TOO_LARGE', `an event exceeds the limit of ${limit} bytes`, { limit })
+    throw new ChaincodeError(
+      'CHAINCODE_VALUE_TOO_LARGE',
+      `an event exceeds the limit of ${limit} bytes; ${raiseLimit('valueBytes')}`,
+      { limit },
+    )
 }

@@ -14,6 +14,7 @@ export interface EndorserChannelConfig {
   readonly acls: ReadonlyMap<string, string>
   /** The serialized common.Config. */
   readonly configBytes?: Uint8Array
+  readonly ordering?: { readonly batchSize: { readonly absoluteMaxBytes: number } }
   readonly capabilities: { readonly application: ReadonlySet<string> }
   readonly organizations: { readonly application: readonly { readonly mspId: string }[] }
 }

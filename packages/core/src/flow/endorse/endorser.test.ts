@@ -103,7 +103,7 @@ describe('a proposal is rejected', () => {
   })
 
   it('if it exceeds the size limit', async () => {
-    const bytes = new Uint8Array(33 * 1024 * 1024)
+    const bytes = new Uint8Array(101 * 1024 * 1024)
     await expect((await peerWith()).endorser.processProposal(bytes)).rejects.toMatchObject({
       code: 'ENDORSER_PROPOSAL_TOO_LARGE',
     })

@@ -15,10 +15,10 @@ import type { Awaitable } from '../../ports/lifecycle.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { type OwnSignatures, OwnSignaturesToken } from '../validate/own-signatures.ts'
 import { checkAccess, validMember } from './access-control.ts'
-import type { EndorserChannel } from './endorser-channel.ts'
+import type { EndorserChannel, EndorserChannelConfig } from './endorser-channel.ts'
 import { EndorserMetrics } from './endorser-metrics.ts'
 import { EndorserError } from './errors.ts'
-import { defaultSimulationLimits, type SimulationLimits } from './limits.ts'
+import { type SimulationLimits, simulationLimits } from './limits.ts'
 import { type ParsedProposal, parseProposal } from './proposal.ts'
 import { RunningDefinitions } from './running-definitions.ts'
 import { type SimulationResults, TransactionSimulator } from './simulator.ts'
@@ -35,7 +35,8 @@ export interface EndorserOptions {
   readonly timeLimit?: number
   /** The limit of concurrent proposals; 2,500 by default, as in Fabric. Further ones are rejected, not queued. */
   readonly maxConcurrent?: number
-  readonly limits?: SimulationLimits
+  /** Replaces the limits that follow from each channel's configuration. */
+  readonly limits?: Partial<SimulationLimits>
 }
 
 /** Options for processing one proposal. */
@@ -90,11 +91,19 @@ export class Endorser {
     this.deadlines = new Deadlines(clock, this.timeLimit)
     this.metrics = new EndorserMetrics(metrics, clock)
     this.maxConcurrent = options.maxConcurrent ?? 2_500
-    const limits = options.limits ?? defaultSimulationLimits
+    const limitsByConfig = new WeakMap<EndorserChannelConfig, SimulationLimits>()
+    const limitsOf = ({ config }: EndorserChannel): SimulationLimits => {
+      let limits = limitsByConfig.get(config)
+      if (limits === undefined) {
+        limits = simulationLimits(config.ordering?.batchSize.absoluteMaxBytes ?? 0, options.limits)
+        limitsByConfig.set(config, limits)
+      }
+      return limits
+    }
     const definitions = new Map<string, RunningDefinitions>()
     this.host = {
       mspId: signer.mspId,
-      limits,
+      limits: simulationLimits(0, options.limits),
       systemChaincodes: new Map((options.systemChaincodes ?? []).map((each) => [each.name, each])),
       get localMembership() {
         return options.localMembership?.()
@@ -109,7 +118,10 @@ export class Endorser {
         return found
       },
       simulator: (channel, holder) =>
-        andThen(channel.snapshot(holder), (snapshot) => new TransactionSimulator(snapshot, { limits, channel })),
+        andThen(
+          channel.snapshot(holder),
+          (snapshot) => new TransactionSimulator(snapshot, { limits: limitsOf(channel), channel }),
+        ),
       identify: (creator, channel) => this.identify(creator, channel.config.membership),
     }
   }

@@ -18,11 +18,13 @@ export interface SimulationLimits {
   readonly maxCalls: number
 }
 
+/** The room that the limit on a value leaves for the rest of its transaction. */
+const TRANSACTION_OVERHEAD_BYTES = 2 * 1024 * 1024
+
+/** The limits on a channel with Fabric's default AbsoluteMaxBytes of 10 MiB, or less. */
 export const defaultSimulationLimits: SimulationLimits = Object.freeze({
   // Keys are read, compared and indexed in full. Fabric has no limit other than that of its stores.
   maxKeyBytes: 64 * 1024,
-  // A transaction over Fabric's AbsoluteMaxBytes of 10 MB is not ordered; this leaves room for the rest of the
-  // transaction.
   maxValueBytes: 8 * 1024 * 1024,
   // Query results are not ordered. Fabric's messages of up to 100 MiB carry a response twice: plain, and in the signed
   // payload.
@@ -36,3 +38,18 @@ export const defaultSimulationLimits: SimulationLimits = Object.freeze({
   // A chaincode that calls itself twice would make four billion calls within that depth, and block the peer meanwhile.
   maxCalls: 10_000,
 })
+
+/**
+ * Returns the limits on a channel. Sizes grow with its AbsoluteMaxBytes but never fall below the defaults, because queries
+ * and private values are not ordered. Configured limits take precedence.
+ */
+export function simulationLimits(absoluteMaxBytes: number, configured: Partial<SimulationLimits> = {}): SimulationLimits {
+  const { maxResultsBytes = Math.max(absoluteMaxBytes, defaultSimulationLimits.maxResultsBytes) } = configured
+  const maxValueBytes = Math.max(maxResultsBytes - TRANSACTION_OVERHEAD_BYTES, defaultSimulationLimits.maxValueBytes)
+  return { ...defaultSimulationLimits, maxResultsBytes, maxValueBytes, ...configured }
+}
+
+/** Returns the remedy for an exceeded size limit, given its key under `limits` in the configuration. */
+export function raiseLimit(key: 'valueBytes' | 'readWriteSetBytes'): string {
+  return `raise the channel's absoluteMaxBytes, or limits.${key} on every peer`
+}

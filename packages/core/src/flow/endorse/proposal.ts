@@ -10,14 +10,12 @@ import {
 } from '../../model/proposal-codec.ts'
 import { proposalHash } from '../../model/proposal-hash.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
+import { MAX_MESSAGE_BYTES } from '../../model/protocol-limits.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import { EndorserError } from './errors.ts'
 
-/**
- * The largest proposal. Fabric accepts 100 MB, but a transaction over 10 MB cannot be ordered; the rest is room for
- * transient data.
- */
-export const MAX_PROPOSAL_BYTES: number = 32 * 1024 * 1024
+/** The largest proposal, as in Fabric. It may hold a chaincode package or transient data, which are never ordered. */
+export const MAX_PROPOSAL_BYTES: number = MAX_MESSAGE_BYTES
 
 /**
  * A decoded, internally consistent proposal. Its creator and signature are not verified yet. The peers of a process

@@ -12,7 +12,7 @@ import { approvedPackage } from './approved-package.ts'
 import { checkKey, checkWritten } from './argument-checks.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { interestOf } from './interest.ts'
-import { defaultSimulationLimits, type SimulationLimits } from './limits.ts'
+import { defaultSimulationLimits, raiseLimit, type SimulationLimits } from './limits.ts'
 import { openScan, RangeRecord, type Scan } from './range-scan.ts'
 import { ReadWriteSetBuilder } from './read-write-set.ts'
 
@@ -41,7 +41,7 @@ const ENTRY_BYTES = 24
  */
 export class TransactionSimulator {
   private readonly snapshot: StateSnapshot
-  private readonly limits: SimulationLimits
+  readonly limits: SimulationLimits
   private readonly channel: Pick<EndorserChannel, 'packageIds' | 'onQuery'> | undefined
   private readonly set = new ReadWriteSetBuilder()
   private readonly ranges: RangeRecord[] = []
@@ -328,9 +328,13 @@ export class TransactionSimulator {
     this.bytes += size + ENTRY_BYTES
     if (this.bytes > this.limits.maxResultsBytes) {
       const limit = this.limits.maxResultsBytes
-      throw new ChaincodeError('CHAINCODE_RESULTS_TOO_LARGE', `a transaction reads and writes more than ${limit} bytes`, {
-        limit,
-      })
+      throw new ChaincodeError(
+        'CHAINCODE_RESULTS_TOO_LARGE',
+        `a transaction reads and writes more than ${limit} bytes; ${raiseLimit('readWriteSetBytes')}`,
+        {
+          limit,
+        },
+      )
     }
   }
 

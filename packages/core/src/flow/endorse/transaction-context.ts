@@ -27,6 +27,7 @@ const NEVER = new AbortController().signal
 /** The services of the peer that a transaction needs. */
 export interface TransactionHost {
   readonly mspId: string
+  /** The limits that do not depend on the channel. A simulator has the others. */
   readonly limits: SimulationLimits
   readonly systemChaincodes: ReadonlyMap<string, SystemChaincode>
   readonly localMembership: Membership | undefined
@@ -116,7 +117,7 @@ export class TransactionContext {
         const ledger = new InvocationLedger({
           simulator,
           namespace: name,
-          limits: this.host.limits,
+          limits: simulator.limits,
           history: channel.history,
           access: () => new CollectionAccess({ simulator, channel, namespace: name, creator: scope.creator, isInit }),
           invoke: (target, targetArgs, targetChannel) => this.invoke(scope, target, targetArgs, targetChannel, depth + 1),
@@ -138,7 +139,7 @@ export class TransactionContext {
         }
         try {
           const answer = instance.invoke(
-            this.invocation(channel.name, name, args, isInit, depth > 1),
+            this.invocation(channel.name, name, args, isInit, depth > 1, simulator.limits),
             ledger,
             cancellation?.signal ?? NEVER,
           )
@@ -289,6 +290,7 @@ export class TransactionContext {
     args: readonly Uint8Array[],
     isInit: boolean,
     isCalled: boolean,
+    { maxValueBytes }: SimulationLimits,
   ): Invocation {
     const { txId, creator, nonce, timestamp, transient, bytes } = this.proposal
     // Plain data, so that any runtime can transfer it.
@@ -299,6 +301,7 @@ export class TransactionContext {
       args,
       isInit,
       isCalled,
+      maxValueBytes,
       creator,
       nonce,
       transient,

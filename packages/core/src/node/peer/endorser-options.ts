@@ -30,6 +30,7 @@ export function endorserOptions(
   { packages }: ChaincodeRegistry,
   administration: PeerAdministration,
 ): EndorserOptions {
+  const { readWriteSetBytes, valueBytes, responseBytes } = config.limits
   const channel = (name: string) => channels.get(name)
   const all = () => [...channels.values()]
   return {
@@ -43,5 +44,10 @@ export function endorserOptions(
     localMembership: () => administration.localMembership(),
     timeLimit: Math.max(DEFAULTS['chaincodes.timeout'].value, ...config.chaincodes.map(({ timeout }) => timeout)),
     maxConcurrent: config.limits.concurrentEndorsements,
+    limits: {
+      maxResponseBytes: responseBytes,
+      ...(readWriteSetBytes === undefined ? {} : { maxResultsBytes: readWriteSetBytes }),
+      ...(valueBytes === undefined ? {} : { maxValueBytes: valueBytes }),
+    },
   }
 }

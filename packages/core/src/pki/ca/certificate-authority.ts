@@ -5,7 +5,7 @@ import { encodePkcs8 } from '../../adapters/crypto/p256.ts'
 import { encodePem, pemBlock } from '../../adapters/crypto/pem.ts'
 import { cryptoProvider } from '../../adapters/crypto/providers.ts'
 import { KeyUsage, Oid, parseCertificate } from '../../adapters/identity/certificate.ts'
-import type { RegistryEntry } from '../../ports/certificate-authority.ts'
+import type { CertificateSubjects, RegistryEntry } from '../../ports/certificate-authority.ts'
 import type { CryptoProvider } from '../../ports/crypto-provider.ts'
 import * as encoding from './certificate-encoding.ts'
 import type {
@@ -43,6 +43,7 @@ export class CertificateAuthority {
   readonly #subject: Name
   readonly #keyId: Uint8Array
   readonly #organization: string | undefined
+  readonly #subjects: CertificateSubjects | undefined
   readonly #maxPathLength: number | undefined
   readonly #notBefore: number
   readonly #notAfter: number
@@ -65,6 +66,7 @@ export class CertificateAuthority {
     this.#crypto = cryptoProvider(environment.crypto)
     this.commonName = options.commonName
     this.#organization = options.organization
+    this.#subjects = options.subjects
     this.#maxPathLength = maxPathLength
     const storedKey = record === undefined ? undefined : pemBlock(record.privateKey).bytes
     const generated = storedKey === undefined ? newKey(environment) : undefined
@@ -77,7 +79,11 @@ export class CertificateAuthority {
         ? (tbs) => signDeterministically(scalar, tbs)
         : (tbs) => this.#crypto.sign(key, tbs)
     this.#keyId = keyId(point)
-    this.#subject = encoding.encodeName({ organization: options.organization, commonName: options.commonName })
+    this.#subject = encoding.encodeName({
+      ...options.subjects?.ca,
+      organization: options.organization,
+      commonName: options.commonName,
+    })
     if (record !== undefined) {
       const { notBefore, notAfter } = parseCertificate(pemBlock(record.certificate).bytes)
       this.#notBefore = notBefore
@@ -116,8 +122,8 @@ export class CertificateAuthority {
 
   /** Restores a root CA from the result of {@link CertificateAuthority.record}. */
   static restoreRoot(record: AuthorityRecord, environment: AuthorityEnvironment): CertificateAuthority {
-    const { commonName, organization } = record
-    const options = { commonName, ...(organization === undefined ? {} : { organization }) }
+    const { commonName, organization, subjects } = record
+    const options = { commonName, subjects, ...(organization === undefined ? {} : { organization }) }
     return new CertificateAuthority(options, environment, undefined, undefined, 0, record)
   }
 
@@ -150,6 +156,7 @@ export class CertificateAuthority {
     return {
       commonName: this.commonName,
       organization: this.#organization,
+      ...(this.#subjects === undefined ? {} : { subjects: this.#subjects }),
       certificate: this.certificate,
       privateKey: encodePem('PRIVATE KEY', this.#pkcs8),
       issued: Object.fromEntries([...this.#issued].map(([serial, { enrollmentId }]) => [serial, enrollmentId])),
@@ -359,15 +366,18 @@ export class CertificateAuthority {
     const { enrollmentId, role, affiliation = '' } = registration
     checkRole(role)
     const units = [role, ...affiliation.split('.').filter((part) => part !== ''), ...(registration.organizationalUnits ?? [])]
+    const { members, commonNames = {} } = this.#subjects ?? {}
+    const commonName = Object.hasOwn(commonNames, enrollmentId) ? commonNames[enrollmentId]! : enrollmentId
     const subject = encoding.encodeName({
       organization: this.#organization,
+      ...members,
       organizationalUnits: units,
-      commonName: enrollmentId,
+      commonName,
     })
     const attributes = {
       ...registration.attributes,
       'hf.Affiliation': affiliation,
-      'hf.EnrollmentID': enrollmentId,
+      'hf.EnrollmentID': commonName,
       'hf.Type': role,
     }
     return this.#issue(enrollmentId, subject, key, options, [

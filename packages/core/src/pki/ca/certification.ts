@@ -1,4 +1,5 @@
 import type { CryptoChoice } from '../../adapters/crypto/providers.ts'
+import type { CertificateSubjects } from '../../ports/certificate-authority.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Random } from '../../ports/random.ts'
 import type { SubjectName } from './certificate-encoding.ts'
@@ -22,6 +23,7 @@ export interface AuthorityEnvironment {
 export interface AuthorityOptions {
   readonly commonName: string
   readonly organization?: string
+  readonly subjects?: CertificateSubjects | undefined
   /** In milliseconds. The default is 15 years for a root and 5 for an intermediate, as in Fabric CA. */
   readonly lifetime?: number
   /** The maximum number of CAs below this one. The default is unlimited for a root and 0 for an intermediate. */
@@ -95,6 +97,7 @@ export interface IssuedCertificate {
 export interface AuthorityRecord {
   readonly commonName: string
   readonly organization?: string | undefined
+  readonly subjects?: CertificateSubjects | undefined
   /** PEM. */
   readonly certificate: string
   /** PKCS#8 PEM. */

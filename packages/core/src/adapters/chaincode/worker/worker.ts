@@ -14,7 +14,7 @@ const post = (message: FromWorker): void => port.postMessage(message)
 const running = new Map<number, RemoteLedger>()
 
 async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation): Promise<void> {
-  const ledger = new RemoteLedger((operations) => post(['operations', id, operations]), invocation.isCalled)
+  const ledger = new RemoteLedger((operations) => post(['operations', id, operations]), invocation)
   running.set(id, ledger)
   Atomics.store(setup.lastStarted, 0, id)
   const stub = new ChaincodeStub(invocation, ledger, setup.mspId)

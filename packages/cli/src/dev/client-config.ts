@@ -1,0 +1,15 @@
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+
+/** The default data folder of `heddle dev`, relative to the working directory. */
+export const DEV_FOLDER = '.heddle/dev'
+
+/** The file in that folder which describes the network to client commands. It exists while the network runs. */
+export const CLIENT_CONFIG_FILE = 'client.json'
+
+/** Returns the client configuration of a `heddle dev` that was started in this folder or in one of its ancestors. */
+export function findDevConfig(folder: string): string | undefined {
+  const path = join(folder, DEV_FOLDER, CLIENT_CONFIG_FILE)
+  if (existsSync(path)) return path
+  return dirname(folder) === folder ? undefined : findDevConfig(dirname(folder))
+}

@@ -1,0 +1,28 @@
+package example;
+
+import org.hyperledger.fabric.contract.Context;
+import org.hyperledger.fabric.contract.ContractInterface;
+import org.hyperledger.fabric.contract.annotation.Contract;
+import org.hyperledger.fabric.contract.annotation.Default;
+import org.hyperledger.fabric.contract.annotation.Transaction;
+
+/** A key-value contract for the tests of Java support. */
+@Contract(name = "store")
+@Default
+public final class Store implements ContractInterface {
+    @Transaction
+    public void put(final Context context, final String key, final String value) {
+        System.out.println("storing " + key);
+        context.getStub().putStringState(key, value);
+    }
+
+    @Transaction(intent = Transaction.TYPE.EVALUATE)
+    public String get(final Context context, final String key) {
+        return context.getStub().getStringState(key);
+    }
+
+    @Transaction(intent = Transaction.TYPE.EVALUATE)
+    public long pid(final Context context) {
+        return ProcessHandle.current().pid();
+    }
+}
