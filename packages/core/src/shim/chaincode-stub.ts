@@ -1,9 +1,7 @@
 import Long from 'long'
 import { handled } from '../concurrency/handled.ts'
 import { copyBytes } from '../model/byte-slab.ts'
-import { ChannelHeader, Header, SignatureHeader } from '../model/messages/common.ts'
 import { SerializedIdentity } from '../model/messages/identities.ts'
-import { ChaincodeProposalPayload, Proposal, SignedProposal } from '../model/messages/proposal.ts'
 import { calledChaincode } from '../model/namespace.ts'
 import { sha256Hex } from '../model/sha256.ts'
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '../ports/chaincode.ts'
@@ -29,26 +27,13 @@ import {
   stateQuery,
 } from './query-iterator.ts'
 import { RESPONSE_CODE } from './response.ts'
+import { type SignedProposalView, signedProposalView } from './signed-proposal.ts'
+import { CONTEXT, type StubContext } from './stub-context.ts'
+import { defineStubFields } from './stub-fields.ts'
 
 /** The name of the metadata entry that holds a key's endorsement policy. */
 const VALIDATION_PARAMETER = 'VALIDATION_PARAMETER'
 const EPOCH = new Uint8Array(8)
-
-/** The signed proposal in the form that fabric-shim returns. */
-export interface SignedProposalView {
-  readonly signature: Uint8Array
-  readonly proposal: {
-    readonly header: {
-      readonly channelHeader: ChannelHeader
-      readonly signatureHeader: {
-        readonly nonce: Uint8Array
-        readonly creator: SerializedIdentity
-        readonly creator_u8: Uint8Array
-      }
-    }
-    readonly payload: ChaincodeProposalPayload
-  }
-}
 
 /**
  * A chaincode's interface to its invocation and the ledger. It has the public methods of fabric-shim's ChaincodeStub,
@@ -61,19 +46,19 @@ export interface SignedProposalView {
 export class ChaincodeStub {
   static readonly RESPONSE_CODE: typeof RESPONSE_CODE = RESPONSE_CODE
 
-  readonly #invocation: Invocation
-  readonly #ledger: LedgerAccess
-  readonly #mspId: string
-  #args: string[] | undefined
-  #buffers: Buffer[] | undefined
-  #creator: { mspid: string; idBytes: Uint8Array } | undefined
-  #transient: Map<string, Buffer> | undefined
+  /** The same as `getTxID()`. Like the other fields of fabric-shim's stub, it exists for compatibility. */
+  txId: string
+  /** The same as `getChannelID()`. */
+  channel_id: string
+  /** @internal */
+  readonly [CONTEXT]: () => StubContext
 
   /** @param mspId the organization of the peer that runs the chaincode */
   constructor(invocation: Invocation, ledger: LedgerAccess, mspId: string) {
-    this.#invocation = invocation
-    this.#ledger = ledger
-    this.#mspId = mspId
+    const context: StubContext = { invocation, ledger, mspId }
+    this[CONTEXT] = () => context
+    this.txId = invocation.txId
+    this.channel_id = invocation.channelId
   }
 
   getArgs(): string[] {
@@ -81,13 +66,15 @@ export class ChaincodeStub {
   }
 
   getStringArgs(): string[] {
-    this.#args ??= this.getBufferArgs().map((arg) => arg.toString())
-    return this.#args
+    const context = this[CONTEXT]()
+    context.args ??= context.invocation.args.map((arg) => Buffer.from(arg).toString())
+    return context.args
   }
 
   getBufferArgs(): Buffer[] {
-    this.#buffers ??= this.#invocation.args.map((arg) => Buffer.from(arg))
-    return this.#buffers
+    const context = this[CONTEXT]()
+    context.buffers ??= context.invocation.args.map((arg) => Buffer.from(arg))
+    return context.buffers
   }
 
   /** Returns the first argument as the function name, and the rest as its parameters. */
@@ -97,88 +84,75 @@ export class ChaincodeStub {
   }
 
   getTxID(): string {
-    return this.#invocation.txId
+    return this[CONTEXT]().invocation.txId
   }
 
   getChannelID(): string {
-    return this.#invocation.channelId
+    return this[CONTEXT]().invocation.channelId
   }
 
   /** Returns the MSP ID and PEM certificate of the client that created the proposal. */
   getCreator(): { mspid: string; idBytes: Uint8Array } {
-    if (this.#creator === undefined) {
-      const { mspid, idBytes } = SerializedIdentity.decode(this.#invocation.creator)
-      this.#creator = { mspid, idBytes: Uint8Array.from(idBytes) }
+    const context = this[CONTEXT]()
+    if (context.creator === undefined) {
+      const { mspid, idBytes } = SerializedIdentity.decode(context.invocation.creator)
+      context.creator = { mspid, idBytes: Uint8Array.from(idBytes) }
     }
-    return this.#creator
+    return context.creator
   }
 
   /** Returns the MSP ID of the peer that runs the chaincode. It differs between endorsers, so do not write it to the ledger. */
   getMspID(): string {
-    return this.#mspId
+    return this[CONTEXT]().mspId
   }
 
   getTransient(): Map<string, Buffer> {
-    if (this.#transient === undefined) {
-      this.#transient = new Map()
-      for (const [name, value] of this.#invocation.transient) this.#transient.set(name, Buffer.from(value))
-    }
-    return this.#transient
+    const context = this[CONTEXT]()
+    context.transient ??= bufferMap(context.invocation.transient)
+    return context.transient
   }
 
   getSignedProposal(): SignedProposalView {
-    const { proposalBytes, signature } = SignedProposal.decode(Uint8Array.from(this.#invocation.signedProposal))
-    const proposal = Proposal.decode(proposalBytes)
-    const header = Header.decode(proposal.header)
-    const { nonce, creator } = SignatureHeader.decode(header.signatureHeader)
-    return {
-      signature,
-      proposal: {
-        header: {
-          channelHeader: ChannelHeader.decode(header.channelHeader),
-          signatureHeader: { nonce, creator: SerializedIdentity.decode(creator), creator_u8: creator },
-        },
-        payload: ChaincodeProposalPayload.decode(proposal.payload),
-      },
-    }
+    return signedProposalView(this[CONTEXT]().invocation.signedProposal)
   }
 
   /** Returns the time at which the client created the proposal, which is the same on every endorser. */
   getTxTimestamp(): { seconds: Long; nanos: number } {
-    const { seconds, nanos } = this.#invocation.timestamp
+    const { seconds, nanos } = this[CONTEXT]().invocation.timestamp
     return { nanos, seconds: Long.fromNumber(seconds, true) }
   }
 
   getDateTimestamp(): Date {
-    const { seconds, nanos } = this.#invocation.timestamp
+    const { seconds, nanos } = this[CONTEXT]().invocation.timestamp
     return new Date(seconds * 1000 + Math.floor(nanos / 1_000_000))
   }
 
   /** Returns the hex SHA-256 of nonce, creator and epoch, which binds a transaction to its proposal. */
   getBinding(): string {
-    return sha256Hex(this.#invocation.nonce, this.#invocation.creator, EPOCH)
+    const { nonce, creator } = this[CONTEXT]().invocation
+    return sha256Hex(nonce, creator, EPOCH)
   }
 
   /** Returns the data that the peer added to the invocation. */
   getDecorations(): Map<string, Buffer> {
-    return new Map([...this.#invocation.decorations].map(([name, value]) => [name, Buffer.from(value)]))
+    return bufferMap(this[CONTEXT]().invocation.decorations)
   }
 
   getState(key: string): Promise<Buffer> {
-    return readLedger(() => this.#ledger.getState(text(key, 'key')), buffer)
+    return readLedger(() => ledgerOf(this).getState(text(key, 'key')), buffer)
   }
 
   getMultipleStates(keys: string[]): Promise<Buffer[]> {
-    return readLedger(() => this.#ledger.getStates(keyList(keys)), buffers)
+    return readLedger(() => ledgerOf(this).getStates(keyList(keys)), buffers)
   }
 
   /** An empty value deletes the key. */
   putState(key: string, value: Uint8Array | string): Promise<void> {
-    return writeLedger(() => this.#ledger.putState(text(key, 'key'), bytes(value, 'value')))
+    return writeLedger(() => ledgerOf(this).putState(text(key, 'key'), bytes(value, 'value')))
   }
 
   deleteState(key: string): Promise<void> {
-    return writeLedger(() => this.#ledger.deleteState(text(key, 'key')))
+    return writeLedger(() => ledgerOf(this).deleteState(text(key, 'key')))
   }
 
   /**
@@ -186,12 +160,14 @@ export class ChaincodeStub {
    * KeyEndorsementPolicy.
    */
   setStateValidationParameter(key: string, policy?: Uint8Array | null): Promise<void> {
-    return writeLedger(() => this.#ledger.putStateMetadata(text(key, 'key'), VALIDATION_PARAMETER, bytes(policy ?? '', 'policy')))
+    return writeLedger(() =>
+      ledgerOf(this).putStateMetadata(text(key, 'key'), VALIDATION_PARAMETER, bytes(policy ?? '', 'policy')),
+    )
   }
 
   /** Returns the key-level endorsement policy, or undefined if the key has none. */
   getStateValidationParameter(key: string): Promise<Uint8Array | undefined> {
-    return readLedger(() => this.#ledger.getStateMetadata(text(key, 'key')), policyIn)
+    return readLedger(() => ledgerOf(this).getStateMetadata(text(key, 'key')), policyIn)
   }
 
   /**
@@ -199,8 +175,8 @@ export class ChaincodeStub {
    * empty bound is open.
    */
   getStateByRange(startKey: string, endKey: string): QueryPromise<StateQueryIterator, KeyValue> {
-    return this.#simpleRange(startKey, endKey, (start, end) =>
-      stateQuery(this.#ledger, () => this.#ledger.getStateByRange(start, end)),
+    return simpleRange(startKey, endKey, (start, end) =>
+      stateQuery(ledgerOf(this), () => ledgerOf(this).getStateByRange(start, end)),
     )
   }
 
@@ -211,15 +187,15 @@ export class ChaincodeStub {
     pageSize: number,
     bookmark = '',
   ): QueryPromise<PageResult, KeyValue> {
-    return this.#simpleRange(startKey, endKey, (start, end) =>
-      pagedStateQuery(this.#ledger, () => this.#ledger.getStateByRange(start, end, page(pageSize, bookmark))),
+    return simpleRange(startKey, endKey, (start, end) =>
+      pagedStateQuery(ledgerOf(this), () => ledgerOf(this).getStateByRange(start, end, page(pageSize, bookmark))),
     )
   }
 
   /** Returns all composite keys that start with the given type and attributes. */
   getStateByPartialCompositeKey(objectType: string, attributes: string[]): QueryPromise<StateQueryIterator, KeyValue> {
-    return this.#partialRange(objectType, attributes, (start, end) =>
-      stateQuery(this.#ledger, () => this.#ledger.getStateByRange(start, end)),
+    return partialRange(objectType, attributes, (start, end) =>
+      stateQuery(ledgerOf(this), () => ledgerOf(this).getStateByRange(start, end)),
     )
   }
 
@@ -229,23 +205,23 @@ export class ChaincodeStub {
     pageSize: number,
     bookmark = '',
   ): QueryPromise<PageResult, KeyValue> {
-    return this.#partialRange(objectType, attributes, (start, end) =>
-      pagedStateQuery(this.#ledger, () => this.#ledger.getStateByRange(start, end, page(pageSize, bookmark))),
+    return partialRange(objectType, attributes, (start, end) =>
+      pagedStateQuery(ledgerOf(this), () => ledgerOf(this).getStateByRange(start, end, page(pageSize, bookmark))),
     )
   }
 
   /** Runs a rich query in the state database's own language, without phantom protection. */
   getQueryResult(query: string): QueryPromise<StateQueryIterator, KeyValue> {
-    return stateQuery(this.#ledger, () => this.#ledger.getQueryResult(text(query, 'query')))
+    return stateQuery(ledgerOf(this), () => ledgerOf(this).getQueryResult(text(query, 'query')))
   }
 
   getQueryResultWithPagination(query: string, pageSize: number, bookmark = ''): QueryPromise<PageResult, KeyValue> {
-    return pagedStateQuery(this.#ledger, () => this.#ledger.getQueryResult(text(query, 'query'), page(pageSize, bookmark)))
+    return pagedStateQuery(ledgerOf(this), () => ledgerOf(this).getQueryResult(text(query, 'query'), page(pageSize, bookmark)))
   }
 
   /** Returns the committed modifications of a key, newest first. The result is not checked at validation. */
   getHistoryForKey(key: string): QueryPromise<HistoryQueryIterator, KeyChange> {
-    return historyQuery(this.#ledger, () => this.#ledger.getHistoryForKey(text(key, 'key')))
+    return historyQuery(ledgerOf(this), () => ledgerOf(this).getHistoryForKey(text(key, 'key')))
   }
 
   createCompositeKey(objectType: string, attributes: readonly string[]): string {
@@ -270,7 +246,7 @@ export class ChaincodeStub {
         if (!Array.isArray(args)) throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'args must be an array')
         const sent = args.map((arg: string | Uint8Array) => bytes(arg, 'argument'))
         const called = calledChaincode(text(chaincodeName, 'chaincode name'))
-        return this.#ledger.invokeChaincode(called.name, sent, text(channel || called.channel, 'channel'))
+        return ledgerOf(this).invokeChaincode(called.name, sent, text(channel || called.channel, 'channel'))
       },
       ({ status, message, payload }) => ({ status, message, payload: Buffer.from(payload) }),
     )
@@ -279,13 +255,13 @@ export class ChaincodeStub {
   /** Sets the transaction's event. Only the last event of the chaincode that the client invoked is recorded. */
   setEvent(name: string, payload?: Uint8Array | string | null): void {
     if (typeof name !== 'string' || name === '') throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'an event must have a name')
-    const result = this.#ledger.setEvent(name, bytes(payload ?? '', 'payload'))
+    const result = ledgerOf(this).setEvent(name, bytes(payload ?? '', 'payload'))
     if (result instanceof Promise) void handled(result)
   }
 
   /** Returns the SHA-256 of a private value, which every peer of the channel has; empty if there is no value. */
   getPrivateDataHash(collection: string, key: string): Promise<Buffer> {
-    return readLedger(() => this.#ledger.getPrivateDataHash(named(collection), text(key, 'key')), buffer)
+    return readLedger(() => ledgerOf(this).getPrivateDataHash(named(collection), text(key, 'key')), buffer)
   }
 
   /** Does nothing, because writes are always batched. It exists for compatibility. */
@@ -298,38 +274,38 @@ export class ChaincodeStub {
    * key exists but this peer does not have its value.
    */
   getPrivateData(collection: string, key: string): Promise<Buffer> {
-    return readLedger(() => this.#ledger.getState(text(key, 'key'), named(collection)), buffer)
+    return readLedger(() => ledgerOf(this).getState(text(key, 'key'), named(collection)), buffer)
   }
 
   getMultiplePrivateData(collection: string, keys: string[]): Promise<Buffer[]> {
-    return readLedger(() => this.#ledger.getStates(keyList(keys), named(collection)), buffers)
+    return readLedger(() => ledgerOf(this).getStates(keyList(keys), named(collection)), buffers)
   }
 
   /** Writes a private value. The transaction contains only the hashes of key and value. An empty value deletes the key. */
   putPrivateData(collection: string, key: string, value: Uint8Array | string): Promise<void> {
-    return writeLedger(() => this.#ledger.putState(text(key, 'key'), bytes(value, 'value'), named(collection)))
+    return writeLedger(() => ledgerOf(this).putState(text(key, 'key'), bytes(value, 'value'), named(collection)))
   }
 
   /** Deletes a private key. Peers retain its earlier values; see `purgePrivateData`. */
   deletePrivateData(collection: string, key: string): Promise<void> {
-    return writeLedger(() => this.#ledger.deleteState(text(key, 'key'), named(collection)))
+    return writeLedger(() => ledgerOf(this).deleteState(text(key, 'key'), named(collection)))
   }
 
   /** Deletes a private key, and erases all its earlier values from every peer. */
   purgePrivateData(collection: string, key: string): Promise<void> {
-    return writeLedger(() => this.#ledger.purgePrivateData(named(collection), text(key, 'key')))
+    return writeLedger(() => ledgerOf(this).purgePrivateData(named(collection), text(key, 'key')))
   }
 
   /** Sets the endorsement policy of a private key, which replaces the collection's. An empty or missing policy removes it. */
   setPrivateDataValidationParameter(collection: string, key: string, policy?: Uint8Array | null): Promise<void> {
     return writeLedger(() =>
-      this.#ledger.putStateMetadata(text(key, 'key'), VALIDATION_PARAMETER, bytes(policy ?? '', 'policy'), named(collection)),
+      ledgerOf(this).putStateMetadata(text(key, 'key'), VALIDATION_PARAMETER, bytes(policy ?? '', 'policy'), named(collection)),
     )
   }
 
   /** Returns the endorsement policy of a private key, or undefined if the key has none. */
   getPrivateDataValidationParameter(collection: string, key: string): Promise<Uint8Array | undefined> {
-    return readLedger(() => this.#ledger.getStateMetadata(text(key, 'key'), named(collection)), policyIn)
+    return readLedger(() => ledgerOf(this).getStateMetadata(text(key, 'key'), named(collection)), policyIn)
   }
 
   /**
@@ -337,8 +313,8 @@ export class ChaincodeStub {
    * As in fabric-shim, private queries resolve to an object with the property `iterator`.
    */
   getPrivateDataByRange(collection: string, startKey: string, endKey: string): QueryPromise<PageResult, KeyValue> {
-    return pagedStateQuery(this.#ledger, () =>
-      this.#ledger.getStateByRange(
+    return pagedStateQuery(ledgerOf(this), () =>
+      ledgerOf(this).getStateByRange(
         text(startKey || FIRST_SIMPLE_KEY, 'key'),
         text(endKey || '', 'key'),
         undefined,
@@ -352,37 +328,45 @@ export class ChaincodeStub {
     objectType: string,
     attributes: string[],
   ): QueryPromise<PageResult, KeyValue> {
-    return this.#partialRange(objectType, attributes, (start, end) => this.getPrivateDataByRange(collection, start, end))
+    return partialRange(objectType, attributes, (start, end) => this.getPrivateDataByRange(collection, start, end))
   }
 
   getPrivateDataQueryResult(collection: string, query: string): QueryPromise<PageResult, KeyValue> {
-    return pagedStateQuery(this.#ledger, () => this.#ledger.getQueryResult(text(query, 'query'), undefined, named(collection)))
+    return pagedStateQuery(ledgerOf(this), () =>
+      ledgerOf(this).getQueryResult(text(query, 'query'), undefined, named(collection)),
+    )
   }
+}
 
-  #simpleRange<R>(
-    startKey: string,
-    endKey: string,
-    open: (start: string, end: string) => QueryPromise<R, KeyValue>,
-  ): QueryPromise<R, KeyValue> {
-    const start = startKey || FIRST_SIMPLE_KEY
-    const end = endKey || ''
-    try {
-      checkSimpleBound(start)
-      checkSimpleBound(end)
-    } catch (error) {
-      return failedQuery(error)
-    }
-    return open(start, end)
-  }
+defineStubFields(ChaincodeStub.prototype)
 
-  #partialRange<R>(
-    objectType: string,
-    attributes: readonly string[],
-    open: (start: string, end: string) => QueryPromise<R, KeyValue>,
-  ): QueryPromise<R, KeyValue> {
-    const { start, end } = partialCompositeRange(objectType, attributes)
-    return open(start, end)
+function ledgerOf(stub: ChaincodeStub): LedgerAccess {
+  return stub[CONTEXT]().ledger
+}
+
+function simpleRange<R>(
+  startKey: string,
+  endKey: string,
+  open: (start: string, end: string) => QueryPromise<R, KeyValue>,
+): QueryPromise<R, KeyValue> {
+  const start = startKey || FIRST_SIMPLE_KEY
+  const end = endKey || ''
+  try {
+    checkSimpleBound(start)
+    checkSimpleBound(end)
+  } catch (error) {
+    return failedQuery(error)
   }
+  return open(start, end)
+}
+
+function partialRange<R>(
+  objectType: string,
+  attributes: readonly string[],
+  open: (start: string, end: string) => QueryPromise<R, KeyValue>,
+): QueryPromise<R, KeyValue> {
+  const { start, end } = partialCompositeRange(objectType, attributes)
+  return open(start, end)
 }
 
 /**
@@ -418,6 +402,10 @@ function buffer(value: Uint8Array | undefined): Buffer {
 
 function buffers(values: readonly (Uint8Array | undefined)[]): Buffer[] {
   return values.map(buffer)
+}
+
+function bufferMap(values: ReadonlyMap<string, Uint8Array>): Map<string, Buffer> {
+  return new Map([...values].map(([name, value]) => [name, Buffer.from(value)]))
 }
 
 function policyIn(metadata: ReadonlyMap<string, Uint8Array> | undefined): Uint8Array | undefined {

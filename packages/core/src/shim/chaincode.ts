@@ -1,5 +1,7 @@
+import type { ChaincodeResponse } from '../ports/chaincode.ts'
 import { ChaincodeError } from '../ports/chaincode-errors.ts'
 import type { ChaincodeStub } from './chaincode-stub.ts'
+import { thrownResponse, toResponse } from './response.ts'
 
 /**
  * A chaincode. Its functions may return bytes, a string or nothing, which is a success with that payload, or an object
@@ -53,9 +55,9 @@ export interface LoadedChaincode {
  *
  * @throws ChaincodeError CHAINCODE_LOAD_FAILED
  */
-export function asChaincode(name: string, value: unknown): LoadedChaincode {
+export function asChaincode(name: string, given: unknown): LoadedChaincode {
+  const value = instanceOf(name, given)
   if (typeof value === 'function') {
-    if (methodOf(value.prototype, 'invoke', 'Invoke') !== undefined) return asChaincode(name, construct(name, value))
     // A class cannot be called, so every invocation would fail with a message that does not name the missing method.
     if (/^class\b/.test(Function.prototype.toString.call(value))) throw noChaincode(name)
     return { init: (stub) => value(stub), invoke: (stub) => value(stub) }
@@ -64,6 +66,17 @@ export function asChaincode(name: string, value: unknown): LoadedChaincode {
   if (invoke === undefined) throw noChaincode(name)
   const init = methodOf(value, 'init', 'Init') ?? invoke
   return { init: (stub) => init.call(value, stub), invoke: (stub) => invoke.call(value, stub) }
+}
+
+/** Runs one invocation, and converts its result or exception. @throws ChaincodeError CHAINCODE_BAD_RESPONSE */
+export async function responseOf(chaincode: LoadedChaincode, stub: ChaincodeStub, isInit: boolean): Promise<ChaincodeResponse> {
+  let returned: unknown
+  try {
+    returned = await (isInit ? chaincode.init(stub) : chaincode.invoke(stub))
+  } catch (error) {
+    return thrownResponse(error)
+  }
+  return toResponse(returned)
 }
 
 function noChaincode(name: string): ChaincodeError {
@@ -92,7 +105,9 @@ function responding(name: string, method: Method): Method {
   }
 }
 
-function construct(name: string, type: unknown): unknown {
+/** Instantiates a chaincode class, and returns any other value as it is. @throws ChaincodeError CHAINCODE_LOAD_FAILED */
+export function instanceOf(name: string, type: unknown): unknown {
+  if (typeof type !== 'function' || methodOf(type.prototype, 'invoke', 'Invoke') === undefined) return type
   try {
     return new (type as new () => unknown)()
   } catch (cause) {

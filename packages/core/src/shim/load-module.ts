@@ -2,15 +2,17 @@ import { fileURLToPath } from 'node:url'
 import { Mutex } from '../concurrency/mutex.ts'
 import type { ChaincodeSource } from '../ports/chaincode.ts'
 import { ChaincodeError } from '../ports/chaincode-errors.ts'
-import { asChaincode, type LoadedChaincode } from './chaincode.ts'
-import { fatalListeners, removeLoggers, startedChaincode } from './fabric-packages.ts'
+import { asChaincode, instanceOf, type LoadedChaincode } from './chaincode.ts'
+import { fatalListeners, removeListeners, removeLoggers, startedChaincode } from './fabric/loaded-packages.ts'
+import type { ShimChaincode } from './fabric/shim-chaincode.ts'
+import { findShim, setDefaultLogLevel } from './fabric/shim-package.ts'
 
 /** Serializes loading, because the decorators of contract modules write to shared global metadata. */
 const loadMutex = new Mutex()
 
 /**
- * Loads a chaincode from its source into this thread. The adapter for fabric-contract-api is loaded only if the source
- * has contracts.
+ * Loads a chaincode from its source into this thread. Contracts, and chaincode with an `Invoke` method, run on the
+ * fabric-shim that they resolve: they get that shim's own stub for the invocation and ledger of the stub that is passed.
  *
  * @throws ChaincodeError CHAINCODE_LOAD_FAILED
  */
@@ -33,8 +35,7 @@ function load(name: string, source: ChaincodeSource): Promise<LoadedChaincode> {
 
 async function loadModule(name: string, source: ChaincodeSource & { kind: 'module' }): Promise<LoadedChaincode> {
   const listeners = fatalListeners()
-  // fabric-shim's logger formats even messages that it does not print, and reads its level only when it is loaded.
-  process.env.CORE_CHAINCODE_LOGGING_LEVEL ??= 'critical'
+  setDefaultLogLevel()
   try {
     return await prepare(name, await exported(name, source), source.url, true)
   } finally {
@@ -63,6 +64,8 @@ async function exported(name: string, source: ChaincodeSource & { kind: 'module'
   try {
     loaded = await import(source.url)
   } catch (cause) {
+    // An unsupported shim is the likelier cause, and has a better message.
+    if (/fabric-shim|peer\.address/.test(String((cause as Error)?.stack))) findShim(name, source.url)
     const started = await startedChaincode(source.url, cause)
     if (started !== undefined) return started
     // Add the location, because V8's message does not include it.
@@ -81,13 +84,34 @@ async function exported(name: string, source: ChaincodeSource & { kind: 'module'
 
 async function prepare(name: string, value: unknown, base: string | undefined, isModule: boolean): Promise<LoadedChaincode> {
   const contracts = contractsOf(value)
-  if (contracts === undefined) return asChaincode(name, value)
-  const { clearSharedMetadata, contractChaincode } = await import('./contract-api/contract-chaincode.ts')
-  const { serializers } = value as { serializers?: unknown }
-  const chaincode = await contractChaincode(name, contracts, { base, isModule, serializers })
-  // Clear the metadata only after a module. Classes that were passed in ran their decorators at an unknown time.
-  if (isModule) clearSharedMetadata()
-  return chaincode
+  const instance = contracts === undefined ? instanceOf(name, value) : undefined
+  if (contracts === undefined && !isForShim(instance)) return asChaincode(name, instance)
+  const shim = findShim(name, base)
+  if (shim === undefined) {
+    if (contracts === undefined) return asChaincode(name, instance)
+    const message = `the contracts of chaincode ${name} need fabric-shim: install it next to fabric-contract-api, in the same version`
+    throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name })
+  }
+  setDefaultLogLevel()
+  const { runOnShim } = await import('./fabric/shim-chaincode.ts')
+  const { clearSharedMetadata, contractChaincode } = await import('./fabric/contract-chaincode.ts')
+  const listeners = fatalListeners()
+  try {
+    if (contracts === undefined) return await runOnShim(name, shim, instance as ShimChaincode)
+    const { serializers } = value as { serializers?: unknown }
+    const module = isModule && base?.startsWith('file:') ? base : undefined
+    const dispatcher = await contractChaincode(name, shim, contracts, { module, serializers })
+    // Clear the metadata only after a module. Classes that were passed in ran their decorators at an unknown time.
+    if (isModule) clearSharedMetadata()
+    return await runOnShim(name, shim, dispatcher)
+  } finally {
+    removeListeners(listeners)
+  }
+}
+
+function isForShim(value: unknown): boolean {
+  const { invoke, Invoke } = (value ?? {}) as { invoke?: unknown; Invoke?: unknown }
+  return typeof value === 'object' && typeof Invoke === 'function' && typeof invoke !== 'function'
 }
 
 /**

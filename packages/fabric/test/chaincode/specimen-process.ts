@@ -9,8 +9,8 @@ process.env.CORE_CHAINCODE_LOGGING_LEVEL = 'critical'
 if (mode === 'register') process.argv.push('--peer.address', address, '--chaincode-id-name', id)
 
 const shim = createRequire(import.meta.url)('fabric-shim')
-// fabric-shim swallows unhandled errors, whereas a Node.js process normally exits.
-for (const event of ['uncaughtException', 'unhandledRejection']) process.removeAllListeners(event)
+// fabric-shim swallows uncaught exceptions, whereas a Node.js process normally exits.
+process.removeAllListeners('uncaughtException')
 
 type Stub = Parameters<Specimen['invoke']>[0]
 

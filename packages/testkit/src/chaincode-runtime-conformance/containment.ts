@@ -16,6 +16,13 @@ async function errorCode(outcome: unknown): Promise<unknown> {
   return ((await outcome) as { error?: { code?: unknown } }).error?.code
 }
 
+/** Asserts that a hanging invocation was either interrupted by another one's fault, or continues until its timeout. */
+async function assertBystander(harness: Harness, { abort, outcome }: Awaited<ReturnType<Harness['start']>>): Promise<void> {
+  abort.abort(timeoutError())
+  const code = await harness.settled(errorCode(outcome), 'the other invocation to settle')
+  assert.ok(code === 'CHAINCODE_INTERRUPTED' || code === 'CHAINCODE_TIMEOUT', `code ${String(code)}`)
+}
+
 /** Tests unresponsive chaincode and the shutdown of a runtime. */
 export const containmentTests: Record<string, (harness: Harness) => Promise<void>> = {
   'a hanging invocation does not block others, before or after its timeout': async (harness) => {
@@ -50,27 +57,34 @@ export const containmentTests: Record<string, (harness: Harness) => Promise<void
     await assertAlive(harness, specimen)
   },
 
-  'isolated: an uncaught error terminates the chaincode, not the host': async (harness) => {
+  'isolated: an uncaught exception is not blamed on other invocations': async (harness) => {
     const specimen = await harness.load()
-    for (const fn of ['throwsOutside', 'rejectsOutside']) {
-      const { outcome } = await harness.start(specimen, fn)
-      assert.equal(await harness.settled(errorCode(outcome), 'the chaincode to exit'), 'CHAINCODE_CRASHED', fn)
-      await assertAlive(harness, specimen)
-    }
+    const other = await harness.start(specimen, 'hangs')
+    const { outcome } = await harness.start(specimen, 'throwsOutside')
+    const code = await harness.settled(errorCode(outcome), 'the invocation to fail')
+    // A runtime that cannot tell which invocation threw interrupts them all.
+    assert.ok(code === 'CHAINCODE_CRASHED' || code === 'CHAINCODE_INTERRUPTED', `code ${String(code)}`)
+    await assertAlive(harness, specimen)
+    await assertBystander(harness, other)
   },
 
-  'isolated: settles invocations that were in flight during a crash': async (harness) => {
+  'isolated: an unhandled rejection fails no other invocation': async (harness) => {
+    const specimen = await harness.load()
+    const other = await harness.start(specimen, 'hangs')
+    await harness.start(specimen, 'rejectsOutside')
+    // By the second response, the runtime has seen the rejection.
+    await assertAlive(harness, specimen)
+    await assertAlive(harness, specimen)
+    other.abort.abort(timeoutError())
+    assert.equal(await harness.settled(errorCode(other.outcome), 'the other invocation to settle'), 'CHAINCODE_TIMEOUT')
+  },
+
+  'isolated: tells the other invocations to retry after a crash': async (harness) => {
     const specimen = await harness.load()
     const other = await harness.start(specimen, 'hangs')
     const { outcome } = await harness.start(specimen, 'exits')
     await harness.settled(errorCode(outcome), 'the chaincode to exit')
-    // The other invocation either was interrupted, or ran elsewhere and continues until its timeout.
-    other.abort.abort(timeoutError())
-    const code = await harness.settled(errorCode(other.outcome), 'the other invocation to settle')
-    assert.ok(
-      code === 'CHAINCODE_INTERRUPTED' || code === 'CHAINCODE_CRASHED' || code === 'CHAINCODE_TIMEOUT',
-      `code ${String(code)}`,
-    )
+    await assertBystander(harness, other)
     await assertAlive(harness, specimen)
   },
 

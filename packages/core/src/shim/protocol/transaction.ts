@@ -1,4 +1,4 @@
-import { ChaincodeMessage, ChaincodeMessageType, HeddleError, Response } from '../../model/index.ts'
+import { ChaincodeMessage, ChaincodeMessageType, Response } from '../../model/index.ts'
 import type { ChaincodeResponse } from '../../ports/chaincode.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import { handleLedgerRequest, type RequestContext } from './ledger-request.ts'
@@ -160,6 +160,7 @@ export class Transaction {
 }
 
 function messageOf(error: unknown): string {
-  if (error instanceof HeddleError) return `${error.code}: ${error.message}`
-  return error instanceof Error ? error.message : String(error)
+  if (!(error instanceof Error)) return String(error)
+  // An error that crossed a process boundary has its code, but not its class.
+  return 'code' in error ? `${error.code}: ${error.message}` : error.message
 }

@@ -3,13 +3,13 @@ import type { Readable } from 'node:stream'
 import { setTimeout } from 'node:timers'
 import { Worker } from 'node:worker_threads'
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '../../../ports/chaincode.ts'
-import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
+import { ChaincodeError, interrupted } from '../../../ports/chaincode-errors.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Awaitable } from '../../../ports/lifecycle.ts'
 import { compact, type LedgerOperation, type LedgerReply, plainError, restoredError } from '../../../shim/ledger-messages.ts'
 import { forEachLine } from './console-lines.ts'
 import { HARD_LIMIT_FACTOR, MemoryMonitor } from './memory-monitor.ts'
-import type { FromWorker, ToWorker, WorkerSetup } from './protocol.ts'
+import { EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
 /** The timeout for loading a module, equal to Fabric's for an invocation. A module may have an endless loop at its top level. */
 const LOAD_TIMEOUT_MS = 30_000
@@ -18,7 +18,7 @@ const LOAD_TIMEOUT_MS = 30_000
 const IDLE_LINGER_MS = 100
 
 /** The chaincode that a thread runs. */
-export type ChaincodeSetup = Omit<WorkerSetup, 'lastStarted'>
+export type ChaincodeSetup = Omit<WorkerSetup, 'progress'>
 
 export interface ThreadLimits {
   /** The heap limit in megabytes. */
@@ -46,7 +46,7 @@ export class ChaincodeThread {
   private readonly running = new Map<number, Running>()
   private readonly pings = new Set<() => void>()
   private count = 0
-  private readonly lastStarted = new Int32Array(new SharedArrayBuffer(4))
+  private readonly progress = new Int32Array(new SharedArrayBuffer(8))
   /** The number of abandoned invocations, which may still hold memory in the thread. */
   private abandoned = 0
   private exitReason: ChaincodeError | undefined
@@ -62,7 +62,7 @@ export class ChaincodeThread {
     const file = import.meta.url.endsWith('.ts') ? './worker.ts' : './worker.js'
     this.worker = new Worker(new URL(file, import.meta.url), {
       name: `chaincode ${setup.name}`,
-      workerData: { ...setup, lastStarted: this.lastStarted } satisfies WorkerSetup,
+      workerData: { ...setup, progress: this.progress } satisfies WorkerSetup,
       stdout: true,
       stderr: true,
       // Threads inherit the flags of the process, but `--input-type` is valid only for string input and would make a
@@ -118,6 +118,7 @@ export class ChaincodeThread {
           { cause: crash },
         ),
       )
+      if (this.running.size > 0 && crash.code === 'CHAINCODE_CRASHED') print(crash.message)
       this.end(crash)
       ended.resolve()
     })
@@ -139,7 +140,7 @@ export class ChaincodeThread {
   run(task: Task): { abandon(): void } {
     const id = ++this.count
     if (this.exitReason !== undefined) {
-      task.retry(this.exitReason)
+      task.retry(this.forBystanders(this.exitReason))
       return { abandon: () => {} }
     }
     if (this.running.size === 0) {
@@ -163,7 +164,7 @@ export class ChaincodeThread {
     this.post(['ping'])
   }
 
-  /** Terminates the thread. Started invocations fail with `reason`; the others are retried on another thread. */
+  /** Terminates the thread. Started invocations fail; the others are retried on another thread. */
   async terminate(reason: ChaincodeError): Promise<void> {
     this.exitReason ??= reason
     // Terminate only once, because Node adds a listener for every call.
@@ -264,13 +265,21 @@ export class ChaincodeThread {
     this.exitReason ??= reason
     this.memory.stop()
     const tasks = [...this.running]
-    const lastStarted = Atomics.load(this.lastStarted, 0)
+    const lastStarted = Atomics.load(this.progress, LAST_STARTED)
+    const started = tasks.filter(([id]) => id <= lastStarted)
+    // Without a known cause, only an invocation that had the thread to itself is blamed.
+    const alone = started.length === 1 && this.abandoned === 0 ? started[0]![0] : undefined
+    const culprit = Atomics.load(this.progress, EXITED_BY) || alone
     this.running.clear()
     this.pings.clear()
     for (const [id, task] of tasks) {
-      if (id <= lastStarted) task.reject(reason)
-      else task.retry(reason)
+      if (id > lastStarted) task.retry(this.forBystanders(reason))
+      else task.reject(id === culprit ? reason : this.forBystanders(reason))
     }
+  }
+
+  private forBystanders(reason: ChaincodeError): ChaincodeError {
+    return reason.code === 'CHAINCODE_CRASHED' ? interrupted(this.name) : reason
   }
 
   private post(message: ToWorker): void {

@@ -21,10 +21,15 @@ export type FromWorker =
     ]
   | readonly ['pong']
 
+/** The index in `progress` of the last invocation that the thread started. */
+export const LAST_STARTED = 0
+/** The index in `progress` of the invocation that called `process.exit`: -1 if other code did, and 0 if none did. */
+export const EXITED_BY = 1
+
 /** The data with which a worker is started. */
 export interface WorkerSetup {
-  /** The number of the last invocation that the thread started, in shared memory. */
-  readonly lastStarted: Int32Array
+  /** Invocation numbers in shared memory, which the host can read after the thread has ended. */
+  readonly progress: Int32Array
   readonly name: string
   readonly url: string
   readonly export: string | undefined

@@ -34,8 +34,8 @@ const MAX_RETRIES = 1
 
 /**
  * Runs each chaincode in its own threads, so that it cannot stop the host. An endless loop is terminated at the
- * timeout; process.exit, memory exhaustion and uncaught errors terminate only the thread, which is then replaced. It
- * accepts only chaincode modules.
+ * timeout; process.exit and memory exhaustion terminate only the thread, which is then replaced. The other invocations in
+ * it fail with CHAINCODE_INTERRUPTED. It accepts only chaincode modules.
  */
 export class WorkerRuntime implements ChaincodeRuntime {
   readonly name = 'worker'

@@ -1,38 +1,33 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Invocation } from '../../../ports/chaincode.ts'
-import type { LoadedChaincode } from '../../../shim/chaincode.ts'
+import { type LoadedChaincode, responseOf } from '../../../shim/chaincode.ts'
 import { ChaincodeStub } from '../../../shim/chaincode-stub.ts'
 import { compact, plainError } from '../../../shim/ledger-messages.ts'
 import { loadChaincode } from '../../../shim/load-module.ts'
 import { RemoteLedger } from '../../../shim/remote-ledger.ts'
-import { thrownResponse, toResponse } from '../../../shim/response.ts'
-import type { FromWorker, ToWorker, WorkerSetup } from './protocol.ts'
+import { StrayErrors } from '../../../shim/stray-errors.ts'
+import { EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
 const setup = workerData as WorkerSetup
 const port = parentPort!
 const post = (message: FromWorker): void => port.postMessage(message)
 const running = new Map<number, RemoteLedger>()
+const strays = new StrayErrors(setup.name)
+
+process.on('exit', () => Atomics.store(setup.progress, EXITED_BY, strays.current ?? -1))
 
 async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation): Promise<void> {
   const ledger = new RemoteLedger((operations) => post(['operations', id, operations]), invocation)
   running.set(id, ledger)
-  Atomics.store(setup.lastStarted, 0, id)
+  Atomics.store(setup.progress, LAST_STARTED, id)
   const stub = new ChaincodeStub(invocation, ledger, setup.mspId)
-  let returned: unknown
-  let thrown = false
   try {
-    returned = await (invocation.isInit ? chaincode.init(stub) : chaincode.invoke(stub))
-  } catch (error) {
-    returned = thrownResponse(error)
-    thrown = true
-  }
-  running.delete(id)
-  try {
-    const { status, message, payload } = thrown ? (returned as ReturnType<typeof thrownResponse>) : toResponse(returned)
+    const { status, message, payload } = await strays.run(id, () => responseOf(chaincode, stub, invocation.isInit))
     post(['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined])
   } catch (error) {
     post(['done', id, [], undefined, plainError(error)])
   }
+  running.delete(id)
 }
 
 try {
@@ -43,6 +38,7 @@ try {
     else if (message[0] === 'answers') running.get(message[1])?.receive(message[2])
     else post(['pong'])
   })
+  strays.catchExceptions()
   post(['ready'])
 } catch (error) {
   post(['failed', plainError(error)])

@@ -30,7 +30,7 @@ export async function readContractPackage(module: string, requireOfShim: NodeJS.
     const file = join(folder, 'package.json')
     const { main, name, version } = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as Record<string, string>) : {}
     if (main !== undefined) {
-      const { getMetadata } = requireOfShim('./bootstrap.js') as Bootstrap
+      const { getMetadata } = requireOfShim('./lib/contract-spi/bootstrap.js') as Bootstrap
       return { metadata: await getMetadata(folder), title: name, version }
     }
     const parent = dirname(folder)

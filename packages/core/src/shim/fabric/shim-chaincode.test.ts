@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, it } from 'vitest'
-import { SystemClock } from '../../test/support/chaincode/worker/system-clock.fixture.ts'
-import { rwsetOf, type TestPeer, testPeer } from '../../test/support/endorse/endorsement.fixture.ts'
-import { WorkerRuntime } from '../adapters/chaincode/worker/worker-runtime.ts'
+import { SystemClock } from '../../../test/support/chaincode/worker/system-clock.fixture.ts'
+import { rwsetOf, type TestPeer, testPeer } from '../../../test/support/endorse/endorsement.fixture.ts'
+import { WorkerRuntime } from '../../adapters/chaincode/worker/worker-runtime.ts'
 
 const runtime = new WorkerRuntime('Org1MSP', new SystemClock(), { memoryLimit: 256 })
 afterAll(() => runtime.stop())
@@ -14,7 +14,7 @@ async function peerWith(file: string, options: Parameters<typeof testPeer>[0] = 
 
 describe('a chaincode written for fabric-shim', () => {
   it('runs unmodified', async () => {
-    const response = await (await peerWith('../../test/support/shim/shim-chaincode.fixture.cjs')).invoke({
+    const response = await (await peerWith('../../../test/support/shim/shim-chaincode.fixture.cjs')).invoke({
       args: ['put', 'a', '1'],
     })
     expect(rwsetOf(response).cc?.writes).toMatchObject([{ key: 'a' }])
@@ -23,21 +23,21 @@ describe('a chaincode written for fabric-shim', () => {
 
   it('is captured from shim.start if its module exports nothing', async () => {
     for (const options of [{}, {}, { runtime, clock: new SystemClock() }]) {
-      const peer = await peerWith('../../test/support/shim/started-chaincode.fixture.cjs', options)
+      const peer = await peerWith('../../../test/support/shim/started-chaincode.fixture.cjs', options)
       expect((await peer.invoke({ args: ['put', 'a', '1'] })).response?.status).toBe(200)
     }
   })
 
   it('may pass an Error to shim.error, and must return a response', async () => {
-    const peer = await peerWith('../../test/support/shim/shim-chaincode.fixture.cjs')
+    const peer = await peerWith('../../../test/support/shim/shim-chaincode.fixture.cjs')
     expect((await peer.invoke({ args: ['fails'] })).response).toMatchObject({ status: 500, message: 'no letter without a bank' })
     const forgotten = await peer.invoke({ args: ['forgets'] })
-    expect(forgotten.response).toMatchObject({ status: 500, message: expect.stringContaining('Invoke returned no response') })
+    expect(forgotten.response).toMatchObject({ status: 500, message: expect.stringContaining('has not called success or error') })
     expect(forgotten.endorsement).toBeUndefined()
   })
 
   it('does not swallow errors outside of an invocation with its logger', async () => {
-    const peer = await peerWith('../../test/support/shim/shim-chaincode.fixture.cjs', { runtime, clock: new SystemClock() })
+    const peer = await peerWith('../../../test/support/shim/shim-chaincode.fixture.cjs', { runtime, clock: new SystemClock() })
     await expect(peer.invoke({ args: ['throwsOutside'] })).rejects.toMatchObject({ code: 'CHAINCODE_CRASHED' })
   })
 })

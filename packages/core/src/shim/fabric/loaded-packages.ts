@@ -13,7 +13,11 @@ export function fatalListeners(): Listeners {
  * loggers listen for uncaught errors and swallow them, but the host of the chaincode must see them.
  */
 export function removeLoggers(module: string, before: Listeners): void {
-  if (['fabric-shim', 'fabric-contract-api'].every((name) => loadedPackage(name, module) === undefined)) return
+  if (['fabric-shim', 'fabric-contract-api'].some((name) => loadedPackage(name, module) !== undefined)) removeListeners(before)
+}
+
+/** Removes the listeners that were added since `before`. */
+export function removeListeners(before: Listeners): void {
   for (const event of FATAL_EVENTS) {
     for (const listener of process.listeners(event as 'uncaughtException')) {
       if (!before.get(event)!.has(listener)) process.removeListener(event, listener)

@@ -1,10 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
-import { asChaincode, type LoadedChaincode } from '../chaincode.ts'
 import { readContractPackage } from './contract-package.ts'
+import type { ShimChaincode } from './shim-chaincode.ts'
+import type { ShimPackage } from './shim-package.ts'
 
 type ContractClass = new () => unknown
 type Dispatcher = new (
@@ -13,7 +12,7 @@ type Dispatcher = new (
   metadata?: object,
   title?: string,
   version?: string,
-) => object
+) => ShimChaincode
 
 /** The serializers for arguments and results by name, and the name of the one that transactions use. */
 interface Serializers {
@@ -22,10 +21,8 @@ interface Serializers {
 }
 
 export interface ContractOptions {
-  /** The file URL from which packages are resolved; by default the working directory. */
-  readonly base: string | undefined
-  /** Whether `base` is the contracts' own module, whose package then provides their metadata. */
-  readonly isModule: boolean
+  /** The file URL of the contracts' own module, whose package provides their metadata. */
+  readonly module: string | undefined
   /** The module's `serializers` export. */
   readonly serializers: unknown
 }
@@ -44,33 +41,26 @@ interface MetadataReflect {
 }
 
 /**
- * Runs unmodified fabric-contract-api contract classes through fabric-shim's own dispatcher. Both come from the
- * chaincode's packages.
- *
- * fabric-shim does not export the dispatcher, so it is imported by path. That costs 110 to 130 ms and 42 MB, and
- * happens only for contracts.
+ * Creates fabric-shim's dispatcher for fabric-contract-api contract classes, as `fabric-chaincode-node start` does for a
+ * package.
  *
  * @throws ChaincodeError CHAINCODE_LOAD_FAILED
  */
 export async function contractChaincode(
   name: string,
+  shim: ShimPackage,
   contracts: readonly ContractClass[],
-  { base, isModule, serializers: own }: ContractOptions,
-): Promise<LoadedChaincode> {
-  const isFile = base?.startsWith('file:') === true
-  // Use a file in the directory, which need not exist. Given the directory itself, Jest would search its parent.
-  const require = createRequire(isFile ? base : pathToFileURL(join(process.cwd(), 'contracts.js')))
+  { module, serializers: own }: ContractOptions,
+): Promise<ShimChaincode> {
   try {
-    const shim = require.resolve('fabric-shim/lib/contract-spi/chaincodefromcontract.js')
-    const Dispatcher = require(shim) as Dispatcher
-    const requireOfShim = createRequire(shim)
-    const serializers = withStandard(own as Partial<Serializers> | undefined, serializerOf(requireOfShim))
-    const { metadata, title, version } = (isModule && isFile && (await readContractPackage(base, requireOfShim))) || {}
+    const Dispatcher = shim.require('./lib/contract-spi/chaincodefromcontract.js') as Dispatcher
+    const serializers = withStandard(own as Partial<Serializers> | undefined, repairSerializer(shim))
+    const { metadata, title, version } = (module !== undefined && (await readContractPackage(module, shim.require))) || {}
     const shared = remembered.get(contracts[0]!) ?? readShared()
     remembered.set(contracts[0]!, shared)
     writeShared(shared)
     // The dispatcher adds a contract of its own to the list.
-    return asChaincode(name, new Dispatcher([...contracts], serializers, metadata, title, version))
+    return new Dispatcher([...contracts], serializers, metadata, title, version)
   } catch (cause) {
     const message = `the contracts of chaincode ${name} could not be loaded: ${(cause as Error)?.message}`
     throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name }, { cause })
@@ -89,7 +79,7 @@ function withStandard(own: Partial<Serializers> | undefined, jsonSerializer: unk
  * parameters fail. This restores the old names and evaluates the serializer again. The methods are copied to the
  * existing class, because contracts may have derived from it.
  */
-function serializerOf(requireOfShim: NodeJS.Require): unknown {
+export function repairSerializer({ require: requireOfShim }: ShimPackage): unknown {
   const api = requireOfShim.resolve('fabric-contract-api')
   const requireOfApi = createRequire(api)
   const transformer = requireOfApi('class-transformer') as Record<string, unknown>
