@@ -29,7 +29,9 @@ export async function runChaincodeProcess(
   { name, id, mspId, url, isEntryPoint }: ProcessSetup,
   send: (message: Uint8Array) => void,
 ): Promise<(message: Uint8Array) => void> {
-  const loading: Promise<LoadedChaincode> = isEntryPoint ? interceptStart(name, url) : loadChaincode(name, { kind: 'module', url })
+  const loading: Promise<LoadedChaincode> = isEntryPoint
+    ? interceptStart(name, url)
+    : loadChaincode(name, { kind: 'module', url })
   const strays = new StrayErrors(name)
   const chaincode = await loading
   strays.catchExceptions()
