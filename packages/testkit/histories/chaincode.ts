@@ -81,6 +81,22 @@ async function step(stub: ChaincodeStub, version: string, [what, ...args]: Step)
       const query = JSON.stringify({ selector: { color: first } })
       return pages((bookmark) => stub.getQueryResultWithPagination(query, Number(second), bookmark))
     }
+    case 'private put':
+      return void (await stub.putPrivateData(first, second, Buffer.from(expand(third))))
+    case 'private purge':
+      return void (await stub.purgePrivateData(first, second))
+    case 'private set policy':
+      return void (await stub.setPrivateDataValidationParameter(
+        first,
+        second,
+        third === null ? null : Buffer.from(third, 'base64'),
+      ))
+    case 'private hash':
+      return (await stub.getPrivateDataHash(first, second)).toString('hex')
+    case 'private get':
+      return show(await stub.getPrivateData(first, second))
+    case 'private range':
+      return collect(stub.getPrivateDataByRange(first, '', ''))
     case 'call': {
       const { status, message, payload } = await stub.invokeChaincode(first, ['run', JSON.stringify(args[2])], second)
       return [status, status === 200 ? JSON.parse(payload.toString()) : message]

@@ -1,5 +1,5 @@
 // Checks a channel's chain by replaying every transaction serially on the model.
-import { ChannelModel, compareKeys, type Effects, type Height, isWithin, matches, type PastStates } from './model.ts'
+import { ChannelModel, compareKeys, type Effects, type Height, isWithin, matches, type PastStates, scopeOf } from './model.ts'
 import type { Step } from './script.ts'
 
 const VALID = 0
@@ -119,6 +119,8 @@ class Replay {
       if (known === undefined || (known.block === number && known.code === DUPLICATE))
         this.#positions.set(txId, { block: number, code })
     }
+    for (const expired of this.#model.expire(number))
+      this.#written.push({ ...expired, at: { block: number, tx: transactions.length } })
     this.#states[number] = this.#model.clone()
   }
 
@@ -191,25 +193,25 @@ class Replay {
 
   #isEndorsed({ chaincode, endorsers }: Attempt, { writes, policies }: Effects, changed: Set<string>): boolean {
     const endorsed = (ways: Endorsement): boolean => ways.some((all) => all.every((mspId) => endorsers.includes(mspId)))
-    let isValid = true
-    for (const namespace of new Set([chaincode, ...writes.keys(), ...policies.keys()])) {
-      const keys = new Set([...(writes.get(namespace)?.keys() ?? []), ...(policies.get(namespace)?.keys() ?? [])])
-      const ofChaincode = this.#rules.endorsement.get(namespace)!
-      const holds =
-        keys.size === 0
-          ? endorsed(ofChaincode)
-          : [...keys].every((key) => {
-              if (changed.has(JSON.stringify([namespace, key]))) return false
-              const policy = this.#model.get(namespace, key)?.policy ?? ''
-              return endorsed(policy === '' ? ofChaincode : [this.#rules.policies.get(policy)!])
-            })
-      if (!holds) {
-        isValid = false
-        break
+    const namespaces = [...new Set([...writes.keys(), ...policies.keys()])]
+    for (const name of new Set([chaincode, ...namespaces.map((namespace) => scopeOf(namespace).chaincode)])) {
+      const ofChaincode = this.#rules.endorsement.get(name)!
+      const written = namespaces.filter((namespace) => scopeOf(namespace).chaincode === name)
+      // A written key needs its own policy, else that of its collection, else that of the chaincode.
+      const holds = (namespace: string, key: string): boolean => {
+        if (changed.has(JSON.stringify([namespace, key]))) return false
+        const policy = this.#model.get(namespace, key)?.policy ?? ''
+        const endorser = scopeOf(namespace).collection?.endorser
+        return endorsed(policy !== '' ? [this.#rules.policies.get(policy)!] : endorser === undefined ? ofChaincode : [[endorser]])
       }
-      for (const key of policies.get(namespace)?.keys() ?? []) changed.add(JSON.stringify([namespace, key]))
+      if (written.length === 0 && !endorsed(ofChaincode)) return false
+      for (const namespace of written)
+        for (const key of [...(writes.get(namespace)?.keys() ?? []), ...(policies.get(namespace)?.keys() ?? [])])
+          if (!holds(namespace, key)) return false
+      for (const namespace of written)
+        for (const key of policies.get(namespace)?.keys() ?? []) changed.add(JSON.stringify([namespace, key]))
     }
-    return isValid
+    return true
   }
 
   /** Returns whether anything it read was written after the oldest state on which it can have been simulated. */

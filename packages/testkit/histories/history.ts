@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { HeddleError, inMemoryCheckpointer, type Transaction, validationCodeName, verifyFolder } from '@heddle/core'
 import { seededRandom } from '@heddle/core/testing'
 import { type Attempt, type ChainReport, checkChain, difference, differingKeys, type SeenBlock } from './check-chain.ts'
+import { checkPrivateData } from './check-private-data.ts'
 import { type ChannelModel, matches } from './model.ts'
 import { Operators } from './operators.ts'
 import { EventReader } from './reader.ts'
@@ -368,6 +369,7 @@ class History {
       this.#complaints.push(...verdict.complaints.map((complaint) => `${channel}: ${complaint}`))
       if (this.#complaints.length > 0) return verdicts
       await this.#compareStates(channel, verdict.model)
+      this.#complaints.push(...(await checkPrivateData(this.#world.network, channel, verdict.model)))
     }
     for (const reader of this.#readers) await this.#compareEvents(reader, verdicts.get('main')!)
     return verdicts

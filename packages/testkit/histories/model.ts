@@ -1,7 +1,7 @@
 // A model of a channel's state in Maps. It restates the rules of simulation and commit as simply as possible, without
 // using the SDK.
 import { createHash } from 'node:crypto'
-import { digest, expand, MAX_PAGES, numberIn, type Step, show } from './script.ts'
+import { COLLECTIONS, digest, expand, MAX_PAGES, numberIn, type Step, show } from './script.ts'
 
 export interface Height {
   readonly block: number
@@ -76,6 +76,15 @@ export const compareKeys = (a: string, b: string): number => Buffer.compare(Buff
 /** Returns whether a key is in a range. An empty end is unbounded. */
 export function isWithin(key: string, start: string, end: string): boolean {
   return compareKeys(key, start) >= 0 && (end === '' || compareKeys(key, end) < 0)
+}
+
+/** Returns the model's namespace for the values of a collection. */
+export const privateScope = (chaincode: string, collection: string): string => `${chaincode}/${collection}`
+
+/** Splits a namespace of the model. `collection` is undefined for public state. */
+export function scopeOf(namespace: string) {
+  const [chaincode, name] = namespace.split('/') as [string, string?]
+  return { chaincode, collection: name === undefined ? undefined : COLLECTIONS[name] }
 }
 
 /** Returns all past states of another channel. */
@@ -153,6 +162,17 @@ export class ChannelModel {
     }
   }
 
+  /** Ends a block: removes the private values whose `blockToLive` has passed, and returns their keys. */
+  expire(block: number): { readonly namespace: string; readonly key: string }[] {
+    return [...this.#namespaces].flatMap(([namespace, entries]) => {
+      const blockToLive = scopeOf(namespace).collection?.blockToLive || Number.POSITIVE_INFINITY
+      const expired = [...entries].filter(([, { at }]) => at.block + blockToLive < block)
+      for (const [key] of expired) entries.delete(key)
+      if (expired.length > 0) this.#sorted.delete(namespace)
+      return expired.map(([key]) => ({ namespace, key }))
+    })
+  }
+
   /**
    * Returns the SHA-256 of the length-prefixed namespace, key, value and metadata of each entry in byte order, like
    * `Peer.contentHash`.
@@ -165,6 +185,7 @@ export class ChannelModel {
       hash.update(length).update(part)
     }
     for (const namespace of [...this.#namespaces.keys()].sort(compareKeys)) {
+      if (scopeOf(namespace).collection !== undefined) continue
       for (const key of this.keys(namespace)) {
         const { value, metadata } = this.get(namespace, key)!
         for (const part of [Buffer.from(namespace), Buffer.from(key), value, metadata ?? Buffer.alloc(0)]) add(part)
@@ -302,6 +323,24 @@ class Run {
           return pages.every(isPage) && matches(found.slice(0, all.length), all)
         })
       }
+      case 'private put':
+        return this.#write(privateScope(namespace, first), second, Buffer.from(expand(third)))
+      case 'private purge':
+        return this.#write(privateScope(namespace, first), second, undefined)
+      case 'private set policy':
+        return this.#step(privateScope(namespace, first), ['set policy', second, third], isOuter)
+      case 'private hash': {
+        if (this.#read(privateScope(namespace, first), second) === REJECTED) return REJECTED
+        const entry = this.#state.get(privateScope(namespace, first), second)
+        return entry === undefined ? '' : createHash('sha256').update(entry.value).digest('hex')
+      }
+      case 'private get': {
+        // A peer may lack a value, but must not return a stale one, or report an existing key as absent.
+        const value = this.#read(privateScope(namespace, first), second)
+        return value === '' || value === REJECTED ? value : new Rule(value, (seen) => seen === value || REJECTED.holds(seen))
+      }
+      case 'private range':
+        return someOf(this.#entries(privateScope(namespace, first), '\u0001', '', Number.POSITIVE_INFINITY))
       case 'call':
         return this.#call(first, second, args[2] as unknown as Step[])
       case 'together':
@@ -389,8 +428,7 @@ class Run {
       .range(namespace, '', '')
       .filter(([, { value }]) => colorOf(value) === color)
       .map(([key, { value }]): Seen => [key, show(value)])
-    if (this.#strictness !== 'valid') return found
-    return new Rule(found, (seen) => Array.isArray(seen) && seen.every((each) => found.some((known) => matches(known, each))))
+    return this.#strictness === 'valid' ? someOf(found) : found
   }
 
   #call(chaincode: string, channel: string, steps: readonly Step[]): unknown {
@@ -412,6 +450,10 @@ class Run {
       throw error
     }
   }
+}
+
+function someOf(entries: readonly Seen[]): Rule {
+  return new Rule(entries, (seen) => Array.isArray(seen) && seen.every((each) => entries.some((known) => matches(known, each))))
 }
 
 function isFailure(seen: unknown): boolean {

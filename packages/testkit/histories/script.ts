@@ -26,12 +26,27 @@ export type Step =
   /** Finds the values that are JSON objects with this color. */
   | readonly ['find', color: string]
   | readonly ['find pages', color: string, size: number]
+  /** Writes a private value. An empty one deletes the key. */
+  | readonly ['private put', collection: string, key: string, value: string]
+  | readonly ['private purge', collection: string, key: string]
+  | readonly ['private set policy', collection: string, key: string, policy: string | null]
+  | readonly ['private hash', collection: string, key: string]
+  /** Only queries read private values, because endorsers may differ in which they have received. */
+  | readonly ['private get', collection: string, key: string]
+  | readonly ['private range', collection: string]
   /** Calls a chaincode on another channel, or on the same one if `channel` is empty. */
   | readonly ['call', chaincode: string, channel: string, steps: readonly Step[]]
   /** Runs steps concurrently. */
   | readonly ['together', steps: readonly Step[]]
   | readonly ['version']
   | readonly ['throw', message: string]
+
+/** The private data collections of every chaincode. Writes to a collection without `endorser` follow the chaincode's policy. */
+export const COLLECTIONS: Readonly<Record<string, { members: readonly string[]; blockToLive: number; endorser?: string }>> = {
+  lasting: { members: ['Org1MSP', 'Org2MSP', 'Org3MSP'], blockToLive: 0 },
+  brief: { members: ['Org1MSP', 'Org2MSP', 'Org3MSP'], blockToLive: 4 },
+  pair: { members: ['Org1MSP', 'Org2MSP'], blockToLive: 0, endorser: 'Org2MSP' },
+}
 
 /**
  * Matches a peer's errors for a chaincode that was upgraded while its organization was down, or whose block it does not

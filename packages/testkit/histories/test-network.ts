@@ -7,6 +7,7 @@ import type { Clock, Environment, PluginContext, PluginKind, SignaturePool } fro
 import { fileDisk } from '@heddle/core/testing'
 import type { Rules } from './check-chain.ts'
 import { Machine } from './machine.ts'
+import { COLLECTIONS } from './script.ts'
 
 export const CHANNELS = ['main', 'side'] as const
 export const ORGANIZATIONS = ['Org1', 'Org2', 'Org3'] as const
@@ -126,7 +127,20 @@ export class TestNetwork {
 
   chaincode(name: keyof typeof ENDORSEMENT) {
     const { version } = this
-    return { module: './chaincode.ts', export: `v${version}`, version: String(version), endorsement: ENDORSEMENT[name] }
+    const anyOf = (mspIds: readonly string[]): string => `OR(${mspIds.map((mspId) => `'${mspId}.member'`).join()})`
+    const collections = Object.entries(COLLECTIONS).map(([collection, { members, blockToLive, endorser }]) => ({
+      name: collection,
+      policy: anyOf(members),
+      blockToLive,
+      ...(endorser === undefined ? {} : { endorsementPolicy: { signaturePolicy: anyOf([endorser]) } }),
+    }))
+    return {
+      collections,
+      module: './chaincode.ts',
+      export: `v${version}`,
+      version: String(version),
+      endorsement: ENDORSEMENT[name],
+    }
   }
 
   /** Upgrades both chaincodes on all channels. */

@@ -1,6 +1,6 @@
 // Generates transactions on few keys, so that they conflict, including unusual keys that a test author would overlook.
 import type { Random } from '@heddle/core/plugin'
-import type { Step } from './script.ts'
+import { COLLECTIONS, type Step } from './script.ts'
 
 export const CHAINCODES = ['desk', 'vault'] as const
 export const COLORS = ['red', 'blue'] as const
@@ -63,7 +63,7 @@ export class Workload {
 
   /** Returns read-only steps whose result depends on a single state. */
   query(): readonly Step[] {
-    return this.#several(() => (this.chance(0.3) ? this.#paged() : this.#read()))
+    return this.#several(() => (this.chance(0.3) ? this.#paged() : this.chance(0.3) ? this.#privateQuery() : this.#read()))
   }
 
   /** Writes more keys than a read set lists individually, and more than chaincode receives in one batch. */
@@ -95,7 +95,24 @@ export class Workload {
     return ['call', this.pick(CHAINCODES), '', this.chance(0.1) ? [...inner, ['throw', 'no']] : inner]
   }
 
+  /** Returns a collection and a key. There are few keys, so that versions accumulate before a purge. */
+  #privateKey(): [collection: string, key: string] {
+    return [this.pick(Object.keys(COLLECTIONS)), this.chance(0.8) ? KEYS[this.below(3)]! : this.#key()]
+  }
+
+  #privateQuery(): Step {
+    return this.chance(0.7) ? ['private get', ...this.#privateKey()] : ['private range', this.#privateKey()[0]]
+  }
+
+  #privateWrite(): Step {
+    const kind = this.random.float()
+    if (kind < 0.75) return ['private put', ...this.#privateKey(), kind < 0.1 ? '' : this.#value()]
+    if (kind < 0.87) return ['private purge', ...this.#privateKey()]
+    return ['private set policy', ...this.#privateKey(), this.chance(0.6) ? null : this.pick(this.#policies)]
+  }
+
   #read(): Step {
+    if (this.chance(0.12)) return ['private hash', ...this.#privateKey()]
     const kind = this.random.float()
     if (kind < 0.4) return ['get', this.#key()]
     if (kind < 0.5) return ['many', Array.from({ length: this.below(5) }, () => this.#key())]
@@ -112,6 +129,7 @@ export class Workload {
   }
 
   #write(): Step {
+    if (this.chance(0.25)) return this.#privateWrite()
     const kind = this.random.float()
     if (kind < 0.55) return ['put', this.#key(), this.#value()]
     if (kind < 0.72) return ['delete', this.#key()]
