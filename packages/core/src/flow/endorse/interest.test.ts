@@ -41,10 +41,12 @@ async function peerWithPolicy(): Promise<TestPeer> {
     entries: [{ name: 'VALIDATION_PARAMETER', value: SignaturePolicyEnvelope.encode(policy) }],
   })
   const garbage = KVMetadataWrite.encode({ entries: [{ name: 'VALIDATION_PARAMETER', value: Uint8Array.of(0xff) }] })
+  const removed = KVMetadataWrite.encode({ entries: [{ name: 'VALIDATION_PARAMETER' }] })
   const value = Buffer.from('0')
   peer.commit([
     { namespace: 'cc', key: 'guarded', value, metadata },
     { namespace: hashedNamespace('cc', OWN), key: hashedKey('guarded'), value, metadata },
+    { namespace: 'cc', key: 'released', value, metadata: removed },
     { namespace: 'cc', key: 'malformed', value, metadata: garbage },
   ])
   return peer
@@ -63,6 +65,7 @@ describe('the chaincode interest of a transaction', () => {
     ],
     ['writes of both kinds need both policies', ['put guarded', 'put a'], [{ ...plain, keyPolicies: [policy] }]],
     ['a read of a key with a policy does not count', ['get guarded', 'put a'], [plain]],
+    ['a key whose policy was removed needs the chaincode’s', ['put released'], [plain]],
     ['a malformed key-level policy is ignored', ['put malformed'], [plain]],
     ['a chaincode that is called counts', ['put a', 'call'], [plain, { ...plain, name: 'other' }]],
     [

@@ -75,6 +75,7 @@ function policyOf(stored: VersionedValue | undefined): SignaturePolicyEnvelope |
   if (metadata === undefined) return undefined
   return decoded(() => {
     const entry = KVMetadataWrite.decode(metadata).entries.find(({ name }) => name === KEY_POLICY)
-    return entry === undefined ? undefined : SignaturePolicyEnvelope.decode(entry.value)
+    // Removing a policy leaves an entry with an empty value.
+    return entry === undefined || entry.value.length === 0 ? undefined : SignaturePolicyEnvelope.decode(entry.value)
   })
 }
