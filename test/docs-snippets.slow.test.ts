@@ -12,6 +12,7 @@ const GETTING_STARTED = 'docs/getting-started.md'
 const CONFIGURE = 'docs/guides/configure-a-network.md'
 const CUSTOMIZE = 'docs/guides/customize-the-pipeline.md'
 const DEPLOY = 'docs/guides/deploy-chaincode.md'
+const QUERY = 'docs/guides/query-the-state.md'
 const RECOVER = 'docs/guides/back-up-and-recover.md'
 const RUN_NODES = 'docs/guides/run-nodes.md'
 const SERVICE = 'docs/guides/plugins/service.md'
@@ -26,6 +27,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [CONFIGURE]: ['network.yaml', 'ordering.yaml', 'typed.ts'],
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
   [DEPLOY]: ['asset-contract.cjs', 'network.yaml', 'run-contract.ts'],
+  [QUERY]: ['indexed.ts'],
   [RECOVER]: ['verify.ts'],
   [RUN_NODES]: ['network.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
@@ -89,6 +91,7 @@ describe('snippets', () => {
     [GETTING_STARTED, 'compose.ts'],
     [GETTING_STARTED, 'events.ts'],
     [DEPLOY, 'run-contract.ts'],
+    [QUERY, 'indexed.ts'],
     [RECOVER, 'verify.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {
     const [, promised] = /It prints `([^`]+)`/.exec(read(page).split(`\`\`\`ts ${name}\n`)[1]!)!

@@ -40,6 +40,8 @@ export function hintOf({ code, duty, meaning, data }: HintInput): string | undef
     const aboutMember = memberDiffers(data)
     if (aboutMember !== undefined) return aboutMember
   }
+  if (code === 'LEDGER_DIFFERS' && (data?.firstDifference as { readonly what?: string } | undefined)?.what === 'state')
+    return "keep a copy of the folder, then stop the peer and remove the channel's `state` folder: it is rebuilt from the blocks"
   const advice = BY_CODE[code] ?? (duty === 'tell-operator' ? (meaning ?? BY_DUTY[duty]) : BY_DUTY[duty])
   return advice ?? approvalMissing(data?.details)
 }

@@ -6,6 +6,7 @@ import { ClassicLevel } from 'classic-level'
 import { LevelStateDB } from '../src/adapters/state-db/level/level-state-db.ts'
 import { MemoryStateDB } from '../src/adapters/state-db/memory/memory-state-db.ts'
 import type { StateDB, StateWrite } from '../src/ports/state-db.ts'
+import { indexedQueries } from './indexed-queries.ts'
 
 /*
  * Compares the StateDB adapters with plain classic-level, to show the cost of versions, snapshots and the common
@@ -135,7 +136,7 @@ async function ofBareLevel(folder: string): Promise<Record<string, number>> {
 }
 
 /** Returns the operations per second of each adapter, with plain classic-level as the reference. */
-async function benchState(): Promise<BenchmarkRow[]> {
+async function benchState(log: (line: string) => void): Promise<BenchmarkRow[]> {
   const root = await mkdtemp(join(tmpdir(), 'heddle-bench-'))
   try {
     const bare = await ofBareLevel(join(root, 'bare'))
@@ -158,10 +159,13 @@ async function benchState(): Promise<BenchmarkRow[]> {
         rows.push(row(`${metric}-${suffix}`, '1/s', value, { name: 'bare classic-level', value: bare[metric]! }))
       }
     }
-    return rows
+    const indexed = new LevelStateDB(join(root, 'indexed'))
+    await indexed.open()
+    const reopen = () => indexed.close().then(() => indexed.open())
+    return [...rows, ...(await indexedQueries(indexed, reopen, log).finally(() => indexed.close()))]
   } finally {
     await rm(root, { recursive: true })
   }
 }
 
-await runBenchmark('state', () => benchState())
+await runBenchmark('state', benchState)

@@ -28,9 +28,16 @@ export async function openStateCopy(folder: string): Promise<(StoredState & Asyn
   const remove = () => rm(temporary, { recursive: true, force: true })
   try {
     const { LevelStateDB } = await import('../adapters/state-db/level/level-state-db.ts')
-    const db = new LevelStateDB(await copyOf(folder, temporary))
+    const copy = await copyOf(folder, temporary)
+    const db = new LevelStateDB(copy)
     return {
-      savePoint: () => db.open().then(() => db.savePoint()),
+      async savePoint() {
+        await db.open().catch((error: Error) => {
+          error.message = error.message.replaceAll(copy, folder)
+          throw error
+        })
+        return db.savePoint()
+      },
       entries: () => db.entries(),
       [Symbol.asyncDispose]: () => db.close().finally(remove),
     }

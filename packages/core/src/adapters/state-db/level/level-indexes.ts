@@ -134,6 +134,7 @@ export class LevelIndexes {
     const change = (records: readonly IndexRecord[]): Promise<void> =>
       this.#slice(() => this.#save(namespace, records, this.#store.batch()))
     return this.#changes.run(async () => {
+      if (wanted.size === 0 && !this.#isClosed && this.#catalog(namespace).length === 0) return
       const marked = this.#catalog(namespace).map((each) => (wanted.has(each.id) ? each : dropping(each)))
       await change(marked)
       for (const { id, state } of marked) if (state === 'dropping') await this.#deleteRows(prefixOf(namespace, id))

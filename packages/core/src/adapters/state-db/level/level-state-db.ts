@@ -12,7 +12,6 @@ import {
   type StateWrite,
   type VersionedValue,
 } from '../../../ports/state-db.ts'
-import { systemClock } from '../../environment/clock.ts'
 import { eraseRanges } from '../../level/erase-ranges.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
@@ -24,7 +23,7 @@ import type { QuerySource } from '../rich-query/query-source.ts'
 import { addChecksums, FORMAT, UNCHECKED_FORMAT } from './add-checksums.ts'
 import { levelStateError } from './level-error.ts'
 import { LevelIndexes } from './level-indexes.ts'
-import { SharedSnapshot } from './shared-snapshot.ts'
+import { SharedSnapshot, SharedSnapshots } from './shared-snapshot.ts'
 import { ValueCache } from './value-cache.ts'
 import { decodeSavePoint, decodeValue, encodeSavePoint, encodeValue, SAVE_POINT_KEY } from './value-codec.ts'
 
@@ -52,10 +51,6 @@ export interface LevelStateOptions {
 const RECHECKED_TABLE_BYTES = 32 << 20
 /** From this many keys on, reading in the thread pool costs the main thread less than reading synchronously. */
 const MIN_ASYNC_READ_KEYS = 64
-/** The maximum number of open snapshots and iterators. */
-const MAX_READERS = 10_000
-/** How long erasure waits for readers. It is longer than the default timeout of a chaincode invocation. */
-const READERS_TIMEOUT_MS = 35_000
 
 /**
  * World state in LevelDB. Keys: `p` for the save point, `s` NAMESPACE KEY for values, and those of {@link LevelIndexes}.
@@ -76,11 +71,7 @@ export class LevelStateDB implements StateDB {
   #savePoint: Height | undefined
   /** The number of batches committed since the database was opened. */
   #batch = 0
-  /** The snapshot of the latest batch, while it has holders. */
-  #latest: SharedSnapshot | undefined
-  readonly #snapshots = new Set<SharedSnapshot>()
-  #committing = false
-  #readers = 0
+  readonly #snapshots = new SharedSnapshots(() => new SharedSnapshot(this.#open().db.snapshot(), this.#batch, this.#savePoint))
 
   constructor(path: string, options: LevelStateOptions = {}) {
     this.#path = path
@@ -128,7 +119,7 @@ export class LevelStateDB implements StateDB {
   get(namespace: string, key: string): VersionedValue | undefined {
     const cached = this.#cache.get(namespace, key)
     if (cached !== undefined) return cached.value
-    const value = this.#load(namespace, key, this.#committing ? this.#latest : undefined)
+    const value = this.#load(namespace, key, this.#snapshots.beforeCommit)
     // The cache copies small values into slabs, because a separate buffer per value is expensive for the garbage
     // collector.
     this.#cache.store(namespace, key, value, this.#batch)
@@ -152,17 +143,17 @@ export class LevelStateDB implements StateDB {
       for (const i of missing) values[i] = this.get(namespace, keys[i]!)
       return values
     }
-    const shared = this.#acquire()
-    return this.#loadMany(namespace, keys, missing, values, shared).finally(() => this.#release(shared))
+    const shared = this.#snapshots.acquire()
+    return this.#loadMany(namespace, keys, missing, values, shared).finally(() => this.#snapshots.release(shared))
   }
 
   range(namespace: string, start: string, end: string): StateIterator {
-    const shared = this.#acquire()
-    return this.#iterate(namespace, start, end, shared, () => this.#release(shared))
+    const shared = this.#snapshots.acquire()
+    return this.#iterate(namespace, start, end, shared, () => this.#snapshots.release(shared))
   }
 
   snapshot(): StateSnapshot {
-    const shared = this.#acquire()
+    const shared = this.#snapshots.acquire()
     let released = false
     const check = (): void => {
       if (released) throw new StateError('STATE_SNAPSHOT_RELEASED', 'the snapshot was released')
@@ -180,41 +171,45 @@ export class LevelStateDB implements StateDB {
       range: (namespace, start, end) => {
         check()
         shared.hold()
-        return this.#iterate(namespace, start, end, shared, () => this.#drop(shared))
+        return this.#iterate(namespace, start, end, shared, () => this.#snapshots.drop(shared))
       },
       query: (namespace, query, page) => {
         check()
-        return openJsonQuery(this.#querySource(namespace, shared), query, page)
+        shared.hold()
+        return openJsonQuery(
+          this.#querySource(namespace, shared, () => this.#snapshots.drop(shared)),
+          query,
+          page,
+        )
       },
       release: () => {
         if (released) return
         released = true
-        this.#release(shared)
+        this.#snapshots.release(shared)
       },
     }
     return snapshot
   }
 
   query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
-    const shared = this.#acquire()
-    try {
-      return openJsonQuery(this.#querySource(namespace, shared), query, page)
-    } finally {
-      this.#release(shared)
-    }
+    const shared = this.#snapshots.acquire()
+    return openJsonQuery(
+      this.#querySource(namespace, shared, () => this.#snapshots.release(shared)),
+      query,
+      page,
+    )
   }
 
   async setIndexes(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
     this.#open()
     await this.#indexes!.set(namespace, definitions).catch((error: unknown) => Promise.reject(this.#error(error)))
-    // The shared snapshot may predate the indexes. A commit in progress reads from it, and replaces it when it ends.
-    if (!this.#committing) this.#latest = undefined
+    this.#snapshots.renew()
   }
 
   async commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {
     const store = this.#open()
     const last = this.#savePoint
-    if (this.#committing || (last !== undefined && !isAbove(savePoint, last))) {
+    if (this.#snapshots.beforeCommit !== undefined || (last !== undefined && !isAbove(savePoint, last))) {
       const data = { savePoint, last }
       throw new StateError(
         'STATE_DB_NOT_ASCENDING',
@@ -222,13 +217,11 @@ export class LevelStateDB implements StateDB {
         data,
       )
     }
-    const before = this.#share()
-    this.#committing = true
+    this.#snapshots.beginCommit()
     try {
       await this.#writes.run(() => store.write(this.#fill(store.batch(), writes).put(SAVE_POINT_KEY, encodeSavePoint(savePoint))))
       this.#batch++
       this.#savePoint = savePoint
-      this.#latest = undefined
       for (let i = 0; i < writes.length; i++) {
         const { namespace, key, value, metadata, version } = writes[i]!
         this.#cache.store(namespace, key, value && { value, metadata, version }, this.#batch)
@@ -236,8 +229,7 @@ export class LevelStateDB implements StateDB {
     } catch (error) {
       throw this.#error(error)
     } finally {
-      this.#committing = false
-      this.#drop(before)
+      this.#snapshots.endCommit()
     }
   }
 
@@ -246,11 +238,13 @@ export class LevelStateDB implements StateDB {
     const ranges = namespaces.flatMap((name) =>
       ['i', 's'].map((kind) => [kind + nameKey(name).slice(0, -1), kind + nameEnd(name)] as const),
     )
-    await eraseRanges(this.#open().db, ranges, () => this.#readersEnded()).catch((error) => Promise.reject(this.#error(error)))
+    await eraseRanges(this.#open().db, ranges, () => this.#snapshots.readersEnded()).catch((error) =>
+      Promise.reject(this.#error(error)),
+    )
   }
 
   async *entries(): AsyncIterable<StateWrite & { value: Uint8Array }> {
-    const shared = this.#acquire()
+    const shared = this.#snapshots.acquire()
     const iterator = this.#open().db.iterator({ gte: 's', lt: 't', snapshot: shared.level, highWaterMarkBytes: 1 << 20 })
     try {
       for (let page = await iterator.nextv(1000); page.length > 0; page = await iterator.nextv(1000)) {
@@ -263,7 +257,7 @@ export class LevelStateDB implements StateDB {
       throw this.#error(error)
     } finally {
       await iterator.close()
-      this.#release(shared)
+      this.#snapshots.release(shared)
     }
   }
 
@@ -278,10 +272,7 @@ export class LevelStateDB implements StateDB {
     return batch
   }
 
-  /** The source holds the snapshot until it is closed. */
-  #querySource(namespace: string, shared: SharedSnapshot): QuerySource {
-    shared.hold()
-    this.#readers++
+  #querySource(namespace: string, shared: SharedSnapshot, close: () => void): QuerySource {
     const indexes = this.#indexes!
     const range = (start: string): StateIterator => this.#iterate(namespace, start, '', shared, () => {})
     const values = { range, getMany: (keys: readonly string[]) => keys.map((key) => this.#load(namespace, key, shared)) }
@@ -292,7 +283,7 @@ export class LevelStateDB implements StateDB {
         const scan: IndexedSource['scan'] = (index, rows) => indexes.scan(namespace, index, rows, shared.level)
         return findInIndexes({ ...values, scan, indexes: indexes.ready(namespace, shared.level) }, query, after)
       },
-      close: () => this.#release(shared),
+      close,
     }
   }
 
@@ -387,49 +378,6 @@ export class LevelStateDB implements StateDB {
       this.#prefixes.set(namespace, prefix)
     }
     return prefix
-  }
-
-  /** Returns the shared snapshot of the latest batch and adds a holder. */
-  #share(): SharedSnapshot {
-    const { db } = this.#open()
-    if (this.#latest === undefined) {
-      this.#latest = new SharedSnapshot(db.snapshot(), this.#batch, this.#savePoint)
-      this.#snapshots.add(this.#latest)
-    }
-    this.#latest.hold()
-    return this.#latest
-  }
-
-  #acquire(): SharedSnapshot {
-    if (this.#readers >= MAX_READERS) {
-      throw new StateError('STATE_TOO_MANY_SNAPSHOTS', `${MAX_READERS} snapshots and ranges are open`, { limit: MAX_READERS })
-    }
-    const shared = this.#share()
-    this.#readers++
-    return shared
-  }
-
-  #release(shared: SharedSnapshot): void {
-    this.#readers--
-    this.#drop(shared)
-  }
-
-  #drop(shared: SharedSnapshot): void {
-    if (!shared.drop()) return
-    this.#snapshots.delete(shared)
-    if (this.#latest === shared) this.#latest = undefined
-  }
-
-  #readersEnded(): Promise<void> {
-    // Later readers get a snapshot of their own. A commit in progress sees to that when it ends.
-    if (!this.#committing) this.#latest = undefined
-    const closed = [...this.#snapshots].map(
-      (shared) => new Promise<void>((resolve) => Object.assign(shared, { onClose: resolve })),
-    )
-    return new Promise((resolve, reject) => {
-      const timer = systemClock.setTimer(READERS_TIMEOUT_MS, () => reject(new Error('a reader holds an old snapshot')), true)
-      void Promise.all(closed).then(() => resolve(timer.cancel()))
-    })
   }
 
   #open(): LevelStore {

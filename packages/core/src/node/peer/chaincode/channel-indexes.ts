@@ -1,6 +1,7 @@
 import { planQuery } from '../../../adapters/state-db/rich-query/index-plan.ts'
 import { OrderedIndex } from '../../../adapters/state-db/rich-query/ordered-index.ts'
 import { Mutex } from '../../../concurrency/mutex.ts'
+import { readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { approvedDefinitions } from '../../../flow/lifecycle/packages/package-references.ts'
 import { inject, injectable } from '../../../injection.ts'
 import { hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE, privateNamespace } from '../../../model/namespace.ts'
@@ -28,7 +29,7 @@ export const ChannelIndexesToken = coreToken<ChannelIndexes>('ChannelIndexes')
 export class ChannelIndexes {
   private readonly logger: Logger
   /** The indexes of the current code, by namespace. */
-  private readonly declared = new Map<string, readonly OrderedIndex[]>()
+  private readonly declared = new Map<string, OrderedIndex[]>()
   /** What the state database has built since the peer started, as JSON by namespace. */
   private readonly built = new Map<string, string>()
   private readonly reads = new Mutex()
@@ -116,12 +117,14 @@ export class ChannelIndexes {
       // The code is not installed yet, and will probably need the existing indexes.
       if (indexes === undefined) continue
       const { name } = definition
-      for (const namespace of this.declared.keys())
-        if (namespace.startsWith(privateNamespace(name, ''))) this.declared.set(namespace, [])
+      const collections = (await readDefinition(this.ledger.state, name))?.collections.map((each) => each.name) ?? []
+      for (const each of [...collections, implicitCollection(this.host.mspId)])
+        this.declared.set(privateNamespace(name, each), [])
       this.declared.set(name, [])
       for (const { collection, ...index } of indexes) {
         const namespace = collection === undefined ? name : privateNamespace(name, collection)
-        this.declared.set(namespace, [...(this.declared.get(namespace) ?? []), new OrderedIndex(index)])
+        // The peer holds no values of a collection that is undefined or belongs to another organization.
+        this.declared.get(namespace)?.push(new OrderedIndex(index))
       }
     }
   }
