@@ -23,7 +23,10 @@ export default defineConfig({
       { find: /^@heddle\/core\/testing$/, replacement: source('core/src/testing.ts') },
       { find: /^@heddle\/core\/chaincode$/, replacement: source('core/src/chaincode.ts') },
       { find: /^@heddle\/core\/worker$/, replacement: source('core/src/worker.ts') },
-      { find: /^@heddle\/(consensus-[a-z]+|chaincode-sandbox|gossip|fabric|ca)$/, replacement: source('$1/src/index.ts') },
+      {
+        find: /^@heddle\/((?:consensus|statedb)-[a-z]+|chaincode-sandbox|gossip|fabric|ca)$/,
+        replacement: source('$1/src/index.ts'),
+      },
       { find: /^@heddle\/fabric\/(chaincode|processes)$/, replacement: source('fabric/src/$1/plugin.ts') },
       { find: /^@heddle\/testkit\/simulator$/, replacement: source('testkit/src/simulator.ts') },
       { find: /^@heddle\/testkit$/, replacement: source('testkit/src/index.ts') },

@@ -169,7 +169,7 @@ describe('determinism', () => {
 
   it('model, channel, flow and consensus open no files and no sockets', () => {
     const wrong = offenses(
-      // Certificates and passwords for the connection to Kafka's brokers stand in files of the operator.
+      // Kafka's settings name the type of TLS options.
       pure.filter(({ path }) => !path.includes('/node/') && path !== 'packages/consensus-kafka/src/cluster/settings.ts'),
       (file) =>
         file.imports

@@ -4,8 +4,9 @@ import { embeddedLogs } from './embedded/embedded-logs.ts'
 import { KafkaError } from './errors.ts'
 import { type KafkaOptions, optionsSchema } from './options.ts'
 
+export type { Secret, TlsOptions } from '@heddle/core/plugin'
 export { KafkaError } from './errors.ts'
-export type { KafkaOptions, NamedTopic, SaslOptions, Secret, TlsOptions } from './options.ts'
+export type { KafkaOptions, NamedTopic, SaslOptions } from './options.ts'
 
 /** Produce requests in flight: the broker processes one while the next is built. */
 const MAX_REQUESTS_IN_FLIGHT = 2

@@ -1,4 +1,11 @@
-import { type BatchingConfig, batchingProperties } from '@heddle/core/plugin'
+import {
+  type BatchingConfig,
+  batchingProperties,
+  type Secret,
+  secretSchema,
+  type TlsOptions,
+  tlsSchema,
+} from '@heddle/core/plugin'
 
 /** A topic that replaces a lost one. */
 export interface NamedTopic {
@@ -37,15 +44,6 @@ export interface KafkaOptions extends BatchingConfig {
   }
 }
 
-/** Certificates and keys are PEM text, or paths of PEM files relative to the config file. */
-export interface TlsOptions {
-  readonly ca?: string
-  readonly certificate?: string
-  readonly key?: string
-  readonly passphrase?: string
-  readonly serverName?: string
-}
-
 export interface SaslOptions {
   readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512' | 'OAUTHBEARER'
   readonly username?: string
@@ -54,19 +52,10 @@ export interface SaslOptions {
   readonly token?: Secret
 }
 
-export type Secret = string | { readonly file: string } | { readonly env: string }
-
 const TOPIC_NAME = { type: 'string', pattern: '^[a-zA-Z0-9._-]{1,249}$' } as const
 /** The largest value that a Node timer or a Kafka request field can hold. */
 const MAX_INT32 = 2 ** 31 - 1
 const DURATION = { type: 'integer', minimum: 1, maximum: MAX_INT32 } as const
-const SECRET = {
-  oneOf: [
-    { type: 'string' },
-    { type: 'object', additionalProperties: false, required: ['file'], properties: { file: { type: 'string' } } },
-    { type: 'object', additionalProperties: false, required: ['env'], properties: { env: { type: 'string' } } },
-  ],
-} as const
 
 /** The JSON Schema of the options. Options that need brokers have no `default`, because the embedded log rejects them. */
 export const optionsSchema = {
@@ -139,27 +128,7 @@ export const optionsSchema = {
       description:
         'Record compression. Signatures and read-write sets compress poorly, and CPU is usually the bottleneck. Default: none.',
     },
-    tls: {
-      oneOf: [
-        { type: 'boolean' },
-        {
-          type: 'object',
-          additionalProperties: false,
-          properties: {
-            ca: { type: 'string', description: 'CA certificates for verifying the brokers. Default: the system trust store.' },
-            certificate: { type: 'string', description: 'Client certificate, for brokers that require one.' },
-            key: { type: 'string' },
-            passphrase: { type: 'string' },
-            serverName: {
-              type: 'string',
-              description: "Name expected in the brokers' certificates. Default: the host of the address.",
-            },
-          },
-        },
-      ],
-      description:
-        'TLS to the brokers: true, or PEM files relative to the config file (or PEM text). Certificate verification cannot be disabled.',
-    },
+    tls: tlsSchema,
     sasl: {
       type: 'object',
       additionalProperties: false,
@@ -167,8 +136,8 @@ export const optionsSchema = {
       properties: {
         mechanism: { enum: ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] },
         username: { type: 'string' },
-        password: SECRET,
-        token: SECRET,
+        password: secretSchema,
+        token: secretSchema,
       },
       description:
         'SASL credentials. A password or token is a string, { file: PATH } or { env: NAME }, and is read again for each connection.',

@@ -9,12 +9,30 @@ export { CryptoError } from './adapters/crypto/errors.ts'
 export type { CryptoChoice } from './adapters/crypto/providers.ts'
 export { DeliverClient, type DeliverClientOptions, type DeliverSink } from './adapters/dissemination/deliver-client.ts'
 export { manualClock, systemClock } from './adapters/environment/clock.ts'
+export {
+  ConnectionOptionReader,
+  type Secret,
+  secretSchema,
+  type TlsOptions,
+  tlsSchema,
+} from './adapters/environment/connection-options.ts'
 export { noMetrics } from './adapters/environment/metrics.ts'
 export { seededRandom } from './adapters/environment/random.ts'
 export { silentLogger } from './adapters/environment/silent-logger.ts'
 export { TransportError } from './adapters/environment/transport-errors.ts'
 export { IdentityError } from './adapters/identity/errors.ts'
 export { StateError } from './adapters/state-db/memory/errors.ts'
+export { readPages } from './adapters/state-db/remote/read-pages.ts'
+export { RemoteStateDB, type StateEntry } from './adapters/state-db/remote/remote-state-db.ts'
+export {
+  isTlsFailure,
+  resolveStateServer,
+  type StateServer,
+  type StateServerOptions,
+  stateServerSchema,
+} from './adapters/state-db/remote/server-options.ts'
+export { StateOwner } from './adapters/state-db/remote/state-owner.ts'
+export { splitStatePath, statePath, statePathEnd } from './adapters/state-db/remote/state-path.ts'
 export type { QueryPosition } from './adapters/state-db/rich-query/bookmark.ts'
 export type { FieldCondition } from './adapters/state-db/rich-query/conditions.ts'
 export { documentOf } from './adapters/state-db/rich-query/document.ts'
@@ -22,6 +40,7 @@ export { QueryError } from './adapters/state-db/rich-query/errors.ts'
 export type { FieldPath } from './adapters/state-db/rich-query/field-path.ts'
 export { findInIndexes, type IndexedSource, type IndexScan } from './adapters/state-db/rich-query/find-in-indexes.ts'
 export type { IndexRange, IndexRow } from './adapters/state-db/rich-query/index-plan.ts'
+export { type IndexPlan, planQuery } from './adapters/state-db/rich-query/index-plan.ts'
 export type { Json, JsonObject } from './adapters/state-db/rich-query/json.ts'
 export { openJsonQuery } from './adapters/state-db/rich-query/open-json-query.ts'
 export { OrderedIndex } from './adapters/state-db/rich-query/ordered-index.ts'

@@ -15,6 +15,7 @@ const SLOTS = [
 ] as const satisfies readonly PluginKind[]
 
 const SECRET = /^(password|passphrase|secret|token)$/i
+const URL_PASSWORD = /^([a-z]+:\/\/[^:/]*:).*@/
 
 /** Returns the plugin slots in use. The CA plugin need not be installed if no CA service is configured. */
 function slotsOf({ authorities }: NetworkConfig): readonly (typeof SLOTS)[number][] {
@@ -71,7 +72,8 @@ export async function checkConfig(file: string, json: boolean, warn: (line: stri
 
 /** Redacts secrets, because the output may end up in logs and tickets. */
 function redact(key: string, value: unknown): unknown {
-  if (typeof value === 'string') return SECRET.test(key) || value.includes('PRIVATE KEY-----') ? '(not shown)' : value
+  if (typeof value === 'string')
+    return SECRET.test(key) || value.includes('PRIVATE KEY-----') ? '(not shown)' : value.replace(URL_PASSWORD, '$1(not shown)@')
   // A plugin bundled with the CLI appears as an object. Its name is more useful.
   const { provides, name } = (value ?? {}) as { provides?: unknown; name?: unknown }
   return typeof provides === 'string' ? name : value

@@ -1,5 +1,6 @@
 import { loadConfigFile, loadPlugin, type NetworkConfig, PluginError } from '@heddle/core'
 import { pluginSpecifiers } from '@heddle/core/host'
+import type { PluginKind, PluginReference } from '@heddle/core/plugin'
 
 /** The plugins bundled with the CLI, which a project can use without installing them. */
 const PROVIDED: Readonly<Record<string, () => Promise<{ readonly default: unknown }>>> = {
@@ -10,9 +11,11 @@ const PROVIDED: Readonly<Record<string, () => Promise<{ readonly default: unknow
   '@heddle/chaincode-sandbox': () => import('@heddle/chaincode-sandbox'),
   '@heddle/gossip': () => import('@heddle/gossip'),
   '@heddle/ca': () => import('@heddle/ca'),
+  '@heddle/statedb-couchdb': () => import('@heddle/statedb-couchdb'),
+  '@heddle/statedb-postgres': () => import('@heddle/statedb-postgres'),
 }
 
-const SLOTS = ['ordering', 'dissemination', 'chaincodeRuntime', 'certificateAuthority'] as const
+const SLOTS = ['ordering', 'stateDb', 'dissemination', 'chaincodeRuntime', 'certificateAuthority'] as const
 
 /**
  * Loads a network file. A plugin that the project has installed takes precedence over the bundled one.
@@ -23,19 +26,27 @@ const SLOTS = ['ordering', 'dissemination', 'chaincodeRuntime', 'certificateAuth
  */
 export async function loadNetwork(file: string, { withCaPlugin = false } = {}): Promise<NetworkConfig> {
   const config = await loadConfigFile(file)
-  const found: Partial<Record<(typeof SLOTS)[number], NetworkConfig[(typeof SLOTS)[number]]>> = {}
+  const found: Partial<Record<(typeof SLOTS)[number], PluginReference>> = {}
   for (const slot of SLOTS) {
     if (slot === 'certificateAuthority' && config.authorities.length === 0 && !withCaPlugin) continue
-    const { use, options } = config[slot]
-    const [name = ''] = typeof use === 'string' ? pluginSpecifiers(slot, use) : []
-    const own = Object.hasOwn(PROVIDED, name) ? PROVIDED[name] : undefined
-    if (own === undefined) continue
-    try {
-      await loadPlugin(slot, config[slot] as never, config.base)
-    } catch (error) {
-      if (!(error instanceof PluginError) || error.code !== 'PLUGIN_NOT_FOUND') throw error
-      found[slot] = { use: (await own()).default as never, options }
-    }
+    found[slot] = await orBundled(slot, config[slot], config.base)
   }
-  return { ...config, ...found } as NetworkConfig
+  const stateDbByPeer: Record<string, PluginReference> = {}
+  for (const [peer, each] of Object.entries(config.stateDbByPeer))
+    stateDbByPeer[peer] = await orBundled('stateDb', each, config.base)
+  return { ...config, ...found, stateDbByPeer } as NetworkConfig
+}
+
+/** Replaces a reference to a bundled plugin that the project has not installed. */
+async function orBundled(kind: PluginKind, reference: PluginReference, base: string | undefined): Promise<PluginReference> {
+  const { use, options } = reference
+  const [name = ''] = typeof use === 'string' ? pluginSpecifiers(kind, use) : []
+  if (!Object.hasOwn(PROVIDED, name)) return reference
+  try {
+    await loadPlugin(kind, reference, base)
+    return reference
+  } catch (error) {
+    if (!(error instanceof PluginError) || error.code !== 'PLUGIN_NOT_FOUND') throw error
+    return { use: (await PROVIDED[name]!()).default as never, options }
+  }
 }

@@ -1,10 +1,8 @@
-import { readFileSync } from 'node:fs'
-import process from 'node:process'
 import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
-import { fileURLToPath } from 'node:url'
+import { ConnectionOptionReader, type Secret } from '@heddle/core/plugin'
 import type { SASLOptions } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
-import type { KafkaOptions, Secret } from '../options.ts'
+import type { KafkaOptions } from '../options.ts'
 import type { Compression } from './record-batch.ts'
 
 /** The options with defaults applied. */
@@ -41,6 +39,7 @@ export function settingsOf(
       { minInsyncReplicas, replicationFactor, allowSingleBroker },
     )
   }
+  const reader = new ConnectionOptionReader(base, (message) => new KafkaError('KAFKA_OPTIONS_WRONG', message))
   return {
     brokers: options.brokers,
     clientId: options.clientId ?? `heddle-${node}`,
@@ -51,72 +50,26 @@ export function settingsOf(
     minInsyncReplicas,
     allowSingleBroker,
     compression: options.compression ?? 'none',
-    tls: tlsOf(options.tls, base),
-    sasl: saslOf(options.sasl, base),
+    tls: reader.tls(options.tls),
+    sasl: saslOf(options.sasl, reader),
     timeouts: { connect: 5_000, request: 15_000, poll: 5_000, start: 60_000, ...timeouts },
     fetchBytes: requests?.fetchBytes ?? 4 * 1024 * 1024,
   }
 }
 
-function tlsOf(tls: KafkaOptions['tls'], base: string | undefined): TlsConnectionOptions | undefined {
-  if (tls === undefined || tls === false) return undefined
-  if (tls === true) return {}
-  if ((tls.certificate === undefined) !== (tls.key === undefined)) {
-    throw new KafkaError('KAFKA_OPTIONS_WRONG', 'tls.certificate and tls.key must be set together')
-  }
-  return {
-    ...(tls.ca === undefined ? {} : { ca: pem(tls.ca, 'tls.ca', base) }),
-    ...(tls.certificate === undefined ? {} : { cert: pem(tls.certificate, 'tls.certificate', base) }),
-    ...(tls.key === undefined ? {} : { key: pem(tls.key, 'tls.key', base) }),
-    ...(tls.passphrase === undefined ? {} : { passphrase: tls.passphrase }),
-    ...(tls.serverName === undefined ? {} : { servername: tls.serverName }),
-  }
-}
-
-function saslOf(sasl: KafkaOptions['sasl'], base: string | undefined): SASLOptions | undefined {
+function saslOf(sasl: KafkaOptions['sasl'], reader: ConnectionOptionReader): SASLOptions | undefined {
   if (sasl === undefined) return undefined
   const { mechanism, username, password, token } = sasl
   const needed = mechanism === 'OAUTHBEARER' ? { token } : { username, password }
   for (const [name, value] of Object.entries(needed)) {
     if (value === undefined) throw new KafkaError('KAFKA_OPTIONS_WRONG', `sasl.${name} is missing; ${mechanism} requires it`)
   }
+  const secret = (given: Secret, option: string) => (typeof given === 'string' ? given : reader.secret(given, option))
   return {
     mechanism,
     ...(username === undefined ? {} : { username }),
     // Secrets are read for each connection, so that they can be rotated without a restart.
-    ...(password === undefined ? {} : { password: secret(password, 'sasl.password', base) }),
-    ...(token === undefined ? {} : { token: secret(token, 'sasl.token', base) }),
-  }
-}
-
-function pem(given: string, option: string, base: string | undefined): string {
-  return given.includes('-----BEGIN') ? given : read(given, option, base)
-}
-
-function secret(given: Secret, option: string, base: string | undefined): string | (() => string) {
-  if (typeof given === 'string') return given
-  const get = (): string => {
-    if ('file' in given) return read(given.file, option, base).replace(/\r?\n$/, '')
-    const value = process.env[given.env]
-    if (value === undefined)
-      throw new KafkaError('KAFKA_OPTIONS_WRONG', `${option}: the environment variable ${given.env} is not set`)
-    return value
-  }
-  // Read it once now, so that a mistake fails at startup.
-  get()
-  return get
-}
-
-function read(path: string, option: string, base: string | undefined): string {
-  const file = base === undefined ? path : fileURLToPath(new URL(path, base))
-  try {
-    return readFileSync(file, 'utf8')
-  } catch (cause) {
-    throw new KafkaError(
-      'KAFKA_OPTIONS_WRONG',
-      `${option}: ${file} cannot be read: ${(cause as Error).message}`,
-      { file },
-      { cause },
-    )
+    ...(password === undefined ? {} : { password: secret(password, 'sasl.password') }),
+    ...(token === undefined ? {} : { token: secret(token, 'sasl.token') }),
   }
 }

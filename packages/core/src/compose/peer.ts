@@ -4,6 +4,8 @@
 import { ledgerFolder } from '../adapters/disk/ledger-folder.ts'
 import { openHistory } from '../adapters/history/open-history.ts'
 import { PrivateFileStore } from '../adapters/private-data/private-file-store.ts'
+import { remoteProvider } from '../adapters/state-db/remote/remote-provider.ts'
+import { RetrierToken } from '../concurrency/retrier.ts'
 import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
 import { Endorser, EndorserOptionsToken } from '../flow/endorse/endorser.ts'
 import { PackageStore } from '../flow/lifecycle/packages/package-store.ts'
@@ -82,8 +84,12 @@ export const PEER_PROVIDERS: readonly Provider[] = [
   useFactory(Tokens.Dissemination, [Plugins, PluginContext], {
     create: (plugins, context) => plugins.dissemination.create(context),
   }),
-  useFactory(Tokens.StateDBProvider, [Plugins, PluginContext], {
-    create: (plugins, context) => plugins.stateDb.create(context),
+  useFactory(Tokens.StateDBProvider, [Plugins, PluginContext, Config, RetrierToken], {
+    async create(plugins, context, { limits }, retrier) {
+      const plugin = plugins.stateDbOf(context.node)
+      const provider = await plugin.create(context)
+      return plugin.capabilities.remote ? remoteProvider(provider, limits.stateCacheBytes, retrier) : provider
+    },
     stop: close,
   }),
 
@@ -99,9 +105,10 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   // Stores
   BLOCK_STORE_PROVIDER,
   useFactory(StateDB, [Tokens.StateDBProvider, ChannelName, Plugins, PluginContext], {
-    create: (stores, channel, plugins, context) => pluginStep(plugins.stateDb, context, () => stores.open(channel), STATE_DB),
+    create: (stores, channel, plugins, context) =>
+      pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel), STATE_DB),
     // A store in plain JavaScript may have nothing to open.
-    start: (db, _stores, _channel, plugins, context) => pluginStep(plugins.stateDb, context, () => db.open?.()),
+    start: (db, _stores, _channel, plugins, context) => pluginStep(plugins.stateDbOf(context.node), context, () => db.open?.()),
     stop: close,
   }),
   useFactory(HistoryStore, [Disk, ChannelName], { create: openHistory, stop: close }),

@@ -98,6 +98,10 @@ export const DEFAULTS = {
     reason: 'This leaves room for the rest of the transaction. All endorsers of a channel need the same value.',
   },
   'limits.responseBytes': { value: 48 * 1024 * 1024, reason: "Fabric's messages of up to 100 MiB carry a response twice." },
+  'limits.stateCacheBytes': {
+    value: 64 << 20,
+    reason: "Each peer's cache of values from a state database in a server. Fabric's cache for CouchDB has the same size.",
+  },
   'limits.pendingBlocks': {
     value: 8,
     reason:

@@ -199,6 +199,8 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
    */
   readonly previousOrdering?: OrderingDefinition<T['previousOrdering']>
   readonly stateDb?: PluginChoice<'stateDb', T['stateDb']>
+  /** The state databases of the peers that do not use `stateDb`, by peer name. */
+  readonly stateDbByPeer?: Readonly<Record<string, PluginChoice<'stateDb'>>>
   readonly identity?: PluginChoice<'identity', T['identity']>
   readonly chaincodeRuntime?: PluginChoice<'chaincodeRuntime', T['chaincodeRuntime']>
   /** The runtime for `ccaas` packages. Without it, a peer installs such a package but cannot run it. */
@@ -244,6 +246,7 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
     readonly valueBytes?: number
     /** The size of one chaincode response. Default: 48 MiB. */
     readonly responseBytes?: number
+    readonly stateCacheBytes?: number
   }
 }
 
@@ -368,6 +371,7 @@ export interface NetworkConfig {
   readonly ordering: PluginReference<'ordering'>
   readonly previousOrdering: OrderingChoice | undefined
   readonly stateDb: PluginReference<'stateDb'>
+  readonly stateDbByPeer: Readonly<Record<string, PluginReference<'stateDb'>>>
   readonly identity: PluginReference<'identity'>
   readonly chaincodeRuntime: PluginReference<'chaincodeRuntime'>
   readonly externalChaincode: PluginReference<'chaincodeRuntime'> | undefined
@@ -401,6 +405,7 @@ export interface NetworkConfig {
     /** Undefined if the limit follows the channel. */
     readonly valueBytes: number | undefined
     readonly responseBytes: number
+    readonly stateCacheBytes: number
   }
 }
 

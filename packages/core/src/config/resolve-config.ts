@@ -87,6 +87,9 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     ordering: reference(definition.ordering, DEFAULTS['ordering.use'].value),
     previousOrdering: definition.previousOrdering && orderingChoice(definition.previousOrdering),
     stateDb: reference(definition.stateDb, folder === undefined ? 'memory' : 'level'),
+    stateDbByPeer: Object.fromEntries(
+      Object.entries(definition.stateDbByPeer ?? {}).map(([peer, each]) => [peer, reference(each, '')]),
+    ),
     identity: reference(definition.identity, DEFAULTS['identity.use'].value),
     chaincodeRuntime: reference(definition.chaincodeRuntime, origin.from === 'file' ? 'worker' : 'inline'),
     externalChaincode: definition.externalChaincode === undefined ? undefined : reference(definition.externalChaincode, ''),
@@ -121,6 +124,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       pendingBlocks: definition.limits?.pendingBlocks ?? DEFAULTS['limits.pendingBlocks'].value,
       privateDataTimeout: definition.limits?.privateDataTimeout ?? DEFAULTS['limits.privateDataTimeout'].value,
       transientStoreBytes: definition.limits?.transientStoreBytes ?? DEFAULTS['limits.transientStoreBytes'].value,
+      stateCacheBytes: definition.limits?.stateCacheBytes ?? DEFAULTS['limits.stateCacheBytes'].value,
     },
   }
   throwIfAny(
@@ -477,6 +481,8 @@ function contradictions(config: NetworkConfig): Problem[] {
   for (const { name, peers = [] } of config.peerServices)
     for (const peer of peers.filter((each) => !peerNames.includes(each)))
       report(['peerServices', name, 'peers'], `names the peer '${peer}', which is not defined${suggestion(peer, peerNames)}`)
+  for (const peer of Object.keys(config.stateDbByPeer).filter((each) => !peerNames.includes(each)))
+    report(['stateDbByPeer', peer], `is not a peer of the network${suggestion(peer, peerNames)}`)
   problems.push(...addressProblems(config))
   if (config.seed !== undefined && config.folder !== undefined)
     report(['seed'], 'produces keys that anyone can compute; use it only with in-memory storage, not with a data folder')

@@ -233,7 +233,8 @@ export class Network {
    */
   snapshot(): NetworkSnapshot {
     const { config, plugins } = this.components
-    if (config.folder !== undefined || plugins.stateDb.capabilities.durable || !plugins.ordering.capabilities.simulable) {
+    const hasDurableState = this.peers.some(({ name }) => plugins.stateDbOf(name).capabilities.durable)
+    if (config.folder !== undefined || hasDurableState || !plugins.ordering.capabilities.simulable) {
       const message = 'snapshots need a network whose blocks, state and ordering are all in memory'
       throw new NetworkError('NETWORK_NOT_IN_MEMORY', message, {
         storage: config.folder,

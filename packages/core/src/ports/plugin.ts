@@ -59,7 +59,13 @@ export interface PluginKinds {
   ordering: { product: Consenter; capabilities: OrderingCapabilities }
   stateDb: {
     product: StateDBProvider
-    capabilities: { readonly durable: boolean; readonly snapshot: boolean; readonly richQuery: boolean }
+    capabilities: {
+      readonly durable: boolean
+      readonly snapshot: boolean
+      readonly richQuery: boolean
+      /** Whether the state is in a server. The peer then caches point reads, watches the server, and waits for it at startup. */
+      readonly remote?: boolean
+    }
   }
   identity: { product: IdentityProvider; capabilities: { readonly verifies: boolean } }
   chaincodeRuntime: {

@@ -136,5 +136,15 @@ export interface StateDB extends StateReader {
 /** Opens the state databases of a peer, one per channel. */
 export interface StateDBProvider {
   open(channel: string): Promise<StateDB>
+  /**
+   * Opens an empty store beside the channel's own, in which `heddle node rebuild` builds a new state. It discards what an
+   * interrupted rebuild has left. Without this method, a rebuild needs the channel's own store to be empty.
+   */
+  openStaging?(channel: string): Promise<StateDB>
+  /**
+   * Makes the staging store the channel's own, and deletes the previous one. Both are closed. After a crash, `open` must
+   * return one of the two, or an empty store. Required with `openStaging`.
+   */
+  promoteStaging?(channel: string): Promise<void>
   close(): Promise<void>
 }

@@ -9,17 +9,18 @@ import { BUILTIN_PLUGINS } from './builtin-plugins.ts'
 const SHORT_NAME = /^[a-z][a-z0-9-]*$/
 /** The package in a specifier such as `@scope/name/subpath`. */
 const PACKAGE_NAME = /^(@[\w.-]+\/)?[\w.-]+(?=\/|$)/
+const OWN_PREFIXES: Partial<Record<PluginKind, string>> = { chaincodeRuntime: 'chaincode-', stateDb: 'statedb-' }
 
 /**
  * Returns the modules that a plugin name may refer to, in the order in which they are tried. A short name stands for
  * `@heddle/NAME` or `heddle-NAME`, where the NAME of an ordering plugin has the prefix `consensus-`. Heddle's own
- * chaincode runtimes are named `@heddle/chaincode-NAME`. The name as written comes last, because a package such as `redis`
+ * chaincode runtimes and state databases have a prefix too. The name as written comes last, because a package such as `redis`
  * is more likely a plugin's dependency than the plugin.
  */
 export function pluginSpecifiers(kind: PluginKind, use: string): readonly string[] {
   if (!SHORT_NAME.test(use) || use.startsWith('heddle-')) return [use]
   const name = kind === 'ordering' ? `consensus-${use}` : use
-  return [`@heddle/${kind === 'chaincodeRuntime' ? 'chaincode-' : ''}${name}`, `heddle-${name}`, use]
+  return [`@heddle/${OWN_PREFIXES[kind] ?? ''}${name}`, `heddle-${name}`, use]
 }
 
 /** Resolves a name to a built-in plugin, or else to the default export of a module. */

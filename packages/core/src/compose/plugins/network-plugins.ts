@@ -9,6 +9,8 @@ import { type LoadedPlugin, loadPlugin } from './load-plugin.ts'
 export interface NetworkPlugins {
   readonly ordering: LoadedPlugin<'ordering'>
   readonly stateDb: LoadedPlugin<'stateDb'>
+  /** Returns the state database of a peer, which is `stateDb` unless the peer has its own. */
+  stateDbOf(peer: string): LoadedPlugin<'stateDb'>
   readonly identity: LoadedPlugin<'identity'>
   readonly chaincodeRuntime: LoadedPlugin<'chaincodeRuntime'>
   readonly dissemination: LoadedPlugin<'dissemination'>
@@ -51,7 +53,10 @@ export async function loadPlugins(
   const services = await Promise.all(
     config.peerServices.map(async ({ name, peers, ...reference }) => ({ name, peers, plugin: await load('service', reference) })),
   )
-  return { ordering, stateDb, identity, chaincodeRuntime, dissemination, blockStore, services }
+  const byPeer = new Map<string, LoadedPlugin<'stateDb'>>()
+  for (const [peer, reference] of Object.entries(config.stateDbByPeer)) byPeer.set(peer, await load('stateDb', reference))
+  const stateDbOf = (peer: string) => byPeer.get(peer) ?? stateDb
+  return { ordering, stateDb, stateDbOf, identity, chaincodeRuntime, dissemination, blockStore, services }
 }
 
 /** @throws PluginError PLUGIN_NOT_SUITED if the plugin cannot run on this number of orderers */

@@ -224,7 +224,15 @@ export const PRODUCT_CONTRACTS: { readonly [K in PluginKind]: PortContract } = {
       isConsenter: { ...SYNC, result: BOOLEAN },
     },
   },
-  stateDb: { name: 'StateDBProvider', methods: { open: { ...OPEN, returns: STATE_DB }, close: CLOSE } },
+  stateDb: {
+    name: 'StateDBProvider',
+    methods: {
+      open: { ...OPEN, returns: STATE_DB },
+      openStaging: { ...OPEN, returns: STATE_DB },
+      promoteStaging: { timing: 'promise' },
+      close: CLOSE,
+    },
+  },
   identity: {
     name: 'IdentityProvider',
     methods: {

@@ -1,5 +1,6 @@
 import { ConfigError } from '../../../config/errors.ts'
 import type { Plugin } from '../../../ports/plugin.ts'
+import type { StateDB } from '../../../ports/state-db.ts'
 import { ledgerFolder } from '../../disk/ledger-folder.ts'
 import type { LevelStateOptions } from './level-state-db.ts'
 
@@ -27,23 +28,37 @@ export const levelStateDb: Plugin<'stateDb', LevelStateOptions> = {
   },
   create({ environment }, options) {
     const { disk } = environment
+    const folderOf = (channel: string, suffix = ''): string => `${ledgerFolder(channel)}/state${suffix}`
+    async function open(channel: string, folder: string): Promise<StateDB> {
+      const path = disk.realPath(folder)
+      if (path === undefined) {
+        throw new ConfigError(
+          'CONFIG_CONTRADICTION',
+          "stateDb 'level' needs a data folder, and this network is in memory: use 'memory'",
+          { channel },
+        )
+      }
+      await disk.makeFolder(folder)
+      // Native code is loaded on demand.
+      const { LevelStateDB } = await import('./level-state-db.ts')
+      const db = new LevelStateDB(path, options)
+      await db.open()
+      return db
+    }
     return {
-      async open(channel) {
-        const folder = `${ledgerFolder(channel)}/state`
-        const path = disk.realPath(folder)
-        if (path === undefined) {
-          throw new ConfigError(
-            'CONFIG_CONTRADICTION',
-            "stateDb 'level' needs a data folder, and this network is in memory: use 'memory'",
-            { channel },
-          )
-        }
-        await disk.makeFolder(folder)
-        // Native code is loaded on demand.
-        const { LevelStateDB } = await import('./level-state-db.ts')
-        const db = new LevelStateDB(path, options)
-        await db.open()
-        return db
+      open: (channel) => open(channel, folderOf(channel)),
+      async openStaging(channel) {
+        await disk.remove(folderOf(channel, '.new'))
+        return open(channel, folderOf(channel, '.new'))
+      },
+      async promoteStaging(channel) {
+        const [current, old] = [folderOf(channel), folderOf(channel, '.old')]
+        // The old state is renamed before it is removed, so that a crash cannot leave a part of it in use.
+        await disk.remove(old)
+        if (await disk.exists(current)) await disk.rename(current, old)
+        await disk.rename(folderOf(channel, '.new'), current)
+        await disk.syncFolder(ledgerFolder(channel))
+        await disk.remove(old)
       },
       close: async () => {},
     }

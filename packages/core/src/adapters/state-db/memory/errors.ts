@@ -17,6 +17,24 @@ export class StateError extends errorFamily('StateError', {
     duty: 'ask-status',
     meaning: 'A commit may or may not have been applied. The peer reads the save point, and commits again if necessary.',
   },
+  STATE_DB_OPTIONS_WRONG: {
+    duty: 'fix-config',
+    meaning: 'An option of the state database is wrong, or a file or environment variable that it names cannot be read.',
+  },
+  STATE_DB_ACCESS_DENIED: {
+    duty: 'fix-config',
+    meaning: 'The database server rejected the credentials, the user lacks a permission, or the TLS handshake failed.',
+  },
+  STATE_DB_FOREIGN: {
+    duty: 'fix-config',
+    meaning:
+      'The database belongs to another peer or application, and was not changed. Set another prefix, or drop the database.',
+  },
+  STATE_DB_DIVERGED: {
+    duty: 'tell-operator',
+    meaning:
+      'The database server has lost blocks of a running peer, or another process writes to its database. Stop that process and restart the peer.',
+  },
   STATE_DB_FORMAT_UNKNOWN: {
     duty: 'tell-operator',
     meaning:

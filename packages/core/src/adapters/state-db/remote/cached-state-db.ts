@@ -1,0 +1,165 @@
+import { CommitLock } from '../../../flow/commit/commit-lock.ts'
+import { isTransient } from '../../../model/errors.ts'
+import type { Timer } from '../../../ports/clock.ts'
+import type { Environment } from '../../../ports/environment.ts'
+import type { Awaitable } from '../../../ports/lifecycle.ts'
+import type { Height, StateDB, StateIterator, StateSnapshot, StateWrite, VersionedValue } from '../../../ports/state-db.ts'
+import type { ValueCache } from '../level/value-cache.ts'
+
+/** An idle peer asks the server for its save point this often, so that it reports an outage before a request meets it. */
+const PROBE_INTERVAL_MS = 5_000
+/** The maximum number of single reads that are combined into one request. */
+const MAX_BATCH_KEYS = 256
+
+type Values = readonly (VersionedValue | undefined)[]
+
+/** Single reads in one namespace that go to the server together. */
+interface ReadBatch {
+  /** The position of each key in `values`. */
+  readonly keys: Map<string, number>
+  readonly values: Promise<Values>
+  isSent: boolean
+}
+
+/**
+ * Serves the point reads and the save point of a remote store from memory. The peer is the store's only writer, so
+ * commits keep the cache current and nothing expires. Absent keys are cached too. Ranges and queries go to the store.
+ */
+export class CachedStateDB implements StateDB {
+  readonly capabilities: StateDB['capabilities']
+  declare readonly query?: NonNullable<StateDB['query']>
+  declare readonly setIndexes?: NonNullable<StateDB['setIndexes']>
+  readonly #store: StateDB
+  readonly #cache: ValueCache
+  readonly #scope: string
+  readonly #environment: Pick<Environment, 'clock' | 'logger'>
+  /** Keeps loads and commits apart, so that no value is cached after a commit has replaced it, or from half a block. */
+  readonly #lock = new CommitLock()
+  /** The newest batch of each namespace that is being read. */
+  readonly #batches = new Map<string, ReadBatch>()
+  #savePoint: Height | undefined
+  #probe: Timer | undefined
+  /** After a failed commit, the cache and the store may differ. */
+  #failure: { readonly error: unknown } | undefined
+
+  /** @param scope separates this store's entries from those of others in the same cache */
+  constructor(store: StateDB, cache: ValueCache, scope: number, environment: Pick<Environment, 'clock' | 'logger'>) {
+    this.capabilities = store.capabilities
+    this.#store = store
+    this.#cache = cache
+    this.#scope = `${scope} `
+    this.#environment = environment
+    if (store.query) this.query = store.query.bind(store)
+    if (store.setIndexes) this.setIndexes = store.setIndexes.bind(store)
+  }
+
+  async open(): Promise<void> {
+    if (this.#probe !== undefined) return
+    // A store in plain JavaScript may have nothing to open.
+    await this.#store.open?.()
+    this.#savePoint = await this.#store.savePoint()
+    this.#scheduleProbe()
+  }
+
+  close(): Promise<void> {
+    this.#probe?.cancel()
+    this.#probe = undefined
+    return this.#store.close()
+  }
+
+  savePoint(): Awaitable<Height | undefined> {
+    return this.#failure === undefined ? this.#savePoint : Promise.reject(this.#failure.error)
+  }
+
+  get(namespace: string, key: string): Awaitable<VersionedValue | undefined> {
+    const cached = this.#cache.get(this.#scope + namespace, key)
+    if (cached !== undefined) return cached.value
+    const { keys, values } = this.#batchOf(namespace)
+    const position = keys.get(key) ?? keys.size
+    keys.set(key, position)
+    return values.then((found) => found[position])
+  }
+
+  getMany(namespace: string, keys: readonly string[]): Awaitable<Values> {
+    const cached = this.#cached(namespace, keys)
+    return cached.includes(undefined) ? this.#load(namespace, keys) : cached.map((each) => each!.value)
+  }
+
+  range(namespace: string, start: string, end: string): StateIterator {
+    return this.#store.range(namespace, start, end)
+  }
+
+  snapshot(): Awaitable<StateSnapshot> {
+    return this.#store.snapshot()
+  }
+
+  entries(): ReturnType<StateDB['entries']> {
+    return this.#store.entries()
+  }
+
+  commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {
+    return this.#lock.write(async () => {
+      try {
+        await this.#store.commit(writes, savePoint)
+      } catch (error) {
+        this.#failure = { error }
+        throw error
+      }
+      for (const { namespace, key, value, metadata, version } of writes)
+        this.#cache.store(this.#scope + namespace, key, value && { value, metadata, version }, 0)
+      this.#savePoint = savePoint
+    })
+  }
+
+  #cached(namespace: string, keys: readonly string[]): ReturnType<ValueCache['get']>[] {
+    const scoped = this.#scope + namespace
+    return keys.map((key) => this.#cache.get(scoped, key))
+  }
+
+  /** Returns a batch that has not been sent. It is sent when the one before it has returned, so batches grow with the load. */
+  #batchOf(namespace: string): ReadBatch {
+    const previous = this.#batches.get(namespace)
+    if (previous?.isSent === false && previous.keys.size < MAX_BATCH_KEYS) return previous
+    const send = async (): Promise<Values> => {
+      await Promise.allSettled([previous?.values])
+      batch.isSent = true
+      try {
+        return await this.#load(namespace, [...batch.keys.keys()])
+      } finally {
+        if (this.#batches.get(namespace) === batch) this.#batches.delete(namespace)
+      }
+    }
+    const batch: ReadBatch = { keys: new Map(), values: send(), isSent: false }
+    this.#batches.set(namespace, batch)
+    return batch
+  }
+
+  async #load(namespace: string, keys: readonly string[]): Promise<Values> {
+    const release = await this.#lock.read()
+    try {
+      if (this.#failure !== undefined) throw this.#failure.error
+      const cached = this.#cached(namespace, keys)
+      const missing = keys.filter((_, i) => cached[i] === undefined)
+      const loaded = missing.length === 0 ? [] : await this.#store.getMany(namespace, missing)
+      for (const [i, key] of missing.entries()) this.#cache.store(this.#scope + namespace, key, loaded[i], 0)
+      let next = 0
+      return cached.map((each) => (each === undefined ? loaded[next++] : each.value))
+    } finally {
+      release()
+    }
+  }
+
+  /** During an outage the host repeats the call and reports that the peer is not ready. Any other error ends the probes. */
+  #scheduleProbe(): void {
+    const { clock, logger } = this.#environment
+    const probe = async (): Promise<void> => {
+      await this.#store.savePoint()
+      if (this.#probe !== undefined) this.#scheduleProbe()
+    }
+    this.#probe = clock.setTimer(PROBE_INTERVAL_MS, () => {
+      probe().catch((error) => {
+        if (this.#probe !== undefined && !isTransient(error)) logger.error({ err: error }, 'the state database is unusable')
+      })
+    })
+  }
+}

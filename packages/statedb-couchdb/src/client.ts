@@ -1,0 +1,91 @@
+import http from 'node:http'
+import https from 'node:https'
+import { buffer } from 'node:stream/consumers'
+import { isTlsFailure, StateError, type StateServer } from '@heddle/core/plugin'
+
+/** A response whose status is a success, or one that the caller expects. */
+export interface Reply<T> {
+  readonly status: number
+  readonly body: T
+  /** Identifies the connection that carried it. */
+  readonly connection: object
+}
+
+/** A pool of HTTP connections to CouchDB, which translates failures into the errors of the port. */
+export class CouchClient {
+  /** The server's URL without credentials and without a final slash. */
+  readonly url: string
+  readonly #server: StateServer
+  readonly #transport: typeof http | typeof https
+  readonly #agent: http.Agent
+  #authorization: string | undefined
+  #wasAccepted = false
+
+  constructor(server: StateServer) {
+    this.url = server.url.href.replace(/\/$/, '')
+    this.#server = server
+    this.#transport = server.url.protocol === 'https:' ? https : http
+    this.#agent = new this.#transport.Agent({ keepAlive: true, maxSockets: server.connections, ...server.tls })
+  }
+
+  /**
+   * Sends a request and parses the JSON of the response.
+   *
+   * @param body an object, or JSON text
+   * @param expected the error statuses that the caller handles
+   * @throws StateError STATE_DB_UNAVAILABLE, STATE_DB_ACCESS_DENIED, STATE_DB_FAILED
+   */
+  async request<T>(method: string, path: string, body?: object | string, expected: readonly number[] = []): Promise<Reply<T>> {
+    let reply: Reply<T>
+    try {
+      reply = await this.#send(method, path, typeof body === 'object' ? JSON.stringify(body) : body)
+    } catch (cause) {
+      const reason = (cause as Error).message || String((cause as { code?: string }).code)
+      throw this.#error(isTlsFailure(cause) ? 'denied' : 'unavailable', reason, cause)
+    }
+    const { status } = reply
+    this.#wasAccepted ||= status < 300
+    if (status < 300 || expected.includes(status)) return reply
+    const { error, reason } = reply.body as { error?: string; reason?: string }
+    const message = `${method} /${path} returned ${status} ${error ?? ''}: ${reason ?? ''}`
+    if (status === 401 || status === 403) {
+      this.#authorization = undefined
+      throw this.#error('denied', message)
+    }
+    throw this.#error(status >= 500 || status === 408 || status === 429 ? 'unavailable' : 'failed', message)
+  }
+
+  close(): void {
+    this.#agent.destroy()
+  }
+
+  async #send<T>(method: string, path: string, body: string | undefined): Promise<Reply<T>> {
+    const { username, password, timeoutMs } = this.#server
+    this.#authorization ??= `Basic ${Buffer.from(`${username}:${password()}`).toString('base64')}`
+    const headers = {
+      accept: 'application/json',
+      'content-type': 'application/json',
+      ...(username !== '' && { authorization: this.#authorization }),
+    }
+    const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+      const options = { method, headers, agent: this.#agent, timeout: timeoutMs }
+      const request = this.#transport.request(`${this.url}/${path}`, options, resolve)
+      request.on('timeout', () => request.destroy(new Error(`no response within ${timeoutMs} ms`)))
+      request.on('error', reject).end(body)
+    })
+    const { socket: connection, statusCode: status = 0 } = response
+    const text = (await buffer(response)).toString()
+    // A proxy's error page is not JSON. Neither is a stream of rows that CouchDB had to break off, which must fail.
+    const parsed = status >= 300 && !text.startsWith('{') ? { error: response.statusMessage } : JSON.parse(text)
+    if (status < 300 && parsed.error !== undefined) throw new Error(`the response was broken off: ${parsed.error}`)
+    return { status, body: parsed as T, connection }
+  }
+
+  #error(kind: 'denied' | 'unavailable' | 'failed', reason: string, cause?: unknown): StateError {
+    // Credentials that have worked are probably being rotated, so the peer waits for the new ones.
+    const denied = this.#wasAccepted ? 'STATE_DB_UNAVAILABLE' : 'STATE_DB_ACCESS_DENIED'
+    const code = ({ denied, unavailable: 'STATE_DB_UNAVAILABLE', failed: 'STATE_DB_FAILED' } as const)[kind]
+    const advice = kind === 'denied' ? ' (check username, password and tls in the options of stateDb)' : ''
+    return new StateError(code, `CouchDB at ${this.url}: ${reason}${advice}`, { url: this.url }, { cause })
+  }
+}

@@ -1,0 +1,148 @@
+// The documents of a state database. README.md describes them for the reader of a database.
+
+import { isUtf8 } from 'node:buffer'
+import { compareUtf8 } from '@heddle/core/model'
+import {
+  asBuffer,
+  ByteReader,
+  ByteWriter,
+  documentOf,
+  type Height,
+  type Json,
+  type StateEntry,
+  type StateWrite,
+  splitStatePath,
+  statePath,
+  valueChecksum,
+} from '@heddle/core/plugin'
+
+/** Precedes the `statePath` in the ID of a value, because CouchDB reserves IDs that start with an underscore. */
+export const VALUE_PREFIX = '/'
+/** The first character after `VALUE_PREFIX`. */
+export const VALUES_END = '0'
+/** Precedes the path in the ID of an empty document that marks a JSON value as too large for queries in the server. */
+export const OVERSIZED_PREFIX = '?'
+export const OVERSIZED_END = '@'
+export const LEDGER_ID = 'ledger'
+
+/** Larger values are attachments, which CouchDB neither parses nor counts toward `max_document_size`. */
+const MAX_INLINE_BYTES = 64 << 10
+/** Well below the default `max_document_size` of 8 MB. */
+const MAX_JSON_BYTES = 1 << 20
+/** CouchDB computes the size of a number with an exponent as if all its digits were written. */
+const MAX_NUMBER_BYTES = 310
+/** The least positive double with full precision. */
+const MIN_NORMAL = 2 ** -1022
+
+interface Attachments {
+  readonly bytes: { readonly content_type: string; readonly data?: string }
+}
+
+/** The record of a database's owner and save point. Its attachment is the last batch, which may be partly applied. */
+export interface LedgerDocument {
+  readonly _rev?: string
+  readonly format: number
+  readonly owner: string
+  /** Of the two databases that a channel has during a rebuild, the one with the higher generation is the newer. */
+  readonly generation: number
+  readonly isStaging: boolean
+  readonly savePoint?: Height | undefined
+  readonly _attachments?: Attachments | undefined
+}
+
+/** A stored value. Its exact bytes are in `text`, `base64` or the attachment. */
+export interface ValueDocument {
+  readonly _id: string
+  readonly _rev: string
+  readonly version?: Height
+  readonly checksum?: number
+  readonly metadata?: string
+  readonly text?: string
+  readonly base64?: string
+  readonly _attachments?: Attachments
+}
+
+export function attachment(bytes: Uint8Array): Attachments {
+  return { bytes: { content_type: 'application/octet-stream', data: asBuffer(bytes).toString('base64') } }
+}
+
+/** Returns the `namespace` field of a namespace's documents. It has no control characters, which CouchDB's collation ignores. */
+export function namespaceField(namespace: string): string {
+  return statePath(namespace, '').slice(0, -1)
+}
+
+/** Returns the fields of a value's document as JSON text without braces, and whether the value is too large to have a JSON copy. */
+export function encodeDocument({ namespace, key, value, metadata, version }: StateEntry): {
+  fields: string
+  isOversized: boolean
+} {
+  const bytes = asBuffer(value)
+  const exact =
+    bytes.length > MAX_INLINE_BYTES
+      ? { _attachments: attachment(bytes) }
+      : isUtf8(bytes)
+        ? { text: bytes.toString() }
+        : { base64: bytes.toString('base64') }
+  const fields = JSON.stringify({
+    namespace: namespaceField(namespace),
+    version: { blockNumber: version.blockNumber, txNumber: version.txNumber },
+    checksum: valueChecksum(namespace, key, value, metadata, version),
+    metadata: metadata && asBuffer(metadata).toString('base64'),
+    ...exact,
+  }).slice(1, -1)
+  const document = documentOf(key, value)
+  if (document === undefined) return { fields, isOversized: false }
+  const json = couchJson(document)
+  const isOversized = Buffer.byteLength(json) + (json.match(/\de\+/g)?.length ?? 0) * MAX_NUMBER_BYTES > MAX_JSON_BYTES
+  return { fields: isOversized ? fields : `"value":${json},${fields}`, isOversized }
+}
+
+/** Decodes a document whose attachment, if it has one, is included. The caller compares the checksum, which covers missing fields. */
+export function decodeDocument({ _id, version, metadata, text, base64, _attachments }: ValueDocument): StateEntry {
+  const plain = (bytes: Buffer) => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
+  return {
+    ...splitStatePath(_id.slice(VALUE_PREFIX.length)),
+    value: plain(text === undefined ? Buffer.from(base64 ?? _attachments?.bytes?.data ?? '', 'base64') : Buffer.from(text)),
+    metadata: metadata === undefined ? undefined : plain(Buffer.from(metadata, 'base64')),
+    version: version ?? { blockNumber: 0, txNumber: 0 },
+  }
+}
+
+/**
+ * Serializes JSON for CouchDB. Names are sorted, because CouchDB compares objects in the order of their fields. What its
+ * parser refuses is replaced by the nearest thing: a lone surrogate by U+FFFD, and an extreme number by a finite one or zero.
+ */
+export function couchJson(value: Json): string {
+  if (typeof value === 'string') return JSON.stringify(value.toWellFormed())
+  if (typeof value === 'number')
+    return Math.abs(value) < MIN_NORMAL ? '0' : String(Math.max(-Number.MAX_VALUE, Math.min(value, Number.MAX_VALUE)))
+  if (typeof value !== 'object' || value === null) return String(value)
+  if (Array.isArray(value)) return `[${value.map(couchJson)}]`
+  const fields = Object.entries(value).sort(([a], [b]) => compareUtf8(a, b))
+  return `{${fields.map(([name, each]) => `${couchJson(name)}:${couchJson(each)}`)}}`
+}
+
+/** Encodes a batch for the attachment of the ledger document. */
+export function encodeBatch(writes: ReadonlyMap<string, StateWrite>): Uint8Array {
+  const writer = new ByteWriter().varint(writes.size)
+  for (const [path, { value, metadata, version }] of writes) {
+    writer.text(path).varint(version.blockNumber).varint(version.txNumber)
+    for (const bytes of [value, metadata]) {
+      writer.u8(Number(bytes !== undefined))
+      if (bytes !== undefined) writer.bytes(bytes)
+    }
+  }
+  return writer.done()
+}
+
+export function decodeBatch(bytes: Uint8Array): Map<string, StateWrite> {
+  const reader = new ByteReader(bytes)
+  const optional = () => (reader.u8() === 0 ? undefined : reader.bytes())
+  const writes = new Map<string, StateWrite>()
+  for (let count = reader.count(); count > 0; count--) {
+    const path = reader.text(bytes.length)
+    const version = { blockNumber: reader.varint(), txNumber: reader.varint() }
+    writes.set(path, { ...splitStatePath(path), version, value: optional(), metadata: optional() })
+  }
+  return writes
+}

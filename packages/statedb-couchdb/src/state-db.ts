@@ -1,0 +1,310 @@
+import {
+  BoundedMap,
+  type Candidates,
+  type Height,
+  type IndexDefinition,
+  type JsonQuery,
+  Mutex,
+  type QueryPosition,
+  RemoteStateDB,
+  readPages,
+  type StateEntry,
+  StateError,
+  type StateWrite,
+  statePath,
+  valueChecksum,
+} from '@heddle/core/plugin'
+import type { CouchClient } from './client.ts'
+import {
+  attachment,
+  decodeBatch,
+  decodeDocument,
+  encodeBatch,
+  encodeDocument,
+  LEDGER_ID,
+  type LedgerDocument,
+  OVERSIZED_END,
+  OVERSIZED_PREFIX,
+  VALUE_PREFIX,
+  VALUES_END,
+  type ValueDocument,
+} from './documents.ts'
+import { CouchQueries } from './queries.ts'
+
+const MAX_DOCUMENTS_PER_REQUEST = 256
+/** A request for writing is sent when it has reached this size. */
+const WRITE_REQUEST_BYTES = 4 << 20
+const MAX_CACHED_REVISIONS = 100_000
+/** The revisions of longer IDs are not cached, which bounds the cache's memory. */
+const MAX_CACHED_ID_LENGTH = 256
+/** Stands for the revision of a document that does not exist. */
+const ABSENT = ''
+
+/** A row of `_all_docs`. A requested ID that never existed has no value, and a deleted document is null. */
+interface Row {
+  readonly key: string
+  readonly value?: { readonly rev: string; readonly deleted?: boolean }
+  readonly doc?: ValueDocument | null
+  readonly error?: string
+}
+
+const revisionOf = ({ value }: Row): string => (value === undefined || value.deleted ? ABSENT : value.rev)
+
+/**
+ * The state of one channel in one database.
+ *
+ * CouchDB updates only single documents atomically. A commit therefore first replaces the ledger document, with the save
+ * point and the whole batch, and then writes the values. If it is interrupted, the batch is applied from that document
+ * before anything is read.
+ */
+export class CouchStateDB extends RemoteStateDB {
+  readonly #client: CouchClient
+  readonly #name: string
+  readonly #queries: CouchQueries
+  /** Serializes commits and recovery. */
+  readonly #mutex = new Mutex()
+  /** The revisions that reads and writes have seen. An update must name the current one. */
+  readonly #revisions = new BoundedMap<string, string>(MAX_CACHED_REVISIONS)
+  /** The paths of the values that are too large for queries in the server. */
+  readonly #oversized = new Set<string>()
+  /** The connections on which the save point has been checked. */
+  readonly #trusted = new WeakSet<object>()
+  #ledger: LedgerDocument
+  #needsRecovery = true
+
+  private constructor(client: CouchClient, name: string, ledger: LedgerDocument) {
+    super(`the CouchDB database ${client.url}/${name}`, ledger.savePoint)
+    this.#client = client
+    this.#name = name
+    this.#ledger = ledger
+    this.#queries = new CouchQueries({
+      request: async (method, path, body, expected) => {
+        await this.#recovered()
+        return this.#request(method, path, body, expected)
+      },
+      decode: (documents) => this.#decode(documents),
+      getMany: (namespace, keys) => this.getMany(namespace, keys),
+      range: (namespace, start) => this.range(namespace, start, ''),
+      oversized: this.#oversized,
+    })
+  }
+
+  static async open(client: CouchClient, name: string, ledger: LedgerDocument): Promise<CouchStateDB> {
+    const db = new CouchStateDB(client, name, ledger)
+    await db.#recovered()
+    return db
+  }
+
+  async getMany(namespace: string, keys: readonly string[]): Promise<(StateEntry | undefined)[]> {
+    await this.#recovered()
+    const ledger = this.#ledger
+    const rows = await this.#rows(
+      keys.map((key) => VALUE_PREFIX + statePath(namespace, key)),
+      true,
+    )
+    // A revision from before a commit must not replace the one that the commit has cached.
+    if (ledger === this.#ledger) for (const row of rows) this.#remember(row.key, revisionOf(row))
+    const entries = (await this.#decode(rows.flatMap(({ doc }) => doc ?? []))).values()
+    return rows.map(({ doc }) => (doc ? entries.next().value : undefined))
+  }
+
+  setIndexes(namespace: string, indexes: readonly IndexDefinition[]): Promise<void> {
+    return this.#queries.setIndexes(namespace, indexes)
+  }
+
+  /** Drops the last batch and starts a compaction, which removes all old revisions in the background. */
+  async erase(): Promise<void> {
+    await this.#mutex.run(async () => {
+      await this.#recover()
+      await this.#replaceLedger({ _attachments: undefined })
+      this.#needsRecovery = false
+    })
+    await this.#request('POST', '_compact', {})
+    await this.#queries.compact()
+  }
+
+  protected async scan(from: string, to: string | undefined, limit: number): Promise<StateEntry[]> {
+    await this.#recovered()
+    const rows = await this.#range(VALUE_PREFIX + from, to === undefined ? VALUES_END : VALUE_PREFIX + to, limit)
+    return this.#decode(rows.map(({ doc }) => doc!))
+  }
+
+  protected find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
+    return this.#queries.find(namespace, query, after)
+  }
+
+  protected readSavePoint(): Promise<Height | undefined> {
+    return this.#mutex.run(async () => {
+      await this.#recover()
+      return (await this.#readLedger()).savePoint
+    })
+  }
+
+  protected write(writes: ReadonlyMap<string, StateWrite>, savePoint: Height, previous: Height | undefined): Promise<void> {
+    return this.#mutex.run(async () => {
+      await this.#recover()
+      const { savePoint: stored } = this.#ledger
+      if (stored?.blockNumber !== previous?.blockNumber || stored?.txNumber !== previous?.txNumber)
+        throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has another save point than expected`)
+      try {
+        await this.#replaceLedger({ savePoint, _attachments: attachment(encodeBatch(writes)) })
+        await this.#apply(writes, new Map())
+      } catch (cause) {
+        if (!(cause instanceof StateError) || cause.duty !== 'retry') throw cause
+        throw new StateError('STATE_DB_OUTCOME_UNKNOWN', cause.message, {}, { cause })
+      }
+      // Tells reads that overlapped this commit that their revisions may be old.
+      this.#ledger = { ...this.#ledger }
+      this.#needsRecovery = false
+    })
+  }
+
+  /** Changes the ledger document. The caller clears `#needsRecovery` when the database agrees with it. */
+  async #replaceLedger(changes: Partial<LedgerDocument>): Promise<void> {
+    const ledger = { ...this.#ledger, ...changes }
+    this.#needsRecovery = true
+    const { status, body } = await this.#client.request<{ rev: string }>('PUT', `${this.#name}/${LEDGER_ID}`, ledger, [404, 409])
+    // Recovery finds out why: an earlier attempt arrived late, the server has lost data, or there is another writer.
+    if (status >= 400) throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed unexpectedly`)
+    this.#ledger = { ...ledger, _rev: body.rev, _attachments: undefined }
+  }
+
+  async #readLedger(query = ''): Promise<LedgerDocument> {
+    this.assertOpen()
+    const { body } = await this.#client.request<LedgerDocument>('GET', `${this.#name}/${LEDGER_ID}${query}`, undefined, [404])
+    if (body.owner === this.#ledger.owner) return body
+    throw new StateError('STATE_DB_DIVERGED', `${this.label} was deleted or replaced; restart the peer`)
+  }
+
+  /** Waits for a commit in flight, and finishes one that was interrupted. */
+  async #recovered(): Promise<void> {
+    if (this.#needsRecovery) await this.#mutex.run(() => this.#recover())
+  }
+
+  async #recover(): Promise<void> {
+    if (!this.#needsRecovery) return
+    let ledger!: LedgerDocument
+    await this.checkSavePoint(async () => {
+      ledger = await this.#readLedger('?attachments=true')
+      return ledger.savePoint
+    })
+    this.#revisions.clear()
+    const markers = readPages<Row>((last, limit) => this.#range(last ? `${last.key}\0` : OVERSIZED_PREFIX, OVERSIZED_END, limit))
+    for (let page = await markers.next(Infinity); page.length > 0; page = await markers.next(Infinity))
+      for (const { key } of page) this.#oversized.add(key.slice(OVERSIZED_PREFIX.length))
+
+    const data = ledger._attachments?.bytes.data
+    const writes = data === undefined ? new Map<string, StateWrite>() : decodeBatch(Buffer.from(data, 'base64'))
+    const rows = await this.#rows(
+      [...writes.keys()].map((path) => VALUE_PREFIX + path),
+      true,
+    )
+    // If another process has begun a later batch, these documents must not be set back.
+    if ((await this.#readLedger())._rev !== ledger._rev)
+      throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during recovery`)
+    for (const [i, [path, { namespace, key, value, metadata, version }]] of [...writes].entries()) {
+      const checksum = value && valueChecksum(namespace, key, value, metadata, version)
+      if (rows[i]!.doc?.checksum === checksum && rows[i]!.doc?.version?.blockNumber === (value && version.blockNumber))
+        writes.delete(path)
+    }
+    await this.#apply(writes, new Map(rows.map((row) => [row.key, revisionOf(row)])))
+    this.#ledger = { ...ledger, _attachments: undefined }
+    this.#needsRecovery = false
+  }
+
+  /** Writes the documents of a batch. */
+  async #apply(writes: ReadonlyMap<string, StateWrite>, revisions: Map<string, string>): Promise<void> {
+    // By ID, the fields of a document, or undefined to delete it.
+    const [marked, values, unmarked] = [1, 2, 3].map(() => new Map<string, string | undefined>())
+    for (const [path, write] of writes) {
+      const { fields, isOversized = false } = write.value === undefined ? {} : encodeDocument(write as StateEntry)
+      values!.set(VALUE_PREFIX + path, fields)
+      if (isOversized) marked!.set(OVERSIZED_PREFIX + path, '"oversized":true')
+      else if (this.#oversized.has(path)) unmarked!.set(OVERSIZED_PREFIX + path, undefined)
+    }
+    // In this order, an interruption never leaves an oversized value without its marker.
+    await this.#put(marked!, revisions)
+    for (const id of marked!.keys()) this.#oversized.add(id.slice(OVERSIZED_PREFIX.length))
+    await this.#put(values!, revisions)
+    await this.#put(unmarked!, revisions)
+    for (const id of unmarked!.keys()) this.#oversized.delete(id.slice(OVERSIZED_PREFIX.length))
+  }
+
+  async #put(documents: ReadonlyMap<string, string | undefined>, revisions: Map<string, string>): Promise<void> {
+    for (const id of documents.keys()) if (this.#revisions.has(id)) revisions.set(id, this.#revisions.get(id)!)
+    const unknown = [...documents.keys()].filter((id) => !revisions.has(id))
+    for (const row of await this.#rows(unknown, false)) revisions.set(row.key, revisionOf(row))
+    let docs: string[] = []
+    let bytes = 0
+    const flush = async (): Promise<void> => {
+      type Result = { id: string; rev: string; error?: string; reason?: string }
+      const results = await this.#request<Result[]>('POST', '_bulk_docs', `{"docs":[${docs}]}`)
+      for (const { id, rev, error, reason } of results) {
+        // After a conflict, recovery reads the revisions again.
+        const code = error === 'forbidden' ? 'STATE_DB_FAILED' : 'STATE_DB_UNAVAILABLE'
+        if (error !== undefined) throw new StateError(code, `${this.label} refused a document: ${error}: ${reason}`)
+        this.#remember(id, documents.get(id) === undefined ? ABSENT : rev)
+      }
+      docs = []
+      bytes = 0
+    }
+    for (const [id, fields] of documents) {
+      const revision = revisions.get(id)!
+      if (fields === undefined && revision === ABSENT) continue
+      docs.push(
+        `{"_id":${JSON.stringify(id.toWellFormed())},${revision && `"_rev":"${revision}",`}${fields ?? '"_deleted":true'}}`,
+      )
+      bytes += docs.at(-1)!.length
+      if (bytes >= WRITE_REQUEST_BYTES || docs.length === 4 * MAX_DOCUMENTS_PER_REQUEST) await flush()
+    }
+    if (docs.length > 0) await flush()
+  }
+
+  #remember(id: string, revision: string): void {
+    if (id.length <= MAX_CACHED_ID_LENGTH) this.#revisions.set(id, revision)
+  }
+
+  /** Returns one row for each ID. IDs are always sent in a request's body, because the length of a URL is limited. */
+  async #rows(ids: readonly string[], withDocuments: boolean, attachments = false): Promise<Row[]> {
+    const found: Row[] = []
+    for (let at = 0; at < ids.length; at += MAX_DOCUMENTS_PER_REQUEST) {
+      const keys = ids.slice(at, at + MAX_DOCUMENTS_PER_REQUEST).map((id) => id.toWellFormed())
+      const { rows } = await this.#request<{ rows: Row[] }>('POST', '_all_docs', {
+        keys,
+        include_docs: withDocuments,
+        attachments,
+      })
+      // A failed read must never pass for an absent key.
+      if (rows.length !== keys.length || rows.some(({ error }) => error !== undefined && error !== 'not_found'))
+        throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} did not return all requested documents`)
+      found.push(...rows)
+    }
+    return found
+  }
+
+  async #range(from: string, to: string, limit: number): Promise<Row[]> {
+    const range = { start_key: from.toWellFormed(), end_key: to.toWellFormed(), inclusive_end: false, limit, include_docs: true }
+    return (await this.#request<{ rows: Row[] }>('POST', '_all_docs', range)).rows
+  }
+
+  /** Decodes and verifies documents. Attachments are fetched one at a time, so that no response is larger than one value. */
+  async #decode(documents: readonly ValueDocument[]): Promise<StateEntry[]> {
+    const entries: StateEntry[] = []
+    for (const each of documents) {
+      const document = each._attachments === undefined ? each : (await this.#rows([each._id], true, true))[0]!.doc
+      if (!document) throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during a read`)
+      entries.push(this.verified(decodeDocument(document), document.checksum))
+    }
+    return entries
+  }
+
+  async #request<T>(method: string, path: string, body?: object | string, expected?: readonly number[]): Promise<T> {
+    this.assertOpen()
+    const reply = await this.#client.request<T>(method, `${this.#name}/${path}`, body, expected)
+    if (!this.#trusted.has(reply.connection)) {
+      await this.checkSavePoint(async () => (await this.#readLedger()).savePoint)
+      this.#trusted.add(reply.connection)
+    }
+    return reply.body
+  }
+}

@@ -1,0 +1,24 @@
+import {
+  definePlugin,
+  RemoteStateDB,
+  resolveStateServer,
+  StateOwner,
+  type StateServerOptions,
+  stateServerSchema,
+} from '@heddle/core/plugin'
+
+/** World state in PostgreSQL 13 or later, with one schema for each peer and channel. */
+export const postgres = definePlugin<'stateDb', StateServerOptions>({
+  name: '@heddle/statedb-postgres',
+  provides: 'stateDb',
+  capabilities: RemoteStateDB.capabilities,
+  options: stateServerSchema,
+  async create(context, options) {
+    const server = resolveStateServer(options, ['postgres:', 'postgresql:'], context.base)
+    // Only a process with a peer on PostgreSQL loads the driver.
+    const { PostgresProvider } = await import('./provider.ts')
+    return new PostgresProvider(server, await StateOwner.of(context, server.prefix))
+  },
+})
+
+export default postgres

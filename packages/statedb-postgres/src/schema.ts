@@ -1,0 +1,87 @@
+// The tables of a channel's schema. README.md describes them for the reader of a database.
+
+import { createHash } from 'node:crypto'
+import { documentOf, type StateEntry, splitStatePath } from '@heddle/core/plugin'
+
+export const FORMAT = 1
+/** A row of a B-tree has at most 2,704 bytes, and a row of `index_entries` also holds an entry of up to 1,700. */
+const MAX_HEAD_BYTES = 800
+/** Larger JSON values have no `jsonb` copy. */
+const MAX_DOCUMENT_BYTES = 1 << 20
+const EMPTY = Buffer.alloc(0)
+
+/**
+ * Returns the statements that create a schema.
+ *
+ * A `statePath` of any length is split into `head`, which fits into an index, and `tail`, which is usually empty. The hash
+ * of the tail completes the primary key. Rows are in path order when sorted by head and tail.
+ */
+export function createSchema(schema: string): string {
+  return `
+    CREATE SCHEMA IF NOT EXISTS ${schema};
+    CREATE TABLE ${schema}.ledger (format int NOT NULL, owner text NOT NULL, block bigint, tx bigint);
+    CREATE TABLE ${schema}.state (
+      head bytea, tail_hash bytea, tail bytea NOT NULL,
+      value bytea NOT NULL, metadata bytea, block bigint NOT NULL, tx bigint NOT NULL, checksum bigint NOT NULL,
+      document jsonb,
+      PRIMARY KEY (head, tail_hash)
+    ) WITH (fillfactor = 80);
+    CREATE TABLE ${schema}.indexes (id bigint PRIMARY KEY, namespace bytea NOT NULL, definition text NOT NULL, is_built bool NOT NULL);
+    CREATE TABLE ${schema}.index_entries (
+      index_id bigint, entry bytea NOT NULL, head bytea, tail_hash bytea, tail bytea NOT NULL,
+      PRIMARY KEY (head, tail_hash, index_id)
+    );
+    CREATE INDEX index_entries_in_order ON ${schema}.index_entries (index_id, entry, head);
+    CREATE VIEW ${schema}.documents AS
+      SELECT split_part(path, ' ', 1) AS namespace, substr(path, strpos(path, ' ') + 1) AS key, document, value, block, tx
+      FROM ${schema}.state, encode(head || tail, 'escape') AS path`
+}
+
+/** The columns that hold a path. */
+export interface PathColumns {
+  readonly head: Buffer
+  readonly tail: Buffer
+}
+
+/** The columns of `state` that are read. The driver returns a bigint as text. */
+export interface StateRow extends PathColumns {
+  readonly value: Buffer
+  readonly metadata: Buffer | null
+  readonly block: string
+  readonly tx: string
+  readonly checksum: string
+}
+
+export function splitPath(path: string): PathColumns & { readonly tailHash: Buffer } {
+  const bytes = Buffer.from(path)
+  if (bytes.length <= MAX_HEAD_BYTES) return { head: bytes, tail: EMPTY, tailHash: EMPTY }
+  const tail = bytes.subarray(MAX_HEAD_BYTES)
+  return { head: bytes.subarray(0, MAX_HEAD_BYTES), tail, tailHash: createHash('sha256').update(tail).digest() }
+}
+
+export function joinPath({ head, tail }: PathColumns): string {
+  return (tail.length === 0 ? head : Buffer.concat([head, tail])).toString()
+}
+
+export function entryOf(row: StateRow): StateEntry {
+  const plain = (bytes: Buffer) => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
+  return {
+    ...splitStatePath(joinPath(row)),
+    value: plain(row.value),
+    metadata: row.metadata === null ? undefined : plain(row.metadata),
+    version: { blockNumber: Number(row.block), txNumber: Number(row.tx) },
+  }
+}
+
+/** Returns the text for the `document` column, or null if the value is not a JSON object or `jsonb` cannot hold it. */
+export function documentColumn({ key, value }: StateEntry): string | null {
+  const document = value.length > MAX_DOCUMENT_BYTES ? undefined : documentOf(key, value)
+  const text = document && JSON.stringify({ ...document, _id: undefined })
+  // `jsonb` refuses NUL and lone surrogates, which are the only surrogates that `JSON.stringify` escapes.
+  return text === undefined || /\\u(0000|d[89a-f])/.test(text) ? null : text
+}
+
+/** Transposes rows into one array for each column, which is what `unnest` takes. There must be at least one row. */
+export function columnsOf(rows: readonly (readonly unknown[])[]): unknown[][] {
+  return rows[0]!.map((_, i) => rows.map((row) => row[i]))
+}

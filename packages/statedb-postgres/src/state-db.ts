@@ -1,0 +1,208 @@
+import {
+  asBuffer,
+  type Candidates,
+  type FieldCondition,
+  findInIndexes,
+  type Height,
+  type IndexDefinition,
+  type IndexedSource,
+  type JsonQuery,
+  Mutex,
+  type QueryPosition,
+  RemoteStateDB,
+  readPages,
+  type StateEntry,
+  StateError,
+  type StateWrite,
+  statePath,
+  statePathEnd,
+  valueChecksum,
+} from '@heddle/core/plugin'
+import { type Bind, documentFilter } from './filter.ts'
+import { Indexes } from './indexes.ts'
+import { inTransaction, type Pool, type Session } from './pool.ts'
+import { columnsOf, documentColumn, entryOf, joinPath, type StateRow, splitPath } from './schema.ts'
+
+const COLUMNS = 'head, tail, value, metadata, block, tx, checksum'
+/** A commit sends its writes in statements of about this size. */
+const STATEMENT_BYTES = 4 << 20
+
+/** The state of one channel in one schema. A commit is one transaction, which also updates the indexes and the save point. */
+export class PostgresStateDB extends RemoteStateDB {
+  readonly #pool: Pool
+  readonly #schema: string
+  readonly #indexes: Indexes
+  readonly #commits = new Mutex()
+  /** The connections on which the save point has been checked. */
+  readonly #trusted = new WeakSet<object>()
+  /** Whether the server may still be running a commit whose response was lost. */
+  #isInDoubt = false
+
+  private constructor(pool: Pool, schema: string, label: string, savePoint: Height | undefined) {
+    super(label, savePoint)
+    this.#pool = pool
+    this.#schema = schema
+    const range = (namespace: string, start: string) => this.range(namespace, start, '')
+    this.#indexes = new Indexes({ schema, use: (task) => this.#use(task), range, commits: this.#commits })
+  }
+
+  /** @param schema the quoted name of a schema that exists */
+  static open(pool: Pool, schema: string, label: string): Promise<PostgresStateDB> {
+    return pool.use(async (session) => {
+      // A killed peer may have left a commit running.
+      const db = new PostgresStateDB(pool, schema, label, await savePointIn(session, schema, true))
+      await db.#indexes.load(session)
+      return db
+    })
+  }
+
+  async getMany(namespace: string, keys: readonly string[]): Promise<(StateEntry | undefined)[]> {
+    if (keys.length === 0) return []
+    const paths = keys.map((key) => statePath(namespace, key).toWellFormed())
+    const columns = paths.map(splitPath)
+    const rows = await this.#use((session) =>
+      session.query<StateRow>(`SELECT ${COLUMNS} FROM ${this.#schema}.state WHERE head = ANY($1) AND tail_hash = ANY($2)`, [
+        columns.map(({ head }) => head),
+        [...new Set(columns.map(({ tailHash }) => tailHash))],
+      ]),
+    )
+    const found = new Map(rows.map((row) => [joinPath(row), this.#decode(row)]))
+    return paths.map((path) => found.get(path))
+  }
+
+  setIndexes(namespace: string, indexes: readonly IndexDefinition[]): Promise<void> {
+    return this.#indexes.set(namespace, indexes)
+  }
+
+  /** Frees the space of dead rows for reuse. */
+  async erase(): Promise<void> {
+    const tables = `${this.#schema}.state, ${this.#schema}.index_entries`
+    await this.#use((session) => session.query(`VACUUM ${tables}`, [], { hasTimeout: false }))
+  }
+
+  protected async scan(
+    from: string,
+    to: string | undefined,
+    limit: number,
+    conditions: readonly FieldCondition[] = [],
+  ): Promise<StateEntry[]> {
+    const values: unknown[] = []
+    const bind: Bind = (value) => `$${values.push(value)}`
+    const bound = (path: string, onHead: string, onPath: string): string => {
+      const { head, tail } = splitPath(path)
+      const first = bind(head)
+      return `head ${onHead} ${first} AND (head, tail) ${onPath} (${first}, ${bind(tail)})`
+    }
+    const tests = [bound(from, '>=', '>='), ...(to === undefined ? [] : [bound(to, '<=', '<')]), documentFilter(conditions, bind)]
+    const text = `SELECT ${COLUMNS} FROM ${this.#schema}.state WHERE ${tests.join(' AND ')} ORDER BY head, tail LIMIT ${bind(limit)}`
+    return (await this.#use((session) => session.query<StateRow>(text, values))).map((row) => this.#decode(row))
+  }
+
+  protected find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates {
+    const range = (start: string) =>
+      readPages<StateEntry>((last, limit) =>
+        this.scan(statePath(namespace, last ? `${last.key}\0` : start), statePathEnd(namespace), limit, query.conditions),
+      )
+    const source: IndexedSource = {
+      indexes: this.#indexes.built(namespace),
+      scan: (index, rows) => this.#indexes.scan(namespace, index, rows),
+      getMany: (keys) => this.getMany(namespace, keys),
+      range: (start) => this.range(namespace, start, ''),
+    }
+    const start = after === undefined || query.sort.length > 0 ? '' : `${after.key}\0`
+    return findInIndexes(source, query, after) ?? { ...range(start), order: 'key' }
+  }
+
+  protected readSavePoint(): Promise<Height | undefined> {
+    this.assertOpen()
+    return this.#pool.use((session) => savePointIn(session, this.#schema, this.#isInDoubt))
+  }
+
+  protected async write(writes: ReadonlyMap<string, StateWrite>, savePoint: Height, previous: Height | undefined): Promise<void> {
+    const commit = async (session: Session): Promise<void> => {
+      const updated = await session.query(
+        `UPDATE ${this.#schema}.ledger SET block = $1, tx = $2 WHERE (block, tx) IS NOT DISTINCT FROM ($3, $4) RETURNING 1`,
+        [savePoint.blockNumber, savePoint.txNumber, previous?.blockNumber, previous?.txNumber],
+      )
+      if (updated.length === 0)
+        throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has another save point than expected`)
+      for (const chunk of chunksOf(writes.values())) {
+        await this.#writeRows(session, chunk)
+        await this.#indexes.update(session, chunk)
+      }
+    }
+    try {
+      await this.#commits.run(() => this.#use((session) => inTransaction(session, () => commit(session))))
+      this.#isInDoubt = false
+    } catch (cause) {
+      this.#isInDoubt = true
+      if (!(cause instanceof StateError) || cause.duty !== 'retry') throw cause
+      throw new StateError('STATE_DB_OUTCOME_UNKNOWN', cause.message, {}, { cause })
+    }
+  }
+
+  async #writeRows(session: Session, writes: readonly StateWrite[]): Promise<void> {
+    const [deleted, written]: [unknown[][], unknown[][]] = [[], []]
+    for (const write of writes) {
+      const { namespace, key, value, metadata, version } = write
+      const { head, tailHash, tail } = splitPath(statePath(namespace, key))
+      if (value === undefined) {
+        deleted.push([head, tailHash])
+        continue
+      }
+      const checksum = valueChecksum(namespace, key, value, metadata, version)
+      const stored = [asBuffer(value), metadata && asBuffer(metadata), version.blockNumber, version.txNumber, checksum]
+      written.push([head, tailHash, tail, ...stored, documentColumn(write as StateEntry)])
+    }
+    if (deleted.length > 0) {
+      await session.query(
+        `DELETE FROM ${this.#schema}.state WHERE (head, tail_hash) IN (SELECT * FROM unnest($1::bytea[], $2::bytea[]))`,
+        columnsOf(deleted),
+      )
+    }
+    if (written.length === 0) return
+    await session.query(
+      `INSERT INTO ${this.#schema}.state SELECT * FROM unnest($1::bytea[], $2::bytea[], $3::bytea[],
+          $4::bytea[], $5::bytea[], $6::bigint[], $7::bigint[], $8::bigint[], $9::jsonb[])
+        ON CONFLICT (head, tail_hash) DO UPDATE SET (value, metadata, block, tx, checksum, document) =
+          (excluded.value, excluded.metadata, excluded.block, excluded.tx, excluded.checksum, excluded.document)`,
+      columnsOf(written),
+    )
+  }
+
+  #decode(row: StateRow): StateEntry {
+    return this.verified(entryOf(row), Number(row.checksum))
+  }
+
+  async #use<T>(task: (session: Session) => Promise<T>): Promise<T> {
+    this.assertOpen()
+    return this.#pool.use(async (session) => {
+      if (!this.#trusted.has(session.id)) {
+        await this.checkSavePoint(() => savePointIn(session, this.#schema, false))
+        this.#trusted.add(session.id)
+      }
+      return task(session)
+    })
+  }
+}
+
+/** @param awaitsCommit whether to wait for a transaction that has changed the save point to end */
+async function savePointIn(session: Session, schema: string, awaitsCommit: boolean): Promise<Height | undefined> {
+  const text = `SELECT block, tx FROM ${schema}.ledger ${awaitsCommit ? 'FOR SHARE' : ''}`
+  const [row] = await session.query<{ block: string | null; tx: string | null }>(text)
+  return row?.block == null ? undefined : { blockNumber: Number(row.block), txNumber: Number(row.tx) }
+}
+
+function* chunksOf(writes: Iterable<StateWrite>): Iterable<StateWrite[]> {
+  let chunk: StateWrite[] = []
+  let bytes = 0
+  for (const write of writes) {
+    chunk.push(write)
+    bytes += write.key.length + (write.value?.length ?? 0)
+    if (bytes < STATEMENT_BYTES) continue
+    yield chunk
+    chunk = []
+    bytes = 0
+  }
+  if (chunk.length > 0) yield chunk
+}
