@@ -105,6 +105,10 @@ const tasks = {
     about: 'order through a real Apache Kafka while killing brokers and orderers',
     steps: () => [['packages/consensus-kafka/processes/main.ts', args]],
   },
+  'test:state': {
+    about: 'keep the state in a real CouchDB and a real PostgreSQL while killing servers and peers',
+    steps: () => [['packages/testkit/processes/state/main.ts', args]],
+  },
   'test:gossip': {
     about: 'run ten gossip peers; kill leaders, restart peers and add one',
     steps: () => [['packages/gossip/processes/main.ts', args]],

@@ -149,8 +149,8 @@ export class CouchQueries {
     const _id = { $gte: VALUE_PREFIX + statePath(namespace, ''), $lt: VALUE_PREFIX + statePathEnd(namespace) }
     let bookmark: string | undefined
     const pages = readPages<StateEntry>(async (_last, limit) => {
-      // The field names in `$or` are hidden from CouchDB's planner, which therefore reads the range of IDs in order.
-      const body = couchJson({ selector: { _id, $or: [{ $and: tests }] }, limit, ...(bookmark && { bookmark }) })
+      // CouchDB never chooses a partial index by itself, so it reads this range of IDs in order.
+      const body = couchJson({ selector: { _id, $and: tests }, limit, ...(bookmark && { bookmark }) })
       const found = await this.#deps.request<{ docs: ValueDocument[]; bookmark: string }>('POST', '_find', body)
       const entries = await this.#deps.decode(found.docs)
       bookmark = found.bookmark
@@ -164,9 +164,17 @@ export class CouchQueries {
     return rows.map(({ id }) => id.slice('_design/'.length))
   }
 
-  /** CouchDB answers when the index is current. If that takes longer than a request may, the host repeats the call. */
+  /** CouchDB answers when the index is current. A long build outlasts many requests, which is no outage. */
   async #awaitBuild(name: string): Promise<void> {
-    await this.#deps.request('GET', `_design/${name}/_view/${VIEW}?limit=1&reduce=false`)
+    const { request } = this.#deps
+    for (;;) {
+      try {
+        return await request('GET', `_design/${name}/_view/${VIEW}?limit=1&reduce=false`)
+      } catch (error) {
+        const info = await request<{ view_index: { updater_running: boolean } }>('GET', `_design/${name}/_info`)
+        if (!info.view_index.updater_running) throw error
+      }
+    }
   }
 }
 

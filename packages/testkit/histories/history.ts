@@ -11,7 +11,7 @@ import { type ChannelModel, matches } from './model.ts'
 import { Operators } from './operators.ts'
 import { EventReader } from './reader.ts'
 import { NOT_DEPLOYED_YET, type Step } from './script.ts'
-import { CHANNELS, ORGANIZATIONS, type PeerKind, RULES, TestNetwork } from './test-network.ts'
+import { CHANNELS, ORGANIZATIONS, type PeerKind, RULES, type StateServers, TestNetwork } from './test-network.ts'
 import { CHAINCODES, COLORS, KEYS, TYPES, Workload } from './workload.ts'
 
 export interface HistoryOptions {
@@ -21,6 +21,8 @@ export interface HistoryOptions {
   readonly rounds: number
   /** Whether nodes fail two at a time, while chaincode is upgraded and peers are added. */
   readonly isHard?: boolean
+  /** With servers, the network has a data folder and faults, and the other peers use LevelDB. */
+  readonly servers?: StateServers
 }
 
 export interface HistoryReport {
@@ -75,8 +77,9 @@ class History {
     const random = seededRandom(`history ${options.seed}`)
     this.#workload = new Workload(random, [...RULES.policies.keys()])
     const workload = this.#workload
-    this.#folder = workload.chance(0.5) ? mkdtempSync(join(tmpdir(), 'heddle-history-')) : undefined
-    this.#hasFaults = workload.chance(0.7)
+    const { servers } = options
+    this.#folder = workload.chance(0.5) || servers ? mkdtempSync(join(tmpdir(), 'heddle-history-')) : undefined
+    this.#hasFaults = workload.chance(0.7) || servers !== undefined
     const kind = (): PeerKind => ({
       stateDb: this.#folder !== undefined && workload.chance(0.6) ? 'level' : 'memory',
       runtime: workload.chance(0.3) ? 'worker' : 'inline',
@@ -86,7 +89,7 @@ class History {
     const batch = () => ({ maxMessageCount: workload.pick([1, 3, 10, 500]) })
     const batches = { main: batch(), side: batch() }
     const slow = workload.chance(0.3) ? workload.pick([...names, 'orderer0.orderer']) : undefined
-    this.#world = new TestNetwork({ folder: this.#folder, peers, batches, orderers: workload.chance(0.3) ? 3 : 1, slow })
+    this.#world = new TestNetwork({ folder: this.#folder, peers, batches, orderers: workload.chance(0.3) ? 3 : 1, slow, servers })
     this.#operators = new Operators(this.#world, workload, this.#hasFaults, options.isHard === true)
   }
 

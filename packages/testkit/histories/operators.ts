@@ -30,12 +30,16 @@ export class Operators {
         if (!isOver()) await act().catch(refused)
       }
     }
+    const crashes = (this.#world.plan.servers?.crashes ?? []).map((crash) => this.#crashServer(crash).catch(refused))
     if (!this.#isHard) {
-      await repeat(() => (this.#hasFaults && this.#workload.chance(0.5) ? this.#fail() : this.#administer()))
+      await Promise.all([
+        repeat(() => (this.#hasFaults && this.#workload.chance(0.5) ? this.#fail() : this.#administer())),
+        ...crashes,
+      ])
       return
     }
     const failures = this.#hasFaults ? [repeat(() => this.#fail()), repeat(() => this.#fail())] : []
-    await Promise.all([repeat(() => this.#administer()), ...failures])
+    await Promise.all([repeat(() => this.#administer()), ...failures, ...crashes])
   }
 
   note(what: string): void {
@@ -65,6 +69,13 @@ export class Operators {
       this.note('peer added')
       await world.addPeer(organization, name)
     }
+  }
+
+  async #crashServer(crash: () => Promise<void> | void): Promise<void> {
+    await pause(this.#workload.below(1000))
+    this.hasOutage = true
+    this.note('server crashed')
+    await crash()
   }
 
   async #fail(): Promise<void> {

@@ -2,7 +2,15 @@
 // of failure.
 import { cpSync, existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { createNetwork, KeyEndorsementPolicy, loadPlugin, type Network, systemClock, Tokens } from '@heddle/core'
+import {
+  createNetwork,
+  KeyEndorsementPolicy,
+  loadPlugin,
+  type Network,
+  type NetworkOptions,
+  systemClock,
+  Tokens,
+} from '@heddle/core'
 import type { Clock, Environment, PluginContext, PluginKind, SignaturePool } from '@heddle/core/plugin'
 import { fileDisk } from '@heddle/core/testing'
 import type { Rules } from './check-chain.ts'
@@ -37,7 +45,15 @@ export interface PeerKind {
   readonly runtime: 'inline' | 'worker'
 }
 
+/** Database servers on which some peers keep their state. */
+export interface StateServers {
+  readonly stateDbByPeer: NonNullable<NetworkOptions['stateDbByPeer']>
+  /** For each server, the function that kills and restarts it. */
+  readonly crashes: readonly (() => Promise<void> | void)[]
+}
+
 export interface NetworkPlan {
+  readonly servers?: StateServers | undefined
   /** Undefined for an in-memory network. */
   readonly folder: string | undefined
   readonly peers: Readonly<Record<string, PeerKind>>
@@ -85,7 +101,7 @@ export class TestNetwork {
   }
 
   async start(): Promise<void> {
-    const { folder, peers, batches, orderers } = this.plan
+    const { folder, peers, batches, orderers, servers } = this.plan
     const before = this.#network?.peers
     this.#network = await createNetwork({
       organizations: ORGANIZATIONS.map((name) => {
@@ -103,6 +119,7 @@ export class TestNetwork {
       clock: this.clock,
       dissemination: { use: 'deliver', options: { minBackOff: 2, maxBackOff: 20 } },
       ...(folder === undefined ? {} : { storage: { folder }, stateDb: 'level' }),
+      stateDbByPeer: servers?.stateDbByPeer ?? {},
       overrides: {
         node: async (container, { name, role, mspId }) => {
           if (folder !== undefined) container.registerInstance(Tokens.Disk, this.#machine(folder, name).boot())
@@ -118,7 +135,8 @@ export class TestNetwork {
           })
           const other = async <K extends PluginKind>(plugin: K, use: string) =>
             (await loadPlugin(plugin, { use, options: {} }, import.meta.url)).create(context())
-          container.register(Tokens.StateDBProvider, { useFactory: () => other('stateDb', kind.stateDb) } as never)
+          if (servers === undefined)
+            container.register(Tokens.StateDBProvider, { useFactory: () => other('stateDb', kind.stateDb) } as never)
           container.register(Tokens.ChaincodeRuntime, { useFactory: () => other('chaincodeRuntime', kind.runtime) } as never)
         },
       },

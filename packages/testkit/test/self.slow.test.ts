@@ -1,4 +1,5 @@
 import { createPublicKey, verify as opensslVerify } from 'node:crypto'
+import type { StateWrite } from '@heddle/core/plugin'
 import { describe, expect, it } from 'vitest'
 import { InlineRuntime } from '../../core/src/adapters/chaincode/inline/inline-runtime.ts'
 import { opensslCrypto } from '../../core/src/adapters/crypto/openssl-crypto.ts'
@@ -436,6 +437,10 @@ testSuiteDetects<Dissemination>(
   ],
 )
 
+function rewriting(rewrite: (write: StateWrite) => StateWrite): (good: StateDB) => StateDB {
+  return (good) => like(good, { commit: (writes, height) => good.commit(writes.map(rewrite), height) })
+}
+
 testSuiteDetects<StateDB>(
   'state databases',
   (api, broken) =>
@@ -449,6 +454,26 @@ testSuiteDetects<StateDB>(
     }),
   [
     ['forgets its save point', /./, (good) => like(good, { savePoint: () => undefined })],
+    [
+      'refuses a leading underscore',
+      /reserve or refuse/,
+      rewriting((write) => (write.key[0] === '_' ? expect.unreachable() : write)),
+    ],
+    ['truncates keys', /differ only at the end/, rewriting((write) => ({ ...write, key: write.key.slice(0, 65_535) }))],
+    [
+      'truncates namespaces',
+      /namespaces that are long/,
+      rewriting((write) => ({ ...write, namespace: write.namespace.slice(0, 238) })),
+    ],
+    ['limits values to 8 MB', /9 MB/, rewriting((write) => ({ ...write, value: write.value?.subarray(0, 8_000_000) }))],
+    [
+      'normalizes numbers in JSON',
+      /JSON byte for byte/,
+      rewriting((write) => ({
+        ...write,
+        value: write.value && Buffer.from(Buffer.from(write.value).toString().replace('1.10', '1.1')),
+      })),
+    ],
     [
       'leaves deleted keys',
       /deletion/,

@@ -118,7 +118,7 @@ const STATE_DB: PortContract = {
     savePoint: { ...READ, result: ['return { blockNumber, txNumber } or undefined', optional(isHeight)] },
     snapshot: { ...REQUEST, isIdempotent: false, returns: StateSnapshot },
     erase: { timing: 'promise' },
-    setIndexes: { timing: 'promise' },
+    setIndexes: { timing: 'promise', retryForMs: Number.POSITIVE_INFINITY, isIdempotent: true },
     commit: {
       ...WRITE,
       async remaining(db: StateDB, args: [unknown, Height]) {

@@ -29,6 +29,7 @@ export class CachedStateDB implements StateDB {
   readonly capabilities: StateDB['capabilities']
   declare readonly query?: NonNullable<StateDB['query']>
   declare readonly setIndexes?: NonNullable<StateDB['setIndexes']>
+  declare readonly erase?: NonNullable<StateDB['erase']>
   readonly #store: StateDB
   readonly #cache: ValueCache
   readonly #scope: string
@@ -51,6 +52,7 @@ export class CachedStateDB implements StateDB {
     this.#environment = environment
     if (store.query) this.query = store.query.bind(store)
     if (store.setIndexes) this.setIndexes = store.setIndexes.bind(store)
+    if (store.erase) this.erase = store.erase.bind(store)
   }
 
   async open(): Promise<void> {

@@ -52,11 +52,19 @@ export class JsonQueryIterator implements StateQueryIterator {
   async next(count: number): Promise<readonly KeyedValue[]> {
     this.#results ??= this.#run(parseQuery(this.#text))
     const page: KeyedValue[] = []
-    while (page.length < count && !this.#closed) {
-      const { value, done } = await this.#results.next()
-      if (done) break
-      this.#last = value
-      page.push(value.entry)
+    const before = this.#last
+    try {
+      while (page.length < count && !this.#closed) {
+        const { value, done } = await this.#results.next()
+        if (done) break
+        this.#last = value
+        page.push(value.entry)
+      }
+    } catch (error) {
+      // The failure has ended the generator. A repeated call must start a new one, or it would report the end of the results.
+      this.#results = undefined
+      this.#last = before
+      throw error
     }
     return page
   }
@@ -75,7 +83,8 @@ export class JsonQueryIterator implements StateQueryIterator {
   }
 
   async *#run(query: JsonQuery): AsyncGenerator<Match, undefined> {
-    let after = this.#bookmark === NO_RESULTS ? undefined : readBookmark(this.#bookmark, query.sort.length)
+    let after: QueryPosition | undefined = this.#last
+    if (this.#bookmark !== NO_RESULTS) after ??= readBookmark(this.#bookmark, query.sort.length)
     let skip = after === undefined ? query.skip : 0
     const wanted = Math.min(this.#pageSize + skip, RESULTS_PER_PASS)
     for (const pass = { isComplete: false }; !pass.isComplete && !this.#closed; ) {

@@ -1,0 +1,112 @@
+import { describe, expect, it } from 'vitest'
+import { Retrier } from '../../../concurrency/retrier.ts'
+import type { StateDB } from '../../../ports/state-db.ts'
+import { manualClock } from '../../environment/clock.ts'
+import { seededRandom } from '../../environment/random.ts'
+import { silentLogger } from '../../environment/silent-logger.ts'
+import { StateError } from '../memory/errors.ts'
+import { MemoryStateDB } from '../memory/memory-state-db.ts'
+import { remoteProvider } from './remote-provider.ts'
+
+/** A store whose reads are recorded, and answered when `gate` resolves with what they saw when they were sent. */
+class SlowStore extends MemoryStateDB {
+  readonly reads: string[][] = []
+  gate: Promise<void> = Promise.resolve()
+
+  override getMany(namespace: string, keys: readonly string[]): never {
+    this.reads.push([...keys])
+    const values = super.getMany(namespace, keys)
+    return this.gate.then(() => values) as never
+  }
+}
+
+function peer(cacheBytes = 1 << 20) {
+  const clock = manualClock()
+  const retrier = new Retrier({ clock, random: seededRandom('test'), logger: silentLogger })
+  const server = { isDown: false, stores: new Map<string, SlowStore>() }
+  const open = async (channel: string) => {
+    if (server.isDown) throw new StateError('STATE_DB_UNAVAILABLE', 'the server is down')
+    return server.stores.set(channel, new SlowStore()).get(channel)!
+  }
+  const provider = remoteProvider({ open, close: async () => {} }, cacheBytes, retrier)
+  const channel = async (name: string) => {
+    const db = await provider.open(name)
+    await db.open()
+    return { db, store: server.stores.get(name)! }
+  }
+  return { channel, server, clock, retrier }
+}
+
+function put(db: StateDB, blockNumber: number, key: string, value: string | undefined) {
+  const version = { blockNumber, txNumber: 0 }
+  return db.commit([{ namespace: 'cc', key, value: value === undefined ? value : Buffer.from(value), metadata: undefined, version }], version)
+}
+
+const text = async (db: StateDB, key: string) => {
+  const found = await db.get('cc', key)
+  return found && Buffer.from(found.value).toString()
+}
+
+describe('the state of a remote store', () => {
+  it('reads a value or an absence once, and follows commits without reading', async () => {
+    const { db, store } = await peer().channel('a')
+    await put(store, 1, 'old', 'v')
+    for (let i = 0; i < 2; i++) expect([await text(db, 'old'), await text(db, 'new')]).toEqual(['v', undefined])
+    await put(db, 2, 'old', undefined)
+    await put(db, 3, 'new', 'w')
+    expect([await text(db, 'old'), await text(db, 'new')]).toEqual([undefined, 'w'])
+    expect((await db.getMany('cc', ['old', 'other', 'new'])).map((each) => each?.version.blockNumber)).toEqual([undefined, undefined, 3])
+    expect(store.reads).toEqual([['old'], ['new'], ['other']])
+    expect(db.savePoint()).toEqual({ blockNumber: 3, txNumber: 0 })
+  })
+
+  it('combines concurrent reads into one request', async () => {
+    const { db, store } = await peer().channel('a')
+    await put(store, 1, 'b', 'v')
+    expect(await Promise.all(['a', 'b', 'a', 'c'].map((key) => text(db, key)))).toEqual([undefined, 'v', undefined, undefined])
+    expect(store.reads).toEqual([['a', 'b', 'c']])
+  })
+
+  it('does not cache a slow response over a later commit', async () => {
+    const { db, store } = await peer().channel('a')
+    const { promise, resolve } = Promise.withResolvers<void>()
+    store.gate = promise
+    const reading = text(db, 'k')
+    await expect.poll(() => store.reads.length).toBe(1)
+    const committing = put(db, 1, 'k', 'new')
+    setImmediate(resolve)
+    await Promise.all([reading, committing])
+    expect(await text(db, 'k')).toBe('new')
+  })
+
+  it('does not cache a failed read', async () => {
+    const { db, store } = await peer().channel('a')
+    await put(store, 1, 'k', 'v')
+    store.gate = Promise.reject(new Error('lost'))
+    store.gate.catch(() => {})
+    await expect(text(db, 'k')).rejects.toThrow('lost')
+    store.gate = Promise.resolve()
+    expect(await text(db, 'k')).toBe('v')
+  })
+
+  it('shares one bounded cache among the channels, without mixing their keys', async () => {
+    const { channel } = peer(100_000)
+    const [a, b] = [await channel('a'), await channel('b')]
+    await put(a.db, 1, 'k', 'of a')
+    expect(await text(b.db, 'k')).toBeUndefined()
+    for (let block = 1; block <= 200; block++) await put(b.db, block, `k${block}`, 'x'.repeat(1000))
+    expect(await text(a.db, 'k')).toBe('of a')
+    expect(a.store.reads).toEqual([['k']])
+  })
+
+  it('waits at startup, not ready, until the server is up', async () => {
+    const { channel, server, clock, retrier } = peer()
+    server.isDown = true
+    const opening = channel('a')
+    await expect.poll(() => retrier.notReadyReason).toMatch(/opening the state of channel a: the server is down/)
+    server.isDown = false
+    await clock.advance(1000)
+    await opening
+    expect(retrier.notReadyReason).toBeUndefined()
+  })
+})
