@@ -26,7 +26,8 @@ export class CouchProvider implements StateDBProvider {
 
   async open(channel: string): Promise<StateDB> {
     const slots = await this.#slots(channel)
-    const { name, ledger } = current(slots) ?? (await this.#create(slots[0]!, channel, 0, false))
+    const free = slots.find(({ ledger }) => ledger === undefined) ?? slots[0]!
+    const { name, ledger } = current(slots) ?? (await this.#create(free, channel, 0, false))
     return CouchStateDB.open(this.#client, name, ledger!)
   }
 

@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
+import type { RebuildCommandOptions } from '../actions/rebuild.ts'
 import type { UpOptions } from '../actions/up.ts'
 import type { Output } from '../output.ts'
 import { CONFIG, example } from './options.ts'
 
-/** `heddle up`, `heddle node start` and `heddle node prepare`. */
+/** `heddle up`, and `heddle node start`, `rebuild` and `prepare`. */
 export function upCommands(program: Command, output: Output): void {
   program
     .command('up')
@@ -23,6 +24,16 @@ export function upCommands(program: Command, output: Output): void {
     .option('--json', 'print one JSON object per line')
     .addHelpText('after', example('heddle node start -c network.yaml --node peer0.org1'))
     .action(async (options: UpOptions & { node: string }) => (await import('../actions/up.ts')).up(options, options.node, output))
+  node
+    .command('rebuild')
+    .description("rebuild a stopped peer's state in its configured state database, to repair it or to change the database")
+    .option(...CONFIG)
+    .requiredOption('--node <name>', 'peer name, such as peer0.org1')
+    .option('--channel <name>', 'rebuild only this channel')
+    .option('--allow-missing-private-data', 'go on without lost private data; the peer then fetches what other peers have')
+    .option('--json', 'print one JSON object')
+    .addHelpText('after', example('heddle node rebuild -c network.yaml --node peer0.org1'))
+    .action(async (options: RebuildCommandOptions) => (await import('../actions/rebuild.ts')).rebuild(options, output))
   node
     .command('prepare')
     .description('create identities, genesis blocks and node folders; run this before starting nodes separately')

@@ -55,7 +55,7 @@ export const NETWORK_PROVIDERS: readonly Provider[] = [
   }),
 ]
 
-async function createLogger(config: NetworkConfig): Promise<Logger> {
+export async function createLogger(config: NetworkConfig): Promise<Logger> {
   const { log, name } = config
   // An operator can raise the log level at run time through the operations endpoint.
   if (log.level === 'silent' && Object.keys(log.subsystems).length === 0 && !servesOperations(config)) return silentLogger

@@ -113,7 +113,12 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   }),
   useFactory(HistoryStore, [Disk, ChannelName], { create: openHistory, stop: close }),
   useFactory(Tokens.PrivateDataStore, [Environment, ChannelName], {
-    create: ({ disk, random }, channel) => new PrivateFileStore(disk, `${ledgerFolder(channel)}/private`, random),
+    async create({ disk, random }, channel) {
+      const folder = `${ledgerFolder(channel)}/private`
+      // The folder exists even without private data, so that a rebuild can tell when it was lost.
+      await disk.makeFolder(folder)
+      return new PrivateFileStore(disk, folder, random)
+    },
     stop: close,
   }),
 

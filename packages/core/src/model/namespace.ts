@@ -20,9 +20,16 @@ export function privateNamespace(chaincode: string, collection: string): string 
   return chaincode + PRIVATE_INFIX + collection
 }
 
+/** The inverse of `privateNamespace`. Returns undefined for any other namespace. */
+export function splitPrivateNamespace(namespace: string): { chaincode: string; collection: string } | undefined {
+  const at = namespace.indexOf(PRIVATE_INFIX)
+  if (at < 0 || namespace.includes('\u0000')) return undefined
+  return { chaincode: namespace.slice(0, at), collection: namespace.slice(at + PRIVATE_INFIX.length) }
+}
+
 /** Whether a state namespace holds private values or a peer's own bookkeeping, and may therefore differ between peers. */
 export function isLocalNamespace(namespace: string): boolean {
-  return namespace.startsWith('\u0000') || (namespace.includes(PRIVATE_INFIX) && !namespace.includes('\u0000'))
+  return namespace.startsWith('\u0000') || splitPrivateNamespace(namespace) !== undefined
 }
 
 /** Returns the key of a private value's hash in its hashed namespace, which is the hex SHA-256 of the value's key. */

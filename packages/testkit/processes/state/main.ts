@@ -10,6 +10,7 @@ import { conformance } from '@heddle/testkit'
 import { runHistory } from '../../histories/history.ts'
 import { Checks } from '../checks.ts'
 import { ServerUnavailableError } from './install.ts'
+import { peerChecks, rebuildCheck } from './peer-checks.ts'
 import { queryChecks } from './query-checks.ts'
 import { RECORDED_LEDGERS, replayRecorded } from './recorded-ledgers.ts'
 import { serverChecks, withStore } from './server-checks.ts'
@@ -33,6 +34,7 @@ async function main(): Promise<void> {
       stores.map(async (store) => {
         await serverChecks(checks, store, authority.chain[0]!)
         await queryChecks(checks, store)
+        await peerChecks(checks, store)
         for (const name of RECORDED_LEDGERS)
           await checks.check(`${store.name}: ${name} replays with Fabric's flags and commit hashes`, () =>
             withStore(store.open(), (db) => replayRecorded(name, db)),
@@ -40,6 +42,7 @@ async function main(): Promise<void> {
         await checks.suite((api) => conformance(store.plugin, { ...api, timeoutMs: TIMEOUT_MS, backend: () => backend(store) }))()
       }),
     )
+    await rebuildCheck(checks, ...stores)
     for (let seed = 0; seed < (values.full ? 20 : 1); seed++) await history(checks, stores, seed)
   } finally {
     for (const store of stores) {

@@ -98,10 +98,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
         let db = await store.open(options, context)
         await put(db, [['deleted', 'old']])
         // Each store sends a batch of this size in several requests.
-        const values = Array.from(
-          { length: 1100 },
-          (_, i) => [`k${i}`, 'v'.repeat(store instanceof CouchStore ? 1 : 4000)] as const,
-        )
+        const values = Array.from({ length: 80 }, (_, i) => [`k${i}`, 'v'.repeat(60_000)] as const)
         let requests = 0
         relay.failsAt = (data) => /_bulk_docs|INSERT INTO/.test(data.toString('latin1')) && ++requests === 2
         await assert.rejects(put(db, [...values, ['deleted', undefined]]), { code: 'STATE_DB_OUTCOME_UNKNOWN' })
@@ -109,7 +106,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
         if (reopens) db = await db.close().then(() => store.open(options, context))
         const entries = await retrying(() => drain(db.range('cc', '', '')))
         // CouchDB has recorded the batch and finishes it. PostgreSQL has rolled it back.
-        assert.deepEqual([(await db.savePoint())?.blockNumber, entries.length], store instanceof CouchStore ? [2, 1100] : [1, 1])
+        assert.deepEqual([(await db.savePoint())?.blockNumber, entries.length], store instanceof CouchStore ? [2, 80] : [1, 1])
         await put(db, [['k0', 'next']])
         await db.close()
       },

@@ -5,7 +5,7 @@ export class PeerLedgerError extends errorFamily('PeerLedgerError', {
   PEER_LEDGER_STATE_AHEAD: {
     duty: 'tell-operator',
     meaning:
-      "The state or history database is ahead of the block store: blocks were lost, or files of two ledgers were mixed. Restore the block files, or remove the peer's folder for the channel so that it fetches the chain from the orderers.",
+      "The state or history database is ahead of the block store: blocks were lost, or files of two ledgers were mixed. Restore the block files, or remove the peer's folder for the channel so that it fetches the chain from the orderers. If the state is in a server, drop its database too.",
   },
   PEER_LEDGER_STATE_FOREIGN: {
     duty: 'tell-operator',

@@ -5,7 +5,7 @@ export class StateError extends errorFamily('StateError', {
   STATE_DB_CLOSED: { duty: 'tell-operator', meaning: 'The state database was used before it was opened or after it was closed.' },
   STATE_DB_CORRUPT: {
     duty: 'tell-operator',
-    meaning: 'The state database is corrupt. Remove its folder and restart; it is rebuilt from the blocks.',
+    meaning: 'The state database is corrupt. Stop the peer and run `heddle node rebuild`.',
   },
   STATE_DB_LOCKED: { duty: 'tell-operator', meaning: 'Another process has this state database open. Stop it first.' },
   STATE_DB_FAILED: { duty: 'tell-operator', meaning: 'A read or write of the state database failed. See the cause.' },

@@ -39,7 +39,10 @@ function peer(cacheBytes = 1 << 20) {
 
 function put(db: StateDB, blockNumber: number, key: string, value: string | undefined) {
   const version = { blockNumber, txNumber: 0 }
-  return db.commit([{ namespace: 'cc', key, value: value === undefined ? value : Buffer.from(value), metadata: undefined, version }], version)
+  return db.commit(
+    [{ namespace: 'cc', key, value: value === undefined ? value : Buffer.from(value), metadata: undefined, version }],
+    version,
+  )
 }
 
 const text = async (db: StateDB, key: string) => {
@@ -55,7 +58,11 @@ describe('the state of a remote store', () => {
     await put(db, 2, 'old', undefined)
     await put(db, 3, 'new', 'w')
     expect([await text(db, 'old'), await text(db, 'new')]).toEqual([undefined, 'w'])
-    expect((await db.getMany('cc', ['old', 'other', 'new'])).map((each) => each?.version.blockNumber)).toEqual([undefined, undefined, 3])
+    expect((await db.getMany('cc', ['old', 'other', 'new'])).map((each) => each?.version.blockNumber)).toEqual([
+      undefined,
+      undefined,
+      3,
+    ])
     expect(store.reads).toEqual([['old'], ['new'], ['other']])
     expect(db.savePoint()).toEqual({ blockNumber: 3, txNumber: 0 })
   })

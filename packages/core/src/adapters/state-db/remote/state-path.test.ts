@@ -10,7 +10,9 @@ it('paths can be split again, and sort by namespace and then by key', () => {
     fc.property(text, text, text, text, (namespace, key, otherNamespace, otherKey) => {
       const [path, other] = [statePath(namespace, key), statePath(otherNamespace, otherKey)]
       expect(splitStatePath(path)).toEqual({ namespace, key })
-      expect(Math.sign(compareUtf8(path, other))).toBe(Math.sign(compareUtf8(namespace, otherNamespace) || compareUtf8(key, otherKey)))
+      expect(Math.sign(compareUtf8(path, other))).toBe(
+        Math.sign(compareUtf8(namespace, otherNamespace) || compareUtf8(key, otherKey)),
+      )
       expect(compareUtf8(other, statePathEnd(namespace)) < 0).toBe(compareUtf8(otherNamespace, namespace) <= 0)
     }),
     { numRuns: 1000 },
