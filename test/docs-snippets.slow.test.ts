@@ -15,6 +15,7 @@ const DEPLOY = 'docs/guides/deploy-chaincode.md'
 const QUERY = 'docs/guides/query-the-state.md'
 const RECOVER = 'docs/guides/back-up-and-recover.md'
 const RUN_NODES = 'docs/guides/run-nodes.md'
+const SNAPSHOTS = 'docs/guides/use-snapshots.md'
 const SERVICE = 'docs/guides/plugins/service.md'
 const TEST_CHAINCODE = 'docs/guides/test-chaincode.md'
 const CORE = 'packages/core/README.md'
@@ -29,6 +30,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [DEPLOY]: ['asset-contract.cjs', 'network.yaml', 'run-contract.ts'],
   [QUERY]: ['indexed.ts'],
   [RECOVER]: ['verify.ts'],
+  [SNAPSHOTS]: ['join-by-snapshot.ts'],
   [RUN_NODES]: ['network.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
   [TEST_CHAINCODE]: ['rent.test.ts'],
@@ -93,6 +95,7 @@ describe('snippets', () => {
     [DEPLOY, 'run-contract.ts'],
     [QUERY, 'indexed.ts'],
     [RECOVER, 'verify.ts'],
+    [SNAPSHOTS, 'join-by-snapshot.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {
     const [, promised] = /It prints `([^`]+)`/.exec(read(page).split(`\`\`\`ts ${name}\n`)[1]!)!
     expect(await output(page, name)).toBe(`${promised}\n`)

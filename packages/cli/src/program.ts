@@ -12,6 +12,7 @@ import { devCommand } from './commands/dev.ts'
 import { initCommand } from './commands/init.ts'
 import { pluginCommand } from './commands/plugin.ts'
 import { privateDataCommand } from './commands/private-data.ts'
+import { snapshotCommand } from './commands/snapshot.ts'
 import { stateCommand } from './commands/state.ts'
 import { transactCommands } from './commands/transact.ts'
 import { upCommands } from './commands/up.ts'
@@ -40,6 +41,7 @@ export function commandLine(output: Output): Command {
   chaincodeCommand(program, output)
   privateDataCommand(program, output)
   caCommand(program, output)
+  snapshotCommand(program, output)
   verifyCommand(program, output)
   benchCommand(program, output)
   configCommand(program, output)

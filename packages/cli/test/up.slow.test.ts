@@ -95,6 +95,26 @@ describe('a running network', { timeout: 300_000 }, () => {
     expect(await heddle(...to('query', 'store', 'get', 'a', '--organization', 'Org2'))).toMatchObject({ status: 0, out: '1\n' })
   })
 
+  it('takes a snapshot that equals the exported one, and prunes below it', async () => {
+    const atOrg2 = (...args: string[]) => heddle(...to('snapshot', ...args, '--organization', 'Org2', '--json'))
+    const { block, hash, path } = json(await atOrg2('create'))
+    const ledger = join(folder, 'data/nodes/peer0.org2')
+    const exported = await heddle(
+      'snapshot',
+      'export',
+      ledger,
+      '--block',
+      `${block}`,
+      '--output',
+      join(folder, 'exported'),
+      '--json',
+    )
+    expect(json(exported)).toMatchObject({ block, hash })
+    expect(json(await atOrg2('prune', '--block', `${block}`))).toEqual({ channel: 'main', first: block })
+    expect(json(await atOrg2('list'))).toMatchObject({ first: block, snapshots: [{ block, path }], pending: [] })
+    expect((await heddle(...to('blocks', 'show', '1', '--organization', 'Org2'))).err).toContain(`starts at block ${block}`)
+  })
+
   it('exits with 1 and the message of the chaincode if it rejects a call', async () => {
     const refused = await heddle(...to('query', 'store', 'get', 'nothing'))
     expect(refused).toMatchObject({ status: 1, err: expect.stringMatching(/COMMAND_REFUSED[\s\S]*there is no nothing/) })

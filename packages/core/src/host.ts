@@ -1,6 +1,7 @@
 // `@heddle/core/host`: what programs that host nodes use, such as the CLI and Fabric's gRPC services. Applications do not need it.
 
 export { takeLock } from './adapters/disk/folder-lock.ts'
+export { openSnapshotFolder } from './adapters/disk/snapshot-folder.ts'
 export { writeFileAtomic } from './adapters/disk/write-file.ts'
 export { supersedes as supersedesRevocationList } from './adapters/identity/revocation-list.ts'
 export { mspIdsIn } from './channel/config/msp-ids.ts'
@@ -46,7 +47,7 @@ export type { BroadcastEndpoint } from './node/directory.ts'
 export type { OrdererServices } from './node/orderer/orderer-services.ts'
 export type { DiscoveredOrganization, Discovery } from './node/peer/discovery/discovery.ts'
 export type { EndorsementDescriptor, KnownPeer } from './node/peer/discovery/endorsers.ts'
-export type { PeerServices, ReadResource } from './node/peer/peer-services.ts'
+export type { PeerServices, ReadResource, SnapshotAdministration } from './node/peer/peer-services.ts'
 export type { PeerState, PublicEndpoint } from './node/peer-state.ts'
 export { QuorumBroadcaster, type QuorumTarget } from './node/quorum-broadcaster.ts'
 export type { AuthorityEnvironment, AuthorityOptions, AuthorityRecord } from './pki/ca/certification.ts'

@@ -10,6 +10,7 @@ import { broadcastService } from './services/broadcast.ts'
 import { type DeliverOptions, ordererDeliverService, peerDeliverService } from './services/deliver.ts'
 import { endorserService } from './services/endorser.ts'
 import { gatewayService } from './services/gateway.ts'
+import { snapshotService } from './services/snapshot.ts'
 import type { ServerTls } from './tls/listener-tls.ts'
 
 /** The endpoint at which a node serves Fabric clients. */
@@ -77,7 +78,7 @@ export class FabricServices {
 }
 
 /**
- * Serves gateway.Gateway, protos.Endorser, protos.Deliver and discovery.Discovery for each peer. Serves
+ * Serves gateway.Gateway, protos.Endorser, protos.Deliver, protos.Snapshot and discovery.Discovery for each peer. Serves
  * orderer.AtomicBroadcast for each orderer, and channel participation if the orderer has an admin address.
  *
  * @throws ServiceError if any node cannot listen, in which case all listeners are closed
@@ -186,6 +187,7 @@ function peerMethods(
     ...endorserService(services, limits.concurrentEndorsements),
     ...peerDeliverService(services, options),
     ...discoveryService(services, options),
+    ...snapshotService(services, options.now),
   }
 }
 

@@ -8,6 +8,7 @@ import { common, peer } from '@hyperledger/fabric-protos'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { DeliverDissemination } from '../../core/src/adapters/dissemination/deliver-dissemination.ts'
 import { chaincodePackage, tar } from '../../core/test/support/lifecycle/packages/package.fixture.ts'
+import { FABRIC_SNAPSHOT } from '../../core/test/support/network/snapshot.fixture.ts'
 import { ChaincodeProcess } from './chaincode/chaincode-process.ts'
 import { renamedGenesis } from './genesis.fixture.ts'
 import { deployInstalled, installPackage } from './lifecycle.fixture.ts'
@@ -176,12 +177,17 @@ describe('cscc over protos.Endorser', () => {
     expect([response.getStatus(), response.getMessage()]).toEqual([500, expect.stringContaining(message)])
   })
 
-  it('JoinChainBySnapshot reports that it is not supported', async () => {
-    const response = await ask({ chaincode: 'cscc', args: ['JoinChainBySnapshot', '/somewhere'], as: admin() })
-    expect([response.getStatus(), response.getMessage()]).toEqual([
-      500,
-      expect.stringContaining('does not support ledger snapshots'),
-    ])
+  it("JoinChainBySnapshot joins by Fabric's snapshot, for an administrator, and reports an early failure", async () => {
+    const join = async (folder: string, as = admin()) =>
+      (await ask({ chaincode: 'cscc', args: ['JoinChainBySnapshot', folder], as })).getMessage()
+    expect(await join(FABRIC_SNAPSHOT, member())).toContain('access denied')
+    expect(await join(FABRIC_SNAPSHOT)).toBe('')
+    await vi.waitFor(async () => {
+      const status = await payloadOf({ chaincode: 'cscc', args: ['JoinBySnapshotStatus'], as: admin() })
+      expect(peer.JoinBySnapshotStatus.deserializeBinary(status).getInProgress()).toBe(false)
+    }, 30_000)
+    expect(network.peer('peer0.org1').height('ch1')).toBe(38)
+    expect(await join(FABRIC_SNAPSHOT)).toContain('already exists')
   })
 })
 

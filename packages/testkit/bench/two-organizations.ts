@@ -54,7 +54,8 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}): P
       ...options,
     })
   let network = await open()
-  let contract = network.gateway('Org1').channel('main').contract('kv')
+  const contractOf = (): Contract => network.gateway('Org1').channel(network.channels[0]!).contract('kv')
+  let contract = contractOf()
   let written = 0
   return {
     get network() {
@@ -77,7 +78,7 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}): P
       const started = performance.now()
       network = await open()
       const milliseconds = performance.now() - started
-      contract = network.gateway('Org1').channel('main').contract('kv')
+      contract = contractOf()
       return milliseconds
     },
     async [Symbol.asyncDispose]() {

@@ -363,6 +363,9 @@ describe('block files on the simulated disk', () => {
         numberOf: () => undefined,
         transaction: () => undefined,
         known: () => new Set<string>(),
+        prunedBelow: 0,
+        async *ids() {},
+        addPruned: async () => {},
         close: async () => {},
       }
       void BlockFileStore.open({ ...location(again, seed), index })

@@ -51,7 +51,12 @@ export function list(options: JsonClientOptions, output: Output): Promise<void> 
     using client = await connectTo({ as: 'admin', ...options })
     const bytes = await client.gateway.getNetwork(client.channel).getContract('cscc').evaluateTransaction('GetChannels')
     const names = ChannelQueryResponse.decode(bytes).channels.map(({ channelId }) => channelId)
-    const channels = await Promise.all(names.map(async (name) => ({ name, ...(await chainInfo(client, name)) })))
+    const channels = await Promise.all(
+      names.map(async (name) => {
+        const { height, hash } = await chainInfo(client, name)
+        return { name, height, hash }
+      }),
+    )
     if (options.json === true) return output.json({ peer: client.peer, channels })
     output.print(table(channels.map(({ name, height, hash }) => [name, `height ${height}`, hash.slice(0, 16)])))
   })

@@ -1,6 +1,6 @@
 import process from 'node:process'
-import { type Network, NetworkError, prepareNetwork, startNetwork } from '@heddle/core'
-import { formatAddress } from '@heddle/core/host'
+import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/core'
+import { formatAddress, openSnapshotFolder } from '@heddle/core/host'
 import { serveConfigured } from '@heddle/fabric'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
@@ -10,6 +10,7 @@ import { type Output, signaled } from '../output.ts'
 
 export interface UpOptions {
   readonly config: string
+  readonly snapshot?: readonly string[]
   readonly migrate?: true
   readonly allowWeaker?: true
   readonly json?: true
@@ -29,7 +30,7 @@ export async function up(options: UpOptions, only: string | undefined, output: O
   const { config: file, json } = options
   const started = performance.now()
   setUpEngine()
-  const config = await loadNetwork(file)
+  const config = await withSnapshots(await loadNetwork(file), only, options.snapshot ?? [])
   output.log(only === undefined ? `starting ${config.name}` : `starting ${only} of ${config.name}`)
   const stopped = signaled()
   const starting = startNetwork(
@@ -65,6 +66,27 @@ export async function up(options: UpOptions, only: string | undefined, output: O
   await stopped
   clearInterval(keepAlive)
   output.log('stopping')
+}
+
+/** Adds snapshots to the configuration, as if `channels.NAME.snapshots` named them for the peer. */
+async function withSnapshots(
+  config: NetworkConfig,
+  peer: string | undefined,
+  folders: readonly string[],
+): Promise<NetworkConfig> {
+  if (peer === undefined || folders.length === 0) return config
+  const channels = [...config.channels]
+  const organization = config.organizations.find(({ peers }) => peers.includes(peer))?.name ?? ''
+  for (const folder of folders) {
+    const { channel } = (await openSnapshotFolder(folder)).info
+    const at = channels.findIndex(({ name, organizations }) => name === channel && organizations.includes(organization))
+    if (at < 0) {
+      const message = `--snapshot ${folder}: ${peer} is not a configured peer of channel ${channel}; use \`heddle snapshot join\` for other channels`
+      throw new CommandError('COMMAND_BAD_ARGUMENT', message, { channel })
+    }
+    channels[at] = { ...channels[at]!, snapshots: { ...channels[at]!.snapshots, [peer]: folder } }
+  }
+  return { ...config, channels }
 }
 
 /** The network knows more nodes than the file: during a migration, also the orderers that the file retires. */

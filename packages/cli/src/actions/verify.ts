@@ -6,9 +6,14 @@ import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
 /** Verifies a ledger offline. With `--json`, the output always has a `verified` field. @throws VerificationFailed LEDGER_DIFFERS */
-export async function verify(folder: string, { json }: { readonly json?: true }, output: Output): Promise<void> {
+export async function verify(
+  folder: string,
+  { json, fromSnapshot }: { readonly json?: true; readonly fromSnapshot?: string },
+  output: Output,
+): Promise<void> {
   const progress = progressLine()
   const reading = verifyFolder(folder, {
+    snapshot: fromSnapshot,
     progress: ({ blocks, transactions }) => progress.show(`verifying: ${blocks} blocks, ${transactions} transactions`),
   }).finally(() => progress.clear())
   if (json === true) {
@@ -24,7 +29,7 @@ export async function verify(folder: string, { json }: { readonly json?: true },
   output.print(
     [
       `channel        ${report.channel || '(unknown)'}`,
-      `blocks         ${report.blocks}`,
+      `blocks         ${report.blocks}${report.firstBlock === 0 ? '' : `, after the snapshot of block ${report.firstBlock - 1}`}`,
       `transactions   ${report.transactions}, ${report.valid} of them valid`,
       `flags          ${report.flagsEqual ? 'equal' : 'DIFFERENT'}`,
       `commit hashes  ${commitHashEqual === null ? 'none stored' : commitHashEqual ? `equal (${commitHashes})` : 'DIFFERENT'}`,

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { RebuildCommandOptions } from '../actions/rebuild.ts'
 import type { UpOptions } from '../actions/up.ts'
 import type { Output } from '../output.ts'
-import { CONFIG, example } from './options.ts'
+import { CONFIG, collect, example } from './options.ts'
 
 /** `heddle up`, and `heddle node start`, `rebuild` and `prepare`. */
 export function upCommands(program: Command, output: Output): void {
@@ -21,6 +21,11 @@ export function upCommands(program: Command, output: Output): void {
     .description('run one node, until Ctrl-C')
     .option(...CONFIG)
     .requiredOption('--node <name>', 'node name, such as peer0.org1')
+    .option(
+      '--snapshot <folder>',
+      'snapshot that a peer starts a channel from if it has no ledger of it yet (repeatable)',
+      collect,
+    )
     .option('--json', 'print one JSON object per line')
     .addHelpText('after', example('heddle node start -c network.yaml --node peer0.org1'))
     .action(async (options: UpOptions & { node: string }) => (await import('../actions/up.ts')).up(options, options.node, output))

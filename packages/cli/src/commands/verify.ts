@@ -8,6 +8,10 @@ export function verifyCommand(program: Command, output: Output): void {
     .command('verify')
     .description('verify a ledger offline from its genesis block: hash chain, signatures, policies, flags and state')
     .argument('<folder>', 'data folder of a peer, its block files, or a folder of serialized blocks')
+    .option(
+      '--from-snapshot <folder>',
+      "start from this snapshot and verify the later blocks (default: the peer's own, if it has one)",
+    )
     .option('--json', 'print the report as one JSON object')
     .addHelpText(
       'after',
@@ -15,8 +19,11 @@ export function verifyCommand(program: Command, output: Output): void {
         'Blocks missing from the end cannot be detected: compare the block count with that of another peer.\n' +
         'The exit status is 0 if everything matches, 1 if something differs or no ledger is found, and 2 for invalid arguments.',
     )
-    .addHelpText('after', example('heddle verify data/nodes/peer0.org1'))
-    .action(async (folder: string, options: { json?: true }) =>
+    .addHelpText(
+      'after',
+      example('heddle verify data/nodes/peer0.org1', 'heddle verify later-blocks --from-snapshot snapshot-1000'),
+    )
+    .action(async (folder: string, options: { json?: true; fromSnapshot?: string }) =>
       (await import('../actions/verify.ts')).verify(folder, options, output),
     )
 }

@@ -3,19 +3,23 @@ import { BlockchainInfo, BlockMetadataIndex, Config, ConfigEnvelope, Metadata, O
 import { CommandError } from '../errors.ts'
 import type { NetworkClient } from './client.ts'
 
-/** Returns the height of a channel at the peer and the hash of its last block. */
+/** Returns the height of a channel at the peer and the hash of its last block. `stored` is the first block after any snapshot. */
 export async function chainInfo(
   { gateway, channel: own }: NetworkClient,
   channel = own,
-): Promise<{ readonly height: number; readonly hash: string }> {
+): Promise<{ readonly height: number; readonly hash: string; readonly stored: number }> {
   const info = await gateway.getNetwork(channel).getContract('qscc').evaluateTransaction('GetChainInfo', channel)
-  const { height, currentBlockHash } = BlockchainInfo.decode(info)
-  return { height: Number(height), hash: Buffer.from(currentBlockHash).toString('hex') }
+  const { height, currentBlockHash, bootstrappingSnapshotInfo: snapshot } = BlockchainInfo.decode(info)
+  return {
+    height: Number(height),
+    hash: Buffer.from(currentBlockHash).toString('hex'),
+    stored: snapshot === undefined ? 0 : Number(snapshot.lastBlockInSnapshot) + 1,
+  }
 }
 
 /** Yields the blocks from `from` up to but not including `end`. */
 export async function* blocksOf(
-  { gateway, channel, peer }: NetworkClient,
+  { gateway, channel, peer, askPeer }: NetworkClient,
   from: number,
   end: number,
 ): AsyncGenerator<Block, void, undefined> {
@@ -28,7 +32,11 @@ export async function* blocksOf(
       if (++next >= end) return
     }
   } catch (error) {
-    throw refusalOf(error, peer, channel) ?? error
+    const refusal = refusalOf(error, peer, channel)
+    if (refusal?.data.status !== 404) throw refusal ?? error
+    // The stream reports only a status, but qscc says where a pruned chain starts.
+    const response = await askPeer('qscc', 'GetBlockByNumber', [channel, `${from}`])
+    throw response?.status === 500 ? new CommandError('COMMAND_REFUSED', `${peer}: ${response.message}`, refusal.data) : refusal
   } finally {
     events.close()
   }
@@ -49,12 +57,17 @@ function refusalOf(error: unknown, peer: string, channel: string): CommandError 
   })
 }
 
-/** Returns the current configuration at the peer and the number of its config block. */
+/** Returns the current configuration at the peer and the number of its config block, or of a snapshot that no block follows. */
 export async function currentConfig(client: NetworkClient): Promise<{ readonly config: Config; readonly block: number }> {
-  const { height } = await chainInfo(client)
-  const [last] = await collect(blocksOf(client, height - 1, height))
-  const { value } = Metadata.decode(last!.metadataAt(BlockMetadataIndex.SIGNATURES))
-  const number = Number(OrdererBlockMetadata.decode(value).lastConfig?.index ?? 0)
+  const { height, stored } = await chainInfo(client)
+  const [last] = await collect(blocksOf(client, Math.max(height - 1, stored), height))
+  const { value } = Metadata.decode(last?.metadataAt(BlockMetadataIndex.SIGNATURES) ?? new Uint8Array(0))
+  const number = last === undefined ? height - 1 : Number(OrdererBlockMetadata.decode(value).lastConfig?.index ?? 0)
+  if (number < stored) {
+    const response = await client.askPeer('cscc', 'GetChannelConfig', client.channel)
+    if (response?.status !== 200) throw new CommandError('COMMAND_REFUSED', `${client.peer}: ${response?.message}`)
+    return { config: Config.decode(response.payload), block: number }
+  }
   const [block] = number === last!.number ? [last] : await collect(blocksOf(client, number, number + 1))
   const { config } = ConfigEnvelope.decode(block!.envelope(0).data)
   if (config === undefined) throw new CommandError('COMMAND_REFUSED', `block ${number} holds no configuration`, { block: number })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { type Address, loadConfigFile, validationCodeName } from '@heddle/core'
 import { formatAddress, isWildcardAddress, readTlsRoot } from '@heddle/core/host'
-import { ProposalResponse, ProposedTransaction, SignedProposal } from '@heddle/core/model'
+import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/core/model'
 import {
   CommitError,
   CommitStatusError,
@@ -36,11 +36,16 @@ export interface NetworkClient extends Disposable {
   /** The MSP ID of the user's organization. */
   readonly mspId: string
   readonly peer: string
+  /** The user's serialized identity. */
+  readonly creator: Uint8Array
+  sign(message: Uint8Array): Promise<Uint8Array>
+  /** Makes a unary gRPC call to the peer. @throws CommandError */
+  call(path: string, message: Uint8Array, timeoutMs: number): Promise<Uint8Array>
   /** Invokes a system chaincode on the peer itself. Its gateway might pass the proposal on to another peer. */
   askPeer(
     chaincode: string,
     name: string,
-    argument: string | Uint8Array,
+    args: string | Uint8Array | readonly string[],
     timeoutMs?: number,
   ): Promise<ProposalResponse['response']>
 }
@@ -93,25 +98,29 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     signer,
     hash: hash.sha256,
   })
+  const call: NetworkClient['call'] = (path, message, timeoutMs) =>
+    new Promise((resolve, reject) => {
+      const plain = (bytes: Uint8Array): Buffer => Buffer.from(bytes)
+      client.makeUnaryRequest(path, plain, plain, message, { deadline: Date.now() + timeoutMs }, (error, answer) =>
+        error === null ? resolve(answer!) : reject(callError(error)),
+      )
+    })
   return {
     gateway,
     channel,
     mspId: organization.mspId,
     peer,
-    async askPeer(chaincode, name, argument, timeoutMs = NODE_REQUEST_TIMEOUT_MS) {
+    creator: SerializedIdentity.encode({ mspid: organization.mspId, idBytes: certificate }),
+    sign: (message) => signer(hash.sha256(message)),
+    call,
+    async askPeer(chaincode, name, args, timeoutMs = NODE_REQUEST_TIMEOUT_MS) {
       const proposal = gateway
         .getNetwork('')
         .getContract(chaincode)
-        .newProposal(name, { arguments: [argument] })
+        .newProposal(name, { arguments: [args].flat() })
       const signature = await signer(proposal.getDigest())
       const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
-      const plain = (bytes: Uint8Array): Buffer => Buffer.from(bytes)
-      const reply = await new Promise<Buffer>((resolve, reject) => {
-        const deadline = Date.now() + timeoutMs
-        client.makeUnaryRequest(PROCESS_PROPOSAL, plain, plain, SignedProposal.encode(signed), { deadline }, (error, answer) =>
-          error === null ? resolve(answer!) : reject(callError(error)),
-        )
-      })
+      const reply = await call(PROCESS_PROPOSAL, SignedProposal.encode(signed), timeoutMs)
       return ProposalResponse.decode(reply).response
     },
     [Symbol.dispose]: () => {

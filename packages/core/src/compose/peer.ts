@@ -21,11 +21,12 @@ import { DisseminationHost, DisseminationHostToken } from '../node/peer/dissemin
 import { endorserOptions, PeerAdministrationToken } from '../node/peer/endorser-options.ts'
 import { GatewayService } from '../node/peer/gateway/gateway-service.ts'
 import { LedgerReader } from '../node/peer/ledger-reader.ts'
-import { committerOptions, openLedger } from '../node/peer/open-ledger.ts'
+import { committerOptions, LedgerOriginToken, openLedger } from '../node/peer/open-ledger.ts'
 import { PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
 import { EndorserChannelsToken, PeerNode, PeerNodeToken } from '../node/peer/peer-node.ts'
 import { PeerExchange, type PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
 import { PrivateDataService, PrivateDataServiceToken } from '../node/peer/private-data/private-data-service.ts'
+import { ChannelSnapshots, ChannelSnapshotsToken } from '../node/peer/snapshots/channel-snapshots.ts'
 import { coreToken } from '../ports/tokens.ts'
 import { Context } from './context.ts'
 import { BLOCK_STORE_PROVIDER, NODE_PROVIDERS } from './node.ts'
@@ -42,7 +43,7 @@ export const PrivateDataOptionsToken = coreToken<PrivateDataOptions>('PrivateDat
 const PeerExchangeToken = coreToken<PeerExchange>('PeerExchange')
 
 const { NodeName, ChannelName, Disk, Environment, Signer, BlockStore, StateDB, HistoryStore } = Tokens
-const { Config, Genesis, Plugins, PluginContext } = Context
+const { Config, Plugins, PluginContext } = Context
 
 /** The node scope of a peer. */
 export const PEER_PROVIDERS: readonly Provider[] = [
@@ -131,9 +132,9 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   // Commit
   useFactory(
     PeerLedgerToken,
-    [ChannelName, NodeName, Environment, BlockStore, StateDB, HistoryStore, Tokens.PrivateDataStore, Genesis],
+    [ChannelName, NodeName, Environment, BlockStore, StateDB, HistoryStore, Tokens.PrivateDataStore, LedgerOriginToken],
     {
-      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, genesis) =>
+      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, origin) =>
         openLedger(
           {
             channel,
@@ -146,7 +147,7 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
             disk,
             logger: logger.child({ subsystem: 'ledger', channel }),
           },
-          genesis,
+          origin,
         ),
       stop: (ledger) => ledger.privateData.stop(),
     },
@@ -155,6 +156,7 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
     create: committerOptions,
   }),
   useClass(Tokens.Committer, Committer),
+  useClass(ChannelSnapshotsToken, ChannelSnapshots),
 
   // Distribute private data
   useFactory(PeerExchangeToken, [PrivateDataOptionsToken, Signer, Environment, PeerLedgerToken], {

@@ -96,6 +96,11 @@ export class Scope {
     this.closed.abort()
   }
 
+  /** Whether components may still be created. */
+  get isOpen(): boolean {
+    return !this.closed.signal.aborted && this.parent?.isOpen !== false
+  }
+
   /** @throws NetworkError NETWORK_STOPPED */
   assertOpen(): void {
     if (this.closed.signal.aborted)

@@ -35,7 +35,21 @@ export function channelPolicyProblems({ name: channel, policies }: ChannelMember
  */
 export function channelRuleProblems(channel: ChannelMembers, config: RuleContext): Problem[] {
   const members = config.organizations.filter(({ name }) => channel.organizations.includes(name))
-  return [...policyRuleProblems(channel, members, config), ...aclProblems(channel, members, config)]
+  return [
+    ...policyRuleProblems(channel, members, config),
+    ...aclProblems(channel, members, config),
+    ...snapshotProblems(channel, members),
+  ]
+}
+
+function snapshotProblems({ name, snapshots }: ChannelMembers, members: Members): Problem[] {
+  const peers = members.flatMap((each) => each.peers)
+  return Object.keys(snapshots)
+    .filter((peer) => !peers.includes(peer))
+    .map((peer) => ({
+      path: ['channels', name, 'snapshots', peer],
+      message: `is not a peer of the channel${suggestion(peer, peers)}`,
+    }))
 }
 
 type Members = NetworkConfig['organizations']

@@ -90,6 +90,8 @@ export interface ChannelDefinition {
   readonly policies?: Readonly<Record<string, string>>
   /** Policy path by resource, such as `peer/Propose`. */
   readonly acls?: Readonly<Record<string, string>>
+  /** By peer name, the folder of a snapshot that the peer starts from if it has no ledger of the channel yet. */
+  readonly snapshots?: Readonly<Record<string, string>>
 }
 
 /** A chaincode: the location of its code and its definition on the channel. */
@@ -288,6 +290,8 @@ export interface ChannelMembers {
   readonly explicitBatch: BatchDefinition
   readonly policies: Readonly<Record<string, string>>
   readonly acls: Readonly<Record<string, string>>
+  /** Absolute paths by peer name. */
+  readonly snapshots: Readonly<Record<string, string>>
 }
 
 /** A chaincode, with defaults filled in. */

@@ -202,6 +202,11 @@ const CHANNEL: Schema = {
       description: 'Policies of the Application group by name.',
     },
     acls: { type: 'object', additionalProperties: { type: 'string', minLength: 1 }, description: 'Policy path by resource.' },
+    snapshots: {
+      type: 'object',
+      additionalProperties: { type: 'string', minLength: 1 },
+      description: 'By peer name, the folder of a snapshot that the peer starts from if it has no ledger of the channel yet.',
+    },
   },
 }
 

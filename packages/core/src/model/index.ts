@@ -182,7 +182,7 @@ export {
   RangeQueryInfo,
   Version,
 } from './messages/kv-rwset.ts'
-export { BlockchainInfo } from './messages/ledger.ts'
+export { BlockchainInfo, BootstrappingSnapshotInfo } from './messages/ledger.ts'
 export {
   ApproveChaincodeDefinitionForMyOrgArgs,
   ApproveChaincodeDefinitionForMyOrgResult,
@@ -304,6 +304,7 @@ export {
   TxReadWriteSetDataModel,
 } from './messages/rwset.ts'
 export { SmartBftOptions, SmartBftRotation } from './messages/smartbft.ts'
+export { QueryPendingSnapshotsResponse, SignedSnapshotRequest, SnapshotRequest } from './messages/snapshot.ts'
 export {
   ChaincodeActionPayload,
   ChaincodeEndorsedAction,

@@ -118,9 +118,9 @@ export class NetworkChannel {
     return this.peer().committed
   }
 
-  /** Returns a committed block with its validation codes, or undefined if `number` is at or above the height. */
+  /** Returns a committed block with its validation codes, or undefined if `number` is at or above the height. @throws PrunedError */
   block(number: number): Promise<Block | undefined> {
-    return this.peer().ledger.block(number)
+    return this.peer().ledger.blockUnlessPruned(number)
   }
 
   /**

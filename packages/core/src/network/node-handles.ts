@@ -5,6 +5,7 @@ import type { RunningOrderer } from '../compose/nodes/running-orderer.ts'
 import type { RunningPeer } from '../compose/nodes/running-peer.ts'
 import { suggestion } from '../config/nearest.ts'
 import type { OrderingStatus } from '../flow/order/ordering-host.ts'
+import type { SnapshotInfo } from '../flow/snapshot/format.ts'
 import type { Block } from '../model/block.ts'
 import { notRunning, unknownChannel } from '../node/errors.ts'
 import { OrdererServices } from '../node/orderer/orderer-services.ts'
@@ -14,6 +15,8 @@ import type { PeerChannel, PeerChannelStatus } from '../node/peer/peer-channel.t
 import { PeerServices } from '../node/peer/peer-services.ts'
 import type { MissingPrivateData } from '../node/peer/private-data/reconciler.ts'
 import type { ServiceStatus } from '../node/peer/service-plugins/service.ts'
+import type { ChannelSnapshots } from '../node/peer/snapshots/channel-snapshots.ts'
+import type { JoinBySnapshotOptions, LedgerSnapshot } from '../node/peer/snapshots/ledger-snapshot.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { NetworkComponents } from './open-network.ts'
 
@@ -102,9 +105,9 @@ export class Peer {
     return this.channelOf(channel).privateData.missing()
   }
 
-  /** Returns a committed block with its validation codes, or undefined if `number` is at or above the height. */
+  /** Returns a committed block with its validation codes, or undefined if `number` is at or above the height. @throws PrunedError */
   block(channel: string, number: number): Promise<Block | undefined> {
-    return this.channelOf(channel).ledger.block(number)
+    return this.channelOf(channel).ledger.blockUnlessPruned(number)
   }
 
   /**
@@ -118,6 +121,22 @@ export class Peer {
   /** Resolves when the peer has committed `height` blocks of a channel, the peer stops, or the signal aborts. */
   reach(channel: string, height: number, signal?: AbortSignal): Promise<void> {
     return this.channelOf(channel).committer.reach(height, signal)
+  }
+
+  /** Takes and lists snapshots of a channel's ledger, and prunes its blocks. The result is valid until the peer stops. */
+  snapshots(channel: string): ChannelSnapshots {
+    return this.channelOf(channel).snapshots
+  }
+
+  /**
+   * Joins the channel of a snapshot, now and at every later start, and resolves when its state is imported. The peer then fetches only
+   * the later blocks. For a channel of the configuration, see `channels.NAME.snapshots` and `Organization.addPeer`.
+   *
+   * @param snapshot one that a peer of this process took, or the folder of one from Heddle or Fabric
+   * @throws SnapshotError, in which case nothing was stored; NetworkError NETWORK_CHANNEL_KNOWN
+   */
+  joinBySnapshot(snapshot: LedgerSnapshot | string, options: JoinBySnapshotOptions = {}): Promise<SnapshotInfo> {
+    return this.peer.joinBySnapshot(snapshot, options)
   }
 
   /** Returns the folder of a channel's ledger; undefined for an in-memory network. */
@@ -155,6 +174,7 @@ export class Peer {
         localMembership: () => peer.localMembership?.(),
         now: () => deps.environment.clock.now(),
       }),
+      administration: () => peer.administration,
       onAnnounce: (endpoint) => peer.announce(endpoint),
     })
   }

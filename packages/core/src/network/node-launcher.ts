@@ -5,6 +5,8 @@ import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { type OrderingSetups } from '../compose/plugins/ordering-setups.ts'
 import type { NetworkConfig, OrganizationConfig } from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
+import { SnapshotError } from '../flow/snapshot/errors.ts'
+import { type JoinBySnapshotOptions, LedgerSnapshot } from '../node/peer/snapshots/ledger-snapshot.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { ChannelRegistry } from './channel-registry.ts'
 import type { NetworkChaincodes } from './deployment/network-chaincodes.ts'
@@ -25,6 +27,12 @@ export interface NodeLauncherDeps {
   readonly organizations: OrganizationRegistry
   readonly chaincodes: NetworkChaincodes
   readonly generation: Generation
+}
+
+/** Options for `Organization.addPeer`. `hash` and `progress` apply to the snapshot. */
+export interface AddPeerOptions extends JoinBySnapshotOptions {
+  /** A snapshot of one of the organization's channels, or its folder. The peer starts from it and fetches only the later blocks. */
+  readonly snapshot?: LedgerSnapshot | string | undefined
 }
 
 /** Creates and starts the nodes of this process, at the start of the network or later. */
@@ -72,11 +80,15 @@ export class NodeLauncher {
   }
 
   /** Starts the peers of an organization, each on the channels whose record names it. */
-  async startPeers(organization: Pick<OrganizationConfig, 'name' | 'peers'>): Promise<void> {
+  async startPeers(
+    organization: Pick<OrganizationConfig, 'name' | 'peers'>,
+    prepare?: (peer: RunningPeer) => void,
+  ): Promise<void> {
     const { config, nodes, channels, organizations, chaincodes, nodeDeps, clock } = this.deps
     const identities = organizations.get(organization.name)
     const peers = this.inThisProcess(organization.peers).map((name) => {
       const peer = new RunningPeer(nodeDeps, name, organization.name, identities.member(name, { role: 'peer' }))
+      prepare?.(peer)
       nodes.peers.set(name, peer)
       return peer
     })
@@ -89,10 +101,16 @@ export class NodeLauncher {
   }
 
   /** Starts a new peer on all channels of its organization. @throws ConfigError CONFIG_CONTRADICTION, NetworkError */
-  async addPeer(organization: string, name: string): Promise<void> {
+  async addPeer(organization: string, name: string, options: AddPeerOptions = {}): Promise<void> {
     const { nodes, channels, organizations, generation } = this.deps
     const identities = organizations.get(organization)
     const started = generation.current
+    const own = channels.members.filter((channel) => channel.organizations.includes(organization)).map((channel) => channel.name)
+    const snapshot = options.snapshot === undefined ? undefined : await LedgerSnapshot.open(options.snapshot)
+    if (snapshot !== undefined && !own.includes(snapshot.info.channel)) {
+      const message = `the snapshot ${snapshot.source.place} belongs to channel ${snapshot.info.channel}, which ${organization} is not on`
+      throw new SnapshotError('SNAPSHOT_FOREIGN', message, { ...snapshot.info })
+    }
     if (nodes.peers.has(name) || nodes.orderers.has(name))
       throw new ConfigError('CONFIG_CONTRADICTION', `there is a node '${name}' already`, {
         name,
@@ -101,9 +119,19 @@ export class NodeLauncher {
       })
     // This rejects an invalid name, or another member's, before anything has changed.
     identities.member(name, { role: 'peer' })
-    for (const channel of channels.members)
-      if (channel.organizations.includes(organization)) channels.addMember(channel.name, organization, [name])
-    await this.startPeers({ name: organization, peers: [name] })
+    for (const channel of own) channels.addMember(channel, organization, [name])
+    try {
+      await this.startPeers(
+        { name: organization, peers: [name] },
+        (peer) => snapshot && peer.snapshotJoins.offer(snapshot, options),
+      )
+    } catch (error) {
+      if (!(error instanceof SnapshotError)) throw error
+      // The name stays free for another attempt.
+      nodes.peers.delete(name)
+      for (const channel of own) channels.records.get(channel)!.peers.delete(name)
+      throw error
+    }
     await organizations.store.save()
     generation.assertStill(started)
   }

@@ -122,7 +122,8 @@ async function prepare({ config, setups, only, organizations, channels, environm
     await setups.saveOptions().catch((err: unknown) => environment.logger.warn({ err }, 'failed to record the ordering options'))
   if (only !== undefined || config.folder === undefined || config.nodes.length === 0) return
   const { writePrepared } = await import('../pki/prepared-folder.ts')
-  await writePrepared(config.folder, config, byName.values(), channels.records.values(), environment, () => store.save())
+  const founded = [...channels.records.values()].flatMap(({ name, genesis }) => (genesis === undefined ? [] : { name, genesis }))
+  await writePrepared(config.folder, config, byName.values(), founded, environment, () => store.save())
 }
 
 /** Starts the orderers, then the peers, and deploys the configured chaincodes. */

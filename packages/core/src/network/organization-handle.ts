@@ -4,6 +4,7 @@ import { suggestion } from '../config/nearest.ts'
 import type { CertificateAuthority } from '../pki/ca/certificate-authority.ts'
 import type { Member, MemberOptions, OrganizationIdentities } from '../pki/identities.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import type { AddPeerOptions } from './node-launcher.ts'
 import type { NetworkComponents } from './open-network.ts'
 
 export type OrganizationDeps = Pick<NetworkComponents, 'nodes' | 'organizations' | 'gateways' | 'launcher'>
@@ -77,13 +78,13 @@ export class Organization {
 
   /**
    * Starts a new peer and joins it to the organization's channels, where it fetches all blocks from the genesis block
-   * on. The peer lasts until the network stops; add it to the configuration to keep it after a restart.
+   * or from a snapshot on. The peer lasts until the network stops; add it to the configuration to keep it after a restart.
    *
    * @throws ConfigError CONFIG_CONTRADICTION if a node has this name; NetworkError NETWORK_BAD_ARGUMENT if another
-   * identity has it
+   * identity has it; SnapshotError
    */
-  async addPeer(name: string): Promise<void> {
-    await this.deps.launcher.addPeer(this.name, name)
+  async addPeer(name: string, options: AddPeerOptions = {}): Promise<void> {
+    await this.deps.launcher.addPeer(this.name, name, options)
   }
 
   /** Returns a gateway for the identity of this name. @throws NetworkError NETWORK_UNKNOWN_NAME */

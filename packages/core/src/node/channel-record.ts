@@ -3,7 +3,8 @@ import type { Block } from '../model/block.ts'
 /** A channel that is known in this process, and the nodes on it. */
 export interface ChannelRecord {
   readonly name: string
-  readonly genesis: Block
+  /** Undefined while only peers that joined by a snapshot know the channel. */
+  genesis: Block | undefined
   /** Node names. */
   readonly peers: Set<string>
   readonly orderers: Set<string>

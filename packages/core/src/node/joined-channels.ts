@@ -7,6 +7,7 @@ const FOLDER = 'joined'
 const GENESIS_SUFFIX = '.block'
 // The suffix is short enough for the longest channel name to fit in a file name.
 const ONBOARDING_SUFFIX = '.join'
+const SNAPSHOT_SUFFIX = '.snap'
 const LEFT_SUFFIX = '.left'
 
 /**
@@ -58,21 +59,43 @@ export class JoinedChannels {
   }
 
   /** Returns the channels that the node has left, or was leaving when it stopped. */
-  async left(): Promise<readonly string[]> {
-    const names = await this.disk.list(FOLDER)
-    return names.filter((name) => name.endsWith(LEFT_SUFFIX)).map((name) => name.slice(0, -LEFT_SUFFIX.length))
+  left(): Promise<readonly string[]> {
+    return this.marked(LEFT_SUFFIX)
   }
 
   /** Durably records that the node leaves a channel, whether it was joined at run time or configured. */
-  async markLeft(channel: string): Promise<void> {
-    const file = await this.disk.open(`${FOLDER}/${channel}${LEFT_SUFFIX}`, { create: true })
-    await file.close()
-    await this.disk.syncFolder(FOLDER)
-    await this.disk.syncFolder('')
+  markLeft(channel: string): Promise<void> {
+    return this.mark(channel + LEFT_SUFFIX)
   }
 
   unmarkLeft(channel: string): Promise<void> {
     return this.remove(`${FOLDER}/${channel}${LEFT_SUFFIX}`)
+  }
+
+  /** Returns the channels that a peer joined, or began to join, by a snapshot. */
+  bySnapshot(): Promise<readonly string[]> {
+    return this.marked(SNAPSHOT_SUFFIX)
+  }
+
+  markBySnapshot(channel: string): Promise<void> {
+    return this.mark(channel + SNAPSHOT_SUFFIX)
+  }
+
+  unmarkBySnapshot(channel: string): Promise<void> {
+    return this.remove(`${FOLDER}/${channel}${SNAPSHOT_SUFFIX}`)
+  }
+
+  private async marked(suffix: string): Promise<readonly string[]> {
+    const names = await this.disk.list(FOLDER)
+    return names.filter((name) => name.endsWith(suffix)).map((name) => name.slice(0, -suffix.length))
+  }
+
+  /** Creates an empty file durably. */
+  private async mark(name: string): Promise<void> {
+    const file = await this.disk.open(`${FOLDER}/${name}`, { create: true })
+    await file.close()
+    await this.disk.syncFolder(FOLDER)
+    await this.disk.syncFolder('')
   }
 
   /** Removes a file durably. */

@@ -1,4 +1,5 @@
 import type { Block } from '../model/block.ts'
+import { errorFamily } from '../model/errors.ts'
 import type { Awaitable } from './lifecycle.ts'
 
 /** The position in the chain of the first transaction with a given ID. */
@@ -9,15 +10,43 @@ export interface TransactionLocation {
   readonly code: number
 }
 
+/** Where the chain of a peer starts after it joined by a snapshot or pruned its blocks. */
+export interface ChainStart {
+  /** The number of the first block that is, or will be, stored. */
+  readonly first: number
+  /** The header hash of the block before it. */
+  readonly previousHash: Uint8Array
+  /** An earlier block that `get` must continue to return, because it holds the channel's config. */
+  readonly configBlock?: Block | undefined
+}
+
+/** A request for a part of the chain that a peer does not store. */
+export class PrunedError extends errorFamily('PrunedError', {
+  LEDGER_BLOCK_PRUNED: {
+    duty: 'fix-input',
+    meaning:
+      'The peer joined by a snapshot or pruned its blocks, and its chain starts at block `data.first`. Start there, or ask a node that has the earlier blocks.',
+  },
+}) {
+  /** @param what the subject of the message, such as `block 7` */
+  static of(what: string, first: number): PrunedError {
+    const message = `${what} is not on this peer: its chain starts at block ${first}, after a snapshot`
+    return new PrunedError('LEDGER_BLOCK_PRUNED', message, { first })
+  }
+}
+
 /**
- * The append-only, indexed chain of blocks of one channel. Blocks are numbered from 0 without gaps.
+ * The append-only, indexed chain of blocks of one channel. Blocks are numbered from `first` without gaps. A peer can take snapshots,
+ * join by one and prune its blocks only if its store has the optional members.
  *
  * When a store is reopened, it discards an incomplete last write and reports any other damage as LEDGER_BLOCK_CORRUPT.
  */
 export interface BlockStore {
-  /** The number of durable blocks. A block becomes visible, here and in every lookup, only once it is durable. */
+  /** The number of the first stored block, as set by `startAt`. Default: 0. */
+  readonly first?: number
+  /** The number after that of the last durable block. A block becomes visible, here and in every lookup, only once it is durable. */
   readonly height: number
-  /** The hash of the last block's header, or undefined if the store is empty. */
+  /** The hash of the last block's header, or undefined before block 0. */
   readonly lastHash: Uint8Array | undefined
   /**
    * Appends the next block and resolves when it is durable. The caller may append again without waiting; the promises
@@ -37,7 +66,18 @@ export interface BlockStore {
   transaction(txId: string): Promise<TransactionLocation | undefined>
   /** Returns those of the IDs that are already in the chain. It should be fast in the usual case, where none is. */
   knownTransactions(txIds: readonly string[]): Awaitable<ReadonlySet<string>>
-  /** Yields the stored blocks in order, from `from` to `to` inclusive. It stops at the current height and does not wait for new blocks. */
+  /** Yields the stored blocks in order, from `from` to `to` inclusive. It stops at the current height and does not wait for new blocks. @throws PrunedError */
   read(from: number, to?: number): AsyncIterable<Block>
+  /** Yields every known transaction ID once, in batches, in byte order. No append is in flight meanwhile. */
+  transactionIds?(): AsyncIterable<readonly string[]>
+  /**
+   * Durably moves the start of the chain forward. An empty store continues at `start.first`; any other has that block and discards
+   * the earlier ones. No append is in flight meanwhile. The peer repeats the call whenever it opens the store, which completes an
+   * interrupted one.
+   *
+   * @param txIds yields the IDs of the transactions before the start, which `knownTransactions` must report. The store calls it only
+   * if it lacks them. `transaction` need not find them.
+   */
+  startAt?(start: ChainStart, txIds: () => AsyncIterable<readonly string[]>): Promise<void>
   close(): Promise<void>
 }

@@ -27,6 +27,7 @@ export interface Disk {
   exists(path: string): Promise<boolean>
   /** Returns the sorted names (not paths) of a folder's entries, or an empty list if the folder does not exist. */
   list(folder: string): Promise<string[]>
+  /** Renames a file, replacing any file of the new name, or a folder whose new name is not in use. */
   rename(from: string, to: string): Promise<void>
   /** Removes a file, or a folder and its contents. It succeeds if the path does not exist. */
   remove(path: string): Promise<void>

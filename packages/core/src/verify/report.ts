@@ -35,6 +35,8 @@ export interface VerifyReport {
   /** True if there are no differences. */
   readonly verified: boolean
   readonly channel: string
+  /** The number of the first block that was verified: 0, or the one after a snapshot. */
+  readonly firstBlock: number
   /** The numbers of blocks and transactions that were validated and committed. */
   readonly blocks: number
   readonly transactions: number

@@ -1,26 +1,46 @@
-import { openLedgerFolder, stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
+import { baseSnapshotIn, openLedgerFolder, stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
 import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
 import { ThreadedSignaturePool } from '../adapters/signature-pool/threaded-signature-pool.ts'
 import type { VerifyReport } from './report.ts'
 import { openStateCopy } from './stored-state.ts'
-import { type VerifyOptions, verifyLedger } from './verify-ledger.ts'
+import { type LedgerVerifier, replayLedger, type VerifyOptions } from './verify-ledger.ts'
+
+/** Options for `verifyFolder`. */
+export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'> {
+  /**
+   * The folder of a snapshot to start from. The snapshot is trusted, and only the later blocks are needed and verified. Default: the
+   * snapshot that the peer's chain starts after, if any.
+   */
+  readonly snapshot?: string | undefined
+}
 
 /**
  * Verifies the ledger in a folder of serialized blocks (`0000.block`, ...) or in a peer's data folder. It reads the
  * files and verifies all certificates and signatures itself, without using a running node's caches. If the folder contains
  * the peer's LevelDB state, a temporary copy of it is compared with the replayed state.
  *
- * @throws VerifyError if there is no ledger or more than one
+ * @throws VerifyError if there is no ledger or more than one; SnapshotError
  * @throws ValidationHalted if a block cannot be validated
  */
-export async function verifyFolder(folder: string, options: Pick<VerifyOptions, 'progress'> = {}): Promise<VerifyReport> {
+export async function verifyFolder(folder: string, options: VerifyFolderOptions = {}): Promise<VerifyReport> {
+  // The state is copied before the blocks are read, so that it is not ahead of them on a running peer.
+  const stateFolder = await stateFolderIn(folder)
+  await using state = stateFolder === undefined ? undefined : await openStateCopy(stateFolder)
+  return await (await replayFolder(folder, { ...options, state })).report()
+}
+
+/** Verifies the ledger in a folder, and returns the verifier with the ledger that it has recomputed. */
+export async function replayFolder(
+  folder: string,
+  options: VerifyFolderOptions & Pick<VerifyOptions, 'state' | 'until'>,
+): Promise<LedgerVerifier> {
+  const path = options.snapshot ?? (await baseSnapshotIn(folder))
+  const base =
+    path === undefined ? undefined : await (await import('../adapters/disk/snapshot-folder.ts')).openSnapshotFolder(path)
+  const blocks = await openLedgerFolder(folder, base === undefined ? 0 : base.info.block + 1)
   const signatures = new ThreadedSignaturePool()
   try {
-    // The state is copied before the blocks are read, so that it is not ahead of them on a running peer.
-    const stateFolder = await stateFolderIn(folder)
-    await using state = stateFolder === undefined ? undefined : await openStateCopy(stateFolder)
-    const blocks = await openLedgerFolder(folder)
-    return await verifyLedger(blocks, { ...options, state, provider: new X509IdentityProvider(signatures) })
+    return await replayLedger(blocks, { ...options, base, provider: new X509IdentityProvider(signatures) })
   } finally {
     await signatures.close()
   }

@@ -8,6 +8,8 @@ import { ChannelError } from '../channel/errors.ts'
 import { commitHash, commitHashMetadata, commitHashOf } from '../flow/commit/commit-hash.ts'
 import { contentHash } from '../flow/commit/content-hash.ts'
 import { StateWriter } from '../flow/commit/state-writer.ts'
+import type { SnapshotReader } from '../flow/snapshot/snapshot-reader.ts'
+import type { SnapshotContent } from '../flow/snapshot/snapshot-writer.ts'
 import { BlockValidator, type PreparedBlock } from '../flow/validate/block-validator.ts'
 import { replay } from '../flow/validate/replay.ts'
 import type { Block } from '../model/block.ts'
@@ -15,6 +17,7 @@ import { HeddleError } from '../model/errors.ts'
 import { BlockMetadataIndex, Metadata } from '../model/messages/common.ts'
 import { decoded } from '../model/protobuf/errors.ts'
 import { ledgerTransactionId } from '../model/transaction-id.ts'
+import { compareUtf8 } from '../model/utf8.ts'
 import { TxValidationCode, validationCodeName } from '../model/validation-code.ts'
 import type { IdentityProvider } from '../ports/identity.ts'
 import { chainDifferences, dataDifference, lastConfigAfter, metadataDifferences, readStored } from './block-checks.ts'
@@ -27,6 +30,10 @@ export interface VerifyOptions {
   readonly provider: IdentityProvider
   /** The peer's state database. It may lag behind the blocks, and is compared with the replayed state at its save point. */
   readonly state?: StoredState | undefined
+  /** A trusted snapshot that stands in for the blocks up to its own. */
+  readonly base?: SnapshotReader | undefined
+  /** The number of the last block to verify. Default: all. */
+  readonly until?: number | undefined
   /** Called after each block. */
   readonly progress?: (done: { readonly blocks: number; readonly transactions: number }) => void
 }
@@ -47,30 +54,38 @@ const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
  *
  * The genesis block is trusted. The caller should compare `blockHash` or the configuration with a known value.
  *
- * @param blocks the stored blocks in order, starting at 0
+ * @param blocks the stored blocks in order, starting at 0 or after `options.base`
  * @throws ValidationHalted if a block cannot be validated, for example because a chaincode has a custom validation
  * plugin
  * @throws ChannelError CHANNEL_CAPABILITY_TOO_OLD, CHANNEL_UNKNOWN_CAPABILITY, CHANNEL_UNKNOWN_GROUP if the channel
  * uses unsupported features, as the system channel of older orderers does
  */
 export async function verifyLedger(blocks: AsyncIterable<StoredBlock>, options: VerifyOptions): Promise<VerifyReport> {
+  return (await replayLedger(blocks, options)).report()
+}
+
+/** Does the work of `verifyLedger`, and returns the verifier with the ledger that it has recomputed. */
+export async function replayLedger(blocks: AsyncIterable<StoredBlock>, options: VerifyOptions): Promise<LedgerVerifier> {
   const verifier = new LedgerVerifier(options)
   await verifier.open()
   for await (const stored of blocks) {
-    if (!(await verifier.add(stored))) break
+    if (verifier.height > (options.until ?? Number.POSITIVE_INFINITY) || !(await verifier.add(stored))) break
   }
-  return verifier.report()
+  return verifier
 }
 
 /** Recomputes the chain block by block. */
-class LedgerVerifier {
+export class LedgerVerifier {
   private readonly options: VerifyOptions
   private readonly state = new MemoryStateDB()
   private readonly stateCommit = new StateWriter(this.state)
   private readonly txIds = new Set<string>()
   private validator: BlockValidator | undefined
   private config: ChannelConfig | undefined
-  private height = 0
+  /** The number of the next block. */
+  height = 0
+  private firstBlock = 0
+  private previousHash: Uint8Array = NONE
   private lastHash: Uint8Array = NONE
   private lastConfig = 0
   private hash: Uint8Array = NONE
@@ -95,11 +110,27 @@ class LedgerVerifier {
 
   async open(): Promise<void> {
     await this.state.open()
+    if (this.options.base !== undefined) await this.startAfter(this.options.base)
     await this.stateCommit.open()
     try {
       this.stateBlock = (await this.options.state?.savePoint())?.blockNumber
     } catch (error) {
       this.unreadableState = corruption(error)
+    }
+    if (this.stateBlock === this.height - 1) await this.compareState(this.options.state!)
+  }
+
+  /** Returns the recomputed ledger for a snapshot. At least one block must be verified. */
+  content(): SnapshotContent {
+    const txIds = [...this.txIds].sort(compareUtf8)
+    return {
+      channel: this.config!.channel,
+      block: this.height - 1,
+      blockHash: hexOf(this.lastHash),
+      previousBlockHash: hexOf(this.previousHash),
+      commitHash: hexOf(this.hash),
+      entries: this.state.entries(),
+      transactionIds: () => [txIds],
     }
   }
 
@@ -140,7 +171,7 @@ class LedgerVerifier {
     }
     this.remember(block)
     if (block.number === this.stateBlock) await this.compareState(this.options.state!)
-    this.options.progress?.({ blocks: this.height, transactions: this.transactions })
+    this.options.progress?.({ blocks: this.height - this.firstBlock, transactions: this.transactions })
     return true
   }
 
@@ -156,7 +187,8 @@ class LedgerVerifier {
     return {
       verified: this.first === null,
       channel: this.config?.channel ?? '',
-      blocks: this.height,
+      firstBlock: this.firstBlock,
+      blocks: this.height - this.firstBlock,
       transactions: this.transactions,
       valid: this.valid,
       flagsEqual: this.flagsEqual && this.complete,
@@ -169,6 +201,22 @@ class LedgerVerifier {
       commitHash: hexOf(this.hash),
       contentHash: await contentHash(this.state),
     }
+  }
+
+  private async startAfter(base: SnapshotReader): Promise<void> {
+    const { provider } = this.options
+    const { block, blockHash, previousBlockHash, commitHash: lastCommitHash } = base.info
+    const { config, configBlock } = await base.check(provider)
+    const { restoreState } = await import('../flow/snapshot/restore-state.ts')
+    await restoreState(base, this.state)
+    for await (const txIds of base.transactionIds()) for (const txId of txIds) this.txIds.add(txId)
+    this.validator = new BlockValidator(config.channel, provider)
+    this.config = config
+    this.lastConfig = configBlock
+    this.height = this.firstBlock = block + 1
+    this.lastHash = Buffer.from(blockHash, 'hex')
+    this.previousHash = Buffer.from(previousBlockHash, 'hex')
+    this.hash = Buffer.from(lastCommitHash, 'hex')
   }
 
   private genesisConfig(block: Block): ChannelConfig | undefined {
@@ -290,6 +338,7 @@ class LedgerVerifier {
       if (txId !== undefined) this.txIds.add(txId)
     }
     this.transactions += block.data.length
+    this.previousHash = this.lastHash
     this.lastHash = block.hash()
     this.height++
   }

@@ -169,6 +169,7 @@ function deliverStatus(error: HeddleError): number {
     case 'ORDER_IDENTITY_EXPIRED':
       return FabricStatus.FORBIDDEN
     case 'ORDER_BLOCK_NOT_FOUND':
+    case 'LEDGER_BLOCK_PRUNED':
     case 'NODE_UNKNOWN_CHANNEL':
       return FabricStatus.NOT_FOUND
     default:

@@ -113,6 +113,7 @@ export function submitStatus(error: unknown, channel: string, addressOf: Address
 /** Fabric: commitstatus.go and chaincodeevents.go. Both check the channel's ACL first, which also fails for an unknown channel. */
 export function readStatus(error: unknown): unknown {
   if (!(error instanceof HeddleError) || (error instanceof GatewayError && !isUnknownChannel(error))) return otherStatus(error)
+  if (error.code === 'LEDGER_BLOCK_PRUNED') return new GrpcStatus(Status.NOT_FOUND, error.message)
   if (error.code === 'COMMIT_STATUS_TIMEOUT') return new GrpcStatus(Status.DEADLINE_EXCEEDED, error.message)
   if (error.duty === 'fix-input')
     return new GrpcStatus(

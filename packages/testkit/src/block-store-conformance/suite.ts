@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Block } from '@heddle/core/model'
+import type { BlockStore, ChainStart } from '@heddle/core/plugin'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { longChain, sampleChain } from './chain.ts'
 import { type BlockStoreSubject, modelRules } from './model.ts'
@@ -27,6 +28,32 @@ async function collect(blocks: AsyncIterable<Block>): Promise<number[]> {
   const numbers: number[] = []
   for await (const block of blocks) assert.ok(numbers.push(block.number) < 1000, 'read does not end')
   return numbers
+}
+
+async function* earlierIds(): AsyncIterable<string[]> {
+  yield ['tx-0-0', 'tx-4-1']
+}
+
+/** Checks a store of 8 blocks whose chain starts at block 5, and again after a restart if the store is durable. */
+async function assertStartsAt(subject: BlockStoreSubject, start: ChainStart, blocks: readonly Block[]): Promise<void> {
+  const check = async (store: BlockStore): Promise<void> => {
+    assert.deepEqual([store.first, store.height], [5, 8])
+    assert.equal(await store.get(4), undefined)
+    assert.equal(await store.byHash(blocks[4]!.hash()), undefined)
+    if (start.configBlock !== undefined) sameBlock(await store.get(2), start.configBlock)
+    assert.deepEqual(await collect(store.read(5)), [5, 6, 7])
+    await assert.rejects(collect(store.read(4)), hasCode('LEDGER_BLOCK_PRUNED'))
+    assert.deepEqual([...(await store.knownTransactions(['tx-0-0', 'tx-9-0', 'tx-7-0']))].sort(), ['tx-0-0', 'tx-7-0'])
+    const ids: string[] = []
+    for await (const batch of store.transactionIds!()) ids.push(...batch)
+    assert.deepEqual(ids, [...new Set(ids)].sort())
+    assert.ok(ids.includes('tx-4-1') && ids.includes('tx-7-1'), 'transactionIds misses an ID')
+  }
+  await check(subject.store)
+  const reopened = await subject.reopen?.()
+  if (reopened === undefined) return
+  await reopened.startAt!(start, earlierIds)
+  await check(reopened)
 }
 
 const tests: Rules<BlockStoreSubject> = {
@@ -155,6 +182,26 @@ const tests: Rules<BlockStoreSubject> = {
     await store.appendAll(blocks.slice(30))
     assert.equal(store.height, 40)
   }),
+
+  'if it has startAt, continues an empty chain after a snapshot and knows the earlier IDs': async (subject) => {
+    if (subject.store.startAt === undefined) return
+    const blocks = longChain(8)
+    const start = { first: 5, previousHash: blocks[4]!.hash() }
+    await subject.store.startAt(start, earlierIds)
+    assert.equal(subject.store.height, 5)
+    await assert.rejects(async () => subject.store.append(blocks[0]!), hasCode('LEDGER_OUT_OF_ORDER'))
+    await subject.store.appendAll(blocks.slice(5))
+    await assertStartsAt(subject, start, blocks)
+  },
+
+  'if it has startAt, prunes earlier blocks and keeps their IDs and the config block': async (subject) => {
+    if (subject.store.startAt === undefined) return
+    const blocks = longChain(8)
+    await subject.store.appendAll(blocks)
+    const start = { first: 5, previousHash: blocks[4]!.hash(), configBlock: blocks[2]! }
+    await subject.store.startAt(start, earlierIds)
+    await assertStartsAt(subject, start, blocks)
+  },
 
   'rejects calls after close, and close is idempotent': async ({ store }) => {
     const [block] = longChain(1)

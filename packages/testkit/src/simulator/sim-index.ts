@@ -3,6 +3,10 @@ import type { BlockIndex, IndexEntry } from '@heddle/core/testing'
 import type { Rng } from './rng.ts'
 import type { Owner } from './scheduler.ts'
 
+function unsupported(): never {
+  throw new Error('the simulated block index does not support snapshots')
+}
+
 /**
  * The block index of one node, which outlives its crashes. Like the database index, it is written in order, after the
  * block files and without a sync, so a crash leaves an arbitrary prefix.
@@ -35,6 +39,10 @@ export class SimIndex {
       numberOf: (hash) => entries.find((entry) => Buffer.compare(entry.hash, hash) === 0)?.number,
       transaction: (txId) => transactions.get(txId),
       known: (txIds) => new Set(txIds.filter((txId) => transactions.has(txId))),
+      // Simulated nodes take no snapshots.
+      prunedBelow: 0,
+      ids: unsupported,
+      addPruned: unsupported,
       close: async () => {},
     }
   }

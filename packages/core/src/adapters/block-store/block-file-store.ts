@@ -5,20 +5,29 @@ import { BlockMetadataIndex, Metadata } from '../../model/messages/common.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import { ledgerTransactionId } from '../../model/transaction-id.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
-import type { BlockStore, TransactionLocation } from '../../ports/block-store.ts'
+import { type BlockStore, type ChainStart, PrunedError, type TransactionLocation } from '../../ports/block-store.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { DiskError, diskError } from '../../ports/disk-errors.ts'
 import type { Logger } from '../../ports/logger.ts'
 import type { Random } from '../../ports/random.ts'
-import { displayPath } from '../../storage/segment-file.ts'
+import { displayPath, SEGMENT_HEADER_BYTES } from '../../storage/segment-file.ts'
 import type { LevelFailure } from '../level/level-store.ts'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
+import { readStart, type StoredStart, writeStart } from './chain-start.ts'
 import { BlockStoreError } from './errors.ts'
 import { encodeFrameHeader, FRAME_HEADER_BYTES } from './frame.ts'
 import type { LevelBlockIndex } from './level-index.ts'
 import { MemoryBlockIndex } from './memory-index.ts'
 import { recover } from './recover.ts'
-import { type BlockLocation, createSegment, openSegment, readBlock, type Segment, segmentPath } from './segment.ts'
+import {
+  type BlockLocation,
+  createSegment,
+  openSegment,
+  readBlock,
+  type Segment,
+  segmentIndexes,
+  segmentPath,
+} from './segment.ts'
 
 /** The options of the built-in plugin `files`. */
 export interface BlockFilesOptions {
@@ -67,6 +76,7 @@ export class BlockFileStore implements BlockStore {
   #segment: Segment | undefined
   /** Set while a new file is being created. Appends wait for it in call order. */
   #rolling: Promise<void> | undefined
+  #start: StoredStart
   #height: number
   #lastHash: Uint8Array | undefined
   #next: number
@@ -79,12 +89,14 @@ export class BlockFileStore implements BlockStore {
     options: Required<BlockFilesOptions>,
     index: BlockIndex,
     cache: LRUCache<number, Block>,
+    start: StoredStart,
     at: { height: number; lastHash: Uint8Array | undefined; last: Segment | undefined },
   ) {
     this.#deps = deps
     this.#options = options
     this.#index = index
     this.#cache = cache
+    this.#start = start
     this.#segment = at.last
     this.#height = at.height
     this.#lastHash = at.lastHash
@@ -101,14 +113,19 @@ export class BlockFileStore implements BlockStore {
     try {
       // LRUCache requires a positive size. No block fits in one byte, so 0 still disables the cache.
       const cache = new LRUCache<number, Block>({ maxSize: Math.max(1, options.cacheBytes) })
-      const at = await recover(disk, folder, index, logger, (block, location) =>
+      const start = await readStart(disk, folder)
+      const at = await recover(disk, folder, start, index, logger, (block, location) =>
         index.add(entryOf(block, location, options.transactions)),
       )
-      return new BlockFileStore(deps, options, index, cache, at)
+      return new BlockFileStore(deps, options, index, cache, start, at)
     } catch (error) {
       await index.close()
       throw error
     }
+  }
+
+  get first(): number {
+    return this.#start.first
   }
 
   get height(): number {
@@ -162,6 +179,7 @@ export class BlockFileStore implements BlockStore {
   async get(number: number): Promise<Block | undefined> {
     if (this.#closed) throw closed()
     if (!Number.isSafeInteger(number) || number < 0 || number >= this.#height) return undefined
+    if (number < this.first) return number === this.#start.configBlock?.number ? this.#start.configBlock : undefined
     const known = this.#cache.get(number) ?? this.#reading.get(number)
     if (known !== undefined) return known
     const reading = this.#load(number).finally(() => this.#reading.delete(number))
@@ -205,9 +223,50 @@ export class BlockFileStore implements BlockStore {
   async *read(from: number, to = Number.POSITIVE_INFINITY): AsyncIterable<Block> {
     const end = Math.min(to, this.#height - 1)
     for (let number = from; number <= end; number++) {
+      if (number < this.first) throw PrunedError.of(`block ${number}`, this.first)
       const block = await this.get(number)
       if (block === undefined) return
       yield block
+    }
+  }
+
+  transactionIds(): AsyncIterable<readonly string[]> {
+    return this.#index.ids()
+  }
+
+  /** Only whole files are deleted, so the file that holds the first block may also hold some earlier ones. */
+  async startAt(start: ChainStart, txIds: () => AsyncIterable<readonly string[]>): Promise<void> {
+    this.#check()
+    const { disk, folder } = this.#deps
+    const { first } = start
+    const isEmpty = this.#height === this.first
+    const hasIds = !isEmpty && this.#index.prunedBelow >= this.first
+    if (first !== this.first) {
+      // An empty store has a file if it crashed before its first block was written. That file names another first block.
+      const next = {
+        segment: this.#segment === undefined ? this.#start.segment : this.#segment.index + 1,
+        offset: SEGMENT_HEADER_BYTES,
+      }
+      const location = isEmpty ? next : this.#index.block(first)
+      if (first < this.first || location === undefined) {
+        const message = `cannot start the chain at block ${first}: it has blocks ${this.first} to ${this.#height - 1}`
+        throw new BlockStoreError('LEDGER_OUT_OF_ORDER', message, { block: first })
+      }
+      const stored = { ...start, segment: location.segment, offset: location.offset }
+      await writeStart(disk, folder, stored)
+      this.#start = stored
+      if (isEmpty) {
+        await this.#segment?.file.close()
+        this.#segment = undefined
+        this.#height = this.#next = first
+        this.#lastHash = this.#tailHash = start.previousHash
+      }
+    }
+    if (this.#index.prunedBelow < first) await this.#index.addPruned(first, hasIds ? [] : txIds())
+    for (const index of await segmentIndexes(disk, folder)) {
+      if (index >= this.#start.segment) break
+      this.#openSegments.delete(index)
+      await disk.remove(segmentPath(folder, index))
     }
   }
 
@@ -267,7 +326,7 @@ export class BlockFileStore implements BlockStore {
     await full?.file.truncate(full.file.size)
     await full?.file.datasync()
     const { disk, folder, random } = this.#deps
-    this.#segment = await createSegment(disk, folder, full === undefined ? 0 : full.index + 1, first, random)
+    this.#segment = await createSegment(disk, folder, full === undefined ? this.#start.segment : full.index + 1, first, random)
     if (full !== undefined) this.#openSegments.set(full.index, Promise.resolve(full))
   }
 

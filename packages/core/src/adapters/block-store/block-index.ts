@@ -19,6 +19,12 @@ export interface BlockIndex {
   numberOf(hash: Uint8Array): number | undefined
   transaction(txId: string): TransactionLocation | undefined
   known(txIds: readonly string[]): ReadonlySet<string>
+  /** Yields all IDs in byte order. Entries must not be added meanwhile. */
+  ids(): AsyncIterable<readonly string[]>
+  /** The last value passed to `addPruned` that took effect; 0 in a new index. */
+  readonly prunedBelow: number
+  /** Adds the IDs, without locations, of the blocks below `first`. Entries must not be added meanwhile. */
+  addPruned(first: number, txIds: AsyncIterable<readonly string[]> | readonly []): Promise<void>
   close(): Promise<void>
 }
 

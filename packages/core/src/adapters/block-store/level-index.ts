@@ -3,7 +3,7 @@ import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '.
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import { hashKey, MemoryBlockIndex } from './memory-index.ts'
 import type { BlockLocation } from './segment.ts'
-import { loadFilter, readIds, storeFilter } from './stored-filter.ts'
+import { loadFilter, storedIds, storeFilter } from './stored-filter.ts'
 import { TransactionFilter } from './transaction-filter.ts'
 
 const FORMAT = '1'
@@ -16,7 +16,8 @@ const MAX_PENDING_BLOCKS = 64
  *   c             number of blocks
  *   n NUMBER      "segment offset length"
  *   h HASH        number
- *   t TXID        "block transaction code" of the first occurrence
+ *   t TXID        "block transaction code" of the first occurrence; empty if its block is not stored
+ *   s             the number of the block below which IDs were added without their blocks
  *
  * Writes are batched in the background and not synced; entries lost in a crash are reindexed from the block files.
  * Unwritten entries are served from a small in-memory index.
@@ -38,6 +39,7 @@ export class LevelBlockIndex implements BlockIndex {
   /** Set while the filter lacks IDs from earlier runs and therefore cannot be used. */
   #rebuilding: Promise<void> | undefined
   #closing = false
+  #flushing = false
 
   private constructor(level: LevelStore, height: number) {
     this.#level = level
@@ -78,7 +80,7 @@ export class LevelBlockIndex implements BlockIndex {
   }
 
   get #shouldFlush(): boolean {
-    if (this.#closing) return this.#pending.length > 0
+    if (this.#flushing) return this.#pending.length > 0
     return this.#pending.length >= BLOCKS_PER_BATCH || this.#pendingTransactions >= RECORDS_PER_BATCH
   }
 
@@ -100,6 +102,7 @@ export class LevelBlockIndex implements BlockIndex {
     // The first occurrence wins, and stored entries precede recent ones.
     const found = this.#level.getText(`t${txId}`)?.split(' ')
     if (found === undefined) return this.#recent.transaction(txId)
+    if (found.length === 1) return undefined
     return { blockNumber: Number(found[0]), txNumber: Number(found[1]), code: Number(found[2]) }
   }
 
@@ -114,10 +117,34 @@ export class LevelBlockIndex implements BlockIndex {
     return found ?? NONE_KNOWN
   }
 
+  async *ids(): AsyncIterable<readonly string[]> {
+    await this.#flush()
+    yield* storedIds(this.#level)
+  }
+
+  get prunedBelow(): number {
+    return Number(this.#level.getText('s') ?? 0)
+  }
+
+  async addPruned(first: number, txIds: AsyncIterable<readonly string[]> | readonly []): Promise<void> {
+    await this.#flush()
+    const level = this.#level
+    for await (const ids of txIds) {
+      // The stored filter lacks these IDs.
+      const batch = level.batch().del('fc')
+      for (const txId of ids) {
+        this.#filter.add(txId)
+        batch.put(`t${txId}`, '')
+      }
+      await level.write(batch)
+    }
+    const height = Math.max(first, Number(level.getText('c') ?? 0))
+    await level.write(level.batch().put('s', `${first}`).put('c', `${height}`))
+  }
+
   async close(): Promise<void> {
     this.#closing = true
-    await this.#running?.catch(() => {})
-    if (this.#failed === undefined) await this.#write().catch(() => {})
+    await this.#flush().catch(() => {})
     await this.#rebuilding
     // If the disk is full, the filter is rebuilt at the next start, as after a crash.
     if (this.#rebuilding === undefined && this.#failed === undefined) await this.#storeFilter().catch(() => {})
@@ -132,8 +159,11 @@ export class LevelBlockIndex implements BlockIndex {
   /** Rebuilds the filter in the background. After a crash the stored filter is older than the index. */
   async #rebuildFilter(): Promise<void> {
     try {
-      await readIds(this.#level, this.#filter, () => this.#closing)
-      if (!this.#closing) this.#rebuilding = undefined
+      for await (const ids of storedIds(this.#level)) {
+        if (this.#closing) return
+        for (const txId of ids) this.#filter.add(txId)
+      }
+      this.#rebuilding = undefined
     } catch {
       // The filter stays disabled, and IDs are looked up in LevelDB.
     }
@@ -143,6 +173,18 @@ export class LevelBlockIndex implements BlockIndex {
     const height = Number(this.#level.getText('c') ?? 0)
     if (height !== this.height || this.#filter.layers.some(({ changed }) => changed))
       await storeFilter(this.#level, this.#filter, height)
+  }
+
+  async #flush(): Promise<void> {
+    this.#flushing = true
+    try {
+      await this.#running
+      if (this.#failed !== undefined) throw this.#failed
+      this.#running = this.#write()
+      await this.#running
+    } finally {
+      this.#flushing = false
+    }
   }
 
   async #write(): Promise<void> {

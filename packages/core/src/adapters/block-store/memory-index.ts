@@ -1,3 +1,4 @@
+import { compareUtf8 } from '../../model/utf8.ts'
 import type { TransactionLocation } from '../../ports/block-store.ts'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import type { BlockLocation } from './segment.ts'
@@ -5,11 +6,12 @@ import type { BlockLocation } from './segment.ts'
 /** An in-memory block index, used with in-memory disks and for entries that LevelDB has not written yet. */
 export class MemoryBlockIndex implements BlockIndex {
   readonly height = 0
+  prunedBelow = 0
   /** The number of the first block that was added. */
   #first = 0
   readonly #blocks: BlockLocation[] = []
   readonly #hashes = new Map<string, number>()
-  readonly #transactions = new Map<string, TransactionLocation>()
+  readonly #transactions = new Map<string, TransactionLocation | undefined>()
 
   add(entry: IndexEntry): undefined {
     const { number, segment, offset, length } = entry
@@ -41,6 +43,15 @@ export class MemoryBlockIndex implements BlockIndex {
       found.add(txId)
     }
     return found ?? NONE_KNOWN
+  }
+
+  async *ids(): AsyncIterable<readonly string[]> {
+    yield [...this.#transactions.keys()].sort(compareUtf8)
+  }
+
+  async addPruned(first: number, txIds: AsyncIterable<readonly string[]> | readonly []): Promise<void> {
+    for await (const batch of txIds) for (const txId of batch) this.#transactions.set(txId, undefined)
+    this.prunedBelow = first
   }
 
   async close(): Promise<void> {}

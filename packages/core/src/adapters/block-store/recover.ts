@@ -4,17 +4,18 @@ import type { Logger } from '../../ports/logger.ts'
 import { classifyTail, scanFrames } from '../../storage/frame-scanner.ts'
 import { displayPath, SEGMENT_HEADER_BYTES } from '../../storage/segment-file.ts'
 import type { BlockIndex } from './block-index.ts'
+import type { StoredStart } from './chain-start.ts'
 import { BlockStoreError } from './errors.ts'
 import { blockFrames, FRAME_HEADER_BYTES } from './frame.ts'
 import {
   type BlockLocation,
   corrupt,
-  countSegments,
   decodeBlock,
   openSegment,
   readBlock,
   type Segment,
   segmentPath,
+  segmentsEnd,
 } from './segment.ts'
 
 /** The state of a chain on disk after recovery. */
@@ -32,16 +33,15 @@ export interface Recovered {
 export async function recover(
   disk: Disk,
   folder: string,
+  start: StoredStart,
   index: BlockIndex,
   logger: Logger,
   onBlock: (block: Block, location: BlockLocation) => Promise<void> | undefined,
 ): Promise<Recovered> {
-  const segmentCount = await countSegments(disk, folder)
-  let height = 0
-  let lastHash: Uint8Array | undefined
-  let at = 0
-  let offset = SEGMENT_HEADER_BYTES
-  if (index.height > 0) {
+  const segmentCount = await segmentsEnd(disk, folder, start.segment)
+  let { first: height, segment: at, offset } = start
+  let lastHash = height === 0 ? undefined : start.previousHash
+  if (index.height > start.first) {
     const tip = await lastIndexed(disk, folder, index, segmentCount)
     height = index.height
     lastHash = tip.hash

@@ -26,19 +26,23 @@ export function segmentPath(folder: string, index: number): string {
   return `${folder}/blocks-${String(index).padStart(6, '0')}`
 }
 
-/** Returns the number of segments in a folder. Throws LEDGER_BLOCKS_LOST if their indexes have a gap. */
-export async function countSegments(disk: Disk, folder: string): Promise<number> {
-  const indexes = (await disk.list(folder))
+/** Returns the index after that of the last segment. Throws LEDGER_BLOCKS_LOST if the indexes from `first` on have a gap. */
+export async function segmentsEnd(disk: Disk, folder: string, first: number): Promise<number> {
+  const indexes = (await segmentIndexes(disk, folder)).filter((index) => index >= first)
+  const gap = indexes.findIndex((index, i) => index !== first + i)
+  if (gap >= 0) {
+    const path = displayPath(disk, segmentPath(folder, first + gap))
+    throw new BlockStoreError('LEDGER_BLOCKS_LOST', `the block file ${path} is missing`, { path })
+  }
+  return first + indexes.length
+}
+
+export async function segmentIndexes(disk: Disk, folder: string): Promise<number[]> {
+  return (await disk.list(folder))
     .map((name) => /^blocks-(\d{6,})$/.exec(name)?.[1])
     .filter((digits) => digits !== undefined)
     .map(Number)
     .sort((a, b) => a - b)
-  const gap = indexes.findIndex((index, i) => index !== i)
-  if (gap >= 0) {
-    const path = displayPath(disk, segmentPath(folder, gap))
-    throw new BlockStoreError('LEDGER_BLOCKS_LOST', `the block file ${path} is missing`, { path })
-  }
-  return indexes.length
 }
 
 export async function createSegment(disk: Disk, folder: string, index: number, first: number, random: Random): Promise<Segment> {

@@ -3,7 +3,7 @@ import { type FilterLayer, layerLength, TransactionFilter } from './transaction-
 
 /** Layers are stored in records of this size, so that batches stay small. */
 const RECORD_BYTES = 1 << 20
-/** The number of IDs per read when the filter is rebuilt. */
+/** The number of IDs per read. */
 const PAGE_SIZE = 1_000
 
 /*
@@ -41,13 +41,12 @@ export async function storeFilter(level: LevelStore, filter: TransactionFilter, 
   await level.write(level.batch().put('fc', [height, ...filter.layers.map(({ ids }) => ids)].join(' ')))
 }
 
-/** Adds the index's IDs to a filter until `stopped` returns true. The caller must add IDs that are written meanwhile. */
-export async function readIds(level: LevelStore, filter: TransactionFilter, stopped: () => boolean): Promise<void> {
+/** Yields the IDs that the index holds at the first read, in byte order. */
+export async function* storedIds(level: LevelStore): AsyncIterable<string[]> {
   const keys = level.db.keys({ gte: 't', lt: 'u', fillCache: false })
   try {
-    for (let page = await keys.nextv(PAGE_SIZE); page.length > 0 && !stopped(); page = await keys.nextv(PAGE_SIZE)) {
-      for (const key of page) filter.add(key.slice(1))
-    }
+    for (let page = await keys.nextv(PAGE_SIZE); page.length > 0; page = await keys.nextv(PAGE_SIZE))
+      yield page.map((key) => key.slice(1))
   } finally {
     await keys.close()
   }

@@ -46,6 +46,11 @@ export class MemoryDisk implements Disk {
   async rename(from: string, to: string): Promise<void> {
     const source = diskPath(from)
     const target = diskPath(to)
+    if (this.#folders.has(source)) {
+      for (const name of await this.list(source)) await this.rename(`${source}/${name}`, `${target}/${name}`)
+      this.#addFolder(target)
+      return this.remove(source)
+    }
     const content = this.#files.get(source)
     if (content === undefined) throw new DiskError('DISK_NOT_FOUND', `the file ${source} does not exist`, { path: source })
     this.#files.delete(source)

@@ -4,6 +4,7 @@ import {
   BlockMetadataIndex,
   HeaderType,
   IdentifierHeader,
+  LastConfig,
   Metadata,
   type MetadataSignature,
   SignatureHeader,
@@ -97,6 +98,11 @@ export function checkData(block: Block, channel: string): void {
 /** Whether a block contains exactly one transaction, of type CONFIG. */
 export function isConfigBlock(block: Block): boolean {
   return block.data.length === 1 && decoded(() => block.envelope(0).type) === HeaderType.CONFIG
+}
+
+/** Returns the number of the last config block up to this one, which the orderers state in the metadata of every block. */
+export function lastConfigOf(block: Block): number {
+  return Number(LastConfig.decode(Metadata.decode(block.metadataAt(BlockMetadataIndex.LAST_CONFIG)).value).index)
 }
 
 /** Checks the orderers' signatures against the configuration that precedes the block. @throws BlockRefused */

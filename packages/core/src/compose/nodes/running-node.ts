@@ -127,9 +127,8 @@ export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends
 
   /** Returns a new, unopened scope for a channel. */
   protected addChannelScope(parent: Scope, { name, genesis }: ChannelRecord): Scope {
-    const scope = new Scope('channel', `${name} of ${this.name}`, parent)
-      .set(Tokens.ChannelName, name)
-      .set(Context.Genesis, genesis)
+    const scope = new Scope('channel', `${name} of ${this.name}`, parent).set(Tokens.ChannelName, name)
+    if (genesis !== undefined) scope.set(Context.Genesis, genesis)
     this.channelScopes.set(name, scope)
     return scope
   }

@@ -1,3 +1,4 @@
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import type { GatewayConnection } from '../../client/connection.ts'
@@ -5,6 +6,7 @@ import { Mutex } from '../../concurrency/mutex.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { peerAddress } from '../../config/node-address.ts'
 import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '../../flow/order/furthest-peer.ts'
+import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import type { Block } from '../../model/block.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
@@ -12,10 +14,12 @@ import { notRunning } from '../../node/errors.ts'
 import { JoinedChannels } from '../../node/joined-channels.ts'
 import type { ChaincodePreloader } from '../../node/peer/chaincode/chaincode-preloader.ts'
 import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
-import { PeerAdministrationToken } from '../../node/peer/endorser-options.ts'
+import { type PeerAdministration, PeerAdministrationToken } from '../../node/peer/endorser-options.ts'
+import { LedgerOriginToken } from '../../node/peer/open-ledger.ts'
 import { type PeerChannel, PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { type PeerNode, PeerNodeToken } from '../../node/peer/peer-node.ts'
 import type { PeerName } from '../../node/peer/private-data/remote-peers.ts'
+import type { JoinBySnapshotOptions, LedgerSnapshot } from '../../node/peer/snapshots/ledger-snapshot.ts'
 import type { PublicEndpoint } from '../../node/peer-state.ts'
 import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-transport.ts'
 import { serveGateway, withdrawGateway } from '../../node/rpc/gateway-over-transport.ts'
@@ -41,6 +45,7 @@ import { Tokens } from '../tokens.ts'
 import type { HostedService } from './hosted-service.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
 import { type NodeDeps, RunningNode } from './running-node.ts'
+import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
 export interface PeerDeps extends NodeDeps {
@@ -61,6 +66,9 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
   readonly chaincodes: PeerChaincodes
   /** Returns the MSP of the peer's organization. Undefined before the first start. */
   localMembership: (() => Membership) | undefined
+  /** Undefined before the first start. */
+  administration: PeerAdministration | undefined
+  readonly snapshotJoins = new SnapshotJoins()
   /** The service plugins of the latest start. */
   services: readonly HostedService[] = []
   private preloader: ChaincodePreloader | undefined
@@ -103,11 +111,30 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     return opened
   }
 
+  /** Joins a channel by a snapshot, now and at every later start. @throws SnapshotError; NetworkError NETWORK_CHANNEL_KNOWN */
+  async joinBySnapshot(snapshot: LedgerSnapshot | string, options: JoinBySnapshotOptions): Promise<SnapshotInfo> {
+    const { scope } = this
+    if (scope === undefined || this.current === undefined) throw notRunning('peer', this.name)
+    const exclusively = (channel: string, task: () => Promise<void>) =>
+      this.joinMutex.run(() => {
+        if (this.channel(channel) === undefined) return task()
+        throw ledgerExists(channel, 'already exists with state [ACTIVE]', 'snapshot')
+      })
+    return this.snapshotJoins.join(scope, snapshot, options, exclusively, (channel) => this.openWithoutGenesis(scope, channel))
+  }
+
   protected async run(scope: Scope): Promise<void> {
     const { channels, organizations } = this.deps
     this.opening.clear()
     const localMembership = cachedMembership(organizations.get(this.organization)!, () => scope.get(Tokens.IdentityProvider))
-    scope.set(PeerAdministrationToken, { localMembership, join: (genesis) => this.joinByGenesis(genesis) })
+    this.administration = {
+      localMembership,
+      join: (genesis) => this.joinByGenesis(genesis),
+      joinBySnapshot: (folder, options) => this.joinBySnapshot(folder, options),
+      startJoinBySnapshot: (folder) => continueInBackground(scope, this.joinBySnapshot(folder, {})),
+      joining: () => this.snapshotJoins.joining,
+    }
+    scope.set(PeerAdministrationToken, this.administration)
     const plugins = scope.get(Context.Plugins).services.filter(({ peers }) => peers?.includes(this.name) ?? true)
     if (plugins.length > 0) {
       const { HostedService } = await import('./hosted-service.ts')
@@ -127,6 +154,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     this.current = node
     for (const genesis of await new JoinedChannels(scope.get(Tokens.Disk)).list())
       await this.chaincodes.loadForChannel(this.record(scope, genesis), scope.get(Context.Config).chaincodes, loader)
+    for (const channel of await this.snapshotJoins.joined(scope)) await this.openWithoutGenesis(scope, channel)
     for (const channel of channels.values()) if (channel.peers.has(this.name)) await this.join(channel.name)
     // Chaincodes may have been installed during this start. Their installation reports any error.
     for (const chaincode of this.chaincodes.list) await loader.load(chaincode).catch(() => {})
@@ -150,7 +178,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     const { scope: parent, current } = this
     const record = this.deps.channels.get(channel)
     if (parent === undefined || current === undefined || record === undefined || current.channel(channel) !== undefined) return
-    const scope = this.addChannelScope(parent, record)
+    const scope = this.addChannelScope(parent, record).set(LedgerOriginToken, this.snapshotJoins.originOf(parent, record))
     try {
       await this.serveChannel(scope, channel, current)
     } catch (error) {
@@ -178,7 +206,13 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     scope.set(PrivateDataOptionsToken, { timeoutMs, transientStoreBytes, peers: this.knownPeers(config, name) })
     await this.openChannelScope(scope, name, PEER_CHANNEL_PROVIDERS)
     const channel = scope.get(PeerChannelToken)
-    const { committer, ledger } = channel
+    const { committer, ledger, snapshots } = channel
+    snapshots.services = () =>
+      this.services.flatMap((service) => {
+        const status = service.status()
+        return status.channels.filter((each) => each.channel === name).map(({ height }) => ({ name: status.name, height }))
+      })
+    await snapshots.start()
     committer.onCommit((_, { updates }) => preloader?.onStateUpdate(channel, updates))
     // The transport must know the members before the channel serves any request.
     const { wire } = scope.get(Context.Resources)
@@ -239,23 +273,50 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     })
   }
 
+  private async openWithoutGenesis(scope: Scope, channel: string): Promise<void> {
+    const config = scope.get(Context.Config)
+    const isKnown = this.deps.channels.has(channel)
+    const record = this.recordOf(scope, channel)
+    try {
+      await this.chaincodes.loadForChannel(channel, config.chaincodes, scope.get(ChaincodeLoaderToken))
+      await this.join(channel)
+    } catch (error) {
+      record.peers.delete(this.name)
+      if (!isKnown && record.peers.size === 0 && record.genesis === undefined) this.deps.channels.delete(channel)
+      throw error
+    }
+    const joined = this.channel(channel)
+    if (joined === undefined) throw notRunning('peer', this.name)
+    record.members = membersOf(scope, record, joined.config)
+  }
+
+  private recordOf(scope: Scope, name: string): ChannelRecord {
+    const { channels } = this.deps
+    const orderers = new Set(scope.get(Context.Config).orderers.flatMap(({ nodes }) => nodes))
+    const record: ChannelRecord = channels.get(name) ?? { name, genesis: undefined, peers: new Set(), orderers }
+    record.peers.add(this.name)
+    channels.set(name, record)
+    return record
+  }
+
   /** Records for the whole process that this peer is on a channel, and returns its name. @throws NetworkError NETWORK_CHANNEL_KNOWN */
   private record(scope: Scope, genesis: Block): string {
-    const { channels } = this.deps
-    const config = scope.get(Context.Config)
     const name = genesis.envelope(0).channelId
-    const known = channels.get(name)
-    if (known !== undefined && Buffer.compare(known.genesis.hash(), genesis.hash()) !== 0)
+    const known = this.deps.channels.get(name)?.genesis
+    if (known !== undefined && Buffer.compare(known.hash(), genesis.hash()) !== 0)
       throw ledgerExists(name, 'has a different genesis block')
-    const orderers = new Set(config.orderers.flatMap(({ nodes }) => nodes))
-    const record: ChannelRecord = known ?? { name, genesis, peers: new Set(), orderers }
-    record.peers.add(this.name)
-    const { application } = channelConfigFromBlock(genesis, scope.get(Tokens.IdentityProvider)).organizations
-    const members = config.organizations.filter(({ mspId }) => application.some((each) => each.mspId === mspId))
-    record.members = new Set([...record.peers, ...members.flatMap(({ peers }) => peers)])
-    channels.set(name, record)
+    const config = channelConfigFromBlock(genesis, scope.get(Tokens.IdentityProvider))
+    const record = this.recordOf(scope, name)
+    record.genesis ??= genesis
+    record.members = membersOf(scope, record, config)
     return name
   }
+}
+
+/** Returns the peers of a channel's record and of its member organizations. */
+function membersOf(scope: Scope, record: ChannelRecord, { organizations: { application } }: ChannelConfig): ReadonlySet<string> {
+  const members = scope.get(Context.Config).organizations.filter(({ mspId }) => application.some((each) => each.mspId === mspId))
+  return new Set([...record.peers, ...members.flatMap(({ peers }) => peers)])
 }
 
 function disseminationStep(scope: Scope, step: () => Promise<void>): Promise<void> {
@@ -274,7 +335,7 @@ function cachedMembership(identities: OrganizationIdentities, provider: () => Id
 }
 
 /** Fabric's wording, which its tools look for. */
-function ledgerExists(channel: string, detail: string): NetworkError {
-  const message = `cannot create ledger from genesis block: ledger [${channel}] ${detail}`
+function ledgerExists(channel: string, detail: string, from = 'genesis block'): NetworkError {
+  const message = `cannot create ledger from ${from}: ledger [${channel}] ${detail}`
   return new NetworkError('NETWORK_CHANNEL_KNOWN', message, { channel })
 }

@@ -71,7 +71,7 @@ function writeEntry(
   isHashed: boolean,
 ): void {
   const before = writer.written
-  writeVersion(writer, write.version)
+  writeVersion(writer, write.version, 0x32)
   if (write.value === undefined) {
     writer.varint32(1)
     writer.varint32(0x20)
@@ -90,11 +90,11 @@ function writeEntry(
  * Writes each number as the count of its significant bytes followed by those bytes, big-endian, which preserves the
  * order of heights.
  */
-function writeVersion(writer: Writer, { blockNumber, txNumber }: Height): void {
+export function writeVersion(writer: Writer, { blockNumber, txNumber }: Height, tag: number): void {
   const before = writer.written
   writeOrdered(writer, txNumber)
   writeOrdered(writer, blockNumber)
-  writer.close(before, 0x32)
+  writer.close(before, tag)
 }
 
 function writeOrdered(writer: Writer, value: number): void {

@@ -17,6 +17,11 @@ export class PeerLedgerError extends errorFamily('PeerLedgerError', {
     meaning:
       "The blocks have no validation codes, so they come from an ordering node. Remove the peer's folder for the channel so that it fetches the chain from the orderers and validates it.",
   },
+  PEER_LEDGER_NO_SNAPSHOT: {
+    duty: 'tell-operator',
+    meaning:
+      "The ledger lacks the snapshot that its chain starts after. Restore the folder `base` of the ledger, or remove the peer's folder for the channel and join again.",
+  },
   PEER_LEDGER_NOT_NEXT: { duty: 'tell-operator', meaning: 'A block was committed out of order.' },
   PEER_LEDGER_COMMIT_FAILED: {
     duty: 'tell-operator',

@@ -1,3 +1,4 @@
+import { lastConfigOf } from '../../channel/block/block-acceptance.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
@@ -15,6 +16,10 @@ import type { PrivateDataStore } from '../../ports/private-data.ts'
 import type { Height, StateDB, StateSnapshot } from '../../ports/state-db.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import { PrivateLedger } from '../private-data/private-ledger.ts'
+import { SnapshotError } from '../snapshot/errors.ts'
+import type { SnapshotInfo } from '../snapshot/format.ts'
+import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
+import type { SnapshotContent } from '../snapshot/snapshot-writer.ts'
 import type { ValidationContext } from '../validate/block-validator.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import { replay } from '../validate/replay.ts'
@@ -39,6 +44,10 @@ export interface PeerLedgerDeps {
   readonly privateStore: PrivateDataStore
   readonly clock: Clock
   readonly logger: Logger
+  /** The snapshot that stands in for the first blocks, on a peer that joined by it or pruned them. */
+  readonly base?: SnapshotReader | undefined
+  /** Called with the number of keys imported from `base` so far. It may throw to abort. */
+  readonly onImport?: ((keys: number) => void) | undefined
 }
 
 /** The fields of a validated block that a commit needs. */
@@ -71,6 +80,7 @@ export class PeerLedger {
   private readonly logger: Logger
   private readonly stateWriter: StateWriter
   private readonly lock = new CommitLock()
+  private baseInfo: SnapshotInfo | undefined
   private hash: Uint8Array = NONE
   private next = 0
   private committing = false
@@ -100,6 +110,7 @@ export class PeerLedger {
    */
   static async open(parts: PeerLedgerDeps): Promise<PeerLedger> {
     const ledger = new PeerLedger(parts)
+    if (parts.base !== undefined) await ledger.restore(parts.base, parts.onImport)
     await ledger.recover(parts.node === undefined ? `channel ${parts.channel}` : `channel ${parts.channel} of ${parts.node}`)
     await ledger.privateData.start()
     return ledger
@@ -108,6 +119,16 @@ export class PeerLedger {
   /** The number of blocks that are committed to the block store, the state and the history. */
   get height(): number {
     return this.next
+  }
+
+  /** The number of the first stored block. */
+  get first(): number {
+    return this.blocks.first ?? 0
+  }
+
+  /** The snapshot that stands in for the first blocks, if any. */
+  get base(): SnapshotInfo | undefined {
+    return this.baseInfo
   }
 
   /** The commit hash of the last block; empty after the genesis block, which has none. */
@@ -210,6 +231,57 @@ export class PeerLedger {
     }
   }
 
+  /** Passes the content of a snapshot of the last block to `write`. No commit may be in flight until it is done. */
+  async withContent<T>(write: (content: SnapshotContent) => Promise<T>): Promise<T> {
+    const { channel, blocks, state } = this
+    assertSupportsSnapshots(blocks)
+    const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
+    const last = await blocks.get(this.next - 1)
+    const end = last && {
+      block: last.number,
+      blockHash: hex(last.hash()),
+      previousBlockHash: hex(last.header.previousHash),
+      commitHash: hex(this.hash),
+    }
+    const release = state.capabilities.snapshot ? undefined : await this.lock.read()
+    try {
+      return await write({
+        ...(end ?? this.baseInfo!),
+        channel,
+        entries: state.entries(),
+        transactionIds: () => blocks.transactionIds!(),
+      })
+    } finally {
+      release?.()
+    }
+  }
+
+  /** Makes a retained snapshot stand in for the blocks below its own. No commit may be in flight. */
+  async startAfter(base: SnapshotReader): Promise<void> {
+    const { blocks } = this
+    const { block, blockHash, previousBlockHash } = base.info
+    assertSupportsSnapshots(blocks)
+    // A peer that pruned keeps the snapshot's own block, so that clients can always fetch the newest block and find the config.
+    const own = block < this.first ? undefined : await blocks.get(block)
+    const start =
+      own === undefined
+        ? { first: block + 1, previousHash: Buffer.from(blockHash, 'hex') }
+        : { first: block, previousHash: Buffer.from(previousBlockHash, 'hex'), configBlock: await blocks.get(lastConfigOf(own)) }
+    await blocks.startAt!(start, () => base.transactionIds())
+    this.baseInfo = base.info
+  }
+
+  /** Brings the block store and the state up to the base snapshot. */
+  private async restore(base: SnapshotReader, onImport: PeerLedgerDeps['onImport']): Promise<void> {
+    await this.startAfter(base)
+    const { block, blockHash } = base.info
+    const saved = (await this.state.savePoint())?.blockNumber ?? -1
+    if (saved > block || Buffer.from(blockHash, 'hex').equals((await this.stateWriter.lastHash()) ?? NONE)) return
+    this.logger.info({ block }, 'importing the state from the snapshot')
+    const { restoreState } = await import('../snapshot/restore-state.ts')
+    await restoreState(base, this.state, onImport)
+  }
+
   /** Commits state and history concurrently. Recovery rolls forward whichever a crash left behind. */
   private async commitIndexes(block: Block, updates: UpdateBatch): Promise<void> {
     const { historyStore } = this
@@ -257,8 +329,12 @@ export class PeerLedger {
   private async recover(label: string): Promise<void> {
     const { blocks, state, historyStore } = this
     const height = blocks.height
+    if (this.first > 0 && this.baseInfo === undefined) {
+      const message = `${label}: the chain starts at block ${this.first}, but the snapshot of the earlier blocks is missing`
+      throw new PeerLedgerError('PEER_LEDGER_NO_SNAPSHOT', message, { first: this.first })
+    }
     const stateFrom = ((await state.savePoint())?.blockNumber ?? -1) + 1
-    const historyFrom = historyStore === undefined ? height : ((await historyStore.savePoint()) ?? -1) + 1
+    const historyFrom = historyStore === undefined ? height : Math.max(this.first, ((await historyStore.savePoint()) ?? -1) + 1)
     if (stateFrom > height || historyFrom > height) {
       const message = `${label}: ${height} blocks, but a state of ${stateFrom} and a history of ${historyFrom}`
       throw new PeerLedgerError('PEER_LEDGER_STATE_AHEAD', message, { blocks: height, state: stateFrom, history: historyFrom })
@@ -286,7 +362,10 @@ export class PeerLedger {
       if ((block.number + 1) % PROGRESS_INTERVAL_BLOCKS === 0)
         this.logger.info({ block: block.number, height }, 'recovery in progress')
     }
-    this.hash = last === undefined ? NONE : commitHashOf(last.metadataAt(BlockMetadataIndex.COMMIT_HASH))
+    this.hash =
+      last === undefined
+        ? Buffer.from(this.baseInfo?.commitHash ?? '', 'hex')
+        : commitHashOf(last.metadataAt(BlockMetadataIndex.COMMIT_HASH))
     this.next = height
   }
 }
@@ -300,6 +379,12 @@ function checkValidated(block: Block, label: string): void {
   if (block.number === 0 || codes === block.data.length) return
   const message = `${label}: block ${block.number} has ${block.data.length} transactions and ${codes} validation codes, like the blocks of an ordering node; remove the peer's folder for the channel so that it fetches the chain again`
   throw new PeerLedgerError('PEER_LEDGER_NOT_VALIDATED', message, { block: block.number })
+}
+
+/** @throws SnapshotError SNAPSHOT_UNSUPPORTED */
+export function assertSupportsSnapshots(blocks: BlockStore): void {
+  if (blocks.startAt === undefined || blocks.transactionIds === undefined)
+    throw new SnapshotError('SNAPSHOT_UNSUPPORTED', "the peer's block store plugin does not support snapshots")
 }
 
 async function* nothing(): AsyncIterable<never> {}

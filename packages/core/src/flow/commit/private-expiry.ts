@@ -49,6 +49,20 @@ export class PrivateExpiry {
     return hashed.length > 0 || due ? this.collect(block, updates, hashed) : undefined
   }
 
+  /** Returns the schedule entries for hashes that come from a snapshot. */
+  async schedule(hashes: readonly StateWrite[]): Promise<StateWrite[]> {
+    const writes: StateWrite[] = []
+    for (const {
+      namespace,
+      key,
+      version: { blockNumber },
+    } of hashes) {
+      const lifetime = await this.lifetime(namespace)
+      if (lifetime > 0) writes.push(scheduleWrite(blockNumber + lifetime + 1, blockNumber, namespace, key))
+    }
+    return writes
+  }
+
   private async collect(block: number, updates: UpdateBatch, hashed: readonly Namespace[]): Promise<StateWrite[]> {
     const writes: StateWrite[] = []
     const version: Height = { blockNumber: block, txNumber: 0 }
@@ -58,14 +72,7 @@ export class PrivateExpiry {
       const expires = block + lifetime + 1
       for (const key of updates.sortedKeys(namespace)) {
         if (updates.get(namespace, key)!.value === undefined) continue
-        const metadata = undefined
-        writes.push({
-          namespace: EXPIRY_NAMESPACE,
-          key: entryKey(expires, block, namespace, key),
-          value: SCHEDULED,
-          metadata,
-          version,
-        })
+        writes.push(scheduleWrite(expires, block, namespace, key))
         this.next = Math.min(this.next ?? expires, expires)
       }
     }
@@ -127,8 +134,10 @@ interface Entry {
   readonly key: string
 }
 
-function entryKey(expires: number, written: number, namespace: Namespace, key: string): string {
-  return `${hex(expires)}/${hex(written)}/${namespace}\u0000${key}`
+function scheduleWrite(expires: number, written: number, namespace: Namespace, key: string): StateWrite {
+  const entry = `${hex(expires)}/${hex(written)}/${namespace}\u0000${key}`
+  const version = { blockNumber: written, txNumber: 0 }
+  return { namespace: EXPIRY_NAMESPACE, key: entry, value: SCHEDULED, metadata: undefined, version }
 }
 
 function parse(entry: string): Entry {

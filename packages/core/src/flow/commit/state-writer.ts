@@ -2,6 +2,7 @@ import type { Block } from '../../model/block.ts'
 import type { Height, StateDB, StateWrite } from '../../ports/state-db.ts'
 import type { PrivateLedger } from '../private-data/private-ledger.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
+import { collectionHistoryWrites, touchesDefinitions } from './collection-history.ts'
 import { PrivateExpiry } from './private-expiry.ts'
 
 /** The state namespace for bookkeeping. The U+0000 excludes it from chaincode access, the commit hash and the content hash. */
@@ -28,18 +29,24 @@ export class StateWriter {
 
   /** Whether this is the last block that was committed to the state. A state that records no block hash matches any block. */
   async endsWith(block: Block): Promise<boolean> {
-    const hash = await this.state.get(BOOKKEEPING_NAMESPACE, LAST_BLOCK)
-    return hash === undefined || Buffer.compare(hash.value, block.hash()) === 0
+    const hash = await this.lastHash()
+    return hash === undefined || Buffer.compare(hash, block.hash()) === 0
+  }
+
+  /** Returns the header hash of the last block that was committed to the state, if the state records it. */
+  async lastHash(): Promise<Uint8Array | undefined> {
+    return (await this.state.get(BOOKKEEPING_NAMESPACE, LAST_BLOCK))?.value
   }
 
   async commit(block: Block, updates: UpdateBatch): Promise<void> {
     const writes = updates.writes()
     const expiry = this.expiry.writes(block.number, updates)
     if (expiry !== undefined) for (const write of await expiry) writes.push(write)
+    if (touchesDefinitions(updates)) writes.push(...(await collectionHistoryWrites(this.state, block.number, updates)))
     const derived = this.privateData?.stateWrites(block, writes)
     if (derived !== undefined) for (const write of await derived) writes.push(write)
     const version = savePointOf(block)
-    writes.push({ namespace: BOOKKEEPING_NAMESPACE, key: LAST_BLOCK, value: block.hash(), metadata: undefined, version })
+    writes.push(lastBlockWrite(block.hash(), version))
     const done = this.state.commit(writes, version)
     if (done instanceof Promise) await done
   }
@@ -50,6 +57,11 @@ export class StateWriter {
     const { blockNumber, txNumber } = (await this.state.savePoint())!
     await this.state.commit(writes, { blockNumber, txNumber: txNumber + 1 })
   }
+}
+
+/** Returns the write that ties a state to the header hash of its last block. */
+export function lastBlockWrite(hash: Uint8Array, version: Height): StateWrite {
+  return { namespace: BOOKKEEPING_NAMESPACE, key: LAST_BLOCK, value: hash, metadata: undefined, version }
 }
 
 /** Returns the height of a block's last transaction. */

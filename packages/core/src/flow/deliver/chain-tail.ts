@@ -1,5 +1,5 @@
 import type { Block } from '../../model/block.ts'
-import type { BlockStore } from '../../ports/block-store.ts'
+import { type BlockStore, PrunedError } from '../../ports/block-store.ts'
 import { MAX_CACHED_BLOCKS, MAX_CACHED_BYTES, MIN_CACHED_BLOCKS } from './limits.ts'
 
 /**
@@ -36,6 +36,11 @@ export class ChainTail {
     return last === undefined ? this.initialHeight : last.number + 1
   }
 
+  /** The number of the first stored block. */
+  get first(): number {
+    return this.store.first ?? 0
+  }
+
   /** Adds blocks that have become durable. */
   extended(blocks: readonly Block[]): void {
     const { recent } = this
@@ -63,6 +68,8 @@ export class ChainTail {
   /**
    * Yields blocks `from` to `to` in order, waiting for those that do not exist yet. It returns without an error when
    * aborted or closed.
+   *
+   * @throws PrunedError
    */
   async *follow(from: number, to: number, signal?: AbortSignal): AsyncGenerator<Block, void, undefined> {
     const reader = { next: from }
@@ -79,6 +86,7 @@ export class ChainTail {
         }
         if (signal?.aborted === true) return
         const block = this.recentBlock(number) ?? (await this.store.get(number))
+        if (block === undefined && number < this.first) throw PrunedError.of(`block ${number}`, this.first)
         if (block === undefined) throw new RangeError(`block ${number} is below the height of the chain but not in its store`)
         reader.next = number + 1
         yield block
@@ -92,7 +100,7 @@ export class ChainTail {
   /** Returns a block if it is cached. */
   recentBlock(number: number): Block | undefined {
     const first = this.recent[0]
-    return first === undefined ? undefined : this.recent[number - first.number]
+    return first === undefined || number < this.first ? undefined : this.recent[number - first.number]
   }
 
   /** Returns how many blocks the slowest reader is behind, among the readers whose next block is cached. */

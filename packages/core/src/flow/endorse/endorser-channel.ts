@@ -5,6 +5,7 @@ import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { PrivateWriteSet } from '../../ports/private-data.ts'
 import type { StateSnapshot } from '../../ports/state-db.ts'
 import type { StateHolder } from '../commit/commit-lock.ts'
+import type { SnapshotInfo } from '../snapshot/format.ts'
 
 /** The subset of ChannelConfig that endorsement needs. Each configuration is a distinct object, which caches use as a key. */
 export interface EndorserChannelConfig {
@@ -31,6 +32,9 @@ export interface RunningDefinition {
 /** The blocks of a channel, for the system chaincodes that return them. */
 export interface EndorserBlocks {
   readonly height: number
+  /** The number of the first stored block, and the snapshot that stands in for the earlier ones. */
+  readonly first?: number
+  readonly base?: SnapshotInfo | undefined
   get(number: number): Awaitable<Block | undefined>
   byHash(hash: Uint8Array): Awaitable<Block | undefined>
   transaction(

@@ -248,10 +248,11 @@ export class OrdererChannels {
     const config = this.configOf(genesis, components)
     const { channel } = config
     const found = channels.get(channel)
-    if (found !== undefined && Buffer.compare(found.genesis.hash(), genesis.hash()) !== 0)
+    if (found?.genesis !== undefined && Buffer.compare(found.genesis.hash(), genesis.hash()) !== 0)
       throw new NetworkError('NETWORK_CHANNEL_KNOWN', `channel ${channel} has a different genesis block`, { channel })
     const orderers = new Set(this.consenters(components, config))
     const record = found ?? { name: channel, genesis, peers: new Set<string>(), orderers }
+    record.genesis = genesis
     record.orderers.add(name)
     channels.set(channel, record)
     return channel

@@ -60,6 +60,7 @@ export class Committer {
   private readonly metrics: PeerChannelMetrics
   private readonly progress: ChannelProgress
   private readonly intakeMutex = new Mutex()
+  private readonly commitMutex = new Mutex()
   private readonly verifiedBlocks = new VerifiedBlockCache()
   private readonly configListeners = new Set<(config: ChannelConfig) => unknown>()
   private readonly commitListeners = new Set<(block: Block, validated: ValidatedBlock) => unknown>()
@@ -187,6 +188,14 @@ export class Committer {
     return this.progress.settle(height)
   }
 
+  /** Runs a task after the commit in progress, and holds back the next commit until the task has finished. */
+  betweenCommits<T>(task: () => Promise<T>): Promise<T> {
+    return this.commitMutex.run(() => {
+      this.assertRunning()
+      return task()
+    })
+  }
+
   /** Halts the channel until the peer restarts. Returns the error that callers get from now on. */
   halt(cause: unknown): Error {
     if (this.endedBy !== undefined) return this.endedBy
@@ -212,6 +221,7 @@ export class Committer {
     this.progress.wake()
     await this.intakeMutex.idle()
     await this.draining
+    await this.commitMutex.idle()
     this.tail.close(undefined)
     this.notifier.close(this.endedBy)
   }
@@ -300,7 +310,7 @@ export class Committer {
           // The stop may have cut the collection short. The block is validated again after the next start.
           if (!this.running) break
         }
-        const stored = await ledger.commit(validated)
+        const stored = await this.commitMutex.run(() => ledger.commit(validated))
         this.publish(stored, validated, started)
         if (!this.running) break
       }

@@ -7,10 +7,12 @@ import { ConfigChaincode } from '../../flow/lifecycle/system-chaincode/config-ch
 import { LedgerChaincode } from '../../flow/lifecycle/system-chaincode/ledger-chaincode.ts'
 import { LifecycleChaincode } from '../../flow/lifecycle/system-chaincode/lifecycle-chaincode.ts'
 import { StateChaincode } from '../../flow/lifecycle/system-chaincode/state-chaincode.ts'
+import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import type { Block } from '../../model/block.ts'
 import type { Membership, Signer } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
+import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
 /** What requests without a channel need from the peer. */
 export interface PeerAdministration {
@@ -18,6 +20,12 @@ export interface PeerAdministration {
   localMembership(): Membership
   /** Joins the channel of a genesis block. */
   join(genesis: Block): Promise<void>
+  /** Joins the channel of the snapshot in a folder. */
+  joinBySnapshot(folder: string, options: JoinBySnapshotOptions): Promise<SnapshotInfo>
+  /** Like `joinBySnapshot`, but a long join continues in the background, where a failure is logged. */
+  startJoinBySnapshot(folder: string): Promise<void>
+  /** Returns the join by snapshot that is in progress. */
+  joining(): { readonly folder: string; readonly progress: SnapshotProgress | undefined } | undefined
 }
 
 export const PeerAdministrationToken = coreToken<PeerAdministration>('PeerAdministration')
@@ -39,7 +47,12 @@ export function endorserOptions(
       new LifecycleChaincode(mspId, packages, () => packageReferences(all(), mspId)),
       new LedgerChaincode(channel),
       new StateChaincode(channel),
-      new ConfigChaincode({ all, join: (genesis) => administration.join(genesis) }),
+      new ConfigChaincode({
+        all,
+        join: (genesis) => administration.join(genesis),
+        startJoinBySnapshot: (folder) => administration.startJoinBySnapshot(folder),
+        joiningBy: () => administration.joining()?.folder,
+      }),
     ],
     localMembership: () => administration.localMembership(),
     timeLimit: Math.max(DEFAULTS['chaincodes.timeout'].value, ...config.chaincodes.map(({ timeout }) => timeout)),

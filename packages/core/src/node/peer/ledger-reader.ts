@@ -1,9 +1,11 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { StateHolder } from '../../flow/commit/commit-lock.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
+import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
 import type { TransactionLocation } from '../../ports/block-store.ts'
+import { PrunedError } from '../../ports/block-store.ts'
 import type { KeyModification } from '../../ports/chaincode.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { Height, StateReader, StateSnapshot } from '../../ports/state-db.ts'
@@ -33,6 +35,16 @@ export class LedgerReader {
     return this.ledger.height
   }
 
+  /** The number of the first stored block. It is above 0 on a peer that joined by a snapshot or pruned its blocks. */
+  get first(): number {
+    return this.ledger.first
+  }
+
+  /** The snapshot that stands in for the blocks below `first`, if any. */
+  get base(): SnapshotInfo | undefined {
+    return this.ledger.base
+  }
+
   /** The current channel config. */
   get config(): ChannelConfig {
     return this.committer.config
@@ -48,16 +60,23 @@ export class LedgerReader {
     return this.ledger.state
   }
 
-  /** Returns a committed block; undefined at or above `height`. */
+  /** Returns a committed block; undefined at or above `height`, and below `first` unless it is a config block that pruning kept. */
   async block(number: number): Promise<Block | undefined> {
     return number < this.height ? (this.committer.tail.recentBlock(number) ?? this.ledger.blocks.get(number)) : undefined
+  }
+
+  /** Like `block`, but reports a block that is below `first`. @throws PrunedError */
+  async blockUnlessPruned(number: number): Promise<Block | undefined> {
+    const block = await this.block(number)
+    if (block === undefined && number >= 0 && number < this.first) throw PrunedError.of(`block ${number}`, this.first)
+    return block
   }
 
   /**
    * Yields the blocks from number `from` on. With a signal it follows new commits until the signal aborts or the peer stops; without
    * one it ends at the last stored block.
    *
-   * @throws NodeError PEER_CHANNEL_HALTED while following a channel that halts
+   * @throws NodeError PEER_CHANNEL_HALTED while following a channel that halts; PrunedError
    */
   blocks(from: number, signal?: AbortSignal): AsyncIterable<Block> {
     return signal === undefined
@@ -71,7 +90,7 @@ export class LedgerReader {
 
   /**
    * Returns the position and validation code of the first transaction with this ID. A transaction appears here once its block is
-   * stored, which is a moment before `height` includes it.
+   * stored, which is a moment before `height` includes it. One that is below `first` may be known only to `hasTransaction`.
    */
   transaction(transactionId: string): Promise<TransactionLocation | undefined> {
     return this.ledger.transaction(transactionId)
@@ -82,7 +101,7 @@ export class LedgerReader {
     return this.ledger.snapshot(holder)
   }
 
-  /** Yields the changes of a key, newest first. */
+  /** Yields the changes of a key in the stored blocks, newest first. */
   history(namespace: string, key: string): AsyncIterable<KeyModification> {
     return this.ledger.history(namespace, key)
   }

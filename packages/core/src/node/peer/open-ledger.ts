@@ -1,27 +1,54 @@
 import { yieldToEventLoop } from '../../adapters/environment/yield.ts'
 import { legacyApprovals } from '../../adapters/private-data/legacy-approvals.ts'
-import { PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
+import { lastConfigOf } from '../../channel/block/block-acceptance.ts'
+import { PeerLedgerError } from '../../flow/commit/errors.ts'
+import { assertSupportsSnapshots, PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
+import type { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'
+import { CONFIG_KEY, CONFIG_NAMESPACE } from '../../flow/validate/config-state.ts'
 import type { Block } from '../../model/block.ts'
-import { BlockMetadataIndex, LastConfig, Metadata } from '../../model/messages/common.ts'
-import type { BlockStore } from '../../ports/block-store.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
+import { coreToken } from '../../ports/tokens.ts'
 import { checkGenesis } from '../open-chain.ts'
 import type { CommitterOptions } from './committer.ts'
+import { retainedSnapshot, retainSnapshot } from './snapshots/base.ts'
+import type { SnapshotProgress } from './snapshots/ledger-snapshot.ts'
+
+/** What a peer starts a channel's ledger from, if it has none yet. */
+export interface LedgerOrigin {
+  /** Undefined if the process knows the channel only from a snapshot. */
+  readonly genesis: Block | undefined
+  /** Returns a checked snapshot, which takes precedence over the genesis block. */
+  readonly snapshot?: (() => Promise<SnapshotReader>) | undefined
+  /** It may throw to abort. */
+  readonly progress: (stage: SnapshotProgress['stage'], records: number) => void
+}
+
+export const LedgerOriginToken = coreToken<LedgerOrigin>('LedgerOrigin')
 
 /**
- * Opens a ledger and recovers it after a crash. A new ledger starts with the genesis block.
+ * Opens a ledger and recovers it after a crash. A new ledger starts from its origin.
  *
- * @throws PeerLedgerError, NodeError NODE_WRONG_GENESIS
+ * @throws PeerLedgerError, NodeError NODE_WRONG_GENESIS, SnapshotError
  */
 export async function openLedger(
   deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk },
-  genesis: Block,
+  { genesis, snapshot, progress }: LedgerOrigin,
 ): Promise<PeerLedger> {
-  const ledger = await PeerLedger.open(deps)
-  if (ledger.height === 0) await ledger.commitGenesis(genesis)
-  else await checkGenesis(deps.blocks, genesis, deps.node, deps.channel)
+  const { disk, node, channel, blocks, state } = deps
+  let base = await retainedSnapshot(disk, channel)
+  if (base === undefined && snapshot !== undefined && blocks.height === 0 && (await state.savePoint()) === undefined) {
+    assertSupportsSnapshots(blocks)
+    base = await retainSnapshot(disk, await snapshot(), () => progress('copying', 0))
+  }
+  if (base === undefined && genesis === undefined)
+    throw new PeerLedgerError('PEER_LEDGER_NO_SNAPSHOT', `${node} has other data of channel ${channel}, or lost its snapshot`, {
+      channel,
+    })
+  const ledger = await PeerLedger.open({ ...deps, base, onImport: (keys) => progress('importing', keys) })
+  if (genesis !== undefined && ledger.first === 0)
+    await (ledger.height === 0 ? ledger.commitGenesis(genesis) : checkGenesis(blocks, genesis, node, channel))
   await ledger.privateData.importValues(await legacyApprovals(deps.disk))
   return ledger
 }
@@ -35,15 +62,13 @@ export async function committerOptions(
 ): Promise<CommitterOptions> {
   return {
     config: await ledger.config(provider),
-    configBlock: await lastConfigBlock(ledger.blocks),
+    configBlock: await lastConfigBlock(ledger),
     pendingBlocks,
     ...(disk.realPath('') === undefined ? {} : { yieldToEventLoop }),
   }
 }
 
-/** The orderers state it in the metadata of every block. */
-async function lastConfigBlock(blocks: BlockStore): Promise<number> {
+async function lastConfigBlock({ blocks, state }: PeerLedger): Promise<number> {
   const last = await blocks.get(blocks.height - 1)
-  if (last === undefined) return 0
-  return Number(LastConfig.decode(Metadata.decode(last.metadataAt(BlockMetadataIndex.LAST_CONFIG)).value).index)
+  return last === undefined ? (await state.get(CONFIG_NAMESPACE, CONFIG_KEY))!.version.blockNumber : lastConfigOf(last)
 }

@@ -14,6 +14,7 @@ import { type DisseminationHost, DisseminationHostToken } from './dissemination-
 import { type LedgerReader, LedgerReaderToken } from './ledger-reader.ts'
 import { OrdererHeightTracker } from './orderer-height-tracker.ts'
 import { type PrivateDataService, PrivateDataServiceToken } from './private-data/private-data-service.ts'
+import { type ChannelSnapshots, ChannelSnapshotsToken } from './snapshots/channel-snapshots.ts'
 
 /** Errors that a block the peer has not committed yet may resolve. */
 const MAY_BE_STALE: ReadonlySet<string> = new Set(['CHAINCODE_NOT_DEFINED', 'CHAINCODE_NOT_APPROVED', 'CHAINCODE_NOT_INSTALLED'])
@@ -23,6 +24,8 @@ export interface PeerChannelStatus {
   readonly channel: string
   /** The number of committed blocks. */
   readonly height: number
+  /** The number of the first stored block. */
+  readonly first: number
   /** The number of blocks that were accepted and are not committed yet. */
   readonly pending: number
   readonly configSequence: number
@@ -47,6 +50,7 @@ export class PeerChannel {
   constructor(
     @inject(CommitterToken) readonly committer: Committer,
     @inject(LedgerReaderToken) readonly ledger: LedgerReader,
+    @inject(ChannelSnapshotsToken) readonly snapshots: ChannelSnapshots,
     @inject(DisseminationHostToken) readonly host: DisseminationHost,
     @inject(PortTokens.BlockStore) private readonly blockStore: BlockStore,
     @inject(ChaincodeRegistryToken) private readonly chaincodes: ChaincodeRegistry,
@@ -112,6 +116,7 @@ export class PeerChannel {
     return {
       channel: this.channel,
       height: committer.committed,
+      first: this.ledger.first,
       pending: committer.pending,
       configSequence: committer.config.sequence,
       catchingUp: catchUpTarget === undefined ? undefined : { ordered: catchUpTarget },
@@ -144,6 +149,12 @@ export class PeerChannel {
         // Not the block store's height: a block is stored before its state, and a client that learns a height relies on the state.
         get height() {
           return ledger.height
+        },
+        get first() {
+          return ledger.first
+        },
+        get base() {
+          return ledger.base
         },
         get: (number) => blockStore.get(number),
         byHash: (hash) => blockStore.byHash(hash),

@@ -1,6 +1,6 @@
 import type { GatewayConnection } from '../../client/connection.ts'
 import { DeliverService } from '../../flow/deliver/deliver-service.ts'
-import { checkAccess, signerOf } from '../../flow/endorse/access-control.ts'
+import { checkAccess, checkPeerAccess, signerOf } from '../../flow/endorse/access-control.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import type { Block } from '../../model/block.ts'
 import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
@@ -9,11 +9,19 @@ import type { BlockWriteSet } from '../../ports/private-data.ts'
 import { notRunning, unknownChannel } from '../errors.ts'
 import type { PublicEndpoint } from '../peer-state.ts'
 import type { Discovery } from './discovery/discovery.ts'
+import type { PeerAdministration } from './endorser-options.ts'
 import type { PeerChannel } from './peer-channel.ts'
 import type { PeerNode } from './peer-node.ts'
+import type { ChannelSnapshots } from './snapshots/channel-snapshots.ts'
 
 /** The ACL resources that protect reading from a channel. */
 export type ReadResource = 'event/Block' | 'event/FilteredBlock' | 'gateway/CommitStatus' | 'gateway/ChaincodeEvents'
+
+/** What an administrator of a peer's organization may do with its snapshots. */
+export interface SnapshotAdministration extends Pick<PeerAdministration, 'joinBySnapshot' | 'joining'> {
+  /** @throws NodeError NODE_UNKNOWN_CHANNEL */
+  of(channel: string): ChannelSnapshots
+}
 
 /** The services that a peer offers to remote clients, independent of the wire protocol. Requests are serialized and signed. */
 export class PeerServices {
@@ -25,6 +33,7 @@ export class PeerServices {
   readonly discovery: Discovery
   private readonly node: () => PeerNode | undefined
   private readonly provider: IdentityProvider
+  private readonly administration: () => PeerAdministration | undefined
   private readonly onAnnounce: (endpoint: PublicEndpoint) => void
 
   /** @internal */
@@ -36,6 +45,7 @@ export class PeerServices {
     node: () => PeerNode | undefined
     provider: IdentityProvider
     discovery: Discovery
+    administration: () => PeerAdministration | undefined
     onAnnounce: (endpoint: PublicEndpoint) => void
   }) {
     this.name = deps.name
@@ -44,6 +54,7 @@ export class PeerServices {
     this.node = deps.node
     this.provider = deps.provider
     this.discovery = deps.discovery
+    this.administration = deps.administration
     this.onAnnounce = deps.onAnnounce
   }
 
@@ -116,6 +127,20 @@ export class PeerServices {
    */
   async privateData(channel: string, blockNumber: number, reader: Identity): Promise<readonly BlockWriteSet[]> {
     return this.channelOf(channel).privateData.readable(blockNumber, reader.bytes)
+  }
+
+  /**
+   * Checks that a request is signed by an administrator of the peer's own organization, and returns the peer's snapshots.
+   *
+   * @param now milliseconds since the Unix epoch
+   * @throws EndorserError, IdentityError, NodeError NODE_STOPPED
+   */
+  async snapshots(request: SignedData, now: number): Promise<SnapshotAdministration> {
+    this.running()
+    const { localMembership, joinBySnapshot, joining } = this.administration()!
+    const membership = localMembership()
+    checkPeerAccess('snapshot/submitrequest', membership, this.mspId, await signerOf(request, membership, this.provider, now))
+    return { joinBySnapshot, joining, of: (channel) => this.channelOf(channel).snapshots }
   }
 
   private running(): PeerNode {

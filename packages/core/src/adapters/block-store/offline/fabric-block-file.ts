@@ -1,5 +1,5 @@
 import { Block } from '../../../model/block.ts'
-import { DecodeError } from '../../../model/protobuf/errors.ts'
+import { DecodeError, decoded } from '../../../model/protobuf/errors.ts'
 import { defaultDecodeLimits } from '../../../model/protobuf/limits.ts'
 import { Reader } from '../../../model/protobuf/reader.ts'
 import type { StoredBlock } from './stored-block.ts'
@@ -24,6 +24,12 @@ export function* fabricBlocks(file: Uint8Array, name: string, first: number): It
       return
     }
   }
+}
+
+/** Returns the number of the first block in a file, or undefined if it has none. */
+export function firstFabricNumber(file: Uint8Array): number | undefined {
+  const reader = new Reader(file, { ...defaultDecodeLimits, maxBytes: file.length })
+  return decoded(() => readBlock(reader.byteString()).number)
 }
 
 function readBlock(content: Uint8Array): Block {

@@ -3,9 +3,10 @@ import { readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { asBuffer, decodeFrameHeader } from '../../../storage/frame-scanner.ts'
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from '../../../storage/segment-file.ts'
+import { START_FILE } from '../chain-start.ts'
 import { BLOCK_FILE_FORMAT, blockFrames, FRAME_HEADER_BYTES } from '../frame.ts'
 import { VerifyError } from './errors.ts'
-import { fabricBlocks } from './fabric-block-file.ts'
+import { fabricBlocks, firstFabricNumber } from './fabric-block-file.ts'
 import type { StoredBlock } from './stored-block.ts'
 
 const BLOCK_FILE = /^(\d+)\.block$/
@@ -24,17 +25,18 @@ const MAX_FOLDERS = 10_000
  * Opens the ledger in a folder read-only and returns its blocks in order. The folder holds either serialized blocks
  * (`NNNN.block` or `CHANNEL_N.block`) or, at any depth, the block files of a Heddle or Fabric node.
  *
+ * @param first the number of the first block to return
  * @throws VerifyError if there is no ledger, more than one, or one that lacks its first blocks
  */
-export async function openLedgerFolder(folder: string): Promise<AsyncIterable<StoredBlock>> {
+export async function openLedgerFolder(folder: string, first = 0): Promise<AsyncIterable<StoredBlock>> {
   const names = (await list(folder)).map(({ name }) => name)
-  if (names.some((name) => BLOCK_FILE.test(name))) return blockFiles(folder, names, BLOCK_FILE)
+  if (names.some((name) => BLOCK_FILE.test(name))) return blockFiles(folder, names, BLOCK_FILE, first)
   const channels = [...new Set(names.flatMap((name) => FETCHED_FILE.exec(name)?.[1] ?? []))]
   if (channels.length > 1) {
     const message = `${folder} contains blocks of several channels (${channels.join(', ')}); put each channel's blocks in a separate folder`
     throw new VerifyError('VERIFY_SEVERAL_LEDGERS', message, { found: channels })
   }
-  if (channels.length === 1) return blockFiles(folder, names, FETCHED_FILE)
+  if (channels.length === 1) return blockFiles(folder, names, FETCHED_FILE, first)
   const found = await findSegments(folder)
   if (found.length === 0) {
     throw new VerifyError('VERIFY_NO_LEDGER', `${folder} holds no files NNNN.block and no block files of a node`, { folder })
@@ -44,8 +46,17 @@ export async function openLedgerFolder(folder: string): Promise<AsyncIterable<St
       found,
     })
   }
-  await refuseSnapshot(found[0]!)
-  return segments(found[0]!)
+  if (first === 0) await refuseSnapshot(found[0]!)
+  return segments(found[0]!, first)
+}
+
+/** Returns the folder of the snapshot that a Heddle peer retains for the only ledger below a folder, if there is one. */
+export async function baseSnapshotIn(folder: string): Promise<string | undefined> {
+  const [blocks, another] = await findSegments(folder)
+  if (blocks === undefined || another !== undefined) return undefined
+  const base = join(blocks, '..', 'base')
+  const numbers = (await readdir(base).catch(() => [])).filter((name) => /^\d+$/.test(name)).map(Number)
+  return numbers.length === 0 ? undefined : join(base, `${Math.max(...numbers)}`)
 }
 
 /** Returns where a peer keeps the LevelDB state of the only ledger below a folder, if that place is below the folder too. */
@@ -55,13 +66,13 @@ export async function stateFolderIn(folder: string): Promise<string | undefined>
 }
 
 async function refuseSnapshot(folder: string): Promise<void> {
-  if (!(await list(folder)).some(({ name }) => name === SNAPSHOT_INFO_FILE)) return
-  const message = `the peer of ${folder} joined by a snapshot and lacks the blocks before it: verify the ledger of a peer that has them all`
+  if (!(await list(folder)).some(({ name }) => name === SNAPSHOT_INFO_FILE || name === START_FILE)) return
+  const message = `the peer of ${folder} lacks the blocks before a snapshot: name that snapshot, or use the ledger of a peer that has them all`
   throw new VerifyError('VERIFY_BEGINS_AT_SNAPSHOT', message, { folder })
 }
 
 /** @param pattern matches the file names; its last group is the block number */
-async function* blockFiles(folder: string, names: readonly string[], pattern: RegExp): AsyncIterable<StoredBlock> {
+async function* blockFiles(folder: string, names: readonly string[], pattern: RegExp, from: number): AsyncIterable<StoredBlock> {
   const files = new Map<number, string>()
   for (const name of names) {
     const digits = pattern.exec(name)?.at(-1)
@@ -80,7 +91,8 @@ async function* blockFiles(folder: string, names: readonly string[], pattern: Re
   const shortest = [...files.values()].reduce((least, name) => Math.min(least, name.length), first!.length)
   const width = shortest - prefix.length - '.block'.length
   // Any gap in the numbering shows up within this range.
-  for (let number = 0; number < files.size; number++) {
+  const end = from + [...files.keys()].filter((number) => number >= from).length
+  for (let number = from; number < end; number++) {
     const name = files.get(number)
     const place = name ?? `${prefix}${String(number).padStart(width, '0')}.block`
     if (name === undefined) {
@@ -91,23 +103,34 @@ async function* blockFiles(folder: string, names: readonly string[], pattern: Re
   }
 }
 
-async function* segments(folder: string): AsyncIterable<StoredBlock> {
+/** If `from` is above 0, the files may start at any block, and the earlier blocks are skipped. */
+async function* segments(folder: string, from: number): AsyncIterable<StoredBlock> {
   const names = (await list(folder)).map(({ name }) => name).filter((name) => SEGMENT_FILE.test(name))
   names.sort((a, b) => indexOf(a) - indexOf(b))
-  let number = 0
+  let number = from === 0 ? 0 : undefined
   for (let i = 0; i < names.length; i++) {
     const name = names[i]!
-    if (indexOf(name) !== i) {
-      yield { number, place: folder, bytes: undefined, problem: `the block file before ${name} is missing` }
+    if (indexOf(name) !== i + (from === 0 ? 0 : indexOf(names[0]!))) {
+      yield { number: number ?? from, place: folder, bytes: undefined, problem: `the block file before ${name} is missing` }
       return
     }
     const file = await read(join(folder, name))
     const isFabrics = SEGMENT_FILE.exec(name)?.[1] === 'blockfile_'
+    number ??= (isFabrics ? firstFabricNumber(file) : firstNumber(file, name)) ?? from
     for (const stored of isFabrics ? fabricBlocks(file, name, number) : framesOf(file, name, number, i === names.length - 1)) {
-      yield stored
+      if (stored.number >= from || stored.bytes === undefined) yield stored
       number = stored.number + 1
       if (stored.bytes === undefined) return
     }
+  }
+}
+
+/** Returns undefined for a damaged header, which `framesOf` reports. */
+function firstNumber(file: Uint8Array, name: string): number | undefined {
+  try {
+    return decodeSegmentHeader(BLOCK_FILE_FORMAT, file, name)?.base
+  } catch {
+    return undefined
   }
 }
 
@@ -154,7 +177,8 @@ async function findSegments(folder: string): Promise<string[]> {
     for (const each of level) {
       seen++
       const entries = await list(each)
-      if (entries.some((entry) => entry.isFile() && SEGMENT_FILE.test(entry.name))) found.push(each)
+      if (entries.some((entry) => entry.isFile() && (SEGMENT_FILE.test(entry.name) || entry.name === START_FILE)))
+        found.push(each)
       for (const entry of entries) if (entry.isDirectory()) below.push(join(each, entry.name))
     }
     level = below

@@ -1,7 +1,8 @@
 import { Block } from '../../../model/block.ts'
 import { HeddleError } from '../../../model/errors.ts'
-import { ChannelQueryResponse } from '../../../model/messages/query.ts'
+import { ChannelQueryResponse, JoinBySnapshotStatus } from '../../../model/messages/query.ts'
 import { DecodeError } from '../../../model/protobuf/errors.ts'
+import { PrunedError } from '../../../ports/block-store.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { EndorserError } from '../../endorse/errors.ts'
@@ -13,11 +14,14 @@ export interface PeerChannels {
   all(): readonly EndorserChannel[]
   /** Joins the channel of a genesis block. Rejects with a HeddleError if the block is invalid. */
   join(genesis: Block): Promise<void>
+  /** Starts joining by the snapshot in a folder of the peer's machine. Rejects with a HeddleError if that fails early. */
+  startJoinBySnapshot(folder: string): Promise<void>
+  /** Returns the folder of the snapshot that the peer is joining by. */
+  joiningBy(): string | undefined
 }
 
 /** Functions that may be called without an argument. */
 const WITHOUT_ARGUMENT = new Set(['GetChannels', 'JoinBySnapshotStatus'])
-const NO_SNAPSHOTS = 'this peer does not support ledger snapshots: join the channel with its genesis block'
 
 /**
  * Fabric's `cscc`, which joins channels and returns a peer's channels and their configurations
@@ -54,10 +58,12 @@ export class ConfigChaincode implements SystemChaincode {
       case 'JoinChainBySnapshot':
         if (argument.length === 0) return failure(500, 'Cannot join the channel, no snapshot directory provided')
         checkAccess('cscc/JoinChainBySnapshot')
-        return failure(500, NO_SNAPSHOTS)
-      case 'JoinBySnapshotStatus':
+        return this.joinBySnapshot(Buffer.from(argument).toString())
+      case 'JoinBySnapshotStatus': {
         checkAccess('cscc/JoinBySnapshotStatus')
-        return failure(500, NO_SNAPSHOTS)
+        const folder = this.channels.joiningBy()
+        return success(JoinBySnapshotStatus.encode({ inProgress: folder !== undefined, bootstrappingSnapshotDir: folder ?? '' }))
+      }
       case 'GetConfigBlock':
         return this.configBlock(this.channel('Unknown channel ID', argument, 'cscc/GetConfigBlock', checkAccess))
       case 'GetChannelConfig': {
@@ -108,6 +114,16 @@ export class ConfigChaincode implements SystemChaincode {
     return success()
   }
 
+  private async joinBySnapshot(folder: string): Promise<ChaincodeResponse> {
+    try {
+      await this.channels.startJoinBySnapshot(folder)
+      return success()
+    } catch (error) {
+      if (!(error instanceof HeddleError)) throw error
+      return failure(500, error.message)
+    }
+  }
+
   private channel(
     unknown: string,
     argument: Uint8Array,
@@ -124,7 +140,9 @@ export class ConfigChaincode implements SystemChaincode {
   private async configBlock({ name, blocks, lastConfigBlock }: EndorserChannel): Promise<ChaincodeResponse> {
     const number = await lastConfigBlock?.()
     const block = number === undefined ? undefined : await blocks?.get(number)
-    return block === undefined ? failure(500, `the config block of ${name} is not available`) : success(block.encode())
+    if (block !== undefined) return success(block.encode())
+    const what = `the config block of ${name}`
+    return failure(500, blocks?.first ? PrunedError.of(what, blocks.first).message : `${what} is not available`)
   }
 }
 

@@ -1,6 +1,7 @@
 import type { Block } from '../../../model/block.ts'
 import { BlockchainInfo } from '../../../model/messages/ledger.ts'
 import { ProcessedTransaction } from '../../../model/messages/transaction.ts'
+import { PrunedError } from '../../../ports/block-store.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { EndorserBlocks, EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { EndorserError } from '../../endorse/errors.ts'
@@ -56,8 +57,21 @@ export class LedgerChaincode implements SystemChaincode {
     }
     const argument = args[2] ?? NONE
     const found = await query(channel.blocks, argument, channel)
-    return found === undefined ? failure(500, missing(name, argument)) : success(found)
+    if (found !== undefined) return success(found)
+    const pruned = await prunedSubject(channel, name, argument)
+    const hint = pruned === undefined ? '' : `: ${PrunedError.of(pruned, channel.blocks.first!).message}`
+    return failure(500, missing(name, argument) + hint)
   }
+}
+
+/** Names what a failed lookup asked for, if that is or may be below the first stored block. */
+async function prunedSubject(channel: EndorserChannel, name: string, argument: Uint8Array): Promise<string | undefined> {
+  const first = channel.blocks?.first ?? 0
+  const text = Buffer.from(argument).toString()
+  if (first === 0) return undefined
+  if (name === 'GetBlockByHash') return 'the block'
+  if (name === 'GetBlockByNumber') return Number(text) < first ? `block ${text.slice(0, 20)}` : undefined
+  return (await channel.hasTransaction(text)) ? 'the block of the transaction' : undefined
 }
 
 /** Returns the message of Fabric's block store for a failed lookup. */
@@ -80,10 +94,14 @@ function missing(name: string, argument: Uint8Array): string {
 }
 
 async function chainInfo(blocks: EndorserBlocks): Promise<Uint8Array> {
-  const { height } = blocks
+  const { height, base } = blocks
   const last = height > 0 ? await blocks.get(height - 1) : undefined
-  const hashes = last === undefined ? {} : { currentBlockHash: last.hash(), previousBlockHash: last.header.previousHash }
-  return BlockchainInfo.encode({ height, ...hashes })
+  return BlockchainInfo.encode({
+    height,
+    currentBlockHash: last?.hash() ?? Buffer.from(base?.blockHash ?? '', 'hex'),
+    previousBlockHash: last?.header.previousHash ?? Buffer.from(base?.previousBlockHash ?? '', 'hex'),
+    bootstrappingSnapshotInfo: base && { lastBlockInSnapshot: base.block },
+  })
 }
 
 async function byNumber(blocks: EndorserBlocks, argument: Uint8Array): Promise<Block | undefined> {

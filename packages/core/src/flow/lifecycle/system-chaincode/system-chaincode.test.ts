@@ -446,7 +446,12 @@ describe('qscc and cscc', () => {
       localMembership: () => fakeMembership(['Org1MSP']),
       systemChaincodes: [
         new LedgerChaincode(find),
-        new ConfigChaincode({ all: () => [channel], join: async (genesis) => void joined.push(genesis) }),
+        new ConfigChaincode({
+          all: () => [channel],
+          join: async (genesis) => void joined.push(genesis),
+          startJoinBySnapshot: async () => {},
+          joiningBy: () => undefined,
+        }),
       ],
     },
   )
@@ -515,20 +520,6 @@ describe('qscc and cscc', () => {
     expect(joined).toEqual([])
     expect((await join(admin, genesis)).status).toBe(200)
     expect(joined.map((block) => block.encode())).toEqual([genesis])
-  })
-
-  it('report that snapshots are not supported', async () => {
-    const args: [string, string][] = [
-      ['JoinChainBySnapshot', '/somewhere'],
-      ['JoinBySnapshotStatus', ''],
-    ]
-    for (const each of args) {
-      const proposal = signedProposal({ channel: '', chaincode: 'cscc', args: each, creator: admin })
-      expect((await endorser.processProposal(proposal)).response).toMatchObject({
-        status: 500,
-        message: expect.stringContaining('does not support ledger snapshots'),
-      })
-    }
   })
 
   it("list a peer's channels, and a channel's last config block", async () => {

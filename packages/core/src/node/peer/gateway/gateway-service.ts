@@ -18,6 +18,7 @@ import type { Block } from '../../../model/block.ts'
 import { BlockMetadataIndex, Envelope, HeaderType } from '../../../model/messages/common.ts'
 import { MAX_ID_LENGTH } from '../../../model/transaction-id.ts'
 import { TxValidationCode } from '../../../model/validation-code.ts'
+import { PrunedError } from '../../../ports/block-store.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { Height } from '../../../ports/state-db.ts'
 import { coreToken } from '../../../ports/tokens.ts'
@@ -158,6 +159,7 @@ export class GatewayService implements GatewayConnection {
         if (cancellation?.canceled === true) break
       }
     }
+    if (cause instanceof PrunedError) throw cause
     throw new CommitStatusError(
       'COMMIT_STATUS_UNAVAILABLE',
       `no peer of channel ${channel} can report the status of transaction ${transactionId}`,
@@ -384,6 +386,10 @@ async function outcomeAt(
   // A resubmitted transaction may have been registered after it was committed, so no future block may report it.
   if (!waiting.settled && (await peer.ledger.hasTransaction(transactionId))) {
     const known = await peer.ledger.transaction(transactionId)
+    if (known === undefined && peer.ledger.base !== undefined) {
+      notifier.forgetUnlessAwaited(transactionId)
+      throw PrunedError.of(`the block of transaction ${transactionId}`, peer.ledger.first)
+    }
     if (known !== undefined && isNotified(peer, known)) {
       // Other callers may have started waiting meanwhile.
       waiting.resolve(known)

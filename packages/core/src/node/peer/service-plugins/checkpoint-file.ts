@@ -30,6 +30,8 @@ export class CheckpointFile {
     const file = await this.disk.open(this.path)
     const text = Buffer.from(await file.read(0, file.size).finally(() => file.close())).toString()
     const next = Number(/"next":(\d+)/.exec(text)?.[1] ?? 0)
+    // A pruned block cannot be compared, but the peer prunes only blocks that its services have handled.
+    if (next > 0 && next <= ledger.first && text.includes(`"plugin":${JSON.stringify(this.plugin)}`)) return next
     return text === this.encode(next === 0 ? undefined : await ledger.block(next - 1)) ? next : undefined
   }
 

@@ -99,17 +99,19 @@ export class CommitFeed {
     const recorded = await this.checkpoint.read(ledger)
     if (signal.aborted) return
     if (recorded === undefined) {
-      this.logger.warn({}, 'service checkpoint does not match the ledger; delivering from block 0')
+      this.logger.warn({}, 'service checkpoint does not match the ledger; delivering from the first block')
       // Before the service deletes its data: the old record would match again once the peer has fetched the chain.
       await this.checkpoint.write(undefined)
     }
-    const offered = recorded ?? 0
+    const offered = Math.max(recorded ?? 0, ledger.first)
     const wanted = (await this.watch('onResume', service.onResume?.({ channel, ledger, next: offered }, signal))) ?? offered
     if (!Number.isSafeInteger(wanted) || wanted < 0) {
       const message = `plugin ${plugin} failed in Service.onResume: it returned ${String(wanted)} instead of a block number`
       throw new PluginError('PLUGIN_FAILED', message, { plugin, function: 'Service.onResume' })
     }
-    const next = Math.min(wanted, offered)
+    if (wanted < ledger.first)
+      this.logger.warn({ wanted, first: ledger.first }, 'service asks for blocks before the start of the chain')
+    const next = Math.max(Math.min(wanted, offered), ledger.first)
     // Before any delivery: after a crash, the old record would skip the blocks that the service has yet to handle again.
     if (next < offered && !this.isDetached) await this.checkpoint.write(next === 0 ? undefined : await ledger.block(next - 1))
     this.isResumed = true

@@ -45,7 +45,7 @@ export interface Service {
   /** Called after the last event, and also if `start` failed. It may be called twice. */
   stop(): Awaitable<void>
   /**
-   * Receives every block of every channel, from the genesis block on, at least once. The calls for one channel are sequential and
+   * Receives every block of every channel, from block `ledger.first` on, at least once. The calls for one channel are sequential and
    * in block order, and commits never wait for them. If a call fails, the block is delivered again after a backoff.
    *
    * @param signal aborts when the peer stops

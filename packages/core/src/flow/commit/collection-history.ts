@@ -1,0 +1,84 @@
+import { CollectionConfigPackage, type StaticCollectionConfig } from '../../model/messages/collection.ts'
+import { LifecycleStateData } from '../../model/messages/lifecycle-db.ts'
+import { LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
+import { decoded } from '../../model/protobuf/errors.ts'
+import type { Namespace, StateReader, StateWrite } from '../../ports/state-db.ts'
+import { collectionsKey, LEGACY_LIFECYCLE_NAMESPACE } from '../lifecycle/definitions.ts'
+import { fieldKey, NAMESPACES } from '../lifecycle/state-layout.ts'
+import type { UpdateBatch } from '../validate/update-batch.ts'
+
+/**
+ * The state namespace that records the collections of every chaincode definition that had any. Snapshots carry this
+ * history, because access to old private data depends on the definition of its time.
+ *
+ * Fabric: core/ledger/confighistory.
+ */
+export const COLLECTION_HISTORY_NAMESPACE = '\u0000collections'
+
+const SEQUENCE_KEY = /^namespaces\/fields\/([^/]+)\/Sequence$/
+const MAX_UINT64 = 2n ** 64n - 1n
+
+/** The collections that a block defined for a chaincode. */
+export interface CollectionRecord {
+  readonly chaincode: string
+  readonly block: number
+  /** The serialized CollectionConfigPackage. */
+  readonly collections: Uint8Array
+}
+
+/** Returns the collections that were defined for a chaincode before a block. */
+export async function collectionsAt(state: StateReader, chaincode: string, block: number): Promise<StaticCollectionConfig[]> {
+  if (block === 0) return []
+  const iterator = state.range(COLLECTION_HISTORY_NAMESPACE, historyKey(chaincode, block - 1), `${collectionsKey(chaincode)}~`)
+  try {
+    const [newest] = await iterator.next(1)
+    const { config } = CollectionConfigPackage.decode(newest?.value ?? new Uint8Array(0))
+    return config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? [])
+  } finally {
+    await iterator.close()
+  }
+}
+
+/** Whether a block's updates may define a chaincode. */
+export function touchesDefinitions(updates: UpdateBatch): boolean {
+  return updates.touches(LIFECYCLE_NAMESPACE) || updates.touches(LEGACY_LIFECYCLE_NAMESPACE)
+}
+
+/** Returns the history entries for the definitions in a block. @param state the state before the block */
+export async function collectionHistoryWrites(state: StateReader, block: number, updates: UpdateBatch): Promise<StateWrite[]> {
+  const after = async (namespace: Namespace, key: string) =>
+    (updates.get(namespace, key) ?? (await state.get(namespace, key)))?.value
+  const defined = [...updates.keys(LIFECYCLE_NAMESPACE)].flatMap((key) => SEQUENCE_KEY.exec(key)?.[1] ?? [])
+  const legacy = [...updates.keys(LEGACY_LIFECYCLE_NAMESPACE)].filter((key) => !key.includes('~'))
+  const writes: StateWrite[] = []
+  for (const chaincode of new Set([...defined, ...legacy])) {
+    // A stored definition without collections lacks the field, and takes precedence over a legacy one all the same.
+    const isLegacy = (await after(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence'))) === undefined
+    const collections = isLegacy
+      ? await after(LEGACY_LIFECYCLE_NAMESPACE, collectionsKey(chaincode))
+      : fieldBytes(await after(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Collections')))
+    if (collections !== undefined && collections.length > 0) writes.push(historyWrite({ chaincode, block, collections }))
+  }
+  return writes
+}
+
+/** Returns the state entry of a record. Its version is the record's block. */
+export function historyWrite({ chaincode, block, collections }: CollectionRecord): StateWrite {
+  const version = { blockNumber: block, txNumber: 0 }
+  return {
+    namespace: COLLECTION_HISTORY_NAMESPACE,
+    key: historyKey(chaincode, block),
+    value: collections,
+    metadata: undefined,
+    version,
+  }
+}
+
+/** Keys sort by chaincode and then newest first, as Fabric's do. They end with 16 hex digits. */
+function historyKey(chaincode: string, block: number): string {
+  return collectionsKey(chaincode) + (MAX_UINT64 - BigInt(block)).toString(16).padStart(16, '0')
+}
+
+function fieldBytes(field: Uint8Array | undefined): Uint8Array | undefined {
+  return field && decoded(() => LifecycleStateData.decode(field).bytes)
+}

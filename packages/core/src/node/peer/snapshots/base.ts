@@ -1,0 +1,47 @@
+// A ledger whose chain does not start at block 0 consists of a base snapshot and the blocks after it. The peer keeps its own copy of
+// that snapshot, because the state and the index of transaction IDs can be rebuilt only from both.
+import { ledgerFolder } from '../../../adapters/disk/ledger-folder.ts'
+import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
+import type { Disk } from '../../../ports/disk.ts'
+
+/** Returns the numbers that name the entries of a folder, in ascending order. Temporary folders have other names. */
+export async function numbersIn(disk: Disk, folder: string): Promise<number[]> {
+  const names = (await disk.list(folder)).filter((name) => /^\d+$/.test(name))
+  return names.map(Number).sort((a, b) => a - b)
+}
+
+/** Opens the base snapshot of a channel's ledger, if it has one. @throws SnapshotError */
+export async function retainedSnapshot(disk: Disk, channel: string): Promise<SnapshotReader | undefined> {
+  const block = (await numbersIn(disk, baseFolder(channel))).at(-1)
+  if (block === undefined) return undefined
+  const { openStoredSnapshot } = await import('../../../flow/snapshot/snapshot-files.ts')
+  return openStoredSnapshot(disk, `${baseFolder(channel)}/${block}`)
+}
+
+/**
+ * Makes a copy of a snapshot the base of its channel's ledger, atomically. Whatever else a join or a prune has to do follows from the
+ * base, and is completed when the ledger is opened.
+ *
+ * @param progress called after each piece of a file; it may throw to abort
+ * @throws SnapshotError, DiskError
+ */
+export async function retainSnapshot(disk: Disk, snapshot: SnapshotReader, progress: () => void): Promise<SnapshotReader> {
+  const { openStoredSnapshot, writeFile, writeFolder } = await import('../../../flow/snapshot/snapshot-files.ts')
+  const { channel, block } = snapshot.info
+  const parent = baseFolder(channel)
+  async function* copy(name: string): AsyncIterable<Uint8Array> {
+    for await (const chunk of snapshot.file(name)) {
+      progress()
+      yield chunk
+    }
+  }
+  await writeFolder(disk, `${parent}/${block}`, async (temporary) => {
+    for (const name of snapshot.fileNames) await writeFile(disk, `${temporary}/${name}`, copy(name))
+  })
+  for (const name of await disk.list(parent)) if (name !== `${block}`) await disk.remove(`${parent}/${name}`)
+  return openStoredSnapshot(disk, `${parent}/${block}`)
+}
+
+function baseFolder(channel: string): string {
+  return `${ledgerFolder(channel)}/base`
+}

@@ -1,0 +1,240 @@
+import { assertSupportsSnapshots, type PeerLedger, PeerLedgerToken } from '../../../flow/commit/peer-ledger.ts'
+import { SnapshotError } from '../../../flow/snapshot/errors.ts'
+import { inject, injectable } from '../../../injection.ts'
+import type { Disk } from '../../../ports/disk.ts'
+import type { Environment } from '../../../ports/environment.ts'
+import type { Logger } from '../../../ports/logger.ts'
+import { coreToken, PortTokens } from '../../../ports/tokens.ts'
+import { writeAtomic } from '../../../storage/write-atomic.ts'
+import { MAX_SNAPSHOT_REQUESTS } from '../../limits.ts'
+import { type Committer, CommitterToken } from '../committer.ts'
+import { numbersIn, retainSnapshot } from './base.ts'
+import { LedgerSnapshot, type SnapshotProgress } from './ledger-snapshot.ts'
+import { progressLog } from './progress-log.ts'
+
+export const ChannelSnapshotsToken = coreToken<ChannelSnapshots>('ChannelSnapshots')
+
+/**
+ * The ledger snapshots of one channel on one peer. Commits of the channel wait while a snapshot is written or blocks are pruned;
+ * endorsements and queries continue. The methods throw NodeError if the peer stops or the channel has halted.
+ *
+ * As in Fabric, a snapshot is in `snapshots/completed/CHANNEL/BLOCK` of the peer's folder. It stays there until an operator deletes it.
+ */
+@injectable()
+export class ChannelSnapshots {
+  private readonly disk: Disk
+  private readonly logger: Logger
+  private readonly log: (progress: SnapshotProgress) => void
+  /** The blocks for which a snapshot is requested. Each has an empty file, which is removed once the snapshot is complete. */
+  private readonly requests = new Set<number>()
+  private current: SnapshotProgress | undefined
+  /** @internal Returns the service plugins with the number of blocks that each has handled. */
+  services: () => readonly { readonly name: string; readonly height: number }[] = () => []
+
+  /** @internal */
+  constructor(
+    @inject(PortTokens.ChannelName) private readonly channel: string,
+    @inject(PortTokens.Environment) { disk, clock, logger }: Environment,
+    @inject(PeerLedgerToken) private readonly ledger: PeerLedger,
+    @inject(CommitterToken) private readonly committer: Committer,
+  ) {
+    this.disk = disk
+    this.logger = logger.child({ subsystem: 'snapshot', channel })
+    this.log = progressLog(clock, this.logger)
+  }
+
+  /** @internal Resumes the requests of an earlier run. Call it before the channel receives blocks. */
+  async start(): Promise<void> {
+    await this.disk.remove(this.folder('temp'))
+    for (const block of await numbersIn(this.disk, this.folder('pending'))) {
+      if (block >= this.ledger.height - 1) this.requests.add(block)
+      else await this.forget(block)
+    }
+    this.committer.onCommit(({ number }) => this.requests.has(number) && this.serve())
+    this.serve()
+  }
+
+  /** The number of the first block that the peer stores. */
+  get first(): number {
+    return this.ledger.first
+  }
+
+  /** The blocks for which a snapshot is requested and not complete, in ascending order. */
+  get pending(): readonly number[] {
+    return [...this.requests].sort((a, b) => a - b)
+  }
+
+  /** The progress of the snapshot that is being written or made the start of the chain. */
+  get progress(): SnapshotProgress | undefined {
+    return this.current
+  }
+
+  /** Takes a snapshot of the last committed block, or returns the one that exists. @throws SnapshotError SNAPSHOT_UNSUPPORTED */
+  create(): Promise<LedgerSnapshot> {
+    return this.committer.betweenCommits(() => this.write())
+  }
+
+  /**
+   * Requests a snapshot of the last committed block or of a future one, so that several peers can take the same snapshot. Resolves with
+   * the block's number when the request is durable. A failure to write the snapshot is logged.
+   *
+   * @param block default: the last committed block
+   * @throws SnapshotError SNAPSHOT_BAD_REQUEST, SNAPSHOT_UNSUPPORTED
+   */
+  request(block?: number): Promise<number> {
+    const recording = this.committer.betweenCommits(() => this.record(block ?? this.ledger.height - 1))
+    // Queued at once, so that no block commits between the request and the snapshot.
+    this.serve()
+    return recording
+  }
+
+  /** @throws SnapshotError SNAPSHOT_BAD_REQUEST */
+  async cancel(block: number): Promise<void> {
+    if (!this.requests.has(block)) throw badRequest(`no snapshot request exists for block number ${block}`, block)
+    if (block < this.ledger.height) throw badRequest('cannot cancel the snapshot request because it is under processing', block)
+    await this.forget(block)
+  }
+
+  /** Returns the complete snapshots, oldest first. One with damaged metadata is logged and left out. */
+  async list(): Promise<readonly LedgerSnapshot[]> {
+    const snapshots: LedgerSnapshot[] = []
+    for (const block of await numbersIn(this.disk, this.folder('completed'))) {
+      try {
+        snapshots.push(await this.open(block))
+      } catch (err) {
+        if (!(err instanceof SnapshotError)) throw err
+        this.logger.warn({ err, block }, 'ignoring a damaged snapshot')
+      }
+    }
+    return snapshots
+  }
+
+  /**
+   * Deletes the blocks below that of a complete snapshot, for good. The peer keeps a copy of the snapshot, all transaction IDs and
+   * the config block, but loses the history of keys before that block. Resolves with the number of the first block that remains.
+   *
+   * @param block default: that of the newest snapshot
+   * @throws SnapshotError SNAPSHOT_BAD_REQUEST; SNAPSHOT_BUSY if a service plugin has yet to handle those blocks
+   */
+  prune(block?: number): Promise<number> {
+    return this.committer.betweenCommits(async () => {
+      const { ledger, channel } = this
+      assertSupportsSnapshots(ledger.blocks)
+      const completed = await numbersIn(this.disk, this.folder('completed'))
+      const at = block ?? completed.at(-1)
+      if (at === undefined || !completed.includes(at))
+        throw badRequest(
+          `there is no snapshot of ${at === undefined ? `channel ${channel}` : `block ${at}`}; create one first`,
+          at,
+        )
+      if (at <= (ledger.base?.block ?? -1)) return ledger.first
+      const behind = this.services().find(({ height }) => height <= at)
+      if (behind !== undefined)
+        throw new SnapshotError('SNAPSHOT_BUSY', `service ${behind.name} has yet to handle block ${behind.height}`, { ...behind })
+      const snapshot = await LedgerSnapshot.open(await this.open(at))
+      const own = await ledger.blocks.get(at)
+      if (own === undefined || snapshot.info.channel !== channel || snapshot.info.blockHash !== hex(own.hash()))
+        throw new SnapshotError('SNAPSHOT_FOREIGN', `${snapshot.source.place} is not a snapshot of this ledger`, { block: at })
+      const base = await this.tracking('copying', (report) => retainSnapshot(this.disk, snapshot, () => report(0)))
+      await ledger.startAfter(base)
+      this.logger.info({ first: ledger.first }, 'pruned the blocks below a snapshot')
+      return ledger.first
+    })
+  }
+
+  /** The messages are Fabric's. */
+  private async record(block: number): Promise<number> {
+    const last = this.ledger.height - 1
+    assertSupportsSnapshots(this.ledger.blocks)
+    if (!Number.isSafeInteger(block)) throw badRequest(`${block} is not a block number`, undefined)
+    if (block < last)
+      throw badRequest(
+        `requested snapshot for block number ${block} cannot be less than the last committed block number ${last}`,
+        block,
+      )
+    if (await this.disk.exists(this.folder('completed', block)))
+      throw badRequest(`snapshot already generated for block number ${block}`, block)
+    if (this.requests.has(block)) throw badRequest(`duplicate snapshot request for block number ${block}`, block)
+    if (this.requests.size >= MAX_SNAPSHOT_REQUESTS)
+      throw badRequest(`${this.requests.size} snapshot requests are pending`, block)
+    await writeAtomic(this.disk, this.folder('pending', block), new Uint8Array(0))
+    this.requests.add(block)
+    return block
+  }
+
+  private async forget(block: number): Promise<void> {
+    this.requests.delete(block)
+    await this.disk.remove(this.folder('pending', block))
+    await this.disk.syncFolder(this.folder('pending'))
+  }
+
+  /** Writes the snapshot of the last block before the next commit, if it is requested by then. */
+  private serve(): void {
+    // It rejects if the peer stops or the disk fails. The next start finds the request again.
+    this.committer.betweenCommits(() => this.writeRequested()).catch(() => {})
+  }
+
+  /** A failure does not hold up the channel. */
+  private async writeRequested(): Promise<void> {
+    const block = this.ledger.height - 1
+    if (!this.requests.has(block)) return
+    try {
+      await this.write()
+    } catch (err) {
+      if (!this.committer.running) return
+      this.logger.error({ err, block }, 'failed to write a requested snapshot; dropping the request')
+    }
+    await this.forget(block)
+  }
+
+  private async write(): Promise<LedgerSnapshot> {
+    const { disk, ledger } = this
+    const block = ledger.height - 1
+    const folder = this.folder('completed', block)
+    if (await disk.exists(folder)) return this.open(block)
+    const { writeFolder } = await import('../../../flow/snapshot/snapshot-files.ts')
+    const { writeSnapshot } = await import('../../../flow/snapshot/snapshot-writer.ts')
+    const { hash } = await this.tracking('writing', (report) => {
+      const fill = (temporary: string) => ledger.withContent((content) => writeSnapshot(disk, temporary, content, report))
+      return writeFolder(disk, folder, fill, this.folder('temp'))
+    })
+    this.logger.info({ block, hash, folder: disk.realPath(folder) }, 'snapshot complete')
+    return this.open(block)
+  }
+
+  /** Publishes the progress of `work`, and aborts it when the peer stops. */
+  private async tracking<T>(
+    stage: SnapshotProgress['stage'],
+    work: (report: (records: number) => void) => Promise<T>,
+  ): Promise<T> {
+    const report = (records: number): void => {
+      if (this.committer.failure !== undefined) throw this.committer.failure
+      this.current = { channel: this.channel, stage, records }
+      this.log(this.current)
+    }
+    try {
+      report(0)
+      return await work(report)
+    } finally {
+      this.current = undefined
+    }
+  }
+
+  private async open(block: number): Promise<LedgerSnapshot> {
+    const { openStoredSnapshot } = await import('../../../flow/snapshot/snapshot-files.ts')
+    const folder = this.folder('completed', block)
+    return new LedgerSnapshot(await openStoredSnapshot(this.disk, folder), this.disk.realPath(folder))
+  }
+
+  private folder(kind: 'completed' | 'pending' | 'temp', block?: number): string {
+    return `snapshots/${kind}/${this.channel}${block === undefined ? '' : `/${block}`}`
+  }
+}
+
+function badRequest(message: string, block: number | undefined): SnapshotError {
+  return new SnapshotError('SNAPSHOT_BAD_REQUEST', message, { block })
+}
+
+function hex(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('hex')
+}

@@ -1,0 +1,39 @@
+import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
+import { SnapshotError } from '../../../flow/snapshot/errors.ts'
+import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
+import { isVerdict } from '../../../model/errors.ts'
+import type { IdentityProvider } from '../../../ports/identity.ts'
+
+/** What a peer knows of the snapshot that it is about to join by. */
+export interface Expected {
+  readonly channel: string
+  readonly hash: string | undefined
+  /** The peer's serialized identity, if the channel belongs to its network. Any channel can be joined otherwise, as by a genesis block. */
+  readonly member: Uint8Array | undefined
+}
+
+/** Reads a whole snapshot before any of it is stored. @throws SnapshotError */
+export async function checkSnapshot(
+  snapshot: SnapshotReader,
+  { channel, hash, member }: Expected,
+  provider: IdentityProvider,
+  progress: (records: number) => void,
+): Promise<void> {
+  const { info, source } = snapshot
+  const foreign = (reason: string) => new SnapshotError('SNAPSHOT_FOREIGN', `the snapshot ${source.place} ${reason}`, { ...info })
+  if (info.channel !== channel) throw foreign(`belongs to channel ${info.channel}, not to ${channel}`)
+  if (hash !== undefined && hash.toLowerCase() !== info.hash) throw foreign(`has the hash ${info.hash}, not ${hash}`)
+  const { config } = await snapshot.check(provider, progress)
+  if (member !== undefined && !isMember(config, member))
+    throw foreign(`belongs to another network, or is older than this peer's organization's admission to ${channel}`)
+}
+
+function isMember({ membership }: ChannelConfig, identity: Uint8Array): boolean {
+  try {
+    membership.identity(identity)
+    return true
+  } catch (error) {
+    if (isVerdict(error)) return false
+    throw error
+  }
+}

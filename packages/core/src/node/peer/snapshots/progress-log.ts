@@ -1,0 +1,14 @@
+import type { Clock } from '../../../ports/clock.ts'
+import type { Logger } from '../../../ports/logger.ts'
+import { SNAPSHOT_LOG_INTERVAL_MS } from '../../limits.ts'
+import type { SnapshotProgress } from './ledger-snapshot.ts'
+
+/** Returns a function that logs progress at a limited rate. */
+export function progressLog(clock: Clock, logger: Logger): (progress: SnapshotProgress) => void {
+  let logged = clock.monotonic()
+  return (progress) => {
+    if (clock.monotonic() - logged < SNAPSHOT_LOG_INTERVAL_MS) return
+    logged = clock.monotonic()
+    logger.info({ ...progress }, 'snapshot in progress')
+  }
+}
