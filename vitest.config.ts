@@ -6,6 +6,8 @@ const source = (path: string): string => fileURLToPath(new URL(`packages/${path}
 const unitTests = ['packages/*/src/**/*.test.ts']
 /** Files that take more than a few seconds. `npm run test:slow` runs these, and `npm test` runs all others. */
 const slowTests = ['{packages,examples}/*/{src,test}/**/*.slow.test.ts', 'test/**/*.slow.test.ts']
+/** Files that need registries or toolchains. `npm run test:chaincode` runs these. */
+const chaincodeTests = ['packages/*/test/**/*.chaincode.test.ts']
 /** Fabric's libraries register their messages in global variables, so two versions cannot share a process. */
 const withFabric = [
   'packages/core/src/model/**/{fabric-protos,validation-code}.test.ts',
@@ -43,10 +45,11 @@ export default defineConfig({
         test: {
           name: 'isolated',
           include: [...withFabric, 'packages/*/test/**/*.test.ts', 'examples/*/test/**/*.test.ts', 'test/**/*.test.ts'],
-          exclude: slowTests,
+          exclude: [...slowTests, ...chaincodeTests],
         },
       },
       { extends: true, test: { name: 'slow', include: slowTests } },
+      { extends: true, test: { name: 'chaincode', include: chaincodeTests } },
     ],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.
     maxWorkers: '100%',

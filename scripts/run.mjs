@@ -49,7 +49,7 @@ const tasks = {
       ],
       ['node_modules/oxlint/bin/oxlint', ['.'], { quiet: true, log: 'check for dropped promises' }],
       ['node_modules/typescript/bin/tsc', ['-p', 'tsconfig.test.json'], { log: 'type-check the tests' }],
-      ['node_modules/vitest/vitest.mjs', ['run', '--project=!slow', ...args], { log: 'tests', cwd: root }],
+      ['node_modules/vitest/vitest.mjs', ['run', '--project=units', '--project=isolated', ...args], { log: 'tests', cwd: root }],
     ],
   },
   lint: {
@@ -83,6 +83,16 @@ const tasks = {
     // `.ci/run --full` passes --full to every test:* script, but these tests have no long form.
     steps: () => [
       ['node_modules/vitest/vitest.mjs', ['run', '--project=slow', ...args.filter((arg) => arg !== '--full')], { cwd: root }],
+    ],
+  },
+  'test:chaincode': {
+    about: 'run chaincode on three versions of fabric-shim, in Go, in Java and in the sandbox',
+    steps: () => [
+      [
+        'node_modules/vitest/vitest.mjs',
+        ['run', '--project=chaincode', ...args.filter((arg) => arg !== '--full')],
+        { cwd: root },
+      ],
     ],
   },
   'test:packages': {

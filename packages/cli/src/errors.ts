@@ -6,10 +6,6 @@ export class CommandError extends errorFamily('CommandError', {
     duty: 'fix-input',
     meaning: 'The folder contains no chaincode. It needs a package.json and a main module or TypeScript sources.',
   },
-  COMMAND_COMPILE_FAILED: {
-    duty: 'fix-chaincode',
-    meaning: 'The TypeScript sources of the chaincode do not compile. The message gives the file and position.',
-  },
   COMMAND_PORT_TAKEN: {
     duty: 'fix-config',
     meaning: 'A port that the network needs is in use. Stop the other program or choose other ports.',

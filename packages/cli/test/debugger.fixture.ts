@@ -51,11 +51,11 @@ export class Debugger {
 
   /** Sets a breakpoint on the first source line that contains a text. */
   async breakAt(source: string, text: string): Promise<void> {
-    for (const { scriptId, sourceMapURL } of this.scripts) {
+    for (const { scriptId, url, sourceMapURL } of this.scripts) {
       const [, encoded] = /^data:application\/json;base64,(.*)$/.exec(sourceMapURL ?? '') ?? []
       if (encoded === undefined) continue
       const payload = JSON.parse(Buffer.from(encoded, 'base64').toString())
-      const index = (payload.sources as string[]).indexOf(source)
+      const index = (payload.sources as string[]).findIndex((each) => URL.parse(each, url)?.href === source)
       if (index < 0) continue
       const line = (payload.sourcesContent[index] as string).split('\n').findIndex((each) => each.includes(text))
       const map = new SourceMap(payload)

@@ -18,12 +18,13 @@ const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
 
 const TYPESCRIPT = `
 import { Context, Contract, Info, Returns, Transaction } from 'fabric-contract-api'
+import { Word } from './types'
 import { shout } from './words'
 
 @Info({ title: 'Words', description: 'keeps words' })
 export class Words extends Contract {
   @Transaction()
-  public async put(ctx: Context, key: string, word: string): Promise<void> {
+  public async put(ctx: Context, key: string, word: Word): Promise<void> {
     await ctx.stub.putState(key, Buffer.from(shout(word)))
   }
 
@@ -37,12 +38,30 @@ export class Words extends Contract {
 const WORDS = (mark: string): string => `export const shout = (word: string): string => word.toUpperCase() + '${mark}'\n`
 
 const TYPESCRIPT_PROJECT = {
-  'package.json': JSON.stringify({ name: '@someone/words', main: 'dist/index.js' }),
+  'package.json': JSON.stringify({
+    name: '@someone/words',
+    main: 'dist/index.js',
+    scripts: { start: 'fabric-chaincode-node start' },
+  }),
   'tsconfig.json': JSON.stringify({
-    compilerOptions: { target: 'es2022', module: 'commonjs', outDir: 'dist', strict: true, esModuleInterop: true },
+    compilerOptions: {
+      ...{
+        target: 'es2022',
+        lib: ['es2022'],
+        module: 'commonjs',
+        rootDir: 'src',
+        outDir: 'dist',
+        inlineSourceMap: true,
+        inlineSources: true,
+      },
+      // Checking types would only make the tests slower.
+      ...{ experimentalDecorators: true, emitDecoratorMetadata: true, noCheck: true },
+    },
   }),
   'src/index.ts': `import { Words } from './contract'\nexport const contracts: unknown[] = [Words]\n`,
   'src/contract.ts': TYPESCRIPT,
+  // Only a build of the whole project knows that this is a string.
+  'src/types.ts': 'export type Word = string',
 }
 
 let folder: DevFolder
@@ -103,13 +122,13 @@ describe('heddle dev', { timeout: 180_000 }, () => {
       // A compile error is reported, and the previous version keeps running.
       await writeFile(join(path, 'src/words.ts'), 'export const shout = (')
       expect(await running.next('failed')).toMatchObject({
-        code: 'COMMAND_COMPILE_FAILED',
-        message: expect.stringContaining('src/words.ts:1'),
+        code: 'CHAINCODE_LOAD_FAILED',
+        message: expect.stringContaining('src/words.ts(1,'),
       })
       await writeFile(join(path, 'src/words.ts'), "\nthrow new Error('not today')")
       expect(await running.next('failed')).toMatchObject({
         code: 'CHAINCODE_LOAD_FAILED',
-        message: expect.stringMatching(/not today \(.*src\/words\.ts:2:7\)$/),
+        message: expect.stringMatching(/not today\n.*src\/words\.ts:2:7/),
       })
       expect(text(await words.evaluateTransaction('get', 'a'))).toBe('HELLO?')
     } finally {
@@ -229,7 +248,11 @@ module.exports.contracts = [Words]
       }
       shim.Shim.start(new Words())
     `
-    const project = await folder.project({ ...TYPESCRIPT_PROJECT, 'src/index.ts': source })
+    const project = await folder.project({
+      ...TYPESCRIPT_PROJECT,
+      'package.json': JSON.stringify({ scripts: { start: 'node dist/index.js' }, dependencies: { 'fabric-shim': '2' } }),
+      'src/index.ts': source,
+    })
     await folder.dev(project, '--no-watch', '--organizations', '1').next('ready')
   })
 
@@ -279,12 +302,12 @@ module.exports.contracts = [class Caller extends Contract {
     expect(await running.ended).toBe(1)
   })
 
-  it('reports missing dependencies before anything starts', async () => {
+  it('reports missing dependencies', async () => {
     const dependencies = { 'fabric-contract-api': '~2.5', 'not-there-at-all': '1' }
     const path = await folder.project({ 'package.json': JSON.stringify({ dependencies, main: 'index.js' }), 'index.js': '' })
     const running = folder.dev(path)
     expect(await running.next('error')).toMatchObject({
-      error: { code: 'COMMAND_NO_CHAINCODE', message: expect.stringMatching(/needs not-there-at-all, .* npm install/) },
+      error: { code: 'CHAINCODE_LOAD_FAILED', message: expect.stringMatching(/needs not-there-at-all, .* npm install/) },
     })
     expect(await running.ended).toBe(1)
   })

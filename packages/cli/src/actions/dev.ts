@@ -1,11 +1,13 @@
 import { existsSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import process from 'node:process'
 import type { ChaincodeDefinition } from '@heddle/core'
+import { devArguments } from '../dev/arguments.ts'
 import { findDevConfig } from '../dev/client-config.ts'
-import type { DevNetwork } from '../dev/dev-network.ts'
+import { Deployment } from '../dev/deployment.ts'
+import { type DevNetwork, startDevNetwork } from '../dev/dev-network.ts'
+import { inspectEnvironment, inspectPorts } from '../dev/inspect-ports.ts'
 import { readProject } from '../dev/project.ts'
-import { testOrganizations } from '../dev/test-network.ts'
 import { watchProject } from '../dev/watch.ts'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
@@ -46,15 +48,6 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   // No folder is needed if chaincode servers are given.
   const folders = given.length === 0 && servers.length === 0 ? ['.'] : given
   const projects = await Promise.all(folders.map(readProject))
-  // These steps are slow, so they overlap: the compiler and the chaincode run in their own threads while the network
-  // code loads.
-  const { Deployment, firstModule } = await import('../dev/deployment.ts')
-  const compiled = projects.map(firstModule)
-  const [{ inspectPorts }, { devArguments }, { PreloadedRuntimes }] = await Promise.all([
-    import('../dev/inspect-ports.ts'),
-    import('../dev/arguments.ts'),
-    import('../dev/preloaded-runtimes.ts'),
-  ])
   const names = projects.map(({ name }, i) => options.name?.[i] ?? name)
   const { organizations, chaincodes } = devArguments(options, servers, names)
   if (options.inspect !== undefined && projects[0] !== undefined && projects[0].type !== 'node')
@@ -65,41 +58,28 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const inspect = options.inspect === undefined ? undefined : await inspectPorts(options.inspect, organizations)
   const { channel, endorsement, collectionsConfig } = options
   const folder = resolve(options.folder)
+  // Each organization has one debugger port, which goes to the first chaincode.
+  const debugged = inspect && { name: names[0] ?? '', ports: inspect, releaseFile: join(folder, 'inspect') }
   const developed = projects.map((project, i) => {
     const name = names[i]!
-    // Each organization has one debugger port, which goes to the first chaincode.
     const deployment = new Deployment(project, {
       channel,
       name,
       endorsement,
       collectionsConfig,
-      inspect: i === 0 ? inspect : undefined,
+      inspect: i === 0 ? debugged : undefined,
     })
-    const built = deployment.build(compiled[i])
-    // A build may fail while an earlier one is still awaited.
-    built.catch(() => {})
-    return { name, project, deployment, built }
+    output.log(`building ${name}`)
+    return { name, project, deployment }
   })
   const fromStart: Record<string, ChaincodeDefinition> = { ...chaincodes }
   const versions = new Map<string, string>()
-  await using threads = new PreloadedRuntimes()
-  for (const [i, { name, project, deployment, built }] of developed.entries()) {
-    if (project.type !== 'node') {
-      output.log(`building ${name}`)
-      continue
-    }
-    if (inspect !== undefined && i === 0) {
-      // The invocation timeout is fixed when a node starts.
-      const build = await built
-      versions.set(name, build.version)
-      fromStart[name] = { ...deployment.definition(build), timeout: DEBUG_TIMEOUT_MS }
-      continue
-    }
-    const mspIds = testOrganizations(organizations).map(({ mspId }) => mspId)
-    // A failure is reported when the chaincode is deployed.
-    built.then(({ module }) => threads.load(name, module, mspIds)).catch(() => {})
+  if (debugged !== undefined && developed[0] !== undefined) {
+    // The invocation timeout is fixed when a node starts.
+    const definition = developed[0].deployment.nextDefinition()
+    versions.set(debugged.name, definition.version)
+    fromStart[debugged.name] = { ...definition, timeout: DEBUG_TIMEOUT_MS }
   }
-  const { startDevNetwork } = await import('../dev/dev-network.ts')
   const progress = progressLine()
   progress.show('starting peers and orderer')
   await using network = await startDevNetwork({
@@ -108,15 +88,13 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     channel,
     organizations,
     anyPorts: options.anyPorts === true,
-    runtime: threads.plugin,
+    env: debugged === undefined ? {} : await inspectEnvironment(debugged),
     chaincodes: fromStart,
     async onStarted(started) {
       const rest = developed.filter(({ name }) => !versions.has(name))
       if (rest.length === 0) return
       progress.show(`deploying ${rest.map(({ name }) => name).join(', ')}`)
-      const deployed = rest.map(async ({ name, deployment, built }) =>
-        versions.set(name, (await deployment.next(started, built)).version),
-      )
+      const deployed = rest.map(async ({ name, deployment }) => versions.set(name, (await deployment.next(started)).version))
       await Promise.all(deployed)
     },
   })

@@ -3,7 +3,6 @@ import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import solo from '@heddle/consensus-solo'
 import { type ChaincodeDefinition, createNetwork, type Network } from '@heddle/core'
-import type { Plugin } from '@heddle/core/plugin'
 import { type FabricServices, type ServerTls, ServiceError, serveFabric, TlsFolder } from '@heddle/fabric'
 import processes from '@heddle/fabric/processes'
 import { CommandError } from '../errors.ts'
@@ -33,7 +32,8 @@ export interface DevNetworkOptions {
   readonly organizations: number
   /** Whether to use free ports instead of those of Fabric's test network. */
   readonly anyPorts: boolean
-  readonly runtime: Plugin<'chaincodeRuntime'>
+  /** Additional environment variables for builds and chaincode. */
+  readonly env: Readonly<Record<string, string>>
   /** The chaincodes to deploy at startup. */
   readonly chaincodes: Readonly<Record<string, ChaincodeDefinition>>
   /** Runs as soon as the nodes and the channel exist, while their services are still starting. */
@@ -89,8 +89,7 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
     certificateAuthority: { use: developmentAuthorities(all, anyPorts) },
     channels: { [channel]: isNewChannel ? { batch: BATCH } : {} },
     chaincodes: options.chaincodes,
-    chaincodeRuntime: options.runtime,
-    processChaincode: processes({ development: true }),
+    processChaincode: processes({ development: true, env: options.env }),
     storage: { folder },
     ...(keep ? {} : { stateDb: 'memory' }),
     log: { level: 'error' },

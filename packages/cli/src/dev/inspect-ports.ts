@@ -1,14 +1,16 @@
+import { mkdir, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
-import { BroadcastChannel } from 'node:worker_threads'
+import { dirname } from 'node:path'
+import process from 'node:process'
 import { CommandError } from '../errors.ts'
-import { INSPECT_CHANNEL, type InspectPorts } from './start-module.ts'
+import type { InspectSetup } from './inspect-preload.ts'
 
 const DEFAULT_PORT = 9229
-/** Bounds the wait for the previous build's threads to release their ports. A thread at a breakpoint never does. */
+/** Bounds the wait for the previous build's processes to release their ports. A process at a breakpoint never does. */
 const [ATTEMPTS, RETRY_DELAY_MS] = [40, 50]
 
 /** Assigns consecutive ports to the organizations' peers. @throws CommandError COMMAND_BAD_ARGUMENT, COMMAND_PORT_TAKEN */
-export async function inspectPorts(given: string | true, organizations: number): Promise<InspectPorts> {
+export async function inspectPorts(given: string | true, organizations: number): Promise<InspectSetup['ports']> {
   const first = given === true ? DEFAULT_PORT : Number(given)
   if (!Number.isInteger(first) || first < 1 || first + organizations > 65536)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--inspect ${given}: expected a port number`)
@@ -19,17 +21,20 @@ export async function inspectPorts(given: string | true, organizations: number):
   return ports
 }
 
-/** Makes the threads of an earlier build close their debugger connections, and waits until the ports are free. */
-export async function releasePorts(ports: InspectPorts): Promise<void> {
-  const channel = new BroadcastChannel(INSPECT_CHANNEL)
-  try {
-    channel.postMessage('release')
-    for (const port of Object.values(ports))
-      for (let i = 0; i < ATTEMPTS && !(await isFree(port)); i++)
-        await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS))
-  } finally {
-    channel.close()
-  }
+/** Returns the environment variables that make the chaincode's processes open their ports. */
+export async function inspectEnvironment(setup: InspectSetup): Promise<Record<string, string>> {
+  await mkdir(dirname(setup.releaseFile), { recursive: true })
+  await writeFile(setup.releaseFile, '')
+  const preload = new URL(import.meta.url.endsWith('.ts') ? './inspect-preload.ts' : './inspect-preload.js', import.meta.url)
+  return { HEDDLE_INSPECT: JSON.stringify(setup), NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import=${preload.href}` }
+}
+
+/** Makes the processes of an earlier build close their debugger connections, and waits until the ports are free. */
+export async function releasePorts({ ports, releaseFile }: InspectSetup): Promise<void> {
+  await writeFile(releaseFile, 'release')
+  for (const port of Object.values(ports))
+    for (let i = 0; i < ATTEMPTS && !(await isFree(port)); i++)
+      await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS))
 }
 
 function isFree(port: number): Promise<boolean> {

@@ -1,13 +1,19 @@
-import { type FSWatcher, readdirSync, watch } from 'node:fs'
-import { join, relative, sep } from 'node:path'
+import { existsSync, type FSWatcher, readdirSync, watch } from 'node:fs'
+import { join, normalize, relative, sep } from 'node:path'
 import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
 import { WATCH_DEBOUNCE_MS } from '../limits.ts'
 import type { ChaincodeProject } from './project.ts'
 
 /** Like {@link watchSources}, for the files that a project's build reads. */
-export function watchProject({ folder, type }: Pick<ChaincodeProject, 'folder' | 'type'>, changed: () => void): () => void {
+export function watchProject({ folder, type, main = '' }: Omit<ChaincodeProject, 'name'>, changed: () => void): () => void {
   if (type === 'golang') return watchSources(goModuleOf(folder) ?? folder, changed)
-  return watchSources(folder, changed, (path) => type === 'java' && isJavaOutput(relative(folder, path).split(sep)))
+  if (type === 'java') return watchSources(folder, changed, (path) => isJavaOutput(relative(folder, path).split(sep)))
+  // A compiler writes into the top folder of `main`, or else among the sources. Chaincode may log to its working directory.
+  const [top = ''] = normalize(main).split(sep)
+  const output = /^(dist|build|out)$/.test(top) ? join(folder, top) : undefined
+  const isAmongSources = output === undefined && existsSync(join(folder, 'tsconfig.json'))
+  const written = isAmongSources ? /\.([cm]?js|map|d\.[cm]?ts|tsbuildinfo|log)$|\blib[/\\].*\.json$/ : /\.(tsbuildinfo|log)$/
+  return watchSources(folder, changed, (path) => path === output || written.test(relative(folder, path)))
 }
 
 /**

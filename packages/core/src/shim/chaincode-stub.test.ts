@@ -56,6 +56,47 @@ describe('proposal data', () => {
   })
 })
 
+describe('the stub as an ordinary object', () => {
+  // biome-ignore lint/suspicious/noExplicitAny: JavaScript contracts use fields that have no declaration.
+  type Untyped = any
+  const bindAll = (stub: Untyped): Untyped => {
+    const prototype = Object.getPrototypeOf(stub)
+    for (const name of Object.getOwnPropertyNames(prototype))
+      if (typeof prototype[name] === 'function' && typeof stub[name] === 'function') stub[name] = stub[name].bind(stub)
+    return { ...stub }
+  }
+
+  it.each<[string, (stub: ChaincodeStub) => ChaincodeStub]>([
+    ['proxied', (stub) => new Proxy(stub, {})],
+    ['used as a prototype', (stub) => Object.create(stub)],
+    ['copied', (stub) => Object.assign(Object.create(Object.getPrototypeOf(stub)), stub)],
+    ['frozen', (stub) => Object.freeze(stub) as ChaincodeStub],
+    ['bound and spread', bindAll],
+  ])('works when it is %s', async (_, change) => {
+    const seen = await run(
+      async (original) => {
+        const stub = change(original)
+        return [String(await stub.getState('a')), stub.getArgs(), stub.getCreator().mspid, stub.txId === stub.getTxID()]
+      },
+      { a: '1' },
+    )
+    expect(seen).toEqual(['1', ['fn', 'a', 'b'], 'Org1MSP', true])
+  })
+
+  it("has fabric-shim's fields, which may be assigned", async () => {
+    const seen = await run((stub: Untyped) => {
+      const before = [stub.channel_id, stub.args, stub.creator.mspid, stub.txTimestamp.getSeconds()]
+      stub.args = ['other']
+      return [...before, stub.args]
+    })
+    expect(seen).toEqual(['ch', ['fn', 'a', 'b'], 'Org1MSP', 1_700_000_000, ['other']])
+  })
+
+  it("throws when fabric-shim's internals are used", async () => {
+    await expect(run((stub: Untyped) => stub.handler.handleGetState)).rejects.toThrow('internal to fabric-shim')
+  })
+})
+
 describe('state', () => {
   it('an absent key reads as an empty buffer', async () => {
     const value = await run((stub) => stub.getState('none'))

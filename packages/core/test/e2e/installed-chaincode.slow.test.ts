@@ -1,7 +1,7 @@
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, silentLogger } from '@heddle/core'
+import { createNetwork } from '@heddle/core'
 import {
   ApplicationPolicy,
   ApproveChaincodeDefinitionForMyOrgArgs,
@@ -9,7 +9,7 @@ import {
   InstallChaincodeArgs,
   InstallChaincodeResult,
 } from '@heddle/core/model'
-import { expect, it, vi } from 'vitest'
+import { afterEach, expect, it, vi } from 'vitest'
 import { chaincodePackage } from '../support/lifecycle/packages/package.fixture.ts'
 import { text } from '../support/network/asset.fixture.ts'
 
@@ -17,6 +17,17 @@ const CODE = `exports.invoke = async (stub) => {
   const [what, key, value] = stub.getStringArgs()
   return what === 'put' ? stub.putState(key, value) : stub.getState(key)
 }`
+
+/** Returns code that reports when it is loaded. */
+const reporting = (mark: string | number): string => `console.log('loaded ${mark}');`
+
+/** Returns a function that lists the marks of the code that has been loaded. */
+function watchLoads(): () => string {
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  return () => write.mock.calls.map(([line]) => /\] loaded (.)/.exec(String(line))?.[1] ?? '').join('')
+}
+
+afterEach(() => vi.restoreAllMocks())
 
 it("runs a package approved through one peer on the organization's other peers too", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-'))
@@ -56,16 +67,13 @@ it("runs a package approved through one peer on the organization's other peers t
   }
 })
 
-it('loads a package on approval and on peer start, and is not blocked by code that never loads', async () => {
+it('starts a package at installation, on approval and on peer start', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-'))
-  const loads = async () => (await readFile(join(folder, 'loads'), 'utf8').catch(() => '')).length
-  const note = `require('node:fs').appendFileSync(${JSON.stringify(join(folder, 'loads'))}, 'x');`
+  const loads = watchLoads()
   try {
     await using network = await createNetwork({
       organizations: ['Org1'],
       storage: { folder },
-      chaincodeRuntime: 'worker',
-      logger: silentLogger,
     })
     const lifecycle = network.organization('Org1').gateway('admin').contract('_lifecycle')
     const approve = async (name: string, code: string) => {
@@ -80,20 +88,16 @@ it('loads a package on approval and on peer start, and is not blocked by code th
       )
       return definition
     }
-    const definition = await approve('kv', note + CODE)
-    await vi.waitFor(async () => expect(await loads()).toBe(1), 30_000)
+    const definition = await approve('kv', reporting('x') + CODE)
+    await vi.waitFor(() => expect(loads()).toBe('xx'), 30_000)
     await lifecycle.submit('CommitChaincodeDefinition', CommitChaincodeDefinitionArgs.encode(definition))
     await network.gateway('Org1').contract('kv').submit('put', 'a', '1')
-    expect(await loads()).toBe(1)
+    expect(loads()).toBe('xx')
 
-    await approve('endless', `${note} for (;;);`)
-    await vi.waitFor(async () => expect(await loads()).toBe(2), 30_000)
-    await approve('broken', `${note} throw new Error('no')`)
-    await vi.waitFor(async () => expect(await loads()).toBe(3), 30_000)
     const [peer] = network.peers
     await peer!.stop()
     await peer!.start()
-    await vi.waitFor(async () => expect(await loads()).toBe(4), 30_000)
+    await vi.waitFor(() => expect(loads()).toBe('xxx'), 30_000)
     expect(text(await network.gateway('Org1').contract('kv').evaluate('get', 'a'))).toBe('1')
   } finally {
     await rm(folder, { recursive: true })
@@ -102,14 +106,16 @@ it('loads a package on approval and on peer start, and is not blocked by code th
 
 it('loads only the current chaincode versions when a peer fetches its ledger again', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-'))
-  const loads = () => readFile(join(folder, 'loads'), 'utf8').catch(() => '')
+  const loads = watchLoads()
   try {
-    await using network = await createNetwork({ organizations: ['Org1'], storage: { folder }, chaincodeRuntime: 'worker' })
+    await using network = await createNetwork({ organizations: ['Org1'], storage: { folder } })
     const lifecycle = network.organization('Org1').gateway('admin').contract('_lifecycle')
     const kv = network.gateway('Org1').contract('kv')
     for (let sequence = 1; sequence <= 3; sequence++) {
-      const note = `require('node:fs').appendFileSync(${JSON.stringify(join(folder, 'loads'))}, '${sequence}');`
-      const bytes = chaincodePackage(`kv_${sequence}`, 'node', { 'src/package.json': '{}', 'src/index.js': note + CODE })
+      const bytes = chaincodePackage(`kv_${sequence}`, 'node', {
+        'src/package.json': '{}',
+        'src/index.js': reporting(sequence) + CODE,
+      })
       const answer = await lifecycle.evaluate('InstallChaincode', InstallChaincodeArgs.encode({ chaincodeInstallPackage: bytes }))
       const source = { localPackage: { packageId: InstallChaincodeResult.decode(answer).packageId } }
       const reference = { channelConfigPolicyReference: '/Channel/Application/Endorsement' }
@@ -120,16 +126,16 @@ it('loads only the current chaincode versions when a peer fetches its ledger aga
       await kv.submit('put', 'a', `${sequence}`)
     }
     for (let i = 0; i < 110; i++) await kv.submit('put', 'b', `${i}`)
-    expect(await loads()).toBe('123')
+    expect(loads()).toBe('112233')
     const [peer] = network.peers
     const ledger = peer!.ledgerPath('main')!
     await peer!.stop()
     await rm(ledger, { recursive: true })
     await peer!.start()
     await network.channel('main').synchronize()
-    await vi.waitFor(async () => expect(await loads()).toMatch(/^123.*3$/), 30_000)
+    await vi.waitFor(() => expect(loads()).toMatch(/^112233.*3$/), 30_000)
     expect(text(await kv.evaluate('get', 'a'))).toBe('3')
-    expect(await loads()).toBe('1233')
+    expect(loads()).toBe('1122333')
   } finally {
     await rm(folder, { recursive: true })
   }

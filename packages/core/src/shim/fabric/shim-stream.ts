@@ -7,6 +7,7 @@ import type { ShimPackage } from './shim-package.ts'
 interface ShimMessage {
   readonly txid?: string
   readonly channel_id?: string
+  serializeBinary?(): Uint8Array
   getTxid?(): string
   getChannelId?(): string
 }
@@ -39,7 +40,8 @@ export function connectShim(
   server._server.forceShutdown()
   const encode = (message: ShimMessage): Uint8Array => {
     try {
-      return serialize(message)
+      // `serialize` would check the class, which fails if a client library has loaded another copy of Fabric's messages.
+      return message.serializeBinary?.() ?? serialize(message)
     } catch (error) {
       // An event's payload is encoded only now. Over gRPC, a bad one would break the stream of all transactions.
       return ChaincodeMessage.encode({

@@ -209,7 +209,8 @@ function isHistory(page: QueryPage | HistoryPage): page is HistoryPage {
 /** @param id the ID of the query being continued */
 function statePage({ results, cursor, metadata }: QueryPage, id: string, namespace: string): Uint8Array {
   return QueryResponse.encode({
-    results: results.map(({ key, value }) => ({ resultBytes: KV.encode({ namespace, key, value }) })),
+    // In a chaincode process, which does not know its name on the channel, the results already have the peer's namespace.
+    results: results.map((result) => ({ resultBytes: KV.encode({ namespace, ...result }) })),
     hasMore: cursor !== undefined,
     id: cursor ?? id,
     metadata: metadata === undefined ? EMPTY : QueryResponseMetadata.encode(metadata),

@@ -1,5 +1,3 @@
-import { checkEvent } from '../../flow/endorse/argument-checks.ts'
-import { defaultSimulationLimits } from '../../flow/endorse/limits.ts'
 import {
   ChaincodeMessage,
   ChaincodeSpec,
@@ -129,7 +127,6 @@ export class ProtocolLedger implements LedgerAccess {
   }
 
   setEvent(eventName: string, payload: Uint8Array): void {
-    checkEvent(eventName, payload, defaultSimulationLimits)
     this.event = { eventName, payload }
   }
 

@@ -85,6 +85,14 @@ describe('chaincode in a worker', () => {
     expect(text((await invoke('get', 'a')).response?.payload)).toBe('1')
   })
 
+  it('blames an exit on its invocation, and tells the others to retry', async () => {
+    const bystander = invoke('hangs').catch((error: unknown) => error)
+    await invoke('get', 'a')
+    await expect(invoke('strays')).rejects.toMatchObject({ code: 'CHAINCODE_CRASHED' })
+    await expect(invoke('exitsAfterRead', 'a')).rejects.toMatchObject({ code: 'CHAINCODE_CRASHED', data: { exitCode: 4 } })
+    expect(await bystander).toMatchObject({ code: 'CHAINCODE_INTERRUPTED', duty: 'retry' })
+  })
+
   it('retries unstarted invocations on another thread after a crash, and runs none twice', async () => {
     const exiting = invoke('exits')
     const behind = invoke('get', 'a')

@@ -9,7 +9,7 @@ import type { Environment } from '../../../ports/environment.ts'
 import type { ChaincodePreloader } from './chaincode-preloader.ts'
 import type { ChaincodeRegistry } from './chaincode-registry.ts'
 import { type ChaincodePlugins, ChaincodeRuntimes } from './chaincode-runtimes.ts'
-import { buildError, InstalledChaincode, packageSource, storedFiles, unpackModule } from './installed-chaincode.ts'
+import { buildError, InstalledChaincode, packageSource, storedFiles } from './installed-chaincode.ts'
 import { withTimeLimit } from './time-limit.ts'
 
 export interface ChaincodeLoaderDeps {
@@ -88,11 +88,9 @@ export class ChaincodeLoader {
    * @throws LifecycleRefusal
    */
   private async build(installed: InstalledPackage, contents: ChaincodePackage, isNew: boolean): Promise<void> {
-    const { node, environment, registry, preloader } = this.deps
+    const { node, registry, preloader } = this.deps
     const { packageId, label } = installed
-    let source = await packageSource(packageId, contents, node)
-    if (source.kind === 'package' && source.type === 'node')
-      source = { kind: 'module', url: await unpackModule(environment.disk, packageId, await source.files()) }
+    const source = await packageSource(packageId, contents, node)
     try {
       this.runtimes.allowedMode(label, source)
       // A server needs the package ID in order to start, so it cannot be running yet.
@@ -104,7 +102,6 @@ export class ChaincodeLoader {
     const stored = source.kind === 'package' ? { ...source, files: storedFiles(registry.packages, installed) } : source
     const chaincode = new InstalledChaincode(this.runtimes.load.bind(this.runtimes, packageId, stored))
     registry.addPackage(packageId, chaincode)
-    if (source.kind === 'package' || (source.kind === 'module' && this.deps.plugins.capabilities.isolated))
-      preloader.add(packageId, chaincode)
+    if (source.kind === 'package') preloader.add(packageId, chaincode)
   }
 }

@@ -1,4 +1,3 @@
-import { pathToFileURL } from 'node:url'
 import { parseDuration } from '../../../channel/config/duration.ts'
 import { type ChaincodePackage, codeFiles, parseChaincodePackage } from '../../../flow/lifecycle/packages/chaincode-package.ts'
 import type { InstalledPackage, PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
@@ -12,7 +11,6 @@ import type {
   LedgerAccess,
   ProjectType,
 } from '../../../ports/chaincode.ts'
-import type { Disk } from '../../../ports/disk.ts'
 import { CHAINCODE_ABSENCE_TIMEOUT_MS, DEFAULT_DIAL_TIMEOUT_MS, MAX_DIAL_TIMEOUT_MS } from '../../limits.ts'
 
 const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):([0-9]{1,5})$/
@@ -139,35 +137,4 @@ export class InstalledChaincode implements ChaincodeInstance {
     if (this.loaded === undefined) this.loading?.then((late) => late.close()).catch(() => {})
     await this.loaded?.close()
   }
-}
-
-/**
- * Writes the files of a module to disk and returns its URL. Node resolves dependencies that the package lacks from the
- * parent folders.
- *
- * @throws LifecycleRefusal if the disk is in memory
- */
-export async function unpackModule(disk: Disk, packageId: string, files: ReadonlyMap<string, Uint8Array>): Promise<string> {
-  const description = json(files.get('package.json'), 'src/package.json')
-  const given = typeof description.main === 'string' ? description.main.replace(/^\.\//, '') : 'index.js'
-  const main = [given, `${given}.js`, `${given}/index.js`].find((name) => files.has(name))
-  if (main === undefined) throw buildError(`src/package.json names the main file '${given.slice(0, 200)}', which does not exist`)
-  const folder = `chaincodes/${packageId.slice(packageId.lastIndexOf(':') + 1)}`
-  const path = disk.realPath(`${folder}/src/${main}`)
-  if (path === undefined) throw buildError('this peer has no data folder in which to unpack a module')
-  if (!(await disk.exists(`${folder}/src`))) {
-    const temporary = `${folder}/unpacking`
-    await disk.remove(temporary)
-    for (const [name, content] of files) {
-      const file = await disk.open(`${temporary}/${name}`, { create: true })
-      try {
-        await file.append([content])
-        await file.datasync()
-      } finally {
-        await file.close()
-      }
-    }
-    await disk.rename(temporary, `${folder}/src`)
-  }
-  return pathToFileURL(path).href
 }

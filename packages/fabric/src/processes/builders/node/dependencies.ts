@@ -1,0 +1,90 @@
+import { existsSync } from 'node:fs'
+import { cp, lstat, readdir, readFile, realpath, rm, stat } from 'node:fs/promises'
+import { join, relative, sep } from 'node:path'
+import type { BuildContext } from '../../builder.ts'
+import { findDependency, type Manifest } from './manifest.ts'
+
+/** Without the operator's opt-in, npm gets this in place of git, because a Git dependency runs its own build. */
+const NO_GIT = 'git-dependencies-need-unconfined'
+
+/** @throws Error if a project's dependencies are not installed */
+export function checkInstalled(folder: string, names: readonly string[]): void {
+  const missing = names.filter((name) => findDependency(folder, name) === undefined)
+  if (missing.length === 0) return
+  throw new Error(
+    `${folder} needs ${missing.join(', ')}, which ${missing.length > 1 ? 'are' : 'is'} not installed: run npm install there`,
+  )
+}
+
+/**
+ * Restores the dependencies of an installed package as Fabric's fabric-nodeenv image does: `npm ci` if it has a
+ * lockfile, and `npm install` otherwise. A package that contains node_modules needs neither npm nor a registry.
+ *
+ * @param forBuild whether development dependencies are needed too
+ */
+export async function restoreDependencies(context: BuildContext, manifest: Manifest, forBuild: boolean): Promise<void> {
+  const { folder, options, run } = context
+  const wanted = [...manifest.dependencies, ...(forBuild ? manifest.devDependencies : [])]
+  if (wanted.length === 0 || existsSync(join(folder, 'node_modules'))) return
+  if (options.installScripts) context.requireUnconfined('an install script')
+  const lockfiles = ['npm-shrinkwrap.json', 'package-lock.json'].map((name) => join(folder, name)).filter(existsSync)
+  const isTrusted = options.unconfined || options.development
+  if (!isTrusted) {
+    // These settings can name programs for npm to run.
+    await rm(join(folder, '.npmrc'), { force: true, recursive: true })
+    for (const lockfile of lockfiles) await checkLockfile(lockfile)
+  }
+  try {
+    await run('npm', [
+      ...[lockfiles.length > 0 ? 'ci' : 'install', `--prefix=${folder}`, forBuild ? '--include=dev' : '--omit=dev'],
+      ...[`--ignore-scripts=${!options.installScripts}`, '--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error'],
+      // `install-links` would copy any folder of the machine that a `file:` dependency names.
+      ...(isTrusted ? [] : [`--git=${NO_GIT}`, '--install-links=false', '--workspaces=false', '--no-bin-links']),
+    ])
+  } catch (cause) {
+    await rm(join(folder, 'node_modules'), { force: true, recursive: true })
+    // An operator may provide the dependencies in a node_modules above the data folder.
+    if (wanted.every((name) => /^(@[\w-][\w.-]*\/)?\w[\w.-]*$/.test(name) && findDependency(folder, name) !== undefined)) return
+    const remedy = "fix package.json or its lockfile, or include the dependencies with 'heddle chaincode package --vendor'"
+    throw new Error(`its dependencies could not be installed; ${remedy}. ${(cause as Error).message}`, { cause })
+  }
+}
+
+/** npm writes to the paths that a lockfile lists. */
+async function checkLockfile(path: string): Promise<void> {
+  let packages: unknown
+  try {
+    packages = JSON.parse(await readFile(path, 'utf8')).packages
+  } catch (cause) {
+    throw new Error(`its lockfile is not JSON: ${(cause as Error).message}`, { cause })
+  }
+  const outside = Object.keys(packages ?? {}).find((key) => /^[/\\]|^\w:|(^|[/\\])\.\.([/\\]|$)/.test(key))
+  if (outside !== undefined) throw outsideError(outside)
+}
+
+/**
+ * Replaces the links to folders, which npm creates for `file:` dependencies, with copies. Node's permission model checks
+ * a path before links are resolved, so even a link within the package would lead out of it through `link/..`.
+ *
+ * @throws Error for a link that points outside the package
+ */
+export async function removeLinks(folder: string): Promise<void> {
+  const root = await realpath(folder)
+  const visit = async (parent: string): Promise<void> => {
+    for (const entry of await readdir(parent, { withFileTypes: true })) {
+      const path = join(parent, entry.name)
+      if (entry.isDirectory()) await visit(path)
+      if (!entry.isSymbolicLink()) continue
+      const target = await realpath(path).catch(() => '')
+      if (!target.startsWith(root + sep) || path.startsWith(target + sep)) throw outsideError(relative(root, path))
+      if (!(await stat(target)).isDirectory()) continue
+      await rm(path)
+      await cp(target, path, { recursive: true, filter: async (source) => !(await lstat(source)).isSymbolicLink() })
+    }
+  }
+  await visit(root)
+}
+
+function outsideError(path: string): Error {
+  return new Error(`the dependency ${path.slice(0, 200)} lies outside the package; move it into the package, or publish it`)
+}

@@ -1,0 +1,54 @@
+// The first module of a Node.js chaincode process. It connects the chaincode to the peer through file descriptor 3.
+
+import module from 'node:module'
+import { Socket } from 'node:net'
+import process from 'node:process'
+import { inspect } from 'node:util'
+import { type ProcessSetup, runChaincodeProcess } from '@heddle/core/worker'
+import { FrameReader, frame } from '../../../grpc/frame-reader.ts'
+
+/** The content of the environment variable HEDDLE_CHAINCODE. */
+export interface LauncherSetup extends Omit<ProcessSetup, 'id' | 'mspId'> {
+  /** The variables of the start script. They are set only now, so that they cannot configure Node or the loader. */
+  readonly env: Readonly<Record<string, string>>
+}
+
+function launch({ env, ...setup }: LauncherSetup): void {
+  const { CORE_CHAINCODE_ID_NAME: id = '', CORE_PEER_LOCALMSPID: mspId = '' } = process.env
+  Object.assign(process.env, env)
+  // The permission model does not cover signals, and SIGUSR1 would open the peer's inspector.
+  if (process.permission !== undefined)
+    for (const name of ['kill', '_kill', '_debugProcess']) Reflect.deleteProperty(process, name)
+  module.setSourceMapsSupport(true)
+  // The pipe is opened late, so that the process ends if the chaincode never starts.
+  let pipe: Socket | undefined
+  const send = (message: Uint8Array): void => {
+    pipe ??= new Socket({ fd: 3 })
+    // The messages of one turn of the event loop share a system call.
+    if (pipe.writableCorked === 0) {
+      pipe.cork()
+      setImmediate(() => pipe!.uncork())
+    }
+    pipe.write(frame(message))
+  }
+  process.once('beforeExit', () => fail('its entry point ended without starting a chaincode'))
+  runChaincodeProcess({ ...setup, id, mspId }, send).then(
+    (receive) => {
+      const reader = new FrameReader(Number.MAX_SAFE_INTEGER)
+      pipe!.on('data', (chunk: Buffer) => reader.push(chunk, receive))
+      for (const event of ['error', 'close']) pipe!.on(event, () => process.exit())
+      module.flushCompileCache()
+    },
+    // Heddle's own errors name the location, and their stacks add nothing.
+    (error: Error) => fail(error?.name === 'ChaincodeError' ? error.message : inspect(error)),
+  )
+}
+
+function fail(message: string): void {
+  process.stderr.write(`${message}\n`, () => process.exit(1))
+}
+
+// Threads and processes that the chaincode starts inherit the option that preloads this module, but not the variable.
+const { HEDDLE_CHAINCODE } = process.env
+delete process.env.HEDDLE_CHAINCODE
+if (HEDDLE_CHAINCODE !== undefined) launch(JSON.parse(HEDDLE_CHAINCODE))

@@ -1,0 +1,45 @@
+import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join, resolve } from 'node:path'
+
+/** The fields of a package.json that building and starting need. */
+export interface Manifest {
+  readonly main: string
+  readonly scripts: Readonly<Record<string, string | undefined>>
+  readonly dependencies: readonly string[]
+  readonly devDependencies: readonly string[]
+}
+
+/** @throws Error if the file is missing or is not a JSON object */
+export function readManifest(folder: string): Manifest {
+  let fields: Record<string, unknown>
+  try {
+    fields = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+  } catch (cause) {
+    const isMissing = (cause as NodeJS.ErrnoException).code === 'ENOENT'
+    throw new Error(isMissing ? 'its code has no package.json' : `package.json is not JSON: ${(cause as Error).message}`, {
+      cause,
+    })
+  }
+  if (typeof fields !== 'object' || fields === null) throw new Error('package.json is not a JSON object')
+  const table = (name: string) => Object.entries(fields[name] ?? {}).filter(([, value]) => typeof value === 'string')
+  return {
+    main: typeof fields.main === 'string' ? fields.main : 'index.js',
+    scripts: Object.fromEntries(table('scripts')),
+    dependencies: table('dependencies').map(([name]) => name),
+    devDependencies: table('devDependencies').map(([name]) => name),
+  }
+}
+
+/** Returns the file that Node runs for a path, if there is one. `require.resolve` would remember an earlier build. */
+export function findFile(folder: string, path: string): string | undefined {
+  const base = resolve(folder, path)
+  return [`${base}.js`, join(base, 'index.js'), base].find((file) => existsSync(file))
+}
+
+/** Returns the real folder of a dependency, which may be installed above the project. */
+export function findDependency(folder: string, name: string): string | undefined {
+  const parents = createRequire(join(folder, 'package.json')).resolve.paths('package') ?? []
+  const found = parents.map((parent) => join(parent, name)).find((path) => existsSync(path))
+  return found && realpathSync(found)
+}

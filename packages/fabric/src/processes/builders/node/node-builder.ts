@@ -1,0 +1,100 @@
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import process from 'node:process'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import type { BuildContext, Builder, Launch, Project } from '../../builder.ts'
+import { requireUnconfined } from '../../run-build.ts'
+import { checkInstalled, removeLinks, restoreDependencies } from './dependencies.ts'
+import type { LauncherSetup } from './launcher.ts'
+import { findDependency, findFile, type Manifest, readManifest } from './manifest.ts'
+import { permissionFlags } from './permissions.ts'
+import { parseStartScript, type StartCommand } from './start-script.ts'
+
+const LAUNCHER = new URL(import.meta.url.endsWith('.ts') ? './launcher.ts' : './launcher.js', import.meta.url)
+const FABRIC_PACKAGES = ['fabric-shim', 'fabric-contract-api']
+
+/**
+ * Builds and starts Node.js chaincode. A package for Fabric starts with its `start` script, in its own folder, as on
+ * Fabric. Of any other package the main module is loaded. Except in development, the process is confined.
+ */
+export const nodeBuilder: Builder = {
+  type: 'node',
+
+  async build(context) {
+    const { folder, isInstalled, options } = context
+    const manifest = readManifest(folder)
+    const start = startOf(folder, manifest)
+    const entry = (typeof start === 'object' ? start.file : undefined) ?? manifest.main
+    // Fabric never builds a package, so one that contains its output runs as it is. A project's output may be stale.
+    const mayBeStale = !isInstalled && (options.development || options.unconfined) && isCompiled(folder, entry)
+    const tool = mayBeStale || findFile(folder, entry) === undefined ? buildTool(folder, manifest) : undefined
+    if (tool !== undefined) context.requireUnconfined(`the build of ${entry}, which the package does not contain,`)
+    if (isInstalled) await restoreDependencies(context, manifest, tool !== undefined)
+    else checkInstalled(folder, manifest.dependencies)
+    await tool?.(context)
+    if (isInstalled) await removeLinks(folder)
+    if (start !== 'shell' && findFile(folder, entry) === undefined)
+      throw new Error(`package.json names the file ${entry.slice(0, 200)}, which does not exist`)
+  },
+
+  launch(project) {
+    const { name, folder, options } = project
+    const manifest = readManifest(folder)
+    const start = startOf(folder, manifest)
+    if (start === 'shell') return npmStart(project, manifest)
+    const entry = start === 'module' ? findFile(folder, manifest.main)! : entryPoint(folder, start)
+    const isEntryPoint = start !== 'module'
+    const setup: LauncherSetup = { name, url: pathToFileURL(entry).href, isEntryPoint, env: isEntryPoint ? start.env : {} }
+    const program = isEntryPoint
+      ? // fabric-shim insists on an address, although it does not dial it.
+        [...start.flags, `--import=${LAUNCHER.href}`, entry, ...start.args, '--peer.address', 'peer:7052']
+      : [fileURLToPath(LAUNCHER)]
+    // Each change restarts the chaincode, which spends most of that time compiling its dependencies.
+    const cache = options.development ? { NODE_COMPILE_CACHE: join(folder, 'node_modules', '.cache', 'heddle') } : {}
+    return {
+      command: process.execPath,
+      args: [...(options.development ? [] : permissionFlags(project, manifest)), ...program],
+      cwd: folder,
+      env: { ...cache, HEDDLE_CHAINCODE: JSON.stringify(setup) },
+      transport: 'pipe',
+    }
+  },
+}
+
+/** Returns how a package starts: with a command, with a script that needs a shell, or by loading its main module. */
+function startOf(folder: string, { scripts, dependencies, devDependencies }: Manifest): StartCommand | 'shell' | 'module' {
+  // This is npm's default.
+  const script = scripts.start ?? (existsSync(join(folder, 'server.js')) ? 'node server.js' : undefined)
+  if (script === undefined) return 'module'
+  const usesFabric = (names: readonly string[]) => FABRIC_PACKAGES.some((name) => names.includes(name))
+  if (usesFabric(dependencies) || script.includes('fabric-chaincode-node')) return parseStartScript(script, scripts) ?? 'shell'
+  // A shim that only the build needs is bundled into the output, where it can be reached only through gRPC.
+  return usesFabric(devDependencies) ? 'shell' : 'module'
+}
+
+function entryPoint(folder: string, { file }: StartCommand): string {
+  if (file !== undefined) return resolve(folder, file)
+  const shim = findDependency(folder, 'fabric-shim')
+  if (shim !== undefined) return join(shim, 'cli.js')
+  throw new Error('its start script needs fabric-shim; add that to the dependencies in package.json')
+}
+
+function npmStart({ folder, options }: Project, { scripts }: Manifest): Launch {
+  requireUnconfined(options, `the start script '${scripts.start?.slice(0, 200)}', which needs a shell or bundles its shim,`)
+  return { command: 'npm', args: ['start', '--silent', '--'], cwd: folder, transport: 'grpc' }
+}
+
+function isCompiled(folder: string, entry: string): boolean {
+  return existsSync(join(folder, 'tsconfig.json')) || /^(\.\/)?(dist|build|out)\//.test(entry)
+}
+
+/** Returns the project's own build: a script, or else its TypeScript compiler. */
+function buildTool(folder: string, { scripts }: Manifest): ((context: BuildContext) => Promise<unknown>) | undefined {
+  const script = ['build', 'compile', 'prestart'].find((name) => scripts[name] !== undefined)
+  if (script !== undefined) return ({ run }) => run('npm', ['run', script, '--silent'])
+  if (!existsSync(join(folder, 'tsconfig.json'))) return undefined
+  return ({ run }) => {
+    checkInstalled(folder, ['typescript'])
+    return run(process.execPath, [join(findDependency(folder, 'typescript')!, 'bin', 'tsc')])
+  }
+}

@@ -1,0 +1,141 @@
+import { existsSync } from 'node:fs'
+import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { createNetwork, type Network } from '@heddle/core'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { deployInstalled } from '../lifecycle.fixture.ts'
+import { installNode } from './node-package.fixture.ts'
+
+let folder: string
+let open: Network
+let strict: Network
+let count = 0
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'heddle-node-'))
+  await writeFile(join(folder, 'secret'), 'key')
+  // Packages find fabric-shim above the data folder, which saves downloading it for each.
+  await symlink(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(folder, 'node_modules'))
+  vi.stubEnv('PEER_SECRET', 'visible')
+  const start = (name: string, options: Record<string, unknown>) =>
+    createNetwork({ organizations: ['Org1'], storage: { folder: join(folder, name) }, processChaincode: { options } })
+  ;[strict, open] = await Promise.all([start('strict', {}), start('open', { unconfined: true })])
+})
+
+afterAll(async () => {
+  vi.unstubAllEnvs()
+  await Promise.all([strict?.stop(), open?.stop()])
+  await rm(folder, { recursive: true })
+})
+
+/** Installs and commits a package, and returns a function that evaluates it. */
+async function deploy(manifest: object, files: Record<string, string>, network = strict) {
+  const name = `cc${++count}`
+  await deployInstalled(network, (await installNode(network, manifest, files)).packageId, name, ['Org1'])
+  const contract = network.gateway('Org1').contract(name)
+  return async (fn: string, ...args: string[]) => Buffer.from(await contract.evaluate(fn, ...args)).toString()
+}
+
+const HELLO = "module.exports = () => 'hello'"
+const VENDORED = { 'node_modules/.keep': '' }
+const SHIM = { dependencies: { 'fabric-shim': '2.5.8' } }
+const STARTS = `const shim = require('fabric-shim')
+const answer = async () => shim.success(Buffer.from([require('node:fs').readFileSync('./rate', 'utf8'), process.env.MODE].join()))
+if (require.main === module) shim.start({ Init: answer, Invoke: answer })`
+
+describe('an installed Node.js package', () => {
+  it('starts with its start script, in its own folder', async () => {
+    const manifest = { ...SHIM, main: 'absent.js', scripts: { start: 'MODE=strict node lib/run.js' } }
+    const call = await deploy(manifest, { ...VENDORED, 'lib/run.js': STARTS, rate: '19' })
+    expect(await call('rate')).toBe('19,strict')
+  })
+
+  it('cannot reach the files, environment or process of its peer', async () => {
+    const code = `const attempts = {
+      read: () => require('node:fs').readFileSync(${JSON.stringify(join(folder, 'secret'))}),
+      list: () => require('node:fs').readdirSync('../../..'),
+      write: () => require('node:fs').writeFileSync('index.js', ''),
+      shell: () => require('node:child_process').execSync('true'),
+      thread: () => new (require('node:worker_threads').Worker)('', { eval: true, execArgv: [] }),
+      signal: () => process.kill(process.ppid, 0),
+      database: () => require('node:sqlite'),
+      environment: () => process.env.PEER_SECRET.length,
+      own: () => require('node:fs').readFileSync('package.json'),
+    }
+    module.exports = () => Object.keys(attempts).filter((name) => { try { return attempts[name](), true } catch {} }).join()`
+    expect(await (await deploy({}, { 'index.js': code }))('try')).toBe('own')
+  })
+
+  it('keeps the faults of one invocation from the others', async () => {
+    const code = `let release
+    const functions = {
+      wait: () => new Promise((resolve) => { release = resolve }),
+      isWaiting: () => String(release !== undefined),
+      release: () => { release('done'); release = undefined },
+      rejects: () => { Promise.reject(new Error('stray')) },
+      throws: () => new Promise(() => setTimeout(() => { throw new Error('private text') })),
+      exits: () => process.exit(3),
+    }
+    module.exports = (stub) => functions[stub.getArgs()[0]]()`
+    const call = await deploy({}, { 'index.js': code })
+    const waiting = call('wait')
+    await expect.poll(() => call('isWaiting')).toBe('true')
+    await call('rejects')
+    await expect(call('throws')).rejects.toThrow('private text')
+    await call('release')
+    expect(await waiting).toBe('done')
+
+    const interrupted = call('wait').catch((error: unknown) => error)
+    await expect.poll(() => call('isWaiting')).toBe('true')
+    await expect(call('exits')).rejects.toThrow()
+    expect(await interrupted).toMatchObject({ duty: 'retry' })
+    expect(await call('isWaiting')).toBe('false')
+  })
+
+  it('gets its dependencies without running their install scripts', async () => {
+    const marker = join(folder, 'script-ran')
+    const scripts = { postinstall: `touch ${marker}`, prepare: `touch ${marker}` }
+    const files = {
+      'index.js': "module.exports = require('local')",
+      'local/package.json': JSON.stringify({ name: 'local', version: '1.0.0', scripts }),
+      'local/index.js': HELLO,
+      '.npmrc': 'ignore-scripts=false',
+    }
+    expect(await (await deploy({ scripts, dependencies: { local: 'file:local' } }, files))('hi')).toBe('hello')
+    expect(existsSync(marker)).toBe(false)
+  })
+
+  it("is built, or started through a shell, only with the operator's opt-in", async () => {
+    const built = [{ main: 'out.js', scripts: { build: 'cp in.js out.js' } }, { 'in.js': HELLO }] as const
+    const shell = [
+      { ...SHIM, scripts: { start: 'cd lib; MODE=shell node run.js' } },
+      { ...VENDORED, 'lib/run.js': STARTS, 'lib/rate': '7' },
+    ] as const
+    await expect(installNode(strict, ...built)).rejects.toThrow(/the build of out\.js.*unconfined/)
+    await expect(installNode(strict, ...shell)).rejects.toThrow(/the start script.*unconfined/)
+    expect(await (await deploy(...built, open))('hi')).toBe('hello')
+    expect(await (await deploy(...shell, open))('rate')).toBe('7,shell')
+  })
+
+  const contracts = { ...SHIM, main: 'index.js', scripts: { start: 'fabric-chaincode-node start' } }
+  const lockfile = JSON.stringify({ lockfileVersion: 3, packages: { '../../x': {} } })
+  it.each<[string, object, Record<string, string>, RegExp]>([
+    ['lacks its main file', { main: 'gone.js' }, {}, /names the file gone\.js/],
+    ['imports what it does not declare', {}, { 'index.js': "require('undeclared')" }, /Cannot find module 'undeclared'/],
+    ['throws in a contract module', contracts, { ...VENDORED, 'index.js': "throw new Error('not today')" }, /not today/],
+    ['never starts a chaincode', { ...SHIM, scripts: { start: 'node a.js' } }, { ...VENDORED, 'a.js': '' }, /without starting/],
+    [
+      'uses an unsupported shim',
+      contracts,
+      { 'index.js': '', 'node_modules/fabric-shim/package.json': '{"version":"1.4.6"}', 'node_modules/fabric-shim/cli.js': '' },
+      /fabric-shim 1\.4\.6, and only versions 2\.2 to 2\.5/,
+    ],
+    ['links a folder of the peer', { dependencies: { keys: 'file:../../../..' } }, { 'index.js': HELLO }, /outside the package/],
+    ['makes npm write elsewhere', SHIM, { 'index.js': HELLO, 'package-lock.json': lockfile }, /outside the package/],
+    ['depends on Git', { dependencies: { a: 'git+https://localhost/a.git' } }, { 'index.js': HELLO }, /could not be installed/],
+  ])('is refused at installation if it %s', async (_, manifest, files, reason) => {
+    await expect(installNode(strict, manifest, files)).rejects.toThrow(reason)
+  })
+})
