@@ -38,7 +38,12 @@ beforeAll(async () => {
       throw new Error('no')
     },
   })
-  network = await createNetwork({ organizations: ['Org1'], storage: { folder }, chaincodes: { echo: { chaincode: echo } }, log: { level: 'error' } })
+  network = await createNetwork({
+    organizations: ['Org1'],
+    storage: { folder },
+    chaincodes: { echo: { chaincode: echo } },
+    log: { level: 'error' },
+  })
 })
 
 afterAll(async () => {
