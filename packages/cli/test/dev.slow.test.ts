@@ -199,6 +199,19 @@ describe('heddle dev', { timeout: 180_000 }, () => {
     expect(running.stderr()).toMatch(/\[words Org1MSP\] +at shout \(.*src\/words\.ts:4:/)
   })
 
+  it('forks the ledger of the previous run, and says which state it found', async () => {
+    const path = await folder.project({ ...TYPESCRIPT_PROJECT, 'src/words.ts': WORDS('!') })
+    const first = folder.dev(path, '--organizations', '1')
+    const before = await client((await first.next('ready')) as unknown as Ready)
+    await before.words.submitTransaction('put', 'a', 'old').finally(before.close)
+    first.stop()
+    await first.ended
+    const forked = folder.dev(path, '--organizations', '1', '--fork', join(folder.path, 'network/nodes/peer0.org1.example.com'))
+    const after = await client((await forked.next('ready')) as unknown as Ready)
+    expect(text(await after.words.evaluateTransaction('get', 'a').finally(after.close))).toBe('OLD!')
+    expect(forked.stderr()).toMatch(/forking mychannel at block \d+: words \(1 key\)/)
+  })
+
   it('deploys an external chaincode server by its address', async () => {
     const path = await folder.project({
       'package.json': JSON.stringify({ name: 'words', version: '1.0.0', main: 'index.js' }),

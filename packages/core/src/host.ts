@@ -34,6 +34,7 @@ export {
   type StateRequest,
   type StateResponse,
 } from './flow/lifecycle/system-chaincode/state-chaincode.ts'
+export { isForkedNamespace } from './flow/snapshot/fork.ts'
 export { type ErrorEntry, errorCatalog } from './model/errors.ts'
 export { channelAddresses } from './network/channel-definition.ts'
 export { checkConfigEdit, readOrderingConfig } from './network/check-config-edit.ts'

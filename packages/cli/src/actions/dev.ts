@@ -25,6 +25,7 @@ export interface DevOptions {
   readonly chaincodeServer?: readonly string[]
   readonly inspect?: string | true
   readonly folder: string
+  readonly fork?: string
   readonly keep?: true
   readonly anyPorts?: true
   readonly watch: boolean
@@ -80,11 +81,16 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     versions.set(debugged.name, definition.version)
     fromStart[debugged.name] = { ...definition, timeout: DEBUG_TIMEOUT_MS }
   }
+  await using fork =
+    options.fork === undefined
+      ? undefined
+      : await (await import('../dev/fork.ts')).prepareFork(options.fork, folder, names, output)
   const progress = progressLine()
   progress.show('starting peers and orderer')
   await using network = await startDevNetwork({
     folder,
     keep: options.keep === true,
+    fork: fork?.snapshot,
     channel,
     organizations,
     anyPorts: options.anyPorts === true,
@@ -99,6 +105,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     },
   })
   isReady = true
+  await fork?.[Symbol.asyncDispose]()
   progress.clear()
   const milliseconds = Math.round(performance.now() - startedAt)
   const { identities, endpoints, config } = network

@@ -24,6 +24,7 @@ export function devCommand(program: Command, output: Output): void {
     .option('--chaincode-server <name=host:port>', 'add a chaincode that runs as an external server; may be repeated', collect)
     .option('--inspect [port]', "let debuggers attach to the chaincode: Org1's peer on this port (9229), Org2's on the next")
     .option('--folder <path>', 'data folder for identities and ledgers', DEV_FOLDER)
+    .option('--fork <snapshot-or-ledger>', 'start with the public chaincode state of a Heddle or Fabric network')
     .option('--keep', 'keep the ledgers and identities of the previous run')
     .option('--any-ports', 'use free ports instead of those of the test network (7050, 7051, 9051, ...)')
     .option('--no-watch', 'do not redeploy when files change')
@@ -34,6 +35,7 @@ export function devCommand(program: Command, output: Output): void {
         'heddle dev asset-transfer-basic/chaincode-typescript --name basic',
         'heddle dev asset-transfer-basic/chaincode-go --name basic',
         'heddle dev token auction',
+        'heddle dev --name basic --fork /backup/snapshot-100000',
         'heddle dev --inspect',
         'heddle dev --chaincode-server basic=127.0.0.1:9999',
       ),

@@ -27,6 +27,8 @@ export interface DevNetworkOptions {
   readonly folder: string
   /** Whether ledgers are kept between runs. */
   readonly keep: boolean
+  /** The folder of a snapshot whose public chaincode state a new channel starts with. */
+  readonly fork?: string | undefined
   readonly channel: string
   /** The number of organizations, each with one peer. */
   readonly organizations: number
@@ -87,7 +89,7 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
     orderers,
     ordering: { use: solo },
     certificateAuthority: { use: developmentAuthorities(all, anyPorts) },
-    channels: { [channel]: isNewChannel ? { batch: BATCH } : {} },
+    channels: { [channel]: isNewChannel ? { batch: BATCH, fork: options.fork } : {} },
     chaincodes: options.chaincodes,
     processChaincode: processes({ development: true, env: options.env }),
     storage: { folder },

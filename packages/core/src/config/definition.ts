@@ -92,6 +92,8 @@ export interface ChannelDefinition {
   readonly acls?: Readonly<Record<string, string>>
   /** By peer name, the folder of a snapshot that the peer starts from if it has no ledger of the channel yet. */
   readonly snapshots?: Readonly<Record<string, string>>
+  /** For development: the folder of a snapshot, from any network, whose public chaincode state the new channel starts with. */
+  readonly fork?: string | undefined
 }
 
 /** A chaincode: the location of its code and its definition on the channel. */
@@ -292,6 +294,8 @@ export interface ChannelMembers {
   readonly acls: Readonly<Record<string, string>>
   /** Absolute paths by peer name. */
   readonly snapshots: Readonly<Record<string, string>>
+  /** An absolute path. */
+  readonly fork: string | undefined
 }
 
 /** A chaincode, with defaults filled in. */

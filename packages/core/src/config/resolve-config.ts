@@ -62,7 +62,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
   const orderers = ordererOrganizations(definition.orderers)
   const channels = Object.entries<ChannelDefinition>(definition.channels ?? DEFAULTS.channels.value).map(
     ([name, channel]): ChannelMembers => {
-      const { organizations: members, batch, policies, acls, snapshots = {} } = channel ?? {}
+      const { organizations: members, batch, policies, acls, snapshots = {}, fork } = channel ?? {}
       return {
         name,
         organizations: members ?? organizations.map((each) => each.name),
@@ -70,6 +70,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
         explicitBatch: batch ?? {},
         policies: policies ?? {},
         acls: acls ?? {},
+        fork: fork === undefined ? undefined : absolute(fork, origin),
         snapshots: Object.fromEntries(Object.entries(snapshots).map(([peer, path]) => [peer, absolute(path, origin)])),
       }
     },

@@ -202,6 +202,11 @@ const CHANNEL: Schema = {
       description: 'Policies of the Application group by name.',
     },
     acls: { type: 'object', additionalProperties: { type: 'string', minLength: 1 }, description: 'Policy path by resource.' },
+    fork: {
+      type: 'string',
+      minLength: 1,
+      description: 'For development: the folder of a snapshot whose public chaincode state the new channel starts with.',
+    },
     snapshots: {
       type: 'object',
       additionalProperties: { type: 'string', minLength: 1 },

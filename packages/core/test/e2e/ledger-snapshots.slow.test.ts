@@ -1,6 +1,7 @@
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Block, createNetwork, type Network, type NetworkOptions, type Peer, Tokens, verifyFolder } from '@heddle/core'
+import { openSnapshotFolder } from '@heddle/core/host'
 import { definePlugin } from '@heddle/core/plugin'
 import { describe, expect, it, vi } from 'vitest'
 import { asset, text } from '../support/network/asset.fixture.ts'
@@ -251,5 +252,23 @@ describe('a peer that prunes', () => {
     const next = snapshot.block + 1
     await vi.waitFor(() => expect(seen.get('late')).toEqual([next]), WAIT)
     await vi.waitFor(() => expect(seen.get(peer.name)).toEqual(Array.from({ length: next + 1 }, (_, number) => number)), WAIT)
+  })
+})
+
+describe('a fork', () => {
+  it("starts a new channel with the public state of Fabric's snapshot, without its key-level policies", async () => {
+    const entries = (await collect((await openSnapshotFolder(FABRIC_SNAPSHOT)).publicState())).flat()
+    const { namespace, key, value } = entries.find(({ metadata }) => metadata !== undefined)!
+    const chaincodes = { [namespace]: { chaincode: asset } }
+    const more = { organizations: ['A', 'B'], chaincodes, channels: { main: { fork: FABRIC_SNAPSHOT } } }
+    await using network = await createNetwork(onDisk(await temporaryFolder(), more))
+    const contract = network.gateway('A').contract(namespace)
+    await contract.submit('move', key, 'moved')
+    expect(text(await contract.evaluate('get', 'moved'))).toBe(text(value))
+    const [a, b] = network.peers as [Peer, Peer]
+    await expectEqual(a, b)
+    expect((await collect(a.blocks('main'))).length).toBe(a.height('main'))
+    await a.stop()
+    expect(await verifyFolder(a.ledgerPath('main')!)).toMatchObject({ verified: true, stateEqual: true })
   })
 })

@@ -6,7 +6,7 @@ import type { ChannelRecord } from '../../node/channel-record.ts'
 import { JoinedChannels } from '../../node/joined-channels.ts'
 import { JOIN_BY_SNAPSHOT_WAIT_MS } from '../../node/limits.ts'
 import type { LedgerOrigin } from '../../node/peer/open-ledger.ts'
-import { retainedSnapshot } from '../../node/peer/snapshots/base.ts'
+import { retainedSnapshot, retainFork, retainSnapshot } from '../../node/peer/snapshots/base.ts'
 import { type JoinBySnapshotOptions, LedgerSnapshot, type SnapshotProgress } from '../../node/peer/snapshots/ledger-snapshot.ts'
 import { progressLog } from '../../node/peer/snapshots/progress-log.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
@@ -34,9 +34,9 @@ export class SnapshotJoins {
     this.offers.set(snapshot.info.channel, { ...options, snapshot })
   }
 
-  /** Returns what a new ledger starts from: an offered snapshot, a configured one, or the genesis block. @param scope the node's */
+  /** Returns what a new ledger starts from: an offered snapshot, a configured one, a fork, or the genesis block. @param scope the node's */
   originOf(scope: Scope, { name: channel, genesis }: ChannelRecord): LedgerOrigin {
-    const { clock, logger } = scope.get(Tokens.Environment)
+    const { clock, logger, disk } = scope.get(Tokens.Environment)
     const log = progressLog(clock, logger.child({ subsystem: 'snapshot' }))
     const offer = this.offers.get(channel)
     const progress: LedgerOrigin['progress'] = (stage, records) => {
@@ -46,16 +46,20 @@ export class SnapshotJoins {
       log(now)
       offer?.progress?.(now)
     }
-    const folder = scope.get(Context.Config).channels.find(({ name }) => name === channel)?.snapshots[scope.get(Tokens.NodeName)]
-    if (offer === undefined && folder === undefined) return { genesis, progress }
-    const snapshot = async () => {
+    const { snapshots, fork } = scope.get(Context.Config).channels.find(({ name }) => name === channel) ?? {}
+    const folder = snapshots?.[scope.get(Tokens.NodeName)]
+    const fromSnapshot = async () => {
       const { checkSnapshot } = await import('../../node/peer/snapshots/check-snapshot.ts')
-      const reader = offer?.snapshot ?? (await LedgerSnapshot.open(folder!))
+      const snapshot = offer?.snapshot ?? (await LedgerSnapshot.open(folder!))
       const expected = { channel, hash: offer?.hash, member: genesis && scope.get(Tokens.Signer).identity }
-      await checkSnapshot(reader, expected, scope.get(Tokens.IdentityProvider), (records) => progress('checking', records))
-      return reader
+      await checkSnapshot(snapshot, expected, scope.get(Tokens.IdentityProvider), (records) => progress('checking', records))
+      return retainSnapshot(disk, snapshot, () => progress('copying', 0))
     }
-    return { genesis, snapshot, progress }
+    if (offer !== undefined || folder !== undefined) return { genesis, createBase: fromSnapshot, progress }
+    if (fork === undefined || genesis === undefined) return { genesis, progress }
+    const fromFork = async () =>
+      retainFork(disk, genesis, await LedgerSnapshot.open(fork), (records) => progress('writing', records))
+    return { genesis, createBase: fromFork, progress }
   }
 
   /** Returns the channels that the peer joined by a snapshot at run time. A join that crashed before it stored anything is forgotten. */

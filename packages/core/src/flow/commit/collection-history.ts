@@ -16,6 +16,8 @@ import type { UpdateBatch } from '../validate/update-batch.ts'
 export const COLLECTION_HISTORY_NAMESPACE = '\u0000collections'
 
 const SEQUENCE_KEY = /^namespaces\/fields\/([^/]+)\/Sequence$/
+const COLLECTIONS_KEY = /^namespaces\/fields\/([^/]+)\/Collections$/
+const PAGE_ENTRIES = 100
 const MAX_UINT64 = 2n ** 64n - 1n
 
 /** The collections that a block defined for a chaincode. */
@@ -34,6 +36,27 @@ export async function collectionsAt(state: StateReader, chaincode: string, block
     const [newest] = await iterator.next(1)
     const { config } = CollectionConfigPackage.decode(newest?.value ?? new Uint8Array(0))
     return config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? [])
+  } finally {
+    await iterator.close()
+  }
+}
+
+/**
+ * Returns a chaincode whose current collections the history lacks. That happens in a state that was written by a release without the
+ * history, until it is rebuilt.
+ */
+export async function chaincodeWithoutHistory(state: StateReader): Promise<string | undefined> {
+  const iterator = state.range(LIFECYCLE_NAMESPACE, `${NAMESPACES}/fields/`, `${NAMESPACES}/fields0`)
+  try {
+    for (let page = await iterator.next(PAGE_ENTRIES); page.length > 0; page = await iterator.next(PAGE_ENTRIES)) {
+      for (const { key, value, version } of page) {
+        const chaincode = COLLECTIONS_KEY.exec(key)?.[1]
+        if (chaincode === undefined || !fieldBytes(value)?.length) continue
+        if ((await state.get(COLLECTION_HISTORY_NAMESPACE, historyKey(chaincode, version.blockNumber))) === undefined)
+          return chaincode
+      }
+    }
+    return undefined
   } finally {
     await iterator.close()
   }

@@ -29,6 +29,7 @@ export class SnapshotError extends errorFamily('SnapshotError', {
   },
   SNAPSHOT_UNSUPPORTED: {
     duty: 'tell-operator',
-    meaning: 'The block store plugin lacks `startAt` or `transactionIds`, which snapshots need.',
+    meaning:
+      'The block store plugin lacks `startAt` or `transactionIds`, which snapshots need, or the state was written by a release without snapshots and must be rebuilt.',
   },
 }) {}

@@ -6,21 +6,22 @@ import { assertSupportsSnapshots, PeerLedger, type PeerLedgerDeps } from '../../
 import type { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../../flow/validate/config-state.ts'
 import type { Block } from '../../model/block.ts'
+import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import { checkGenesis } from '../open-chain.ts'
 import type { CommitterOptions } from './committer.ts'
-import { retainedSnapshot, retainSnapshot } from './snapshots/base.ts'
+import { retainedSnapshot } from './snapshots/base.ts'
 import type { SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
 /** What a peer starts a channel's ledger from, if it has none yet. */
 export interface LedgerOrigin {
   /** Undefined if the process knows the channel only from a snapshot. */
   readonly genesis: Block | undefined
-  /** Returns a checked snapshot, which takes precedence over the genesis block. */
-  readonly snapshot?: (() => Promise<SnapshotReader>) | undefined
+  /** Stores a base snapshot, which takes precedence over the genesis block, and returns it. */
+  readonly createBase?: (() => Promise<SnapshotReader>) | undefined
   /** It may throw to abort. */
   readonly progress: (stage: SnapshotProgress['stage'], records: number) => void
 }
@@ -34,18 +35,21 @@ export const LedgerOriginToken = coreToken<LedgerOrigin>('LedgerOrigin')
  */
 export async function openLedger(
   deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk },
-  { genesis, snapshot, progress }: LedgerOrigin,
+  { genesis, createBase, progress }: LedgerOrigin,
 ): Promise<PeerLedger> {
   const { disk, node, channel, blocks, state } = deps
   let base = await retainedSnapshot(disk, channel)
-  if (base === undefined && snapshot !== undefined && blocks.height === 0 && (await state.savePoint()) === undefined) {
+  if (base === undefined && createBase !== undefined && blocks.height === 0 && (await state.savePoint()) === undefined) {
     assertSupportsSnapshots(blocks)
-    base = await retainSnapshot(disk, await snapshot(), () => progress('copying', 0))
+    base = await createBase()
   }
   if (base === undefined && genesis === undefined)
     throw new PeerLedgerError('PEER_LEDGER_NO_SNAPSHOT', `${node} has other data of channel ${channel}, or lost its snapshot`, {
       channel,
     })
+  // A snapshot of the genesis block, such as a fork, need not replace that block.
+  if (genesis !== undefined && blocks.height === 0 && base?.info.blockHash === Buffer.from(genesis.hash()).toString('hex'))
+    await blocks.append(genesis.withMetadata({ [BlockMetadataIndex.TRANSACTIONS_FILTER]: new Uint8Array(genesis.data.length) }))
   const ledger = await PeerLedger.open({ ...deps, base, onImport: (keys) => progress('importing', keys) })
   if (genesis !== undefined && ledger.first === 0)
     await (ledger.height === 0 ? ledger.commitGenesis(genesis) : checkGenesis(blocks, genesis, node, channel))

@@ -1,7 +1,9 @@
 // A ledger whose chain does not start at block 0 consists of a base snapshot and the blocks after it. The peer keeps its own copy of
 // that snapshot, because the state and the index of transaction IDs can be rebuilt only from both.
+
 import { ledgerFolder } from '../../../adapters/disk/ledger-folder.ts'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
+import type { Block } from '../../../model/block.ts'
 import type { Disk } from '../../../ports/disk.ts'
 
 /** Returns the numbers that name the entries of a folder, in ascending order. Temporary folders have other names. */
@@ -40,6 +42,22 @@ export async function retainSnapshot(disk: Disk, snapshot: SnapshotReader, progr
   })
   for (const name of await disk.list(parent)) if (name !== `${block}`) await disk.remove(`${parent}/${name}`)
   return openStoredSnapshot(disk, `${parent}/${block}`)
+}
+
+/** Like `retainSnapshot`, for a new channel that starts with the public chaincode state of another ledger's snapshot. */
+export async function retainFork(
+  disk: Disk,
+  genesis: Block,
+  source: SnapshotReader,
+  progress: (records: number) => void,
+): Promise<SnapshotReader> {
+  const { openStoredSnapshot, writeFolder } = await import('../../../flow/snapshot/snapshot-files.ts')
+  const { writeSnapshot } = await import('../../../flow/snapshot/snapshot-writer.ts')
+  const { forkContent } = await import('../../../flow/snapshot/fork.ts')
+  const content = forkContent(genesis, source)
+  const folder = `${baseFolder(content.channel)}/0`
+  await writeFolder(disk, folder, (temporary) => writeSnapshot(disk, temporary, content, progress))
+  return openStoredSnapshot(disk, folder)
 }
 
 function baseFolder(channel: string): string {

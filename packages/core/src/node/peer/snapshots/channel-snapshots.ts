@@ -1,3 +1,4 @@
+import { chaincodeWithoutHistory } from '../../../flow/commit/collection-history.ts'
 import { assertSupportsSnapshots, type PeerLedger, PeerLedgerToken } from '../../../flow/commit/peer-ledger.ts'
 import { SnapshotError } from '../../../flow/snapshot/errors.ts'
 import { inject, injectable } from '../../../injection.ts'
@@ -192,6 +193,11 @@ export class ChannelSnapshots {
     const block = ledger.height - 1
     const folder = this.folder('completed', block)
     if (await disk.exists(folder)) return this.open(block)
+    const chaincode = await chaincodeWithoutHistory(ledger.state)
+    if (chaincode !== undefined) {
+      const message = `the state predates snapshots and lacks the collection history of ${chaincode}; run \`heddle node rebuild\` first`
+      throw new SnapshotError('SNAPSHOT_UNSUPPORTED', message, { chaincode })
+    }
     const { writeFolder } = await import('../../../flow/snapshot/snapshot-files.ts')
     const { writeSnapshot } = await import('../../../flow/snapshot/snapshot-writer.ts')
     const { hash } = await this.tracking('writing', (report) => {
