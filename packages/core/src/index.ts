@@ -163,5 +163,6 @@ export type {
 } from './shim/query-iterator.ts'
 export { type ExportSnapshotOptions, exportSnapshot } from './verify/export-snapshot.ts'
 export type { Difference, DifferenceKind, VerifyReport } from './verify/report.ts'
+export type { StoredState } from './verify/stored-state.ts'
 export { type VerifyFolderOptions, verifyFolder } from './verify/verify-folder.ts'
 export type { VerifyOptions } from './verify/verify-ledger.ts'

@@ -1,5 +1,6 @@
 import process from 'node:process'
-import { HeddleError, verifyFolder } from '@heddle/core'
+import { HeddleError, loadConfigFile, type VerifyFolderOptions, verifyFolder } from '@heddle/core'
+import { verifyPeer } from '@heddle/core/host'
 import { VerificationFailed } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import type { Output } from '../output.ts'
@@ -8,14 +9,19 @@ import { progressLine } from '../progress.ts'
 /** Verifies a ledger offline. With `--json`, the output always has a `verified` field. @throws VerificationFailed LEDGER_DIFFERS */
 export async function verify(
   folder: string,
-  { json, fromSnapshot }: { readonly json?: true; readonly fromSnapshot?: string },
+  { json, fromSnapshot, config }: { readonly json?: true; readonly fromSnapshot?: string; readonly config?: string },
   output: Output,
 ): Promise<void> {
   const progress = progressLine()
-  const reading = verifyFolder(folder, {
+  const options: VerifyFolderOptions = {
     snapshot: fromSnapshot,
     progress: ({ blocks, transactions }) => progress.show(`verifying: ${blocks} blocks, ${transactions} transactions`),
-  }).finally(() => progress.clear())
+  }
+  const reading = (
+    config === undefined
+      ? verifyFolder(folder, options)
+      : loadConfigFile(config).then((network) => verifyPeer(network, folder, options))
+  ).finally(() => progress.clear())
   if (json === true) {
     const result = await reading.catch((error: unknown) =>
       error instanceof HeddleError ? { verified: false, error: error.toJSON() } : Promise.reject(error),

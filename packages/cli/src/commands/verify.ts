@@ -12,6 +12,7 @@ export function verifyCommand(program: Command, output: Output): void {
       '--from-snapshot <folder>',
       "start from this snapshot and verify the later blocks (default: the peer's own, if it has one)",
     )
+    .option('-c, --config <file>', 'network.yaml, to compare the state of a stopped peer that keeps it in a database server')
     .option('--json', 'print the report as one JSON object')
     .addHelpText(
       'after',
@@ -23,7 +24,7 @@ export function verifyCommand(program: Command, output: Output): void {
       'after',
       example('heddle verify data/nodes/peer0.org1', 'heddle verify later-blocks --from-snapshot snapshot-1000'),
     )
-    .action(async (folder: string, options: { json?: true; fromSnapshot?: string }) =>
+    .action(async (folder: string, options: { json?: true; fromSnapshot?: string; config?: string }) =>
       (await import('../actions/verify.ts')).verify(folder, options, output),
     )
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createNetwork, defineChaincode, type NetworkOptions } from '@heddle/core'
 import { Child } from '../../src/child.ts'
@@ -95,6 +95,8 @@ export async function rebuildCheck(checks: Checks, couch: ServerStore, postgres:
       assert.match(output, new RegExp(`main: rebuilt \\d+ keys.*\\nthe state of peer0.org1 is in @heddle/.*${use}`))
       assert.equal(existsSync(levelFolder), use === 'level')
       if (options !== undefined) assert.equal((await store!.list(`${options.prefix}_`)).length, 1)
+      const verified = await Child.node('heddle', HEDDLE, ['verify', dirname(levelFolder), '-c', file]).output()
+      assert.match(verified, /stored state +equal/)
       await using peer = await start(folder.path, { stateDb: options === undefined ? 'level' : store!.plugin(options) })
       for (const key of written) assert.equal(await peer.read(key), 'v, private v')
       await peer.write(use, 'v')

@@ -59,7 +59,9 @@ async function askCouchDb(serverUrl: string, seed: number, count: number): Promi
     const headers = { authorization, 'content-type': 'application/json' }
     const response = await fetch(database + path, { method, headers, body: body === undefined ? null : JSON.stringify(body) })
     const answer: unknown = await response.json()
-    if (path === '/_find' && response.status === 400) return undefined
+    // CouchDB's planner also crashes on some valid selectors.
+    const isRejected = response.status === 400 || (answer as { reason?: string }).reason === 'function_clause'
+    if (path === '/_find' && isRejected) return undefined
     assert.ok(response.ok, `${method} ${path} ${JSON.stringify(body)}: ${JSON.stringify(answer)}`)
     return answer
   }

@@ -118,7 +118,7 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
 }
 
 /** Returns the context in which the stores of a stopped peer are opened. It has no identity and reaches no other node. */
-async function offlineContext(
+export async function offlineContext(
   config: NetworkConfig,
   node: string,
   mspId: string,

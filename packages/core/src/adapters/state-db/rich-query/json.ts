@@ -1,6 +1,8 @@
 import { compareUtf8 } from '../../../model/utf8.ts'
 
+/** A parsed JSON value. */
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject
+/** A parsed JSON object. */
 export interface JsonObject {
   readonly [name: string]: Json
 }

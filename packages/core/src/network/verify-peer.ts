@@ -1,0 +1,54 @@
+import { join, relative, sep } from 'node:path'
+import { VerifyError } from '../adapters/block-store/offline/errors.ts'
+import { stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
+import { fileDisk } from '../adapters/disk/file-disk.ts'
+import { levelStateDb } from '../adapters/state-db/level/plugin.ts'
+import { loadPlugin } from '../compose/plugins/load-plugin.ts'
+import { RETRIER } from '../compose/plugins/plugin-faults.ts'
+import type { NetworkConfig } from '../config/definition.ts'
+import type { VerifyReport } from '../verify/report.ts'
+import { replayFolder, type VerifyFolderOptions, verifyFolder } from '../verify/verify-folder.ts'
+import { offlineContext } from './rebuild/rebuild-state.ts'
+
+/**
+ * Like `verifyFolder`, but compares the state in whichever database the configuration gives the peer. Unless that is
+ * LevelDB, the peer must be stopped.
+ *
+ * @param folder a folder of one of the network's peers that contains one ledger
+ * @throws VerifyError; DiskError DISK_LOCKED if the peer is running; StateError if the database cannot be reached
+ */
+export async function verifyPeer(
+  config: NetworkConfig,
+  folder: string,
+  options: VerifyFolderOptions = {},
+): Promise<VerifyReport> {
+  const nodes = join(config.folder ?? '', 'nodes')
+  // NODE/ledgers/CHANNEL/state
+  const [node = '', , channel] = relative(nodes, (await stateFolderIn(folder)) ?? nodes).split(sep)
+  const organization = config.organizations.find(({ peers }) => peers.includes(node))
+  if (organization === undefined || channel === undefined) {
+    const message = `${folder} is not the ledger of one peer of this network, such as ${join(nodes, 'PEER/ledgers/CHANNEL')}`
+    throw new VerifyError('VERIFY_NO_LEDGER', message, { folder })
+  }
+  const plugin = await loadPlugin('stateDb', config.stateDbByPeer[node] ?? config.stateDb, config.base)
+  if (plugin.name === levelStateDb.name || !plugin.capabilities.durable) return verifyFolder(folder, options)
+
+  const disk = await fileDisk(join(nodes, node))
+  const context = await offlineContext(config, node, organization.mspId, disk)
+  const lock = await disk.lock('')
+  try {
+    const stores = await plugin.create(context)
+    try {
+      const state = await stores.open(channel)
+      await state.open?.()
+      return await replayFolder(folder, { ...options, state })
+        .then((verifier) => verifier.report())
+        .finally(() => state.close())
+    } finally {
+      await stores.close()
+    }
+  } finally {
+    context[RETRIER]!.stop()
+    await lock.release()
+  }
+}
