@@ -13,6 +13,7 @@ const CONFIGURE = 'docs/guides/configure-a-network.md'
 const CUSTOMIZE = 'docs/guides/customize-the-pipeline.md'
 const DEPLOY = 'docs/guides/deploy-chaincode.md'
 const QUERY = 'docs/guides/query-the-state.md'
+const PRIVATE_DATA = 'docs/guides/use-private-data.md'
 const RECOVER = 'docs/guides/back-up-and-recover.md'
 const RUN_NODES = 'docs/guides/run-nodes.md'
 const SNAPSHOTS = 'docs/guides/use-snapshots.md'
@@ -29,6 +30,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
   [DEPLOY]: ['asset-contract.cjs', 'network.yaml', 'run-contract.ts'],
   [QUERY]: ['indexed.ts'],
+  [PRIVATE_DATA]: ['prices.ts'],
   [RECOVER]: ['verify.ts'],
   [SNAPSHOTS]: ['join-by-snapshot.ts'],
   [RUN_NODES]: ['network.yaml'],
@@ -94,6 +96,7 @@ describe('snippets', () => {
     [GETTING_STARTED, 'events.ts'],
     [DEPLOY, 'run-contract.ts'],
     [QUERY, 'indexed.ts'],
+    [PRIVATE_DATA, 'prices.ts'],
     [RECOVER, 'verify.ts'],
     [SNAPSHOTS, 'join-by-snapshot.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {

@@ -252,6 +252,24 @@ module.exports.contracts = [Words]
     }
   })
 
+  it("deploys the collections of the project's collections_config.json", async () => {
+    const contract = TYPESCRIPT.replace('putState(', "putPrivateData('words', ").replace('getState(', "getPrivateData('words', ")
+    const collections = [{ name: 'words', policy: "OR('Org1MSP.member','Org2MSP.member')", requiredPeerCount: 1 }]
+    const files = {
+      'src/contract.ts': contract,
+      'src/words.ts': WORDS('!'),
+      'collections_config.json': JSON.stringify(collections),
+    }
+    const running = folder.dev(await folder.project({ ...TYPESCRIPT_PROJECT, ...files }), '--no-watch')
+    const { words, close } = await client((await running.next('ready')) as unknown as Ready)
+    try {
+      await words.submitTransaction('put', 'a', 'hello')
+      expect(text(await words.evaluateTransaction('get', 'a'))).toBe('HELLO!')
+    } finally {
+      close()
+    }
+  })
+
   it('runs a TypeScript chaincode that calls shim.start', async () => {
     const source = `
       import * as shim from 'fabric-shim'

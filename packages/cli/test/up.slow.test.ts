@@ -316,6 +316,14 @@ describe('a running network', { timeout: 300_000 }, () => {
       ],
     })
     expect(json(await heddle(...to('submit', 'counter', 'put', 'k', 'v', '--json')))).toMatchObject({ status: 'VALID' })
+    const collections = join(folder, 'collections_config.json')
+    await writeFile(collections, JSON.stringify([{ name: 'prices', policy: "OR('Org1MSP.member')" }]))
+    const upgrade = ['counter', '--collections-config', collections, '--json']
+    for (const organization of ['Org1', 'Org2'])
+      expect(
+        json(await heddle(...to('chaincode', 'approve', ...upgrade, '--package-id', packageId, '--organization', organization))),
+      ).toMatchObject({ sequence: 2 })
+    expect(json(await heddle(...to('chaincode', 'commit', ...upgrade)))).toMatchObject({ sequence: 2, collections: ['prices'] })
     expect(await heddle(...to('chaincode', 'install', config))).toMatchObject({
       status: 1,
       err: expect.stringContaining('COMMAND_BAD_PACKAGE'),
