@@ -158,6 +158,29 @@ it('rebuilds private values from blocks and write sets, including one that outli
   await erased(renewed)
 })
 
+it('restores and erases private values on peers whose ledger starts with a snapshot', async () => {
+  await open()
+  const [old, current, purged] = [await put('kept', 'a'), await put('kept', 'a'), await put('kept', 'b')]
+  await call('guard', 'kept', 'b')
+  await network.channel('main').synchronize()
+  const snapshots = network.peer('peer0.org1').snapshots('main')
+  const snapshot = await snapshots.create()
+  await snapshots.prune(snapshot.block)
+  await network.stop()
+  await rm(join(await ledgerOfOrg1(), 'state'), { recursive: true })
+  await open()
+  expect([await get('kept', 'a'), await get('kept', 'b')]).toEqual([current, purged])
+
+  await network.organization('Org1').addPeer('late', { snapshot, hash: snapshot.hash })
+  await vi.waitFor(async () => expect((await filesWith(current)).join()).toMatch(/late.*\.private/), {
+    timeout: 100_000,
+    interval: 250,
+  })
+  await call('purge', 'kept', 'a')
+  await call('purge', 'kept', 'b')
+  await erased(old, current, purged)
+})
+
 it('imports the approvals file of an older release', async () => {
   const lifecycle = () => network.gateway('Org1', { as: 'admin' }).contract('_lifecycle')
   const approved = () =>

@@ -49,6 +49,8 @@ export class PrivateFileStore implements PrivateDataStore {
   private readonly mutex = new Mutex()
   /** The open files by their first block, least recently used first. */
   private readonly segments = new Map<number, Segment>()
+  /** The first block of a file that does not exist. Readers ask for block after block, and most have no private data. */
+  private absent: number | undefined
   private failure: PrivateStoreError | undefined
 
   constructor(disk: Disk, folder: string, random: Random) {
@@ -131,7 +133,10 @@ export class PrivateFileStore implements PrivateDataStore {
     const known = this.segments.get(base)
     if (known !== undefined) return this.remember(known)
     const path = this.pathOf(base)
-    if (!(await this.disk.exists(path))) return undefined
+    if (base === this.absent || !(await this.disk.exists(path))) {
+      this.absent = base
+      return undefined
+    }
     const opened = await openSegmentFile(this.disk, path, FORMAT, displayPath(this.disk, path))
     if (opened === 'torn') return undefined
     if (opened === 'corrupt') throw this.corrupt(base, 0)
@@ -157,6 +162,7 @@ export class PrivateFileStore implements PrivateDataStore {
   }
 
   private async create(base: number): Promise<Segment> {
+    this.absent = undefined
     await this.disk.makeFolder(this.folder)
     await this.disk.syncFolder(folderOf(this.folder))
     return this.remember({

@@ -110,7 +110,7 @@ export class PeerLedger {
    */
   static async open(parts: PeerLedgerDeps): Promise<PeerLedger> {
     const ledger = new PeerLedger(parts)
-    if (parts.base !== undefined) await ledger.restore(parts.base, parts.onImport)
+    if (parts.base !== undefined) await ledger.restore(parts.base, parts)
     await ledger.recover(parts.node === undefined ? `channel ${parts.channel}` : `channel ${parts.channel} of ${parts.node}`)
     await ledger.privateData.start()
     return ledger
@@ -272,14 +272,14 @@ export class PeerLedger {
   }
 
   /** Brings the block store and the state up to the base snapshot. */
-  private async restore(base: SnapshotReader, onImport: PeerLedgerDeps['onImport']): Promise<void> {
+  private async restore(base: SnapshotReader, { onImport, privateStore }: PeerLedgerDeps): Promise<void> {
     await this.startAfter(base)
     const { block, blockHash } = base.info
     const saved = (await this.state.savePoint())?.blockNumber ?? -1
     if (saved > block || Buffer.from(blockHash, 'hex').equals((await this.stateWriter.lastHash()) ?? NONE)) return
     this.logger.info({ block }, 'importing the state from the snapshot')
     const { restoreState } = await import('../snapshot/restore-state.ts')
-    await restoreState(base, this.state, onImport)
+    await restoreState(base, this.state, onImport, privateStore)
   }
 
   /** Commits state and history concurrently. Recovery rolls forward whichever a crash left behind. */

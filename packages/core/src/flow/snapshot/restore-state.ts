@@ -1,7 +1,9 @@
+import type { PrivateDataStore } from '../../ports/private-data.ts'
 import type { StateDB, StateWrite } from '../../ports/state-db.ts'
 import { historyWrite } from '../commit/collection-history.ts'
 import { PrivateExpiry } from '../commit/private-expiry.ts'
 import { lastBlockWrite } from '../commit/state-writer.ts'
+import { PrivateSnapshotImport } from '../private-data/snapshot-import.ts'
 import type { SnapshotReader } from './snapshot-reader.ts'
 
 const DELETIONS_PER_BATCH = 4096
@@ -12,9 +14,15 @@ const DELETIONS_PER_BATCH = 4096
  *
  * @param state open, and not beyond the snapshot's block
  * @param progress called with the number of keys written so far; it may throw to abort
+ * @param privateStore the peer's private write sets; without it, the state gets only the hashes of private data
  * @throws SnapshotError
  */
-export async function restoreState(snapshot: SnapshotReader, state: StateDB, progress?: (keys: number) => void): Promise<void> {
+export async function restoreState(
+  snapshot: SnapshotReader,
+  state: StateDB,
+  progress?: (keys: number) => void,
+  privateStore?: PrivateDataStore,
+): Promise<void> {
   const { block, blockHash } = snapshot.info
   const before = await state.savePoint()
   let batches = before?.blockNumber === block ? before.txNumber + 1 : 0
@@ -38,10 +46,12 @@ export async function restoreState(snapshot: SnapshotReader, state: StateDB, pro
   }
   // The expiry depends on the chaincode definitions, which are part of the public state.
   const expiry = new PrivateExpiry(state)
+  const privateData = privateStore && new PrivateSnapshotImport(state, privateStore)
   for await (const hashes of snapshot.privateHashes()) {
     keys += hashes.length
-    await commit([...hashes, ...(await expiry.schedule(hashes))])
+    await commit([...hashes, ...(await expiry.schedule(hashes)), ...((await privateData?.gapWrites(hashes)) ?? [])])
   }
+  for await (const writes of privateData?.storedWrites(block) ?? []) await commit(writes)
   for await (const record of snapshot.collectionHistory()) await commit([historyWrite(record)])
   await commit([lastBlockWrite(Buffer.from(blockHash, 'hex'), { blockNumber: block, txNumber: 0 })])
 }
