@@ -137,9 +137,9 @@ it('erases every version of a purged key and every expired value from the files 
   expect(await get('brief', 'a')).toBe(brief)
   await tick(1)
   expect(await get('brief', 'a')).toBe('')
-  const anew = await put('kept', 'a')
+  const rewritten = await put('kept', 'a')
   await erased(first, second, third, brief)
-  expect([await get('kept', 'a'), await get('kept', 'b')]).toEqual([anew, other])
+  expect([await get('kept', 'a'), await get('kept', 'b')]).toEqual([rewritten, other])
 })
 
 it('rebuilds private values from blocks and write sets, including one that outlives its write set', async () => {

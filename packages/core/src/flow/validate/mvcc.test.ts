@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import { type Plan, TestLedger, transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
 import type { RangeQueryInfo } from '../../model/messages/kv-rwset.ts'
+import { privateNamespace } from '../../model/namespace.ts'
 import type { Input } from '../../model/protobuf/message.ts'
 import { RangeMerkle } from '../range-query/merkle.ts'
 import { BlockState } from './block-state.ts'
@@ -99,6 +100,14 @@ describe('reads (MVCC)', () => {
     await ledger.add(transaction({ cc: { collections: { col: { writes: { k: 'v' } } } } }))
     expect(await code(ledger, { 'cc\u0000col': { reads: { k: null } }, ...put('x') })).toBe('VALID')
     expect(await code(ledger, { 'cc\u0000col': { reads: { k: [1, 0] } }, ...put('x') })).toBe(MVCC)
+  })
+
+  it('find nothing among the private values, which only some peers have', async () => {
+    const ledger = await seeded('a')
+    const namespace = privateNamespace('cc', 'col')
+    const version = { blockNumber: 1, txNumber: 1 }
+    await ledger.state.commit([{ namespace, key: 'k', value: Uint8Array.of(1), metadata: undefined, version }], version)
+    expect(await code(ledger, { [namespace]: { reads: { k: null } }, ...put('x') })).toBe('VALID')
   })
 
   it('report the namespace, key and versions of a conflict', async () => {
