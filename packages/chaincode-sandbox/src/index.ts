@@ -56,7 +56,7 @@ class SandboxRuntime implements ChaincodeRuntime {
       fuel,
       memoryLimitBytes: memoryLimit * 2 ** 20,
     }
-    const logger = environment.logger.child({ subsystem: 'chaincode' })
+    const logger = environment.logger.child({ subsystem: 'sandbox' })
     const chaincode: SandboxedChaincode = new SandboxedChaincode(setup, concurrency, { clock: environment.clock, logger }, () =>
       this.chaincodes.delete(chaincode),
     )

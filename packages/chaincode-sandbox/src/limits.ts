@@ -10,6 +10,8 @@ export const PRICE = {
   byte: 1,
   /** Each call of the ledger, apart from its arguments and results. */
   ledgerCall: 5_000,
+  /** Each time that the chaincode waits for the ledger, which takes two messages between threads. */
+  ledgerWait: 10_000,
   /** A ledger call that may scan the state or run another chaincode. */
   ledgerQuery: 50_000,
   /** A digest, random bytes, or a line of output. */

@@ -51,6 +51,8 @@ export class SandboxThread {
       if (this.waiting.size === 0 && !this.isEnded) this.worker.unref()
     })
     this.worker.on('error', (cause: Error) => {
+      // Rejecting has no effect once the chaincode is loaded.
+      this.loading.reject(loadFailed(cause.message))
       const message = `the sandbox thread of chaincode ${name} failed: ${cause.message}`
       this.end(new ChaincodeError('CHAINCODE_INTERRUPTED', message, { chaincode: name }, { cause }))
     })

@@ -1,7 +1,6 @@
 import { createHash, createHmac } from 'node:crypto'
 import type { ChaincodeInstance } from '@heddle/core/plugin'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { HOSTILE_PROGRAMS } from './support/hostile-programs.ts'
 import { FakeLedger, invoke, SandboxFixture } from './support/sandbox-fixture.ts'
 
 // Two peers, with different organizations and the project in different folders.
@@ -21,12 +20,6 @@ async function run(code: string, given = {}): Promise<string> {
 }
 
 describe('hostile programs', () => {
-  it.each(Object.entries(HOSTILE_PROGRAMS))('%s', async (_name, [limit, code]) => {
-    const ledger = new FakeLedger({ large: 'x'.repeat(2 ** 20) })
-    await expect(invoke(chaincode, [code], ledger)).rejects.toMatchObject({ code: 'CHAINCODE_LIMIT_EXCEEDED', data: { limit } })
-    expect(await run('return 6 * 7')).toBe('42')
-  })
-
   it("leave the peer's thread free while they run", async () => {
     const ledger = new FakeLedger()
     let turns = 0

@@ -102,6 +102,15 @@ describe('loading stays inside the project', () => {
     expect(message).not.toMatch(/private key/)
   })
 
+  it('does not quote a file to which a package.json links', async () => {
+    const main = peer.write({ 'index.js': "require('a')", 'node_modules/a/index.js': '' })
+    writeFileSync(join(peer.folder, 'password'), 'swordfish')
+    symlinkSync(join(peer.folder, 'password'), join(dirname(main), 'node_modules/a/package.json'))
+    const message = await refusal(main)
+    expect(message).toMatch(/outside its project/)
+    expect(message).not.toMatch(/swordfish/)
+  })
+
   it('ignores a source map outside, and runs no code of the project on the host', async () => {
     const marker = join(peer.folder, 'ran')
     const outside = join(peer.folder, 'outside.map')

@@ -30,11 +30,10 @@ export async function buildProgram(main: string): Promise<Program> {
     return { main: project.idOf(project.main), modules, contracts }
   } catch (error) {
     const problems = (error as Partial<BuildFailure>).errors?.slice(0, MAX_REPORTED_ERRORS)
+    if (String(error).includes('The service was stopped'))
+      throw new Error('its source crashed the parser; it may be nested too deeply')
     if (problems === undefined) throw error
-    const lines = problems.map(
-      ({ text, location: at }) =>
-        `${at === null || at.file.includes('esbuild/lib') ? '' : `${at.file}:${at.line}:${at.column + 1}: `}${explain(text)}`,
-    )
+    const lines = problems.map((problem) => explain(project, problem))
     throw new Error(lines.join('\n'))
   }
 }

@@ -3,6 +3,7 @@ import { extname, isAbsolute, resolve } from 'node:path'
 import {
   build,
   type Loader,
+  type Message,
   type Metafile,
   type OnLoadArgs,
   type OnLoadResult,
@@ -58,8 +59,15 @@ function onLoad(project: Project, { namespace, path }: OnLoadArgs): OnLoadResult
   return { contents, loader }
 }
 
-/** Adds the remedy to a message of esbuild. */
-export function explain(text: string): string {
+/** Returns an error of esbuild with its position and the remedy. */
+export function explain(project: Project, { text, location }: Message): string {
+  if (location === null) return withRemedy(text)
+  // esbuild follows a link from a package.json to any file, and would quote that file in a syntax error.
+  if (project.read(resolve(project.root, location.file)) === undefined) return OUTSIDE
+  return `${location.file}:${location.line}:${location.column + 1}: ${withRemedy(text)}`
+}
+
+function withRemedy(text: string): string {
   const [, missing] = /^Could not resolve "(.*)"$/.exec(text) ?? []
   const [, lacking] = /^No matching export in "sandbox:core" for import "(.*)"$/.exec(text) ?? []
   if (lacking !== undefined) return `the sandbox has no ${lacking} in @heddle/core, only ${CORE_EXPORTS.join(', ')}`

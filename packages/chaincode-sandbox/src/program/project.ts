@@ -14,7 +14,8 @@ function ancestorsOf(path: string): string[] {
 
 /**
  * The files that a chaincode may import: those of the nearest folder with a package.json (or else of the main file's
- * folder), and the packages that are installed for it in a `node_modules` folder further up.
+ * folder), and the packages that are installed for it in a `node_modules` folder further up. A project may also link to
+ * the packages that are installed with Heddle itself.
  */
 export class Project {
   readonly root: string
@@ -26,7 +27,8 @@ export class Project {
   constructor(main: string) {
     this.main = realpathSync(main)
     this.root = ancestorsOf(this.main).find((folder) => existsSync(join(folder, 'package.json'))) ?? dirname(this.main)
-    this.folders = [this.root, ...ancestorsOf(this.root).map((folder) => join(folder, 'node_modules'))]
+    const above = [...ancestorsOf(this.root), ...ancestorsOf(import.meta.dirname)]
+    this.folders = [this.root, ...above.map((folder) => join(folder, 'node_modules'))]
   }
 
   idOf(path: string): string {

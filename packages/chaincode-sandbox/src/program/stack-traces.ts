@@ -39,7 +39,7 @@ export class StackTraces {
       line = found.originalLine
       column = found.originalColumn ?? 0
       const source = String(found.originalSource)
-      if (source !== '<stdin>') file = posix.join(posix.dirname(id), source)
+      if (source !== '<stdin>') file = /^(\/|\w+:)/.test(source) ? source : posix.join(posix.dirname(id), source)
     }
     return `${before}${file}:${line + 1}:${column + 1}${rest[2]}`
   }

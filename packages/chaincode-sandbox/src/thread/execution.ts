@@ -47,6 +47,7 @@ export class Execution implements Host {
   /** Runs the engine until the invocation waits for the ledger or ends. Timers run when nothing else can. */
   advance(command: 'invoke' | 'receive', argument: unknown): Step {
     return this.step(() => {
+      if (command === 'receive') this.engine.charge(PRICE.ledgerWait)
       this.engine.call(command, argument)
       while (this.outcome === undefined && !this.awaitsReply) {
         if (this.engine.call('runNextTimer') !== true)

@@ -1,3 +1,8 @@
+import { FakeLedger } from './sandbox-fixture.ts'
+
+/** Returns the ledger that the programs expect. */
+export const hostileLedger = (): FakeLedger => new FakeLedger({ large: 'x'.repeat(2 ** 20) })
+
 /** Bodies of async functions that try to exhaust the peer, each with the limit that must end it. */
 export const HOSTILE_PROGRAMS: Readonly<Record<string, readonly [limit: 'fuel' | 'memory' | 'depth', code: string]>> = {
   'an endless loop': ['fuel', 'for (;;);'],

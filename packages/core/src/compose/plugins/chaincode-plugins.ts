@@ -3,8 +3,7 @@ import type { NetworkConfig } from '../../config/definition.ts'
 import type { ChaincodePlugins } from '../../node/peer/chaincode/chaincode-runtimes.ts'
 import type { PluginContext } from '../../ports/plugin.ts'
 import { indexesOf } from './chaincode-indexes.ts'
-import { sourceOf } from './chaincode-source.ts'
-import { resolveModule } from './find-plugin.ts'
+import { mainModuleOf, sourceOf } from './chaincode-source.ts'
 import { loadPlugin } from './load-plugin.ts'
 import type { NetworkPlugins } from './network-plugins.ts'
 import { CHAINCODE, pluginStep } from './plugin-step.ts'
@@ -26,7 +25,7 @@ export function chaincodePlugins(
     },
     sourceOf: (chaincode) => sourceOf(chaincode, context.node, base),
     indexesOf: (chaincode) => indexesOf(chaincode, base),
-    mainModuleOf: (folder) => resolveModule(folder, base),
+    mainModuleOf,
     load: (runtime, name, source) => pluginStep(runtime, context, () => runtime.load(name, source), CHAINCODE),
   }
 }

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { ChaincodeServerDefinition } from '../../config/definition.ts'
 import { resolveConfig } from '../../config/resolve-config.ts'
 import { packageIdOf } from '../../node/peer/chaincode/chaincode-registry.ts'
-import { isSameCode, sourceOf } from './chaincode-source.ts'
+import { isSameCode, mainModuleOf, sourceOf } from './chaincode-source.ts'
 
 let folder: string
 let base: string
@@ -71,4 +71,14 @@ describe('a chaincode server', () => {
     expect(isSameCode(configOf('cc:1'), configOf({ address: 'cc:1' }))).toBe(true)
     expect(isSameCode(configOf('cc:1'), configOf('cc:2'))).toBe(false)
   })
+})
+
+it('the main module of a project must be inside it', async () => {
+  for (const [name, main] of Object.entries({ good: 'index.js', bad: '../good/index.js' })) {
+    await mkdir(join(folder, name))
+    await writeFile(join(folder, name, 'package.json'), JSON.stringify({ main }))
+    await writeFile(join(folder, name, 'index.js'), '')
+  }
+  expect(await mainModuleOf(join(folder, 'good'))).toMatch(/good\/index\.js$/)
+  await expect(mainModuleOf(join(folder, 'bad'))).rejects.toMatchObject({ code: 'CHAINCODE_LOAD_FAILED' })
 })

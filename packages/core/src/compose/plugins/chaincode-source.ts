@@ -1,10 +1,11 @@
-import { readFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
+import { readFile, realpath } from 'node:fs/promises'
+import { resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ChaincodeConfig, ChaincodeServerConfig } from '../../config/definition.ts'
 import { ConfigError } from '../../config/errors.ts'
 import { packageIdOf } from '../../node/peer/chaincode/chaincode-registry.ts'
 import type { ChaincodeConnection, ChaincodeListener, ChaincodeSource } from '../../ports/chaincode.ts'
+import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import { resolveModule } from './find-plugin.ts'
 import { projectType } from './project-type.ts'
 
@@ -44,6 +45,18 @@ export async function sourceOf(chaincode: ChaincodeConfig, node: string, base: s
     url: await resolveModule(module, base, `chaincode ${name}: `),
     ...(exported === undefined ? {} : { export: exported }),
   }
+}
+
+/**
+ * Returns the URL of the main module of a Node.js project.
+ *
+ * @throws PluginError PLUGIN_NOT_FOUND; ChaincodeError CHAINCODE_LOAD_FAILED if it is outside the project, where a
+ * sandbox would take another folder for the project
+ */
+export async function mainModuleOf(folder: string): Promise<string> {
+  const url = await resolveModule(folder, undefined)
+  if ((await realpath(new URL(url))).startsWith(`${await realpath(folder)}${sep}`)) return url
+  throw new ChaincodeError('CHAINCODE_LOAD_FAILED', "the 'main' of the chaincode's package.json must name a file in its project")
 }
 
 async function connectionOf(
