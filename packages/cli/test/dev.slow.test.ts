@@ -138,6 +138,24 @@ describe('heddle dev', { timeout: 180_000 }, () => {
     expect(await running.ended).toBe(0)
   })
 
+  it('runs a TypeScript contract in the sandbox, and keeps it running when a change imports what the sandbox lacks', async () => {
+    const shout =
+      "export const shout = (word: string): string => {\n  if (word === '') throw new Error('no word')\n  return word + Object.keys(process.env)\n}"
+    const path = await folder.project({ ...TYPESCRIPT_PROJECT, 'src/words.ts': shout })
+    const running = folder.dev(path, '--runtime', 'sandbox')
+    const { words, close } = await client((await running.next('ready')) as unknown as Ready)
+    try {
+      await words.submitTransaction('put', 'a', 'hello')
+      await expect(words.evaluateTransaction('put', 'a', '')).rejects.toThrow(/no word/)
+      await expect.poll(() => running.stderr()).toMatch(/at shout \([^)]*src\/words\.ts:2:/)
+      await writeFile(join(path, 'src/words.ts'), "export { readFileSync as shout } from 'node:fs'")
+      expect((await running.next('failed')).message).toMatch(/the sandbox has no module 'node:fs'/)
+      expect(text(await words.evaluateTransaction('get', 'a'))).toBe('hello')
+    } finally {
+      close()
+    }
+  })
+
   it('stops at a breakpoint in the TypeScript source, also after a redeployment', async () => {
     const path = await folder.project({
       ...TYPESCRIPT_PROJECT,

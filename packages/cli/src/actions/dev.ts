@@ -24,6 +24,7 @@ export interface DevOptions {
   readonly collectionsConfig?: string
   readonly chaincodeServer?: readonly string[]
   readonly inspect?: string | true
+  readonly runtime?: 'sandbox'
   readonly folder: string
   readonly fork?: string
   readonly keep?: true
@@ -95,6 +96,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     organizations,
     anyPorts: options.anyPorts === true,
     env: debugged === undefined ? {} : await inspectEnvironment(debugged),
+    runtime: options.runtime,
     chaincodes: fromStart,
     async onStarted(started) {
       const rest = developed.filter(({ name }) => !versions.has(name))

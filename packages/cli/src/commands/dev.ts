@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import type { DevOptions } from '../actions/dev.ts'
 import { DEV_FOLDER } from '../dev/client-config.ts'
 import type { Output } from '../output.ts'
@@ -23,6 +23,7 @@ export function devCommand(program: Command, output: Output): void {
     .option('--collections-config <file>', "private data collections (default: collections_config.json in a chaincode's folder)")
     .option('--chaincode-server <name=host:port>', 'add a chaincode that runs as an external server; may be repeated', collect)
     .option('--inspect [port]', "let debuggers attach to the chaincode: Org1's peer on this port (9229), Org2's on the next")
+    .addOption(new Option('--runtime <name>', 'run Node.js chaincode in the sandbox').choices(['sandbox']).conflicts('inspect'))
     .option('--folder <path>', 'data folder for identities and ledgers', DEV_FOLDER)
     .option('--fork <snapshot-or-ledger>', 'start with the public chaincode state of a Heddle or Fabric network')
     .option('--keep', 'keep the ledgers and identities of the previous run')

@@ -36,6 +36,8 @@ export interface DevNetworkOptions {
   readonly anyPorts: boolean
   /** Additional environment variables for builds and chaincode. */
   readonly env: Readonly<Record<string, string>>
+  /** Undefined runs Node.js chaincode in child processes. */
+  readonly runtime: 'sandbox' | undefined
   /** The chaincodes to deploy at startup. */
   readonly chaincodes: Readonly<Record<string, ChaincodeDefinition>>
   /** Runs as soon as the nodes and the channel exist, while their services are still starting. */
@@ -94,7 +96,9 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
     processChaincode: processes({ development: true, env: options.env }),
     storage: { folder },
     ...(keep ? {} : { stateDb: 'memory' }),
-    log: { level: 'error' },
+    ...(options.runtime === undefined ? {} : { chaincodeRuntime: options.runtime }),
+    // The sandbox logs the stack traces of chaincode at the level `info`.
+    log: { level: 'error', subsystems: { sandbox: 'info' } },
   })
   let services: FabricServices | undefined
   const config = join(folder, CLIENT_CONFIG_FILE)
