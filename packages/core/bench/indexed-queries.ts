@@ -1,11 +1,9 @@
-import process from 'node:process'
 import { type BenchmarkRow, row } from '@heddle/testkit/benchmark'
 import type { StateDB } from '../src/ports/state-db.ts'
 
 /* Measures how the CPU time of an indexed query grows with the state. Each query reads a page of ten, at a scattered place. */
 
-const SIZES = [10_000, 1_000_000] as const
-const QUERIES_PER_KIND = 1_000
+const SMALL = 10_000
 const BATCH = 2_000
 const RECORDS_PER_OWNER = 20
 const NAMESPACE = 'orders'
@@ -17,12 +15,17 @@ const QUERIES: Readonly<Record<string, (serial: number) => object>> = {
   'newest-ten-before': (serial) => ({ selector: { serial: { $lte: serial } }, sort: [{ serial: 'desc' }] }),
 }
 
-/** Returns the CPU time of some work, with that of LevelDB's threads, in microseconds for each of `count` operations. */
-async function cpuEach(count: number, work: () => Promise<void>): Promise<number> {
-  const before = process.cpuUsage()
-  await work()
-  const { user, system } = process.cpuUsage(before)
-  return (user + system) / count
+/** An empty store, and how to measure it. */
+export interface QuerySubject {
+  readonly db: StateDB
+  /** The size of the larger state. */
+  readonly records: number
+  /** The number of queries of each kind. */
+  readonly queries: number
+  /** Returns the CPU time so far, with that of the store's threads or server, in microseconds. */
+  cpuTime(): number
+  /** Called after each load. */
+  settle(): Promise<void>
 }
 
 async function load(db: StateDB, from: number, to: number): Promise<void> {
@@ -37,8 +40,8 @@ async function load(db: StateDB, from: number, to: number): Promise<void> {
   }
 }
 
-async function run(db: StateDB, size: number, query: (serial: number) => object, first: number): Promise<void> {
-  for (let i = first; i < first + QUERIES_PER_KIND; i++) {
+async function run({ db, queries }: QuerySubject, size: number, query: (serial: number) => object, first: number): Promise<void> {
+  for (let i = first; i < first + queries; i++) {
     const results = db.query!(NAMESPACE, JSON.stringify(query((i * 104_729) % size)), { size: 10, bookmark: '' })
     if ((await results.next(10)).length === 0) throw new Error('a query found nothing')
     await results.close()
@@ -46,11 +49,13 @@ async function run(db: StateDB, size: number, query: (serial: number) => object,
 }
 
 /** Fills an empty store. The reference of each query is its cost in the smaller state. */
-export async function indexedQueries(
-  db: StateDB,
-  reopen: () => Promise<void>,
-  log: (line: string) => void,
-): Promise<BenchmarkRow[]> {
+export async function indexedQueries(subject: QuerySubject, log: (line: string) => void): Promise<BenchmarkRow[]> {
+  const { db, records, queries, cpuTime } = subject
+  const cpuEach = async (count: number, work: () => Promise<void>): Promise<number> => {
+    const before = cpuTime()
+    await work()
+    return (cpuTime() - before) / count
+  }
   await db.setIndexes!(NAMESPACE, [
     { name: 'bySerial', fields: ['serial'] },
     { name: 'byOwner', fields: ['owner'] },
@@ -58,19 +63,21 @@ export async function indexedQueries(
   const rows: BenchmarkRow[] = []
   const small = new Map<string, number>()
   let loaded = 0
-  for (const size of SIZES) {
+  for (const size of [SMALL, records]) {
     log(`loading ${size} records`)
     const write = await cpuEach(size - loaded, () => load(db, loaded, size))
     loaded = size
-    // This moves both states from the write buffer into tables.
-    await reopen()
+    await subject.settle()
     for (const [name, query] of Object.entries(QUERIES)) {
-      await run(db, size, query, 0)
-      const cost = await cpuEach(QUERIES_PER_KIND, () => run(db, size, query, QUERIES_PER_KIND))
-      if (size === SIZES[0]) small.set(name, cost)
-      else rows.push(row(`query-${name}-1m-records`, 'µs CPU', cost, { name: '10,000 records', value: small.get(name)! }))
+      await run(subject, size, query, 0)
+      const cost = await cpuEach(queries, () => run(subject, size, query, queries))
+      if (size === SMALL) small.set(name, cost)
+      else
+        rows.push(
+          row(`query-${name}-${records / 1000}k-records`, 'µs CPU', cost, { name: '10,000 records', value: small.get(name)! }),
+        )
     }
-    if (size !== SIZES[0]) rows.push(row('write-with-two-indexes', 'µs CPU', write))
+    if (size !== SMALL) rows.push(row('write-with-two-indexes', 'µs CPU', write))
   }
   return rows
 }

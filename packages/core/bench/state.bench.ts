@@ -1,12 +1,14 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { parseArgs } from 'node:util'
 import { type BenchmarkRow, row, runBenchmark } from '@heddle/testkit/benchmark'
 import { ClassicLevel } from 'classic-level'
 import { LevelStateDB } from '../src/adapters/state-db/level/level-state-db.ts'
 import { MemoryStateDB } from '../src/adapters/state-db/memory/memory-state-db.ts'
 import type { StateDB, StateWrite } from '../src/ports/state-db.ts'
 import { indexedQueries } from './indexed-queries.ts'
+import { stateServers } from './state-servers.ts'
 
 /*
  * Compares the StateDB adapters with plain classic-level, to show the cost of versions, snapshots and the common
@@ -161,11 +163,21 @@ async function benchState(log: (line: string) => void): Promise<BenchmarkRow[]> 
     }
     const indexed = new LevelStateDB(join(root, 'indexed'))
     await indexed.open()
-    const reopen = () => indexed.close().then(() => indexed.open())
-    return [...rows, ...(await indexedQueries(indexed, reopen, log).finally(() => indexed.close()))]
+    // This moves the state from the write buffer into tables.
+    const settle = () => indexed.close().then(() => indexed.open())
+    const cpuTime = () => process.cpuUsage().user + process.cpuUsage().system
+    const subject = { db: indexed, records: 1_000_000, queries: 1_000, cpuTime, settle }
+    return [...rows, ...(await indexedQueries(subject, log).finally(() => indexed.close()))]
   } finally {
     await rm(root, { recursive: true })
   }
 }
 
-await runBenchmark('state', benchState)
+// `--only level` needs no server. `--records N` sizes the state for indexed queries on the servers.
+const { values: options } = parseArgs({
+  options: { only: { type: 'string' }, records: { type: 'string', default: '100000' }, json: { type: 'boolean' } },
+})
+await runBenchmark('state', async (log) => [
+  ...(options.only === 'servers' ? [] : await benchState(log)),
+  ...(options.only === 'level' ? [] : await stateServers(Number(options.records), log)),
+])

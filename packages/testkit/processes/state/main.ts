@@ -4,18 +4,24 @@
  * running servers instead, which are not killed. Exits with status 2 if a server cannot be installed.
  */
 import assert from 'node:assert/strict'
+import { mkdtempDisposableSync, mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { CertificateAuthority, seededRandom, systemClock } from '@heddle/core/plugin'
+import { builtin, loadPlugin } from '@heddle/core'
+import { CertificateAuthority, type StateDB, seededRandom, systemClock } from '@heddle/core/plugin'
+import { fileDisk } from '@heddle/core/testing'
 import { conformance } from '@heddle/testkit'
 import { runHistory } from '../../histories/history.ts'
 import { Checks } from '../checks.ts'
 import { ServerUnavailableError } from './install.ts'
 import { peerChecks, rebuildCheck } from './peer-checks.ts'
 import { queryChecks } from './query-checks.ts'
+import { queryDifferential } from './query-differential.ts'
 import { RECORDED_LEDGERS, replayRecorded } from './recorded-ledgers.ts'
 import { serverChecks, withStore } from './server-checks.ts'
 import { startCouchDb, startPostgres } from './servers.ts'
-import { CouchStore, PostgresStore, Relay, type ServerStore } from './stores.ts'
+import { CouchStore, PostgresStore, peerContext, Relay, type ServerStore } from './stores.ts'
 
 /** Only detects hangs. */
 const TIMEOUT_MS = 600_000
@@ -28,6 +34,7 @@ async function main(): Promise<void> {
   const tls = { certificate, key: privateKey! }
   const [couchServer, postgresServer] = await Promise.all([startCouchDb(tls), startPostgres(tls)])
   const stores = [new CouchStore(couchServer), new PostgresStore(postgresServer)] as const
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'heddle-state-'))
   try {
     // The servers are independent, and each leaves a core idle while it waits for its disk.
     await Promise.all(
@@ -42,15 +49,21 @@ async function main(): Promise<void> {
         await checks.suite((api) => conformance(store.plugin, { ...api, timeoutMs: TIMEOUT_MS, backend: () => backend(store) }))()
       }),
     )
+    const openers = Object.fromEntries(stores.map((store) => [store.name, () => store.open()]))
+    await queryDifferential(checks, couchServer.url, { LevelDB: () => openLevel(folder.path), ...openers }, values.full)
     await rebuildCheck(checks, ...stores)
     for (let seed = 0; seed < (values.full ? 20 : 1); seed++) await history(checks, stores, seed)
   } finally {
-    for (const store of stores) {
-      if (store.server.process === undefined) await store.dropAll()
-      await store.server.stop()
-    }
+    for (const store of stores) await store.stop()
   }
   checks.end()
+}
+
+async function openLevel(parent: string): Promise<StateDB> {
+  const provider = await (await loadPlugin('stateDb', builtin.level())).create(
+    peerContext(fileDisk(mkdtempSync(join(parent, 'level-')))),
+  )
+  return provider.open('main')
 }
 
 async function backend(store: ServerStore) {

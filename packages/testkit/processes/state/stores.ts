@@ -64,7 +64,13 @@ export abstract class ServerStore {
     return process && (() => process.kill().then(() => process.start()))
   }
 
-  async dropAll(prefix = RUN): Promise<void> {
+  /** Stops the server, or removes this run's databases from one that stays. */
+  async stop(): Promise<void> {
+    if (this.server.process === undefined) await this.dropAll(RUN)
+    await this.server.stop()
+  }
+
+  async dropAll(prefix: string): Promise<void> {
     for (const name of await this.list(`${prefix}_`)) await this.drop(name)
   }
 }

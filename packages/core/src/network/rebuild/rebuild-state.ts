@@ -52,7 +52,7 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
   const plugin = await loadPlugin('stateDb', config.stateDbByPeer[node] ?? config.stateDb, config.base)
   if (config.folder === undefined || !plugin.capabilities.durable) throw impossible('its state is in memory')
 
-  const disk = await fileDisk(join(config.folder, 'nodes', node))
+  const disk = fileDisk(join(config.folder, 'nodes', node))
   const ledgers = await disk.list(ledgerFolder(''))
   const channels = ledgers.filter((name) => name === (options.channel ?? name))
   if (channels.length === 0) {
