@@ -61,6 +61,21 @@ it('replaces a damaged state, with its private data, and discards what an interr
   expect(await read()).toBe('new, private new')
 })
 
+it('starts from the snapshot of a peer that has pruned, and refuses without it', async () => {
+  {
+    await using network = await start()
+    const snapshots = network.peer('peer0.org1').snapshots('main')
+    await snapshots.create()
+    await snapshots.prune()
+    await network.gateway('Org1').contract('notes').submit('write', 'later', 'v')
+  }
+  await remove(ledger('state'))
+  expect(await run()).toMatchObject({ channels: [{ height: 6 }] })
+  expect(await read()).toBe('new, private new')
+  await remove(ledger('base'))
+  await expect(run()).rejects.toMatchObject({ code: 'PEER_LEDGER_NO_SNAPSHOT' })
+})
+
 it('refuses while the peer is running', async () => {
   await using _network = await start()
   await expect(run()).rejects.toMatchObject({ code: 'DISK_LOCKED' })

@@ -4,6 +4,7 @@ import { PeerLedger } from '../../flow/commit/peer-ledger.ts'
 import { messageOf } from '../../model/errors.ts'
 import { hashedKey, hashedNamespace, splitPrivateNamespace } from '../../model/namespace.ts'
 import { sha256 } from '../../model/sha256.ts'
+import { retainedSnapshot } from '../../node/peer/snapshots/base.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { StateDB } from '../../ports/state-db.ts'
@@ -49,7 +50,8 @@ export async function rebuildChannel(deps: ChannelRebuildDeps): Promise<RebuiltC
   const lacks = (what: string) => new RebuildError('REBUILD_SOURCE_MISSING', `${label}: ${what}`, { node, channel })
   const lacksPrivateData = (what: string) =>
     lacks(`${what}; restore it, or use --allow-missing-private-data to fetch what other peers have`)
-  if (blocks.height === 0) throw lacks('there are no blocks')
+  const base = await retainedSnapshot(disk, channel)
+  if (blocks.height === 0 && base === undefined) throw lacks('there are no blocks')
 
   const { state, audit } = auditedState(deps.target)
   const commit: StateDB['commit'] = async (writes, savePoint) => {
@@ -60,7 +62,7 @@ export async function rebuildChannel(deps: ChannelRebuildDeps): Promise<RebuiltC
   const hasPrivateFolder = await disk.exists(privateFolder)
   const privateStore = new PrivateFileStore(disk, privateFolder, random)
   try {
-    const ledger = await PeerLedger.open({ channel, node, blocks, state: { ...state, commit }, privateStore, clock, logger })
+    const ledger = await PeerLedger.open({ channel, node, blocks, base, state: { ...state, commit }, privateStore, clock, logger })
     await ledger.privateData.stop()
     if (!deps.allowMissingPrivateData && !hasPrivateFolder && (await ledger.privateData.incompleteCollections()).length > 0)
       throw lacksPrivateData(`the folder ${disk.realPath(privateFolder)} is missing`)
