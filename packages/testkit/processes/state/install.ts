@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir, userInfo } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 const DEBIAN_POSTGRES = '/usr/lib/postgresql'
@@ -44,7 +44,7 @@ function condaPackage(name: string, version: string, variable: string): string {
 
 /** The cache is outside the clone because root runs PostgreSQL as another user, which may be unable to enter root's home. */
 function cacheFolder(): string {
-  const { uid } = userInfo()
+  const uid = process.getuid?.() ?? 0
   const folder = join(tmpdir(), `heddle-servers-${uid}`)
   mkdirSync(folder, { recursive: true, mode: 0o755 })
   if (lstatSync(folder).uid !== uid) throw new ServerUnavailableError(`${folder} belongs to another user: remove it`)

@@ -1,7 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ClassicLevel } from 'classic-level'
+import type { ClassicLevel } from 'classic-level'
 import { systemClock } from '../environment/clock.ts'
+import { Database } from './database.ts'
 import { LevelBatch } from './level-batch.ts'
 import { corruptTables, isTableIntact } from './table-check.ts'
 
@@ -81,7 +82,7 @@ export class LevelStore {
       options.checkTables === false ? Promise.resolve([]) : corruptTables(path, systemClock.now(), options.recheckedBytes)
     const corrupt = await checked.catch((error: unknown) => Promise.reject(levelFailure(error)))
     // The constructor starts opening the database.
-    const db = new ClassicLevel<string, Buffer>(path, {
+    const db = new Database(path, {
       keyEncoding: 'utf8',
       valueEncoding: 'buffer',
       cacheSize: options.cacheBytes,

@@ -62,7 +62,16 @@ export async function rebuildChannel(deps: ChannelRebuildDeps): Promise<RebuiltC
   const hasPrivateFolder = await disk.exists(privateFolder)
   const privateStore = new PrivateFileStore(disk, privateFolder, random)
   try {
-    const ledger = await PeerLedger.open({ channel, node, blocks, base, state: { ...state, commit }, privateStore, clock, logger })
+    const ledger = await PeerLedger.open({
+      channel,
+      node,
+      blocks,
+      base,
+      state: { ...state, commit },
+      privateStore,
+      clock,
+      logger,
+    })
     await ledger.privateData.stop()
     if (!deps.allowMissingPrivateData && !hasPrivateFolder && (await ledger.privateData.incompleteCollections()).length > 0)
       throw lacksPrivateData(`the folder ${disk.realPath(privateFolder)} is missing`)
