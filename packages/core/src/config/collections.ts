@@ -91,6 +91,7 @@ export function collectionConfigs(collections: readonly CollectionDefinition[]):
   }))
 }
 
+/** Wraps collections in the message that the lifecycle functions take. */
 export function collectionPackage(configs: readonly StaticCollectionConfig[]): CollectionConfigPackage {
   return { config: configs.map((staticCollectionConfig) => ({ staticCollectionConfig })) }
 }

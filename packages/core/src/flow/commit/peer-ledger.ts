@@ -75,6 +75,7 @@ export class PeerLedger {
   readonly blocks: BlockStore
   /** The state after the last committed block. */
   readonly state: StateDB
+  /** @internal */
   readonly privateData: PrivateLedger
   private readonly historyStore: HistoryStore | undefined
   private readonly logger: Logger
