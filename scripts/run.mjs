@@ -127,6 +127,10 @@ const tasks = {
     about: 'run a network as processes, and kill each of them',
     steps: () => [['packages/testkit/processes/main.ts', args]],
   },
+  'test:private-data': {
+    about: 'share private data among three organizations as processes, and search the others for it',
+    steps: () => [['packages/cli/processes/private-data.ts', args]],
+  },
   'test:histories': {
     about: 'check random histories of networks against a simple model',
     steps: () => [['packages/testkit/histories/main.ts', args]],

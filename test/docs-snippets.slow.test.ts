@@ -172,8 +172,8 @@ describe(README, () => {
     const config = read(`${example}/network.yaml`).replace('./dist/', `../../../${example}/dist/`)
     writeFileSync(join(folderOf(README), 'letters.yaml'), config)
     const stdout = await output(README, join(root, example, 'dist/main.js'), '--config', 'letters.yaml')
-    // Times differ from run to run.
-    const withoutTimes = (text: string) => text.replace(/ +\d+\.\d ms$/gm, '')
+    // Times differ from run to run, and so do block numbers, because concurrent approvals may share a block.
+    const withoutTimes = (text: string) => text.replace(/(block \d+)? +\d+\.\d ms$/gm, '')
     const excerpt = blocksOf(README).find(({ code }) => code.startsWith('== LC-2041'))!.code
     expect(withoutTimes(stdout)).toContain(withoutTimes(excerpt))
   })

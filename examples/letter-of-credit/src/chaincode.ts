@@ -1,5 +1,5 @@
 import { type ChaincodeStub, KeyEndorsementPolicy } from '@heddle/core'
-import { type BillOfLading, CARRIER, EXPORTER_BANK, IMPORTER_BANK, type Letter, type LetterStatus } from './letter.ts'
+import { type BillOfLading, CARRIER, EXPORTER_BANK, IMPORTER_BANK, type Letter, type LetterStatus, type Terms } from './letter.ts'
 
 /**
  * The business rules of the letter of credit.
@@ -7,6 +7,9 @@ import { type BillOfLading, CARRIER, EXPORTER_BANK, IMPORTER_BANK, type Letter, 
  * The chaincode checks the caller and the status of the letter. The endorsement policy (both banks) and the key-level
  * policy of the bill of lading (the carrier and the exporter's bank) ensure that no organization can write a change
  * alone.
+ *
+ * Terms and balances are in the private data collection of the two banks. Arguments and responses of a transaction go into its
+ * block, so these values arrive as transient data, and only queries return them.
  */
 export default class LetterOfCreditChaincode {
   async invoke(stub: ChaincodeStub): Promise<string> {
@@ -19,36 +22,38 @@ export default class LetterOfCreditChaincode {
   }
 }
 
+/** The collection of the two banks. network.yaml defines it. */
+const BANKS = 'banks'
+
+/** Every member of the channel sees the hash of a private value. Without a salt, it could find the value by hashing guesses. */
+const MIN_SALT_LENGTH = 16
+
+type Salted<T> = T & { readonly salt: string }
+
 type Step = (stub: ChaincodeStub, params: string[]) => Promise<unknown>
 
 const steps: Record<string, Step> = {
-  /** Opens a bank's account with a balance: `open BANK AMOUNT`. */
-  async open(stub, [bank = '', amount = '']) {
+  /** Opens a bank's account: `open BANK`, with transient `balance` and `salt`. */
+  async open(stub, [bank = '']) {
     requireCaller(stub, IMPORTER_BANK, EXPORTER_BANK)
-    if ((await stub.getState(accountKey(stub, bank))).length > 0) throw new Error(`${bank} already has an account`)
-    await put(stub, accountKey(stub, bank), { bank, balance: positiveInteger(amount, 'amount') })
+    if ((await stub.getPrivateDataHash(BANKS, accountKey(stub, bank))).length > 0)
+      throw new Error(`${bank} already has an account`)
+    const balance = positiveInteger(transient(stub, 'balance'), 'balance')
+    await putPrivate<Account>(stub, accountKey(stub, bank), { bank, balance, salt: saltOf(stub) })
   },
 
-  /** The importer applies to its bank for a letter: `apply JSON`. */
-  async apply(stub, [terms = '']) {
+  /** The importer applies to its bank for a letter: `apply JSON`, with transient `terms` (JSON) and `salt`. */
+  async apply(stub, [application = '']) {
     requireCaller(stub, IMPORTER_BANK)
-    const { id, applicant, beneficiary, amount, currency, goods, documents } = JSON.parse(terms) as Letter
+    const { id, applicant, beneficiary, documents } = JSON.parse(application) as Letter
     // `accept` iterates over this list.
     if (!Array.isArray(documents) || documents.some((document) => typeof document !== 'string'))
       throw new Error(`letter ${id} needs 'documents', a list of strings`)
     if ((await stub.getState(letterKey(stub, id))).length > 0) throw new Error(`letter ${id} already exists`)
-    const letter: Letter = {
-      id,
-      applicant,
-      beneficiary,
-      amount: positiveInteger(String(amount), 'amount'),
-      currency,
-      goods,
-      documents,
-      status: 'applied',
-      amendments: 0,
-      presented: [],
-    }
+    const { amount, currency, goods } = JSON.parse(transient(stub, 'terms')) as Terms
+    const terms = { amount: positiveInteger(String(amount), 'amount'), currency, goods }
+    await putPrivate<Terms>(stub, termsKey(stub, id), { ...terms, salt: saltOf(stub) })
+    const letter: Letter = { id, applicant, beneficiary, documents, status: 'applied', amendments: 0, presented: [] }
     await put(stub, letterKey(stub, id), letter)
     return letter
   },
@@ -69,13 +74,15 @@ const steps: Record<string, Step> = {
     return letter
   },
 
-  /** Both banks agree on a new amount before the goods are shipped: `amend ID AMOUNT`. */
-  async amend(stub, [id = '', amount = '']) {
+  /** Both banks agree on a new amount before the goods are shipped: `amend ID`, with transient `amount` and `salt`. */
+  async amend(stub, [id = '']) {
     requireCaller(stub, IMPORTER_BANK)
     const bill = await get<BillOfLading>(stub, billKey(stub, id), `bill of lading of ${id}`)
     if (bill.status === 'shipped') throw new Error(`the goods of letter ${id} are shipped; it can no longer be amended`)
     const { amendments } = await read(stub, id)
-    return transition(stub, id, ['issued'], { amount: positiveInteger(amount, 'amount'), amendments: amendments + 1 })
+    const amount = positiveInteger(transient(stub, 'amount'), 'amount')
+    await putPrivate<Terms>(stub, termsKey(stub, id), { ...(await readTerms(stub, id)), amount, salt: saltOf(stub) })
+    return transition(stub, id, ['issued'], { amendments: amendments + 1 })
   },
 
   /** The carrier loads the goods: `ship ID VESSEL`. */
@@ -119,12 +126,12 @@ const steps: Record<string, Step> = {
   async pay(stub, [id = '']) {
     requireCaller(stub, IMPORTER_BANK)
     const letter = await transition(stub, id, ['accepted'], { status: 'paid' })
-    const payer = await get<Account>(stub, accountKey(stub, IMPORTER_BANK), `account of ${IMPORTER_BANK}`)
-    const payee = await get<Account>(stub, accountKey(stub, EXPORTER_BANK), `account of ${EXPORTER_BANK}`)
-    if (payer.balance < letter.amount)
-      throw new Error(`${payer.bank} holds ${payer.balance}, letter ${id} requires ${letter.amount}`)
-    await put(stub, accountKey(stub, payer.bank), { ...payer, balance: payer.balance - letter.amount })
-    await put(stub, accountKey(stub, payee.bank), { ...payee, balance: payee.balance + letter.amount })
+    const { amount } = await readTerms(stub, id)
+    const payer = await readAccount(stub, IMPORTER_BANK)
+    const payee = await readAccount(stub, EXPORTER_BANK)
+    if (payer.balance < amount) throw new Error(`${payer.bank} holds ${payer.balance}, letter ${id} requires ${amount}`)
+    await putPrivate(stub, accountKey(stub, payer.bank), { ...payer, balance: payer.balance - amount })
+    await putPrivate(stub, accountKey(stub, payee.bank), { ...payee, balance: payee.balance + amount })
     stub.setEvent('paid', Buffer.from(id))
     return letter
   },
@@ -135,9 +142,19 @@ const steps: Record<string, Step> = {
     return { ...(await read(stub, id)), bill: bill.length === 0 ? null : JSON.parse(text(bill)) }
   },
 
+  /** Reads the terms of a letter: `terms ID`. The collection's `memberOnlyRead` rejects a caller that is not a bank. */
+  async terms(stub, [id = '']) {
+    return readTerms(stub, id)
+  },
+
+  /** Reads the SHA-256 of a letter's terms, in hex: `termsHash ID`. A party that is shown the terms can check them against it. */
+  async termsHash(stub, [id = '']) {
+    return Buffer.from(await stub.getPrivateDataHash(BANKS, termsKey(stub, id))).toString('hex')
+  },
+
   /** Reads a bank's balance: `balance BANK`. */
   async balance(stub, [bank = '']) {
-    return (await get<Account>(stub, accountKey(stub, bank), `account of ${bank}`)).balance
+    return (await readAccount(stub, bank)).balance
   },
 }
 
@@ -169,10 +186,37 @@ function read(stub: ChaincodeStub, id: string): Promise<Letter> {
   return get<Letter>(stub, letterKey(stub, id), `letter ${id}`)
 }
 
+async function readTerms(stub: ChaincodeStub, id: string): Promise<Salted<Terms>> {
+  return parse(await stub.getPrivateData(BANKS, termsKey(stub, id)), `letter ${id}`)
+}
+
+async function readAccount(stub: ChaincodeStub, bank: string): Promise<Salted<Account>> {
+  return parse(await stub.getPrivateData(BANKS, accountKey(stub, bank)), `account of ${bank}`)
+}
+
 async function get<T>(stub: ChaincodeStub, key: string, what: string): Promise<T> {
-  const value = await stub.getState(key)
+  return parse(await stub.getState(key), what)
+}
+
+function parse<T>(value: Uint8Array, what: string): T {
   if (value.length === 0) throw new Error(`${what} does not exist`)
   return JSON.parse(text(value)) as T
+}
+
+async function putPrivate<T>(stub: ChaincodeStub, key: string, value: Salted<T>): Promise<void> {
+  await stub.putPrivateData(BANKS, key, Buffer.from(JSON.stringify(value)))
+}
+
+function transient(stub: ChaincodeStub, name: string): string {
+  const value = stub.getTransient().get(name)
+  if (value === undefined) throw new Error(`the transient data has no '${name}'`)
+  return text(value)
+}
+
+function saltOf(stub: ChaincodeStub): string {
+  const salt = transient(stub, 'salt')
+  if (salt.length < MIN_SALT_LENGTH) throw new Error(`the salt must have at least ${MIN_SALT_LENGTH} characters`)
+  return salt
 }
 
 function put(stub: ChaincodeStub, key: string, value: object): Promise<void> {
@@ -181,6 +225,7 @@ function put(stub: ChaincodeStub, key: string, value: object): Promise<void> {
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8')
 const letterKey = (stub: ChaincodeStub, id: string): string => stub.createCompositeKey('letter', [id])
+const termsKey = (stub: ChaincodeStub, id: string): string => stub.createCompositeKey('terms', [id])
 const billKey = (stub: ChaincodeStub, id: string): string => stub.createCompositeKey('bill', [id])
 const accountKey = (stub: ChaincodeStub, bank: string): string => stub.createCompositeKey('account', [bank])
 

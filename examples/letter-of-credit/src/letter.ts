@@ -2,17 +2,13 @@
 export type LetterStatus = 'applied' | 'issued' | 'presented' | 'accepted' | 'refused' | 'paid'
 
 /**
- * A letter of credit in the world state. It holds no transaction ID, time or certificate, so identical runs produce
+ * The public part of a letter of credit. It holds no transaction ID, time or certificate, so identical runs produce
  * identical states.
  */
 export interface Letter {
   readonly id: string
   readonly applicant: string
   readonly beneficiary: string
-  /** In the smallest unit of the currency (cents), so that sums are exact. */
-  readonly amount: number
-  readonly currency: string
-  readonly goods: string
   /** Documents that the beneficiary has to present. */
   readonly documents: readonly string[]
   readonly status: LetterStatus
@@ -21,6 +17,14 @@ export interface Letter {
   readonly presented: readonly string[]
   /** Why the documents were refused. */
   readonly discrepancy?: string
+}
+
+/** The commercial terms of a letter. Only the banks' peers have them. */
+export interface Terms {
+  /** In the smallest unit of the currency (cents), so that sums are exact. */
+  readonly amount: number
+  readonly currency: string
+  readonly goods: string
 }
 
 /** The carrier's bill of lading. It has its own key-level endorsement policy. */

@@ -18,7 +18,7 @@ import { LeaderKiller, NoLeaderError } from './leader-killer.ts'
 import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './letter.ts'
 import { LettersFileError, readLetters } from './letters-file.ts'
 import { Migrations, orderersFor } from './migrations.ts'
-import { HELP, type Options, readOptions } from './options.ts'
+import { DEFAULT_CONFIG, HELP, type Options, readOptions } from './options.ts'
 import { createReporter, type Reporter } from './reporter.ts'
 import { withRetry } from './retry.ts'
 import { type Parties, runScenario } from './scenario.ts'
@@ -61,7 +61,7 @@ type ClientSummary = Pick<Summary, 'refused' | 'asExpected' | 'ordering' | 'diss
 async function runAsClient(options: Options, reporter: Reporter): Promise<ClientSummary> {
   const letters = await readLetters(options.letters)
   reporter.heading('A letter of credit, from application to payment')
-  const network = await startNetwork(await loadConfigFile(options.config), { only: [] })
+  const network = await startNetwork(await loadNetwork(options.config), { only: [] })
   try {
     const { ordering, dissemination } = network.status()
     reporter.facts([
@@ -155,9 +155,18 @@ function forShell(path: string): string {
   return /^[\w./-]+$/.test(path) ? path : `"${path}"`
 }
 
+/** Loads a network. If its chaincode has no collections, it gets those of the example's own network. */
+async function loadNetwork(file: string): Promise<NetworkConfig> {
+  const config = await loadConfigFile(file)
+  const chaincode = config.chaincodes.find(({ name }) => name === CHAINCODE)
+  if (chaincode === undefined || chaincode.collections.length > 0) return config
+  const { collections } = (await loadConfigFile(DEFAULT_CONFIG)).chaincodes[0]!
+  return { ...config, chaincodes: config.chaincodes.map((each) => (each === chaincode ? { ...each, collections } : each)) }
+}
+
 /** Returns the configuration for the options, with an emptied data folder, because the scenario starts without accounts. */
 async function configOf(options: Options): Promise<NetworkConfig> {
-  const config = await loadConfigFile(options.config)
+  const config = await loadNetwork(options.config)
   // Verification needs blocks on disk. The subfolder `latest` belongs to the example, so it is safe to clear.
   const folder = join(config.folder ?? join(dirname(options.config), '.heddle'), 'latest')
   await clearDataFolder(folder)

@@ -17,6 +17,7 @@ export interface Options {
 }
 
 const home = join(dirname(fileURLToPath(import.meta.url)), '..')
+export const DEFAULT_CONFIG = join(home, 'network.yaml')
 
 export const HELP = `Usage: npm start -- [options]
 
@@ -68,7 +69,7 @@ export function readOptions(args: readonly string[]): Options {
   if (values.migrate !== undefined && values['kill-leader'] === true)
     throw new Error('--migrate cannot be used with --kill-leader')
   return {
-    config: resolve(values.config ?? join(home, 'network.yaml')),
+    config: resolve(values.config ?? DEFAULT_CONFIG),
     letters: resolve(values.letters ?? join(home, 'letters.json')),
     ordering: specifier(values.ordering, '@heddle/consensus-'),
     dissemination: values.dissemination === 'deliver' ? 'deliver' : specifier(values.dissemination, '@heddle/'),

@@ -1,6 +1,7 @@
+import { createHash } from 'node:crypto'
 import type { CallArguments, Commit, CommitStatus, Contract, Gateway, Transaction } from '@heddle/core'
 import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './letter.ts'
-import type { LetterPlan, LettersFile } from './letters-file.ts'
+import type { LettersFile } from './letters-file.ts'
 import type { Reporter, Step } from './reporter.ts'
 import { withRetry } from './retry.ts'
 
@@ -31,6 +32,9 @@ export interface Outcome {
   readonly unexpected: readonly Step[]
 }
 
+/** Data for the endorsers that does not go into the transaction. */
+type Transient = Readonly<Record<string, string>>
+
 const BANKS = [IMPORTER_BANK, EXPORTER_BANK]
 const SHIPPING = [CARRIER, EXPORTER_BANK]
 
@@ -49,8 +53,9 @@ export async function runScenario(parties: Parties, file: LettersFile, chaincode
     contract: Contract,
     endorsers: readonly string[],
     call: readonly string[],
+    transient?: Transient,
   ): Promise<void> => {
-    await record(await attempt(description, expected, contract, endorsers, call))
+    await record(await attempt(description, expected, () => propose(contract, endorsers, call, transient).endorse()))
   }
   const record = async (step: Step): Promise<void> => {
     if (step.block !== undefined) await parties.waitForBlock(step.block)
@@ -62,28 +67,31 @@ export async function runScenario(parties: Parties, file: LettersFile, chaincode
 
   let funds = file.accounts[IMPORTER_BANK] ?? 0
   reporter.heading('Accounts')
+  reporter.note('balances and terms are private to the banks; this script uses fixed salts, an application must use random ones')
   for (const [bank, balance] of Object.entries(file.accounts)) {
-    await act(`${short(bank)} opens an account of ${money(balance)}`, 'VALID', importer, BANKS, ['open', bank, String(balance)])
+    const secret = { balance: String(balance), salt: fixedSalt(bank) }
+    await act(`${short(bank)} opens an account of ${money(balance)}`, 'VALID', importer, BANKS, ['open', bank], secret)
   }
 
   for (const [index, letter] of file.letters.entries()) {
-    const { id } = letter
-    reporter.heading(`${id} · ${letter.applicant} → ${letter.beneficiary}`)
-    reporter.note(`${letter.goods}, ${letter.currency} ${money(letter.amount)}; documents: ${letter.documents.join(', ')}`)
-    await act('importer applies for the letter', 'VALID', importer, BANKS, ['apply', terms(letter)])
+    const { id, applicant, beneficiary, documents, amount, currency, goods } = letter
+    reporter.heading(`${id} · ${applicant} → ${beneficiary}`)
+    reporter.note(`${goods}, ${currency} ${money(amount)}; documents: ${documents.join(', ')}`)
+    const application = JSON.stringify({ id, applicant, beneficiary, documents })
+    const secret = { terms: JSON.stringify({ amount, currency, goods }), salt: fixedSalt(id) }
+    await act('importer applies for the letter', 'VALID', importer, BANKS, ['apply', application], secret)
     if (index === 0) {
       await act('importer’s bank tries to issue it alone', 'ENDORSEMENT_POLICY_FAILURE', importer, [IMPORTER_BANK], ['issue', id])
       await act('carrier tries to issue it', 'ENDORSE_REFUSED', carrier, BANKS, ['issue', id])
     }
     await act('importer’s bank issues it, both banks endorse', 'VALID', importer, BANKS, ['issue', id])
     if (letter.amendTo !== undefined) {
-      await act(`both banks amend it to ${money(letter.amendTo)}`, 'VALID', importer, BANKS, [
-        'amend',
-        id,
-        String(letter.amendTo),
-      ])
+      const amendment = { amount: String(letter.amendTo), salt: fixedSalt(`${id} amended`) }
+      await act(`both banks amend it to ${money(letter.amendTo)}`, 'VALID', importer, BANKS, ['amend', id], amendment)
     }
     if (index === 0) {
+      await act('carrier tries to read the terms', 'ENDORSE_REFUSED', carrier, [CARRIER], ['terms', id])
+      await compareViews(exporter, carrier, id, reporter)
       await act('exporter’s bank presents before shipment', 'ENDORSE_REFUSED', exporter, BANKS, [
         'present',
         id,
@@ -108,7 +116,7 @@ export async function runScenario(parties: Parties, file: LettersFile, chaincode
       continue
     }
     await act('importer’s bank accepts the documents', 'VALID', importer, BANKS, ['accept', id])
-    const due = letter.amendTo ?? letter.amount
+    const due = letter.amendTo ?? amount
     if (due > funds) {
       await act('importer’s bank would pay more than it has', 'ENDORSE_REFUSED', importer, BANKS, ['pay', id])
       continue
@@ -125,6 +133,18 @@ export async function runScenario(parties: Parties, file: LettersFile, chaincode
   }
   reporter.facts(facts)
   return { refused: steps.filter(({ outcome }) => outcome !== 'valid').length, unexpected }
+}
+
+/** Shows the terms as a bank's peer has them, and their hash, which is all that the carrier's peer has. */
+async function compareViews(bank: Contract, carrier: Contract, id: string, reporter: Reporter): Promise<void> {
+  const read = async (contract: Contract, name: string, mspId: string): Promise<string> =>
+    Buffer.from(await withRetry(() => contract.evaluate(name, id, { endorsingOrganizations: [mspId] }))).toString()
+  const terms = await read(bank, 'terms', EXPORTER_BANK)
+  const hash = JSON.parse(await read(carrier, 'termsHash', CARRIER)) as string
+  if (hash !== createHash('sha256').update(terms).digest('hex'))
+    throw new Error(`the carrier has another hash for ${id}: ${hash}`)
+  reporter.note(`the banks see     ${terms}`)
+  reporter.note(`the carrier sees  ${hash}, the SHA-256 of that`)
 }
 
 /** Endorses two payments of one letter before either is ordered. Only one of them commits as valid. */
@@ -148,17 +168,11 @@ async function payTwice(contract: Contract, id: string): Promise<Step[]> {
   )
 }
 
-async function attempt(
-  description: string,
-  expected: Expectation,
-  contract: Contract,
-  endorsers: readonly string[],
-  call: readonly string[],
-): Promise<Step> {
+async function attempt(description: string, expected: Expectation, endorse: () => Promise<Transaction>): Promise<Step> {
   const started = performance.now()
   let transaction: Transaction
   try {
-    transaction = await withRetry(() => propose(contract, endorsers, call).endorse())
+    transaction = await withRetry(endorse)
   } catch (error) {
     const { code, message } = error as Error & { code?: string }
     if (code === undefined) throw error
@@ -203,14 +217,21 @@ function stepOf(
   }
 }
 
-function propose(contract: Contract, endorsers: readonly string[], [name = '', ...args]: readonly string[]) {
-  const call: CallArguments = [...args, { endorsingOrganizations: endorsers }]
+function propose(
+  contract: Contract,
+  endorsers: readonly string[],
+  [name = '', ...args]: readonly string[],
+  transient: Transient = {},
+) {
+  const call: CallArguments = [...args, { endorsingOrganizations: endorsers, transient }]
   return contract.newProposal(name, ...call)
 }
 
-function terms({ id, applicant, beneficiary, amount, currency, goods, documents }: LetterPlan): string {
-  return JSON.stringify({ id, applicant, beneficiary, amount, currency, goods, documents })
-}
+/**
+ * Returns a predictable salt, so that every run ends with the same content hash. It protects nothing: an application must use a
+ * random one, such as `randomBytes(16).toString('hex')`.
+ */
+const fixedSalt = (name: string): string => `fixed salt for ${name}`
 
 /** Formats a composite key without its separators. */
 const readable = (key: string): string =>

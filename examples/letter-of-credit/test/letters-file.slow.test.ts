@@ -9,6 +9,7 @@ import { clearDataFolder } from '../src/data-folder.ts'
 import { type LettersFile, readLetters } from '../src/letters-file.ts'
 import { createReporter, type Step } from '../src/reporter.ts'
 import { runScenario } from '../src/scenario.ts'
+import { collections } from './collections.ts'
 
 let folder: string
 beforeAll(async () => {
@@ -28,10 +29,12 @@ async function letters(change: (file: typeof shipped) => void, prefix = ''): Pro
 }
 
 /** Runs the scenario for a letters file on an in-memory network. */
-async function runInMemory(file: LettersFile): Promise<{ steps: Step[]; facts: string[]; unexpected: readonly Step[] }> {
+async function runInMemory(
+  file: LettersFile,
+): Promise<{ steps: Step[]; facts: string[]; unexpected: readonly Step[]; chain: string }> {
   await using network = await createNetwork({
     organizations: ['ImporterBank', 'ExporterBank', 'Carrier'],
-    chaincodes: { letters: { chaincode, endorsement: "AND('ImporterBankMSP.peer', 'ExporterBankMSP.peer')" } },
+    chaincodes: { letters: { chaincode, endorsement: "AND('ImporterBankMSP.peer', 'ExporterBankMSP.peer')", collections } },
   })
   const steps: Step[] = []
   const facts: string[] = []
@@ -47,8 +50,20 @@ async function runInMemory(file: LettersFile): Promise<{ steps: Step[]; facts: s
     'letters',
     { heading() {}, note() {}, step: (step) => steps.push(step), facts: (given) => facts.push(...given.flat()) },
   )
-  return { steps, facts, unexpected }
+  let chain = ''
+  for await (const block of network.peer('peer0.carrier').blocks('main')) chain += Buffer.from(block.encode()).toString()
+  return { steps, facts, unexpected, chain }
 }
+
+it("the carrier's blocks have the parties of a letter, but no terms, balance or salt", async () => {
+  const file = await letters(() => {})
+  const { chain, unexpected } = await runInMemory(file)
+  expect(unexpected).toEqual([])
+  for (const { applicant } of file.letters) expect(chain).toContain(applicant)
+  const terms = file.letters.flatMap(({ amount, amendTo = amount, goods }) => [amount, amendTo, goods])
+  for (const secret of [...terms, ...Object.values(file.accounts), 'fixed salt'])
+    expect(chain.includes(String(secret)), String(secret)).toBe(false)
+})
 
 describe('a custom letters file', () => {
   it('rejects a payment with insufficient funds as expected, and continues', async () => {

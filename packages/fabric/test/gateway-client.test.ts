@@ -2,8 +2,10 @@ import { createPrivateKey } from 'node:crypto'
 import { networkInterfaces } from 'node:os'
 import * as grpc from '@grpc/grpc-js'
 import { createNetwork, defineChaincode, type Network } from '@heddle/core'
+import { KVRWSet } from '@heddle/core/model'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
 import { type ConnectOptions, connect, type Gateway, signers } from '@hyperledger/fabric-gateway'
+import type { ledger } from '@hyperledger/fabric-protos'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 const asset = defineChaincode({
@@ -149,6 +151,45 @@ describe('the Fabric Gateway client library', () => {
       expect(block.getPrivateDataMapMap().getLength()).toBe(0)
       break
     }
+  })
+
+  it('receives the private data that the peer has, except member-only collections of others', async () => {
+    const policy = "OR('Org1MSP.member')"
+    const collections = [true, false].map((memberOnlyRead) => ({
+      name: memberOnlyRead ? 'closed' : 'open',
+      policy,
+      memberOnlyRead,
+      requiredPeerCount: 0,
+      maxPeerCount: 1,
+    }))
+    const chaincode = defineChaincode({
+      async put(stub) {
+        for (const { name } of collections) await stub.putPrivateData(name, 'key', stub.getTransient().get('value')!)
+      },
+    })
+    await network.channel('main').deploy('vault', { chaincode, collections, endorsement: "OR('Org1MSP.peer')" })
+    const proposal = gateway()
+      .getNetwork('main')
+      .getContract('vault')
+      .newProposal('put', { transientData: { value: 'secret' } })
+    const { blockNumber } = await (await (await proposal.endorse()).submit()).getStatus()
+    const delivered = async (organization: string, node: string) => {
+      const from = gateway({}, organization, node).getNetwork('main')
+      await using events = disposable(await from.getBlockAndPrivateDataEvents({ startBlock: blockNumber }))
+      for await (const event of events.of)
+        return [...event.getPrivateDataMapMap().entries()].flatMap(([txNumber, sets]: [number, ledger.rwset.TxPvtReadWriteSet]) =>
+          sets.getNsPvtRwsetList().flatMap((ofChaincode) =>
+            ofChaincode.getCollectionPvtRwsetList().map((set) => {
+              const { key, value } = KVRWSet.decode(set.getRwset_asU8()).writes[0]!
+              return `${txNumber} ${ofChaincode.getNamespace()} ${set.getCollectionName()} ${key} ${Buffer.from(value)}`
+            }),
+          ),
+        )
+      throw new Error('the stream ended')
+    }
+    expect(await delivered('Org1', 'peer0.org1')).toEqual(['0 vault closed key secret', '0 vault open key secret'])
+    expect(await delivered('Org2', 'peer0.org1')).toEqual(['0 vault open key secret'])
+    expect(await delivered('Org1', 'peer0.org2')).toEqual([])
   })
 })
 

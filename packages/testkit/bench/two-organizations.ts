@@ -34,7 +34,11 @@ function noiseAt(number: number): Uint8Array {
   return noise.subarray(start, start + VALUE_BYTES)
 }
 
-export async function twoOrganizations(options: Partial<NetworkOptions> = {}): Promise<Bench> {
+/** Both organizations are members, and an endorser waits until the other has the values on disk. */
+const COLLECTION = { name: 'shared', policy: "OR('Org1MSP.member', 'Org2MSP.member')", requiredPeerCount: 1, maxPeerCount: 1 }
+
+/** @param isPrivate makes `write` use a private data collection, with the value as transient data */
+export async function twoOrganizations(options: Partial<NetworkOptions> = {}, isPrivate = false): Promise<Bench> {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-bench-'))
   const disk: DiskWork = { syncs: 0, bytes: 0 }
   const open = (): Promise<Network> =>
@@ -44,7 +48,13 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}): P
       stateDb: 'level',
       storage: { folder },
       log: { level: 'error' },
-      chaincodes: { kv: { chaincode: keyValue, endorsement: "AND('Org1MSP.peer', 'Org2MSP.peer')" } },
+      chaincodes: {
+        kv: {
+          chaincode: keyValue,
+          endorsement: "AND('Org1MSP.peer', 'Org2MSP.peer')",
+          collections: isPrivate ? [COLLECTION] : [],
+        },
+      },
       overrides: {
         node(container, { name }) {
           if (options.storage === 'memory') return
@@ -68,7 +78,8 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}): P
       return { ...disk }
     },
     async write(key) {
-      await contract.submit('put', key, noiseAt(written++))
+      const value = noiseAt(written++)
+      await (isPrivate ? contract.submit('putPrivate', key, { transient: { value } }) : contract.submit('put', key, value))
     },
     async fill(from, count) {
       await contract.submit('fill', String(from), String(count))
@@ -88,12 +99,17 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}): P
   }
 }
 
-/** `put KEY VALUE` reads a key and writes it; `fill FROM COUNT` writes many. */
+/** `put KEY VALUE` reads a key and writes it; `putPrivate KEY` does so in the collection; `fill FROM COUNT` writes many. */
 const keyValue = {
   async invoke(stub: ChaincodeStub): Promise<void> {
     const [fcn, key, value] = stub.getBufferArgs()
     const name = Buffer.from(key!).toString()
-    if (Buffer.from(fcn!).toString() === 'fill') return fill(stub, Number(name), Number(Buffer.from(value!).toString()))
+    const action = Buffer.from(fcn!).toString()
+    if (action === 'fill') return fill(stub, Number(name), Number(Buffer.from(value!).toString()))
+    if (action === 'putPrivate') {
+      await stub.getPrivateData(COLLECTION.name, name)
+      return stub.putPrivateData(COLLECTION.name, name, stub.getTransient().get('value')!)
+    }
     await stub.getState(name)
     await stub.putState(name, value!)
   },

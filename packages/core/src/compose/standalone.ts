@@ -8,6 +8,7 @@ import { type OrderingHost, OrderingHostToken } from '../flow/order/ordering-hos
 import type { Block } from '../model/block.ts'
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '../node/peer/chaincode/chaincode-registry.ts'
 import { type BlockSources, BlockSourcesToken } from '../node/peer/dissemination-host.ts'
+import { LedgerOriginToken } from '../node/peer/open-ledger.ts'
 import { type PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
 import type { PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
 import type { HistoryStore } from '../ports/history.ts'
@@ -53,6 +54,7 @@ export async function openPeerChannel(ports: PeerChannelPorts): Promise<PeerChan
     .set(Tokens.HistoryStore, ports.history)
     .set(BlockSourcesToken, ports.sources)
     .set(PendingBlocksToken, ports.pendingBlocks)
+    .set(LedgerOriginToken, { genesis: ports.genesis, progress: () => {} })
     .set(PrivateDataOptionsToken, {
       peers: ports.peers ?? (() => []),
       timeoutMs: DEFAULTS['limits.privateDataTimeout'].value,

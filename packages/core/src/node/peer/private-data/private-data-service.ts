@@ -1,8 +1,7 @@
-import { LEGACY_LIFECYCLE_NAMESPACE } from '../../../flow/lifecycle/definitions.ts'
-import { isCollectionMember } from '../../../flow/private-data/collections.ts'
+import { collectionsAt, touchesDefinitions } from '../../../flow/commit/collection-history.ts'
+import { findCollection, isCollectionMember } from '../../../flow/private-data/collections.ts'
 import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
 import type { Block } from '../../../model/block.ts'
-import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
 import type { Environment } from '../../../ports/environment.ts'
 import type { BlockWriteSet } from '../../../ports/private-data.ts'
 import { coreToken } from '../../../ports/tokens.ts'
@@ -54,7 +53,9 @@ export class PrivateDataService {
     const { membership } = this.committer.config
     const identity = membership.identity(reader)
     const isReadable = async ({ namespace, collection }: BlockWriteSet): Promise<boolean> => {
-      const definition = await this.exchange.collections.get({ namespace, collection })
+      const earlier = findCollection(await collectionsAt(ledger.state, namespace, blockNumber), namespace, collection)
+      // A state that was built before the history of definitions was kept lacks the old ones.
+      const definition = earlier ?? (await this.exchange.collections.get({ namespace, collection }))
       return definition !== undefined && (!definition.memberOnlyRead || isCollectionMember(definition, identity, membership))
     }
     const decisions = new Map<string, boolean>()
@@ -69,7 +70,7 @@ export class PrivateDataService {
 
   private committed(block: Block, validated: ValidatedBlock): void {
     const { exchange } = this
-    const changesDefinitions = [LIFECYCLE_NAMESPACE, LEGACY_LIFECYCLE_NAMESPACE].some((name) => validated.updates.touches(name))
+    const changesDefinitions = touchesDefinitions(validated.updates)
     if (changesDefinitions) exchange.collections.clear()
     exchange.committed(block, validated)
     if (changesDefinitions || exchange.lastIncompleteBlock === block.number) this.reconciler.request()
