@@ -1,4 +1,4 @@
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { access, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -63,12 +63,37 @@ describe('the CAs of heddle dev', () => {
     await expect(enrolled('admin', 'guessed')).rejects.toThrow(/Authentication failure/)
   })
 
+  it("know the registrar that is enrolled in the organization's MSP folder", async () => {
+    const msp = join(identities, 'peerOrganizations/org1.example.com/msp')
+    const [certificate, key] = await Promise.all(
+      ['signcerts', 'keystore'].map(async (name) => readFile(join(msp, name, (await readdir(join(msp, name)))[0]!), 'utf8')),
+    )
+    const stored = User.createUser('admin', '', 'Org1MSP', certificate, key)
+    await enrolled('minter', await authority.register({ enrollmentID: 'minter', role: 'client' }, stored))
+  })
+
   it('are described identically in the JSON and YAML connection profiles', async () => {
     const yaml = await readFile(join(identities, 'peerOrganizations/org1.example.com/connection-org1.yaml'), 'utf8')
     expect(parse(yaml)).toEqual(profile)
     const root = await readFile(join(identities, 'fabric-ca/org1/tls-cert.pem'), 'utf8')
     expect(profile.certificateAuthorities['ca.org1.example.com'].tlsCACerts.pem).toEqual([root])
   })
+})
+
+it("has the test network's file names and distinguished names, and serves client commands", async () => {
+  const user = 'peerOrganizations/org2.example.com/users/User1@org2.example.com/msp'
+  expect(await readdir(join(identities, user, 'keystore'))).toEqual(['priv_sk'])
+  await access(join(identities, user, 'signcerts/User1@org2.example.com-cert.pem'))
+  await access(
+    join(identities, 'ordererOrganizations/example.com/orderers/orderer.example.com/msp/tlscacerts/tlsca.example.com-cert.pem'),
+  )
+  const who = (...args: string[]) => folder.heddle('query', 'words', 'who', '-c', 'network/client.json', ...args)
+  expect(await who('--organization', 'Org2')).toContain(
+    'x509::/C=US/ST=North Carolina/O=Hyperledger/OU=client/CN=user1::/C=UK/ST=Hampshire/L=Hursley/O=org2.example.com/CN=ca.org2.example.com',
+  )
+  expect(await who('--as', 'admin')).toContain('OU=admin/CN=org1admin::/C=US/ST=North Carolina/L=Durham/')
+  const { config } = JSON.parse(await folder.heddle('channel', 'inspect', '--json', '-c', 'network/client.json'))
+  expect(JSON.stringify(config)).toContain(`${99 * 1024 * 1024}`)
 })
 
 it('register a user that transacts through the old client library, with discovery and events', async () => {

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import process from 'node:process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const program = join(root, 'packages/cli/dist/main.js')
@@ -59,8 +60,20 @@ export class DevFolder implements AsyncDisposable {
 
   /** Starts `heddle dev` and returns its output lines as they arrive. */
   dev(...args: string[]): RunningDev {
-    const command = ['dev', '--json', '--any-ports', '--folder', join(this.path, 'network'), ...args]
-    const started = spawn(process.execPath, [program, ...command], { stdio: ['ignore', 'pipe', 'pipe'] })
+    return this.start(['dev', '--any-ports', '--folder', join(this.path, 'network'), ...args])
+  }
+
+  /** Runs a `heddle` command to its end and returns its output. @throws Error with its standard error if it fails */
+  async heddle(...args: string[]): Promise<string> {
+    return (await promisify(execFile)(process.execPath, [program, ...args], { cwd: this.path })).stdout.trim()
+  }
+
+  /** Starts a `heddle` command that runs until it is stopped. */
+  start(args: readonly string[], env: NodeJS.ProcessEnv = {}): RunningDev {
+    const started = spawn(process.execPath, [program, ...args, '--json'], {
+      ...{ cwd: this.path, env: { ...process.env, ...env } },
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
     this.children.push(started)
     let output = ''
     started.stderr.on('data', (chunk) => (output += chunk))
@@ -81,7 +94,7 @@ export class DevFolder implements AsyncDisposable {
       },
       stderr: () => output,
       ended,
-      stop: () => void started.kill('SIGINT'),
+      stop: (signal = 'SIGINT') => void started.kill(signal),
     }
   }
 }
@@ -93,5 +106,5 @@ export interface RunningDev {
   /** Returns the standard error output so far. */
   stderr(): string
   readonly ended: Promise<number | null>
-  stop(): void
+  stop(signal?: NodeJS.Signals): void
 }

@@ -45,6 +45,33 @@ describe('a chaincode package', () => {
     expect(tar(['xzO', 'src/lib/a.js'], code)).toBe('a')
   })
 
+  const contents = async (path: string, vendor = false) => {
+    const bytes = gunzipSync(await packageFolder(path, 'l', vendor))
+    const code = spawnSync('tar', ['xO', 'code.tar.gz'], { input: bytes }).stdout
+    return { ...JSON.parse(tar(['xO', 'metadata.json'], bytes)), names: tar(['tz'], code).trim().split('\n') }
+  }
+
+  it('holds the whole module of a Go package, and names its import path', async () => {
+    const files = { 'go.mod': 'module example.com/m\n', 'cc/main.go': '', 'cc/META-INF/i.json': '', 'lib/lib.go': '' }
+    expect(await contents(join(await project('go', files), 'cc'))).toMatchObject({
+      ...{ type: 'golang', path: 'example.com/m/cc' },
+      names: ['META-INF/i.json', 'src/cc/main.go', 'src/go.mod', 'src/lib/lib.go'],
+    })
+  })
+
+  it("omits a Java project's build output, but not a Java package of the same name", async () => {
+    const files = { 'pom.xml': '', 'package.json': '{}', 'target/a.jar': '', 'src/main/java/build/A.java': '' }
+    expect(await contents(await project('java', files))).toMatchObject({
+      type: 'java',
+      names: ['src/package.json', 'src/pom.xml', 'src/src/main/java/build/A.java'],
+    })
+  })
+
+  it('includes node_modules on request', async () => {
+    const path = await project('vendored', { 'package.json': '{}', 'node_modules/a/a.js': '', 'node_modules/.bin/a': '' })
+    expect((await contents(path, true)).names).toEqual(['src/node_modules/a/a.js', 'src/package.json'])
+  })
+
   it('has the same bytes for the same files, regardless of their times and order', async () => {
     const entries = Object.entries(files)
     const one = await project('first', Object.fromEntries(entries))

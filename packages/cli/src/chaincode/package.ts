@@ -30,7 +30,7 @@ export async function packageFolder(folder: string, label: string, vendor = fals
   const type = await typeOfProject(folder)
   if (vendor && (type !== 'node' || !existsSync(join(folder, 'node_modules')))) {
     const remedy = {
-      node: 'run `npm install --omit=dev`',
+      node: 'run `npm ci --omit=dev`',
       golang: 'omit it and run `go mod vendor`',
       java: 'omit it and package the folder with the built jars',
     }

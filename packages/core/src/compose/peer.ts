@@ -59,8 +59,9 @@ export const PEER_PROVIDERS: readonly Provider[] = [
     create: (disk) => new ChaincodeRegistry(new PackageStore(disk)),
     stop: close,
   }),
-  useFactory(ChaincodePreloaderToken, [Signer, Environment], {
-    create: ({ mspId }, { logger }) => new ChaincodePreloader(mspId, logger.child({ subsystem: 'chaincode' })),
+  useFactory(ChaincodePreloaderToken, [Signer, EndorserChannelsToken, Environment], {
+    create: ({ mspId }, channels, { logger }) =>
+      new ChaincodePreloader(mspId, channels, logger.child({ subsystem: 'chaincode' })),
   }),
   useFactory(
     ChaincodeLoaderToken,

@@ -66,7 +66,7 @@ export class BuildStore {
     const key = JSON.stringify([folder, name, version])
     const build = async (): Promise<Project> => {
       const project = { name, folder, output: await this.newOutput(), isInstalled: false, options: this.deps.options }
-      await this.build(builder, project, project.output)
+      await removingOnFailure(project.output, () => this.build(builder, project))
       return project
     }
     const entry = builds.get(key) ?? { users: 0, project: mutex.run(folder, build) }
@@ -96,26 +96,23 @@ export class BuildStore {
     await shared.mutex.run(folder, async () => {
       if (await isComplete(folder, user)) return
       await remove(folder)
-      await Promise.all([project.folder, project.output].map((path) => mkdir(path, { recursive: true })))
-      for (const [name, content] of await source.files()) {
-        const path = join(project.folder, name)
-        await mkdir(dirname(path), { recursive: true })
-        await writeFile(path, content)
-      }
-      if (user !== undefined) await transferTo(user, work)
-      await this.build(builder, project, folder)
+      await removingOnFailure(folder, async () => {
+        await Promise.all([project.folder, project.output].map((path) => mkdir(path, { recursive: true })))
+        for (const [name, content] of await source.files()) {
+          const path = join(project.folder, name)
+          await mkdir(dirname(path), { recursive: true })
+          await writeFile(path, content)
+        }
+        if (user !== undefined) await transferTo(user, work)
+        await this.build(builder, project)
+      })
       await markComplete(folder, user)
     })
     return { builder, project, release: async () => {}, discard: () => shared.mutex.run(folder, () => remove(folder)) }
   }
 
-  private async build(builder: Builder, project: Project, removeOnFailure: string): Promise<void> {
-    try {
-      await runBuild(builder, project, { ...this.deps, account: await this.account() })
-    } catch (error) {
-      await remove(removeOnFailure)
-      throw error
-    }
+  private async build(builder: Builder, project: Project): Promise<void> {
+    await runBuild(builder, project, { ...this.deps, account: await this.account() })
   }
 
   private async account(): Promise<BuildDeps['account']> {
@@ -141,6 +138,15 @@ export class BuildStore {
 
 function remove(path: string): Promise<void> {
   return rm(path, { recursive: true, force: true, maxRetries: 3 })
+}
+
+async function removingOnFailure(path: string, work: () => Promise<void>): Promise<void> {
+  try {
+    await work()
+  } catch (error) {
+    await remove(path)
+    throw error
+  }
 }
 
 /** A build that another user made is not reused, because the current user could not write to it or may not trust it. */

@@ -19,7 +19,9 @@ function inherited(isWanted: (name: string) => boolean): NodeJS.ProcessEnv {
 export function buildEnvironment({ development, env }: ProcessOptions, home: string | undefined): NodeJS.ProcessEnv {
   if (development) return { ...process.env, ...env }
   const own = inherited((name) => BASIC.test(name) || (FOR_BUILDS.test(name) && (home === undefined || !PERSONAL.test(name))))
-  return { ...own, LANG: 'C.UTF-8', ...(home === undefined ? {} : { HOME: home }), ...env }
+  // The JVM ignores HOME.
+  const separate = home === undefined ? {} : { HOME: home, JAVA_TOOL_OPTIONS: `-Duser.home="${home}"` }
+  return { ...own, LANG: 'C.UTF-8', ...separate, ...env }
 }
 
 /** Returns the environment that Fabric gives to a chaincode (core/container/dockercontroller), without TLS. */

@@ -22,8 +22,8 @@ export const DEFAULT_PROCESS_OPTIONS: ProcessOptions = Object.freeze({
   unconfined: false,
   installScripts: false,
   env: {},
-  // Fabric's chaincode.installTimeout and chaincode.startuptimeout are 5 minutes each. A first build also downloads.
+  // A first build downloads and compiles all dependencies.
   buildTimeout: 900_000,
-  startTimeout: 300_000,
+  startTimeout: 120_000,
   development: false,
 })

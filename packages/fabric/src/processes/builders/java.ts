@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { copyFile, readdir, stat } from 'node:fs/promises'
-import { delimiter, join } from 'node:path'
+import { basename, delimiter, join } from 'node:path'
 import process from 'node:process'
 import type { BuildContext, Builder } from '../builder.ts'
 
@@ -17,7 +17,7 @@ export const javaBuilder: Builder = {
   async build(context) {
     const has = (name: string): boolean => existsSync(join(context.folder, name))
     let jars: readonly string[]
-    if (has('build.gradle') || has('build.gradle.kts')) jars = [await buildWithGradle(context)]
+    if (has('build.gradle') || has('build.gradle.kts')) jars = await buildWithGradle(context)
     else if (has('pom.xml')) jars = [await buildWithMaven(context)]
     else jars = await jarsIn(context.folder, true)
     if (jars.length === 0) throw new Error('the project has no build.gradle, pom.xml or jar')
@@ -36,18 +36,23 @@ export const javaBuilder: Builder = {
   },
 }
 
-async function buildWithGradle(context: BuildContext): Promise<string> {
+async function buildWithGradle(context: BuildContext): Promise<string[]> {
   // A daemon would outlive the peer.
-  await runTool(context, 'gradle', 'gradle/wrapper/gradle-wrapper.jar', ['--no-daemon', '--console=plain', '-q', 'shadowJar'])
-  return builtJar(join(context.folder, 'build', 'libs'), 'the Shadow plugin')
+  const gradle = (...args: string[]) =>
+    runTool(context, 'gradle', 'gradle/wrapper/gradle-wrapper.jar', ['--no-daemon', '--console=plain', '-q', ...args])
+  try {
+    await gradle('shadowJar')
+  } catch (error) {
+    if (!(error as Error).message.includes("Task 'shadowJar' not found")) throw error
+    // The scripts of Fabric's test network build with the application plugin instead.
+    await gradle('installDist', '-x', 'test')
+    return jarsIn(join(context.folder, 'build', 'install'), true)
+  }
+  return [await builtJar(join(context.folder, 'build', 'libs'), 'the Shadow plugin')]
 }
 
 async function buildWithMaven(context: BuildContext): Promise<string> {
-  // The JVM ignores HOME, and a separate user may have no home folder of its own.
-  const home = context.options.user === undefined ? [] : ['-Dmaven.repo.local=${env.HOME}/.m2/repository']
-  await runTool(context, 'mvn', '.mvn/wrapper/maven-wrapper.properties', [
-    ...['-B', '-q', ...home, '-Dmaven.test.skip=true', 'package'],
-  ])
+  await runTool(context, 'mvn', '.mvn/wrapper/maven-wrapper.properties', ['-B', '-q', '-Dmaven.test.skip=true', 'package'])
   return builtJar(join(context.folder, 'target'), 'maven-shade-plugin')
 }
 
@@ -58,14 +63,18 @@ function runTool({ folder, run }: BuildContext, tool: string, wrapperFile: strin
   return hasWrapper ? run('bash', [`./${tool}w`, ...args]) : run(tool, args)
 }
 
-/** Returns chaincode.jar, the name that Fabric requires, or else the largest jar, which has the dependencies. */
+/**
+ * Returns the jar with the dependencies, which Fabric requires to be named chaincode.jar. Other projects leave it among
+ * much smaller jars, and among those of earlier versions, so this is the newest of the large ones.
+ */
 async function builtJar(folder: string, plugin: string): Promise<string> {
-  const named = join(folder, 'chaincode.jar')
-  if (existsSync(named)) return named
-  const jars = existsSync(folder) ? await jarsIn(folder, false) : []
-  const sized = await Promise.all(jars.map(async (path) => ({ path, size: (await stat(path)).size })))
-  const [largest] = sized.sort((a, b) => b.size - a.size)
-  if (largest !== undefined) return largest.path
+  const paths = existsSync(folder) ? await jarsIn(folder, false) : []
+  const jars = await Promise.all(paths.map(async (path) => ({ path, stats: await stat(path) })))
+  const largest = Math.max(...jars.map(({ stats }) => stats.size))
+  const [newest] = jars
+    .filter(({ path, stats }) => stats.size >= largest / 2 && !basename(path).startsWith('original-'))
+    .sort((a, b) => b.stats.mtimeMs - a.stats.mtimeMs)
+  if (newest !== undefined) return newest.path
   throw new Error(`the build left no jar in ${folder}; use ${plugin} to create chaincode.jar with its dependencies`)
 }
 

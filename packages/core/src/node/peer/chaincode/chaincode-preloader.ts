@@ -17,7 +17,7 @@ export interface UpdatedChannel {
 /**
  * Loads installed packages before their first invocation: when the peer starts, and when its organization approves a
  * definition. Loading runs in the background, and a failure is only logged; the first invocation tries again and
- * reports the error.
+ * reports the error. A package is unloaded when an upgrade has replaced it on all channels.
  */
 export class ChaincodePreloader {
   private readonly mspId: string
@@ -25,9 +25,13 @@ export class ChaincodePreloader {
   private readonly packages = new Map<string, InstalledChaincode>()
   /** The channels on which the peer is catching up. */
   private readonly behind = new Set<string>()
+  private readonly channels: ReadonlyMap<string, EndorserChannel>
+  /** The packages that a committed definition has used since they were last unloaded. */
+  private readonly used = new Set<string>()
   private isStopped = false
 
-  constructor(mspId: string, logger: Logger) {
+  constructor(mspId: string, channels: ReadonlyMap<string, EndorserChannel>, logger: Logger) {
+    this.channels = channels
     this.mspId = mspId
     this.logger = logger
   }
@@ -48,6 +52,8 @@ export class ChaincodePreloader {
       return
     }
     if (this.behind.delete(channel.channel)) return this.loadApproved([channel.forEndorser()])
+    // The commit does not wait for this, because it reads other channels.
+    if (updates.touches(LIFECYCLE_NAMESPACE)) void this.unloadReplaced()
     const namespace = hashedNamespace(LIFECYCLE_NAMESPACE, implicitCollection(this.mspId))
     for (const key of updates.keys(namespace)) {
       const hash = updates.get(namespace, key)?.value
@@ -60,7 +66,10 @@ export class ChaincodePreloader {
   async loadApproved(channels: readonly EndorserChannel[]): Promise<void> {
     if (this.packages.size === 0) return
     try {
-      for (const packageId of (await packageReferences(channels, this.mspId)).keys()) this.load(packageId)
+      for (const packageId of (await packageReferences(channels, this.mspId)).keys()) {
+        this.used.add(packageId)
+        this.load(packageId)
+      }
     } catch (err) {
       if (!this.isStopped) this.logger.warn({ err }, 'failed to preload chaincode')
     }
@@ -69,6 +78,18 @@ export class ChaincodePreloader {
   /** Stops preloading. Loads that the peer's stop interrupts are not logged as failures. */
   stop(): void {
     this.isStopped = true
+  }
+
+  private async unloadReplaced(): Promise<void> {
+    try {
+      const references = await packageReferences([...this.channels.values()], this.mspId)
+      const replaced = [...this.used].filter((packageId) => !references.has(packageId))
+      for (const packageId of references.keys()) this.used.add(packageId)
+      for (const packageId of replaced) this.used.delete(packageId)
+      await Promise.all(replaced.map((packageId) => this.packages.get(packageId)?.unload()))
+    } catch (err) {
+      if (!this.isStopped) this.logger.warn({ err }, 'failed to unload replaced chaincode')
+    }
   }
 
   private load(packageId: string): void {

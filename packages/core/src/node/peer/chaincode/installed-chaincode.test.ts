@@ -1,5 +1,6 @@
+import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import type { ChaincodeInstance } from '../../../ports/chaincode.ts'
+import type { ChaincodeInstance, ChaincodeResponse } from '../../../ports/chaincode.ts'
 import { InstalledChaincode } from './installed-chaincode.ts'
 
 it('closes code that finishes loading after close, and ignores a failure to close it', async () => {
@@ -18,4 +19,23 @@ it('closes code that finishes loading after close, and ignores a failure to clos
   await prepared
   // An unhandled rejection, which would crash the peer, fails the test.
   await expect(closed.promise).resolves.toBeUndefined()
+})
+
+it('unloads code only after the invocation in flight, and loads it again for the next', async () => {
+  const events: string[] = []
+  const response = Promise.withResolvers<ChaincodeResponse>()
+  const chaincode = new InstalledChaincode(async () => {
+    events.push('load')
+    return { invoke: () => response.promise, close: async () => void events.push('close') }
+  })
+  const invoke = () => chaincode.invoke({} as never, {} as never, new AbortController().signal)
+  await chaincode.prepare()
+  const first = invoke()
+  const unloaded = chaincode.unload()
+  await setImmediate()
+  expect(events).toEqual(['load'])
+  response.resolve({ status: 200, message: '', payload: new Uint8Array() })
+  await Promise.all([first, unloaded])
+  await invoke()
+  expect(events).toEqual(['load', 'close', 'load'])
 })

@@ -109,14 +109,35 @@ export class InstalledChaincode implements ChaincodeInstance {
   private readonly load: () => Promise<ChaincodeInstance>
   private loading: Promise<ChaincodeInstance> | undefined
   private loaded: ChaincodeInstance | undefined
+  private inFlight = 0
+  /** Set while `unload` waits for the invocations in flight. */
+  private idle: PromiseWithResolvers<void> | undefined
 
   constructor(load: () => Promise<ChaincodeInstance>) {
     this.load = load
   }
 
   async invoke(invocation: Invocation, ledger: LedgerAccess, signal: AbortSignal): Promise<ChaincodeResponse> {
-    const instance = this.loaded ?? (await this.prepare())
-    return instance.invoke(invocation, ledger, signal)
+    this.inFlight++
+    try {
+      const instance = this.loaded ?? (await this.prepare())
+      return await instance.invoke(invocation, ledger, signal)
+    } finally {
+      if (--this.inFlight === 0) this.idle?.resolve()
+    }
+  }
+
+  /** Closes the code once no invocation is in flight. A later invocation loads it again. */
+  async unload(): Promise<void> {
+    while (this.inFlight > 0) {
+      this.idle ??= Promise.withResolvers()
+      await this.idle.promise
+      this.idle = undefined
+    }
+    const { loaded } = this
+    if (loaded === undefined) return
+    this.loaded = this.loading = undefined
+    await loaded.close()
   }
 
   /** Loads the code unless it is loaded already. @throws ChaincodeError CHAINCODE_LOAD_FAILED */

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib'
 
 /** A tar archive, as Fabric's command line writes it. @param type type flag of all entries */
-export function tar(files: Readonly<Record<string, string | Uint8Array>>, type = '0'): Uint8Array {
+export function tar(files: Readonly<Record<string, string | Uint8Array>>, type = '0', link = ''): Uint8Array {
   const blocks: Uint8Array[] = []
   for (const [name, given] of Object.entries(files)) {
     const content = Buffer.from(given)
@@ -11,6 +11,7 @@ export function tar(files: Readonly<Record<string, string | Uint8Array>>, type =
     header.write(`${content.length.toString(8).padStart(11, '0')}\0`, 124)
     header.write('        ', 148)
     header.write(type, 156)
+    header.write(link, 157)
     header.write('ustar\x0000', 257)
     const sum = header.reduce((total, byte) => total + byte, 0)
     header.write(`${sum.toString(8).padStart(6, '0')}\0 `, 148)

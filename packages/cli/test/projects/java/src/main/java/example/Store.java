@@ -22,7 +22,7 @@ public final class Store implements ContractInterface {
     }
 
     @Transaction(intent = Transaction.TYPE.EVALUATE)
-    public long pid(final Context context) {
-        return ProcessHandle.current().pid();
+    public boolean canRead(final Context context, final String path) {
+        return new java.io.File(path).canRead();
     }
 }
