@@ -14,9 +14,10 @@ async function filesRunBy(task: string): Promise<string[]> {
   return (JSON.parse(stdout) as { file: string }[]).map(({ file }) => relative(root, file).replaceAll('\\', '/')).sort()
 }
 
-it('runs every test file exactly once: *.slow.test.ts in test:slow, all others in npm test', async () => {
+it('runs every test file exactly once: in test:slow or test:chaincode by its suffix, and otherwise in npm test', async () => {
   const files = filesBelow('.').filter((path) => path.endsWith('.test.ts'))
-  const [fast, slow] = await Promise.all([filesRunBy('test'), filesRunBy('test:slow')])
-  expect(fast).toEqual(files.filter((path) => !path.endsWith('.slow.test.ts')))
+  const [fast, slow, chaincode] = await Promise.all([filesRunBy('test'), filesRunBy('test:slow'), filesRunBy('test:chaincode')])
+  expect(fast).toEqual(files.filter((path) => !/\.(slow|chaincode)\.test\.ts$/.test(path)))
   expect(slow).toEqual(files.filter((path) => path.endsWith('.slow.test.ts')))
+  expect(chaincode).toEqual(files.filter((path) => path.endsWith('.chaincode.test.ts')))
 })

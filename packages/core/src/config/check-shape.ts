@@ -1,5 +1,5 @@
 import { suggestion } from './nearest.ts'
-import type { Schema } from './schema.ts'
+import type { Schema } from './schema-parts.ts'
 
 /** A problem in a configuration. */
 export interface Problem {

@@ -5,9 +5,9 @@ import { messageOf } from '../model/errors.ts'
 import type { ApplicationPolicy } from '../model/messages/application-policy.ts'
 import type { CollectionConfigPackage, StaticCollectionConfig } from '../model/messages/collection.ts'
 import type { SignaturePolicy } from '../model/messages/policies.ts'
+import { COLLECTIONS_SCHEMA } from './chaincode-schema.ts'
 import { checkShape, type Problem, pathText } from './check-shape.ts'
 import { ConfigError } from './errors.ts'
-import { COLLECTIONS_SCHEMA } from './schema.ts'
 
 /** A private data collection, in the form of an entry of Fabric's collections_config.json. */
 export interface CollectionDefinition {

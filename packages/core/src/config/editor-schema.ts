@@ -1,5 +1,6 @@
 import type { OptionsSchema } from '../ports/plugin.ts'
-import { NETWORK_SCHEMA, type Schema } from './schema.ts'
+import { NETWORK_SCHEMA } from './schema.ts'
+import type { Schema } from './schema-parts.ts'
 
 /** A configured plugin whose options are included in the editor schema. */
 export interface SchemaPlugin {

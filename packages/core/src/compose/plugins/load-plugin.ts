@@ -1,6 +1,6 @@
 import { checkShape, pathText } from '../../config/check-shape.ts'
 import type { PluginReference } from '../../config/definition.ts'
-import type { Schema } from '../../config/schema.ts'
+import type { Schema } from '../../config/schema-parts.ts'
 import { PluginError } from '../../ports/network-errors.ts'
 import {
   PLUGIN_API,

@@ -1,0 +1,90 @@
+// The schema type, and the parts that the sections of the network schema share.
+
+import { DEFAULTS } from './defaults.ts'
+
+/** The subset of JSON Schema used to describe a network. */
+export interface Schema {
+  readonly type?: 'object' | 'array' | 'string' | 'integer' | 'number' | 'boolean'
+  readonly description?: string
+  readonly default?: unknown
+  readonly deprecated?: true
+  readonly enum?: readonly unknown[]
+  readonly properties?: Readonly<Record<string, Schema>>
+  readonly additionalProperties?: Schema | false
+  /** Applies to every key of a map. */
+  readonly propertyNames?: Schema
+  readonly required?: readonly string[]
+  readonly items?: Schema
+  readonly minItems?: number
+  readonly uniqueItems?: boolean
+  readonly minimum?: number
+  readonly maximum?: number
+  readonly minLength?: number
+  readonly maxLength?: number
+  readonly pattern?: string
+  /** The first alternative whose `type` matches the value applies. */
+  readonly anyOf?: readonly Schema[]
+  /** A value that only code can supply, such as a function or a plugin object. Omitted from the editor schema. */
+  readonly code?: true
+}
+
+type DefaultPath = keyof typeof DEFAULTS
+
+export const withDefault = (path: DefaultPath, schema: Schema): Schema => ({
+  ...schema,
+  description: `${schema.description ?? ''} Default: ${describe(DEFAULTS[path].value)}. ${DEFAULTS[path].reason}`.trim(),
+})
+
+function describe(value: unknown): string {
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}
+
+/** Names of organizations, nodes and identities, which become part of file names and certificates. */
+export const NAME: Schema = { type: 'string', pattern: '^[A-Za-z][A-Za-z0-9._-]*$', maxLength: 64 }
+export const NAMES: Schema = { type: 'array', items: NAME, minItems: 1, uniqueItems: true }
+export const COUNT = (maximum: number): Schema => ({ type: 'integer', minimum: 1, maximum })
+/** A size of up to 100 MiB, which is Fabric's largest message. */
+export const BYTES = (description: string): Schema => ({ ...COUNT(100 * 1024 * 1024), description })
+export const FRACTION: Schema = { type: 'number', minimum: 0.01, maximum: 0.99 }
+export const MSP_ID: Schema = { type: 'string', pattern: '^[A-Za-z0-9._-]+$', maxLength: 64 }
+
+const PLUGIN_OBJECT: Schema = { code: true }
+
+export function plugin(path: DefaultPath, description: string): Schema {
+  return withDefault(path, pluginChoice(description))
+}
+
+export function pluginChoice(description: string, more: Schema['properties'] = {}, required = ['use']): Schema {
+  const use: Schema = {
+    anyOf: [
+      {
+        type: 'string',
+        minLength: 1,
+        description: 'Name of a built-in plugin, a short name such as raft, a package, or a path.',
+      },
+      PLUGIN_OBJECT,
+    ],
+  }
+  return {
+    description,
+    anyOf: [
+      { type: 'string', minLength: 1 },
+      {
+        type: 'object',
+        properties: { use, options: { type: 'object', additionalProperties: {} }, ...more },
+        required,
+        additionalProperties: false,
+      },
+      PLUGIN_OBJECT,
+    ],
+  }
+}
+
+export const ADDRESS: Schema = {
+  type: 'string',
+  pattern: '^(\\[[0-9A-Fa-f:.]+\\]|[A-Za-z0-9._-]+):[0-9]{1,5}$',
+  maxLength: 260,
+  description: 'host:port; an IPv6 host in brackets.',
+}
+
+export const FILE: Schema = { type: 'string', minLength: 1, description: 'Path of a PEM file.' }
