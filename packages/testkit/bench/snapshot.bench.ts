@@ -51,7 +51,7 @@ await runBenchmark('snapshot', async (log) => {
     ipc: 'json',
     stderr: 'inherit',
   })
-  const large = (await child.waitForMessage()) as { seconds: number; peakMiB: number }
+  const large = (await child.waitForMessage(undefined, 3_600_000)) as { seconds: number; peakMiB: number }
   const replay = `replaying ${TRANSACTIONS} transactions`
   return [
     row('join by snapshot', 's', joined.wall, { name: replay, value: replayed.wall }),

@@ -1,6 +1,6 @@
 import type { Block } from '@heddle/core/model'
 import { type Clock, HeddleError, type Logger, type Random, type Timer } from '@heddle/core/plugin'
-import { MAX_BUFFERED_LARGE_BYTES, STUCK_WARNING_MS, VERIFY_AHEAD_BLOCKS } from '../limits/limits.ts'
+import { CATCH_UP_STALL_MS, MAX_BUFFERED_LARGE_BYTES, STUCK_WARNING_MS, VERIFY_AHEAD_BLOCKS } from '../limits/limits.ts'
 import { type Chain, sizeOf } from '../relay/chain.ts'
 import { type Pull, type PullLimits, PullPlan } from './pull-plan.ts'
 import { BlockAssembler, type PulledBlocks } from './pull-protocol.ts'
@@ -44,6 +44,8 @@ export class CatchUp {
   private stuck = { at: -1, after: STUCK_WARNING_MS, until: 0 }
   /** The error message of the last failed pull. */
   private lastError: string | undefined
+  /** The last block that a neighbor advertised and then did not have, and when that first happened. */
+  private pruned = { at: -1, since: 0 }
 
   constructor(deps: CatchUpDeps) {
     this.deps = deps
@@ -94,6 +96,16 @@ export class CatchUp {
   get stalledForMs(): number {
     const isMissing = this.behindSince !== undefined && this.plan.corroboratedHeight(this.now) > this.deps.chain.next
     return isMissing ? this.now - this.behindSince! : 0
+  }
+
+  /** Whether a neighbor has pruned the next block, and no other has supplied it for a while. */
+  get isPruned(): boolean {
+    return this.pruned.at === this.deps.chain.next && this.now - this.pruned.since > CATCH_UP_STALL_MS
+  }
+
+  /** Whether any neighbor advertises the next block. Unlike `lag`, it counts those that failed to send it. */
+  get isBehind(): boolean {
+    return this.plan.holders(this.deps.chain.next).length > 0
   }
 
   /** Starts the pulls that are due. Call it whenever the chain advances. */
@@ -188,6 +200,9 @@ export class CatchUp {
       if (this.abort.signal.aborted) return
       const code = error instanceof HeddleError ? error.code : undefined
       if (code !== 'GOSSIP_REFUSED') this.plan.recordLatency(pull, undefined)
+      const { next } = this.deps.chain
+      if (error instanceof HeddleError && error.data.isNotStored === true && pull.from <= next && this.pruned.at !== next)
+        this.pruned = { at: next, since: this.now }
       this.lastError = (error as Error).message
       logger.debug({ peer: pull.source, from: pull.from, count: pull.count, err: error }, 'failed to pull blocks from neighbor')
       if (code === 'GOSSIP_BAD_MESSAGE') onMisbehavior(pull.source, (error as Error).message)

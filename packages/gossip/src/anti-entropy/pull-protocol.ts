@@ -7,6 +7,9 @@ import type { Pull } from './pull-plan.ts'
 
 export const PULL_PROTOCOL = '/heddle/gossip/1/pull'
 
+/** The reason for refusing a block that the peer does not store, because it is too new or was pruned. */
+const NOT_STORED = 'not here'
+
 /** The allowance in a response for everything other than blocks. */
 const RESPONSE_OVERHEAD_BYTES = 64 * 1024
 const MAX_REQUEST_BYTES = 1024
@@ -45,7 +48,9 @@ export async function pullFrom(stream: FrameStream, channel: string, pull: Omit<
     for await (const frame of stream.frames(maxBytes + RESPONSE_OVERHEAD_BYTES)) {
       const answer = decoding(() => PullAnswer.decode(frame))
       if (answer.refused !== '')
-        throw new GossipError('GOSSIP_REFUSED', `peer rejected the request: ${answer.refused.slice(0, 200)}`)
+        throw new GossipError('GOSSIP_REFUSED', `peer rejected the request: ${answer.refused.slice(0, 200)}`, {
+          isNotStored: answer.refused === NOT_STORED,
+        })
       if (answer.part.length > 0) {
         if (blocks.length > 0) break
         return { kind: 'part', bytes: answer.part, total: answer.total }
@@ -180,7 +185,7 @@ export class PullServer {
       }
       if (frames.length > 0) await stream.send(...frames)
       this.deps.sent(sent)
-      if (sent === 0) await refuse(stream, 'not here')
+      if (sent === 0) await refuse(stream, NOT_STORED)
     } finally {
       this.count(peer, -1)
     }

@@ -40,6 +40,8 @@ export class GossipChannel {
   private readonly directDelivery: DirectDelivery
   private readonly catchUp: CatchUp
   private readonly deliver: DeliverClient
+  /** Set while the peer catches up from the orderers, whatever its role, because its neighbors have pruned the blocks. */
+  private isBackfilling = false
   private readonly leadership: Leadership
   private topic: Topic | undefined
   private readonly following = new AbortController()
@@ -131,7 +133,7 @@ export class GossipChannel {
         this.metrics.leader.set(leads ? 1 : 0)
         this.emit({ event: leads ? 'leads' : 'follows' })
         if (leads) this.deliver.start()
-        else void this.deliver.stop()
+        else if (!this.isBackfilling) void this.deliver.stop()
       },
     })
   }
@@ -242,6 +244,9 @@ export class GossipChannel {
       // gossipsub does not reopen a broken stream, so the connection must be reestablished.
       if (ticks > 2) this.deps.node.drop(peer, 'its topic stream is not writable')
     }
+    this.isBackfilling = (this.isBackfilling || this.catchUp.isPruned) && this.catchUp.isBehind
+    if (this.isBackfilling) deliver.start()
+    else if (!leadership.leads) void deliver.stop()
     if (this.catchUp.stalledForMs > 2 * CATCH_UP_STALL_MS) leadership.distrust()
     const { leaderTimeout } = this.deps.options.election
     if (leadership.leads && deliver.failingForMs > leaderTimeout && this.ownNeighbors.length > 0) leadership.stepDown()
@@ -349,6 +354,7 @@ export class GossipChannel {
 
   private onOrdererBlock(block: Block): void {
     this.countBlock('orderer', block.number)
+    if (this.isBackfilling && !this.leadership.leads) return
     this.sample = { number: block.number, hops: 0 }
     const { node, options } = this.deps
     const now = Math.floor(this.host.environment.clock.now())
