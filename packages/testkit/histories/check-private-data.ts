@@ -21,7 +21,10 @@ export async function checkPrivateData(network: Network, channel: string, model:
         const expected = entries.map(([key, { value }]) => JSON.stringify([key, show(value)]))
         // Every endorser of such a collection is a member and retains its writes, so no value can be lost.
         const mustBeComplete = blockToLive === 0 && members.length === ORGANIZATIONS.length
-        const contract = network.gateway(organization).channel(channel).contract(chaincode)
+        const contract = network
+          .gateway(organization, { timeouts: { evaluate: 60_000 } })
+          .channel(channel)
+          .contract(chaincode)
         const height = network.channel(channel).height
         for (;;) {
           const response = await contract.evaluate('run', JSON.stringify([['private range', collection]]), {

@@ -419,7 +419,10 @@ class History {
     for (const peer of this.#world.network.peers) {
       for (const chaincode of CHAINCODES) {
         // Evaluation uses a peer of the gateway's own organization.
-        const contract = this.#world.network.gateway(peer.organization).channel(channel).contract(chaincode)
+        const contract = this.#world.network
+          .gateway(peer.organization, { timeouts: TIMEOUTS })
+          .channel(channel)
+          .contract(chaincode)
         const seen = JSON.parse(Buffer.from(await contract.evaluate('run', JSON.stringify(steps))).toString()) as unknown[]
         const { seen: right } = model.run(chaincode, steps, 'exact', () => [])
         if (matches(right, seen)) continue
