@@ -1,6 +1,7 @@
+import { configDocument } from '@heddle/core/inspect'
 import { ConsensusType, EtcdRaftConfigMetadata } from '@heddle/core/model'
 import { describe, expect, it } from 'vitest'
-import { applyDocument, documentOf } from '../src/channel/config-document.ts'
+import { applyDocument } from '../src/channel/config-document.ts'
 
 const consenter = (host: string) => ({
   host,
@@ -16,7 +17,7 @@ const config = { sequence: 0n, channelGroup: { version: 0, groups: new Map(), va
 
 // biome-ignore lint/suspicious/noExplicitAny: edited as people edit it
 const edited = (edit: (metadata: any) => void) => {
-  const document = structuredClone(documentOf(config))
+  const document = structuredClone(configDocument(config))
   // biome-ignore lint/suspicious/noExplicitAny: as above
   edit((document.values!.ConsensusType!.value as any).metadata)
   const after = applyDocument(config, document).channelGroup!.values.get('ConsensusType')!.value

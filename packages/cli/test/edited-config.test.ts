@@ -2,9 +2,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, type Network } from '@heddle/core'
+import { configDocument } from '@heddle/core/inspect'
 import { presentedCertificate } from '@heddle/core/plugin'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { documentOf } from '../src/channel/config-document.ts'
 import { editedConfig } from '../src/channel/edited-config.ts'
 
 let folder: string
@@ -26,9 +26,9 @@ const file = async (name: string, content: string): Promise<string> => {
 }
 
 it('rejects a stale file and a file for another channel', async () => {
-  const inspected = { channel: 'main', block: 0, sequence: Number(current().sequence), config: documentOf(current()) }
+  const inspected = { channel: 'main', block: 0, sequence: Number(current().sequence), config: configDocument(current()) }
   const edited = { config: '', file: await file('main.json', JSON.stringify(inspected)) }
-  expect(documentOf((await editedConfig('main', current(), edited)).config)).toEqual(inspected.config)
+  expect(configDocument((await editedConfig('main', current(), edited)).config)).toEqual(inspected.config)
   await expect(editedConfig('other', current(), edited)).rejects.toMatchObject({ code: 'COMMAND_BAD_CHANNEL_CONFIG' })
   await network.channel('main').setBatchTimeout(500)
   await expect(editedConfig('main', current(), edited)).rejects.toMatchObject({ code: 'CONFIG_UPDATE_STALE' })

@@ -61,13 +61,14 @@ const withForeignCertificate = () => {
 }
 
 /** Expects a status, the start of its message, and the start of the message of each organization's node. */
-async function expectStatus(work: Promise<unknown>, code: number, message: string, details: Record<string, string> = {}) {
+async function expectStatus(work: Promise<unknown>, code: number, message: string, details?: Record<string, string>) {
   const error = await work.then(
     () => expect.unreachable('the call succeeded'),
     (thrown: GatewayError) => thrown,
   )
-  const starts = Object.values(details)
   expect([error.code, error.cause.details.slice(0, message.length)]).toEqual([code, message])
+  if (details === undefined) return
+  const starts = Object.values(details)
   expect(error.details.map((each, i) => ({ ...each, message: each.message.slice(0, starts[i]?.length) }))).toEqual(
     Object.entries(details).map(([name, start]) => ({
       address: services.address(name === 'Orderer' ? 'orderer0.orderer' : `peer0.${name.toLowerCase()}`),

@@ -4,10 +4,10 @@ import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/core'
 import { checkConfigEdit, computeConfigUpdate, configUpdateEnvelope, writeFileAtomic } from '@heddle/core/host'
+import { configDocument } from '@heddle/core/inspect'
 import { ChannelQueryResponse, ConfigEnvelope, ConfigSignature, ConfigUpdate, Envelope, HeaderType } from '@heddle/core/model'
 import { parseDocument, stringify } from 'yaml'
 import { mspIdOf, ordererIdentities, signatures } from '../channel/administrators.ts'
-import { documentOf } from '../channel/config-document.ts'
 import { confirm } from '../channel/confirm.ts'
 import { editedConfig, type Inspected, lineDiff } from '../channel/edited-config.ts'
 import { joinNewMembers, newMembers } from '../channel/new-members.ts'
@@ -71,7 +71,7 @@ export function inspect(options: JsonClientOptions, output: Output): Promise<voi
       channel: client.channel,
       block,
       sequence: Number(config.sequence),
-      config: documentOf(config),
+      config: configDocument(config),
     }
     if (options.json === true) output.json(inspected)
     else output.print(stringify(inspected, YAML))
@@ -86,7 +86,7 @@ export function update(options: UpdateOptions, output: Output): Promise<void> {
     using client = await connectTo({ as: 'admin', ...options })
     const { config, block } = await currentConfig(client)
     const { config: updated, signatures: given } = await editedConfig(client.channel, config, options)
-    const diff = lineDiff(stringify(documentOf(config), YAML), stringify(documentOf(updated), YAML))
+    const diff = lineDiff(stringify(configDocument(config), YAML), stringify(configDocument(updated), YAML))
     const channelUpdate = ConfigUpdate.encode(computeConfigUpdate(client.channel, config, updated))
     if (options.json !== true) output.print(`${diff.join('\n')}\n`)
     const network = await loadConfigFile(options.config)
@@ -104,7 +104,7 @@ export function update(options: UpdateOptions, output: Output): Promise<void> {
         channel: client.channel,
         block,
         sequence: Number(config.sequence),
-        config: documentOf(updated),
+        config: configDocument(updated),
         signatures: all.map((each) => Buffer.from(ConfigSignature.encode(each)).toString('base64')),
       }
       await writeFile(options.output, stringify(change, YAML))

@@ -1,125 +1,29 @@
 import { isDeepStrictEqual } from 'node:util'
-import { parseSignaturePolicy, signaturePolicyToString } from '@heddle/core'
+import { parseSignaturePolicy } from '@heddle/core'
 import {
-  ACLs,
-  AnchorPeers,
-  BatchSize,
-  BatchTimeout,
-  BlockDataHashingStructure,
-  Capabilities,
-  ChannelRestrictions,
+  CONFIG_VALUE_TYPES,
+  CONSENSUS_METADATA_TYPES,
+  fromPlain,
+  type Plain,
+  policyDocument,
+  toPlain,
+  valueDocument,
+} from '@heddle/core/inspect'
+import {
   type Config,
   type ConfigGroup,
-  ConsensusType,
-  Consortium,
-  EtcdRaftConfigMetadata,
   FabricMSPConfig,
-  HashingAlgorithm,
   ImplicitMetaPolicy,
   ImplicitMetaPolicyRule,
-  KafkaBrokers,
   type MessageType,
   MSPConfig,
-  OrdererAddresses,
-  Orderers,
   Policy,
   PolicyType,
   SignaturePolicyEnvelope,
 } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
-import { fromPlain, type Plain, toPlain } from './plain.ts'
-
-/** A channel configuration in editable form. Versions are omitted, because they follow from the changes. */
-export interface GroupDocument {
-  mod_policy: string
-  values?: Record<string, { mod_policy: string; value: Plain }>
-  policies?: Record<string, { mod_policy: string; policy: Plain }>
-  groups?: Record<string, GroupDocument>
-}
-
-const VALUES: Readonly<Record<string, MessageType<never>>> = {
-  ACLs,
-  AnchorPeers,
-  BatchSize,
-  BatchTimeout,
-  BlockDataHashingStructure,
-  Capabilities,
-  ChannelRestrictions,
-  ConsensusType,
-  Consortium,
-  Endpoints: OrdererAddresses,
-  HashingAlgorithm,
-  KafkaBrokers,
-  OrdererAddresses,
-  Orderers,
-} as unknown as Readonly<Record<string, MessageType<never>>>
 
 const FABRIC_MSP = 0
-/** The consensus types whose metadata is shown and edited as fields. */
-const METADATA = new Map([['etcdraft', EtcdRaftConfigMetadata]])
-
-/** @throws CommandError COMMAND_BAD_CHANNEL_CONFIG if the configuration cannot be decoded */
-export function documentOf(config: Config): GroupDocument {
-  return config.channelGroup === undefined ? { mod_policy: '' } : groupDocument(config.channelGroup)
-}
-
-function groupDocument(group: ConfigGroup): GroupDocument {
-  const document: GroupDocument = { mod_policy: group.modPolicy }
-  if (group.values.size > 0)
-    document.values = Object.fromEntries(
-      sorted(group.values, ([name, { modPolicy, value }]) => [
-        name,
-        { mod_policy: modPolicy, value: valueDocument(name, value) },
-      ]),
-    )
-  if (group.policies.size > 0)
-    document.policies = Object.fromEntries(
-      sorted(group.policies, ([name, { modPolicy, policy }]) => [
-        name,
-        { mod_policy: modPolicy, policy: policyDocument(policy) },
-      ]),
-    )
-  if (group.groups.size > 0)
-    document.groups = Object.fromEntries(sorted(group.groups, ([name, each]) => [name, groupDocument(each)]))
-  return document
-}
-
-function sorted<V, R>(map: ReadonlyMap<string, V>, build: (entry: [string, V]) => R): R[] {
-  return [...map].sort(([a], [b]) => (a < b ? -1 : 1)).map(build)
-}
-
-function valueDocument(name: string, bytes: Uint8Array): Plain {
-  if (name === 'MSP') {
-    const { type, config } = MSPConfig.decode(bytes)
-    return type === FABRIC_MSP ? toPlain(FabricMSPConfig.decode(config)) : toPlain({ type, config })
-  }
-  if (name === 'ConsensusType') {
-    const value = ConsensusType.decode(bytes)
-    const metadata = METADATA.get(value.type)
-    if (metadata !== undefined) return toPlain({ ...value, metadata: metadata.decode(value.metadata) })
-  }
-  const type = VALUES[name]
-  return type === undefined ? toPlain(bytes) : toPlain(type.decode(bytes))
-}
-
-function policyDocument(policy: Policy | undefined): Plain {
-  if (policy === undefined) return null
-  if (policy.type === PolicyType.IMPLICIT_META) {
-    const { rule, subPolicy } = ImplicitMetaPolicy.decode(policy.value)
-    const word = Object.entries(ImplicitMetaPolicyRule).find(([, number]) => number === rule)?.[0]
-    if (word !== undefined) return `${word} ${subPolicy}`
-  }
-  if (policy.type === PolicyType.SIGNATURE) {
-    try {
-      const text = signaturePolicyToString(SignaturePolicyEnvelope.decode(policy.value))
-      // The text form is used only if it parses back to the same bytes.
-      if (Buffer.compare(SignaturePolicyEnvelope.encode(parseSignaturePolicy(text)), policy.value) === 0) return text
-    } catch {
-      // Some policies, such as those over organizational units, have no text form.
-    }
-  }
-  return toPlain(policy)
-}
 
 /**
  * Returns the configuration that an edited document describes. Unedited values keep their exact bytes.
@@ -171,11 +75,11 @@ function valueBytes(name: string, value: Plain, before: Uint8Array | undefined):
     const config = FabricMSPConfig.encode(fromPlain(value, FabricMSPConfig.create()) as never)
     return MSPConfig.encode({ type: FABRIC_MSP, config })
   }
-  const type = VALUES[name] as MessageType<object> | undefined
+  const type = CONFIG_VALUE_TYPES[name] as MessageType<object> | undefined
   if (type === undefined) return fromPlain(value, before ?? new Uint8Array(0)) as Uint8Array
   if (name === 'ConsensusType') {
     const { type: consensus, metadata } = (value ?? {}) as { readonly type?: string; readonly metadata?: Plain }
-    const fields = METADATA.get(consensus ?? '') as MessageType<object> | undefined
+    const fields = CONSENSUS_METADATA_TYPES.get(consensus ?? '') as MessageType<object> | undefined
     if (fields !== undefined && typeof metadata === 'object')
       return messageBytes(type, { ...(value as object), metadata: toPlain(messageBytes(fields, metadata)) })
   }

@@ -3,12 +3,13 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { ConfigUpdateError, configEdits, loadConfigFile, type NetworkConfig } from '@heddle/core'
 import { supersedesRevocationList } from '@heddle/core/host'
+import { configDocument, type GroupDocument } from '@heddle/core/inspect'
 import { type Config, ConfigSignature } from '@heddle/core/model'
 import { structuredPatch } from 'diff'
 import { parse } from 'yaml'
 import { CommandError } from '../errors.ts'
 import { withBftConsenter } from './bft-consenters.ts'
-import { applyDocument, documentOf, type GroupDocument } from './config-document.ts'
+import { applyDocument } from './config-document.ts'
 import { checkReplaced, withAddressesOf, withAuthorityOf, withMember } from './members.ts'
 import { setField } from './set-field.ts'
 
@@ -56,7 +57,7 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
       'COMMAND_BAD_ARGUMENT',
       'specify a change: --file FILE, --set path=value, --add NAME, --remove NAME, --recertify NAME, or --crl, --authority or --addresses ORGANIZATION',
     )
-  let document: unknown = documentOf(current)
+  let document: unknown = configDocument(current)
   let signatures: readonly string[] = []
   if (file !== undefined) {
     document = await readDocument(file)
@@ -86,7 +87,7 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
     for (const each of crl) edited = await withRevocations(edited, each, network)
   }
   return {
-    config: applyDocument(current, documentOf(edited)),
+    config: applyDocument(current, configDocument(edited)),
     signatures: signatures.map((each) => ConfigSignature.decode(Buffer.from(each, 'base64'))),
   }
 }
@@ -127,7 +128,7 @@ async function withRevocations(config: Config, given: string, { folder }: Networ
     file === undefined
       ? (await Promise.all(places.map(pemsIn))).flat()
       : [await readFile(file).catch((cause: Error) => Promise.reject(bad(cause.message, cause)))]
-  const sections = documentOf(config).groups ?? {}
+  const sections = configDocument(config).groups ?? {}
   const organization = ['Application', 'Orderer'].map((section) => sections[section]?.groups?.[name]).find((each) => each)
   const msp = organization?.values?.MSP?.value as { readonly name: string } | undefined
   if (msp === undefined) throw bad(`the channel has no organization ${name}`)

@@ -1,11 +1,11 @@
 import { writeFile } from 'node:fs/promises'
 import type { MigrationPlan, MigrationUpdate } from '@heddle/core'
+import { configDocument } from '@heddle/core/inspect'
 import { type ConfigGroup, ConfigSignature, ConfigUpdate } from '@heddle/core/model'
 import { parse, stringify } from 'yaml'
 import { CommandError } from '../errors.ts'
 import { readInput } from '../read-input.ts'
 import { mspIdOf } from './administrators.ts'
-import { documentOf } from './config-document.ts'
 
 /** The config updates that migrate one channel, as administrators pass them around for signing. */
 export type ChannelUpdates = Pick<MigrationPlan, 'channel' | 'updates'>
@@ -64,7 +64,7 @@ export function reviewOf(channels: readonly ChannelUpdates[]): string {
   const reviews = channels.flatMap(({ updates }) =>
     updates.map(({ step, update }) => {
       const { channelId, writeSet } = ConfigUpdate.decode(update)
-      return { channel: channelId, step, writes: documentOf({ sequence: 0, channelGroup: withoutReferences(writeSet!) }) }
+      return { channel: channelId, step, writes: configDocument({ sequence: 0, channelGroup: withoutReferences(writeSet!) }) }
     }),
   )
   return stringify(reviews, YAML)

@@ -1,5 +1,5 @@
+import type { GroupDocument } from '@heddle/core/inspect'
 import { CommandError } from '../errors.ts'
-import type { GroupDocument } from './config-document.ts'
 
 /**
  * Changes one item in a document: a field of a value (`Orderer/BatchTimeout=timeout:500ms`,

@@ -63,6 +63,11 @@ export interface CallOptions {
   readonly retryConflicts?: number
   /** Whether this call initializes a chaincode whose definition has `initRequired`. Default: false. */
   readonly isInit?: boolean
+  /**
+   * The nonce, from which the transaction ID is derived together with the identity. The ledger applies an ID only once, so a nonce that is
+   * derived from a request makes its repetition harmless. At least 16 bytes. Default: random.
+   */
+  readonly nonce?: Uint8Array
   readonly signal?: AbortSignal
 }
 
@@ -71,7 +76,8 @@ export type CallArguments =
   | readonly (string | Uint8Array)[]
   | readonly [...arguments: (string | Uint8Array)[], options: CallOptions]
 
-const CALL_OPTIONS = ['arguments', 'transient', 'endorsingOrganizations', 'retryConflicts', 'isInit', 'signal']
+const MIN_NONCE_BYTES = 16
+const CALL_OPTIONS = ['arguments', 'transient', 'endorsingOrganizations', 'retryConflicts', 'isInit', 'nonce', 'signal']
 const GATEWAY_OPTIONS = ['timeouts', 'channel', 'clock', 'random', 'ended']
 
 /** A parsed call. */
@@ -114,7 +120,7 @@ export function checkNames(what: string, options: object, known: readonly string
 /** Validates call options, which may come from untyped JavaScript. @throws GatewayError GATEWAY_BAD_ARGUMENT */
 function checkOptions(options: CallOptions): void {
   checkNames('call', options, CALL_OPTIONS)
-  const { arguments: args, transient, endorsingOrganizations, retryConflicts, isInit, signal } = options
+  const { arguments: args, transient, endorsingOrganizations, retryConflicts, isInit, nonce, signal } = options
   if (args !== undefined && !Array.isArray(args)) throw badArgument('the option arguments must be a list of strings or bytes')
   if (transient !== undefined) {
     const isMap = typeof transient === 'object' && transient !== null
@@ -129,6 +135,10 @@ function checkOptions(options: CallOptions): void {
   if (retryConflicts !== undefined && !(Number.isSafeInteger(retryConflicts) && retryConflicts >= 0))
     throw badArgument('the option retryConflicts must be a non-negative integer')
   if (isInit !== undefined && typeof isInit !== 'boolean') throw badArgument('the option isInit must be true or false')
+  if (nonce !== undefined && !(nonce instanceof Uint8Array && nonce.length >= MIN_NONCE_BYTES))
+    throw badArgument(`the option nonce must be at least ${MIN_NONCE_BYTES} bytes`)
+  if (nonce !== undefined && retryConflicts)
+    throw badArgument('retryConflicts needs a new transaction ID for each attempt; omit the option nonce')
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw badArgument('the option signal must be an AbortSignal')
 }
 

@@ -152,7 +152,7 @@ export function newProposal(
 ): Proposal {
   context.checkOpen()
   const creator = context.identity.identity
-  const nonce = context.nonce()
+  const nonce = call.options.nonce ?? context.nonce()
   const id = transactionId(nonce, creator)
   const { transient, isInit = false } = call.options
   const proposalBytes = encodeProposal({

@@ -14,13 +14,15 @@ import { Discovery } from '../node/peer/discovery/discovery.ts'
 import type { PeerChannel, PeerChannelStatus } from '../node/peer/peer-channel.ts'
 import { PeerServices } from '../node/peer/peer-services.ts'
 import type { MissingPrivateData } from '../node/peer/private-data/reconciler.ts'
+import type { PeerHost } from '../node/peer/service-plugins/peer-host.ts'
 import type { ServiceStatus } from '../node/peer/service-plugins/service.ts'
 import type { ChannelSnapshots } from '../node/peer/snapshots/channel-snapshots.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../node/peer/snapshots/ledger-snapshot.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { NetworkComponents } from './open-network.ts'
+import { type PeerHostDeps, peerHost } from './peer-host.ts'
 
-export type PeerHandleDeps = Pick<NetworkComponents, 'environment' | 'disks' | 'organizations' | 'gateways'>
+export type PeerHandleDeps = Pick<NetworkComponents, 'disks' | keyof PeerHostDeps>
 
 /** The state of a node and its channels at one moment. */
 export interface NodeStatus<C> {
@@ -148,6 +150,11 @@ export class Peer {
   /** The peer's own identity. */
   get identity(): ClientIdentity {
     return this.deps.organizations.clientIdentity(this.peer.member)
+  }
+
+  /** The peer's ledgers and clients as a service plugin gets them, for serving them from the application itself. */
+  get host(): PeerHost {
+    return peerHost(this.deps, this.peer)
   }
 
   /** The services that the peer offers to remote clients. `@heddle/fabric` exposes them over gRPC. */

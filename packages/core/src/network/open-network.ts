@@ -21,6 +21,7 @@ import { NetworkGateways } from './network-gateways.ts'
 import { NodeLauncher } from './node-launcher.ts'
 import { NodeRegistry } from './node-registry.ts'
 import { OrganizationRegistry } from './organization-registry.ts'
+import { peerHost } from './peer-host.ts'
 import { readServiceRegistry } from './service-registry.ts'
 import { Snapshots } from './snapshots.ts'
 import { stopAll } from './start-nodes.ts'
@@ -104,7 +105,7 @@ async function assemble(scope: Scope, overrides: Overrides, only: readonly strin
     localOrderers: (channel) => nodes.deliverers(channel),
     consentersOf,
     remoteNodes: (via) => gateways.remoteNodes(via),
-    gatewayOf: (peer) => gateways.ofPeer(peer),
+    hostOf: (peer) => peerHost({ ...shared, gateways }, peer),
   }
   const launcher = new NodeLauncher({ ...shared, nodeDeps, chaincodes })
   const snapshots = new Snapshots({ ...shared, disks, chaincodes })

@@ -38,7 +38,7 @@ export function evaluateStatus(error: unknown, proposal: ProposalFacts, isTarget
     const noPeers = `no peers available to evaluate chaincode ${chaincode} in channel ${channel}: ${error.message}`
     const isConfined = proposal.hasTransient && !isTargeted
     const message = isConfined ? `${NO_OWN_ENDORSERS} target organization(s) to protect transient data: ${noPeers}` : noPeers
-    return new GrpcStatus(Status.FAILED_PRECONDITION, message)
+    return withDetails(Status.FAILED_PRECONDITION, message, error.data.details ?? [], addressOf)
   }
   if (error.data.status !== undefined || isRejection(last)) {
     const status = isRejection(last) ? Status.FAILED_PRECONDITION : Status.UNKNOWN
@@ -51,8 +51,8 @@ export function evaluateStatus(error: unknown, proposal: ProposalFacts, isTarget
 /** Fabric: endorse.go. @param named the endorsing organizations that the client named, if any */
 export function endorseStatus(error: unknown, proposal: ProposalFacts, named: readonly string[], addressOf: AddressOf): unknown {
   if (!(error instanceof EndorseError || isUnknownChannel(error))) return otherStatus(error)
-  const explained = (status: number, phrase: string) => new GrpcStatus(status, `${phrase}: ${error.message}`)
   const { stage, peers, missing, collections, details: all = [] } = error.data as EndorseError['data']
+  const explained = (status: number, phrase: string) => withDetails(status, `${phrase}: ${error.message}`, all, addressOf)
   if (error.code === 'ENDORSE_TIMEOUT')
     return new GrpcStatus(Status.DEADLINE_EXCEEDED, 'endorsement timeout expired while collecting endorsements')
   if (error.code === 'ENDORSE_TRANSIENT_PROTECTED') {

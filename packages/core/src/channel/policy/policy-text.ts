@@ -1,6 +1,7 @@
-import { type MSPPrincipal, MSPPrincipalClassification, MSPRole } from '../../model/messages/msp-principal.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
+import { type MSPPrincipal, MSPPrincipalClassification, MSPRole, OrganizationUnit } from '../../model/messages/msp-principal.ts'
 import type { SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
+import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
 import type { Role } from '../../ports/identity.ts'
 import { PolicyError } from '../errors.ts'
 import { type PolicyExpression, type PolicyGate, type PolicyRole, roleName, signaturePolicy } from './policy-expression.ts'
@@ -202,6 +203,22 @@ function printPrincipal(principal: MSPPrincipal | undefined): string {
     if (name !== undefined && MSP_ID.test(mspIdentifier)) return `'${mspIdentifier}.${name}'`
   }
   throw new PolicyError('POLICY_NOT_PRINTABLE', 'a principal of the policy is not a role of an MSP with a plain name')
+}
+
+/** Returns a principal for display, such as `Org1MSP.peer`. Unlike the policy language, it accepts any principal. */
+export function describePrincipal({ principalClassification, principal }: MSPPrincipal): string {
+  const described = decoded(() => {
+    if (principalClassification === MSPPrincipalClassification.IDENTITY)
+      return `one identity of ${SerializedIdentity.decode(principal).mspid}`
+    if (principalClassification === MSPPrincipalClassification.ORGANIZATION_UNIT) {
+      const { mspIdentifier, organizationalUnitIdentifier } = OrganizationUnit.decode(principal)
+      return `the unit ${organizationalUnitIdentifier} of ${mspIdentifier}`
+    }
+    if (principalClassification !== MSPPrincipalClassification.ROLE) return undefined
+    const { mspIdentifier, role } = MSPRole.decode(principal)
+    return `${mspIdentifier}.${roleName(role) ?? role}`
+  })
+  return described ?? `a principal of type ${principalClassification}`
 }
 
 function decodeRole(bytes: Uint8Array): MSPRole {

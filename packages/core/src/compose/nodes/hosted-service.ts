@@ -1,7 +1,7 @@
-import type { GatewayConnection } from '../../client/connection.ts'
 import { messageOf } from '../../model/errors.ts'
 import type { LedgerReader } from '../../node/peer/ledger-reader.ts'
 import { CommitFeed } from '../../node/peer/service-plugins/commit-feed.ts'
+import type { PeerHost } from '../../node/peer/service-plugins/peer-host.ts'
 import type { Service, ServiceStatus } from '../../node/peer/service-plugins/service.ts'
 import type { Lifecycle } from '../../ports/lifecycle.ts'
 import type { Resolver } from '../container.ts'
@@ -20,13 +20,13 @@ export class HostedService {
   constructor(private readonly loaded: LoadedService) {}
 
   /** Creates the plugin's service. @throws PluginError PLUGIN_CREATE_FAILED */
-  async forNode(scope: Scope, gateway: GatewayConnection): Promise<Lifecycle> {
+  async forNode(scope: Scope, host: PeerHost): Promise<Lifecycle> {
     const { name, plugin } = this.loaded
     const context = scope.get(Context.PluginContext)
     const service = await plugin.create(context)
     this.service = service
     return {
-      start: () => pluginStep(plugin, context, () => service.start({ name, channels: this.ledgers, gateway })),
+      start: () => pluginStep(plugin, context, () => service.start({ ...host, name, channels: this.ledgers })),
       stop: async () => service.stop(),
     }
   }

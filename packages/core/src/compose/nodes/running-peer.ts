@@ -1,7 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
-import type { GatewayConnection } from '../../client/connection.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { peerAddress } from '../../config/node-address.ts'
@@ -19,6 +18,7 @@ import { LedgerOriginToken } from '../../node/peer/open-ledger.ts'
 import { type PeerChannel, PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { type PeerNode, PeerNodeToken } from '../../node/peer/peer-node.ts'
 import type { PeerName } from '../../node/peer/private-data/remote-peers.ts'
+import type { PeerHost } from '../../node/peer/service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../../node/peer/snapshots/ledger-snapshot.ts'
 import type { PublicEndpoint } from '../../node/peer-state.ts'
 import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-transport.ts'
@@ -56,8 +56,8 @@ export interface PeerDeps extends NodeDeps {
   readonly consentersOf: ConsenterLookup
   /** Returns the nodes of other processes as reached over a transport; undefined if there are none. */
   remoteNodes(via: () => Transport): RemoteNodes | undefined
-  /** Returns the gateway service that the peer offers to clients in other processes. */
-  gatewayOf(peer: RunningPeer): GatewayConnection
+  /** Returns what the peer offers to its services, including the gateway for clients in other processes. */
+  hostOf(peer: RunningPeer): PeerHost
 }
 
 /** A peer of this process. */
@@ -166,7 +166,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     for (const service of this.services)
       container.addService({
         useFactory: (resolver) =>
-          kind === 'node' ? service.forNode(scope, this.deps.gatewayOf(this)) : service.forChannel(resolver),
+          kind === 'node' ? service.forNode(scope, this.deps.hostOf(this)) : service.forChannel(resolver),
       })
   }
 
@@ -222,7 +222,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     channel.privateData.start()
     await disseminationStep(scope, () => node.join(channel))
     serveEndorser(transport, name, node)
-    serveGateway(transport, name, deps.gatewayOf(this))
+    serveGateway(transport, name, deps.hostOf(this).gateway)
     serveNewestBlock(transport, name, () => ledger.block(ledger.height - 1))
     const provider = scope.get(Tokens.IdentityProvider)
     serveBlocksToOrderers(transport, { channel: name, chain: committer, provider, clock: channel.environment.clock })

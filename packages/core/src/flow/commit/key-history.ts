@@ -27,7 +27,7 @@ export function historyWrites(block: Block): HistoryWrite[] {
 /** Yields the modifications of a key, newest first, with their values read from the blocks. */
 export async function* keyHistory(
   history: HistoryStore,
-  blocks: BlockStore,
+  blocks: Pick<BlockStore, 'get'>,
   namespace: string,
   key: string,
 ): AsyncIterable<KeyModification> {

@@ -66,6 +66,8 @@ export interface EndorserChannel {
   readonly mapError?: ((cause: unknown) => unknown) | undefined
   /** Returns the report of the private data that the peer lacks, which must be serializable as JSON. */
   readonly missingPrivateData?: (() => Promise<readonly object[]>) | undefined
+  /** Returns a decoded transaction as JSON data, with the reason if it is invalid. Undefined if the ledger does not have it. */
+  readonly explain?: ((txId: string) => Promise<object | undefined>) | undefined
   /** Returns the number of the last config block. */
   readonly lastConfigBlock?: (() => Awaitable<number>) | undefined
 }

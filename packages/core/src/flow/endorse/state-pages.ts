@@ -1,4 +1,5 @@
 import { compareUtf8 } from '../../model/utf8.ts'
+import type { KeyModification } from '../../ports/chaincode.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { KeyedValue, Namespace, QueryStatistics, StateIterator, StateReader } from '../../ports/state-db.ts'
 
@@ -69,14 +70,34 @@ export async function queryState(
   }
 }
 
-/** @throws ChaincodeError CHAINCODE_BAD_ARGUMENT */
-export function pageSize(limit = DEFAULT_PAGE_ENTRIES): number {
+/**
+ * Returns a page of the changes of a key. The bookmark is the last transaction returned, which stays valid while new changes are committed.
+ *
+ * @param all the changes, newest first
+ * @throws ChaincodeError CHAINCODE_BAD_ARGUMENT for an invalid limit
+ */
+export async function historyPage(
+  all: AsyncIterable<KeyModification>,
+  { limit, bookmark }: StatePageOptions,
+): Promise<{ readonly changes: readonly KeyModification[]; readonly bookmark: string | undefined }> {
+  async function* afterBookmark() {
+    let isAfter = !bookmark
+    for await (const change of all) {
+      if (isAfter) yield change
+      isAfter ||= change.txId === bookmark
+    }
+  }
+  const { items: changes, isLast } = await fillPage(afterBookmark(), pageSize(limit))
+  return { changes, bookmark: isLast ? undefined : changes.at(-1)!.txId }
+}
+
+function pageSize(limit = DEFAULT_PAGE_ENTRIES): number {
   if (Number.isInteger(limit) && limit > 0) return Math.min(limit, MAX_PAGE_ENTRIES)
   throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', `a page cannot have ${limit} results`, { pageSize: limit })
 }
 
 /** Takes items until the page is full. `isLast` is true if the source ended first. */
-export async function fillPage<T extends { readonly value: Uint8Array }>(
+async function fillPage<T extends { readonly value: Uint8Array }>(
   source: AsyncIterable<T>,
   size: number,
 ): Promise<{ readonly items: readonly T[]; readonly isLast: boolean }> {

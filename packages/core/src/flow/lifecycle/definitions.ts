@@ -44,7 +44,10 @@ const NONE = new Uint8Array(0)
  *
  * @throws DefinitionError DEFINITION_MALFORMED
  */
-export async function readDefinition(reader: StateReader, chaincode: string): Promise<ChaincodeDefinition | undefined> {
+export async function readDefinition(
+  reader: Pick<StateReader, 'getMany'>,
+  chaincode: string,
+): Promise<ChaincodeDefinition | undefined> {
   const keys = [
     metadataKey(NAMESPACES, chaincode),
     fieldKey(NAMESPACES, chaincode, 'Sequence'),
@@ -74,7 +77,10 @@ export async function readDefinition(reader: StateReader, chaincode: string): Pr
   })
 }
 
-async function readLegacyDefinition(reader: StateReader, chaincode: string): Promise<ChaincodeDefinition | undefined> {
+async function readLegacyDefinition(
+  reader: Pick<StateReader, 'getMany'>,
+  chaincode: string,
+): Promise<ChaincodeDefinition | undefined> {
   const [data, collections] = await reader.getMany(LEGACY_LIFECYCLE_NAMESPACE, [chaincode, collectionsKey(chaincode)])
   if (data === undefined) return undefined
   return decoding(chaincode, () => {

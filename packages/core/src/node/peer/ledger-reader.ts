@@ -4,12 +4,13 @@ import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
-import type { TransactionLocation } from '../../ports/block-store.ts'
-import { PrunedError } from '../../ports/block-store.ts'
+import { PrunedError, type TransactionLocation } from '../../ports/block-store.ts'
 import type { KeyModification } from '../../ports/chaincode.ts'
+import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
+import type { BlockWriteSet } from '../../ports/private-data.ts'
 import type { Height, StateReader, StateSnapshot } from '../../ports/state-db.ts'
-import { coreToken } from '../../ports/tokens.ts'
+import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { type Committer, CommitterToken } from './committer.ts'
 
 /** A block that a peer has just committed. */
@@ -28,6 +29,8 @@ export class LedgerReader {
   constructor(
     @inject(PeerLedgerToken) private readonly ledger: PeerLedger,
     @inject(CommitterToken) private readonly committer: Committer,
+    /** The identity plugin, which interprets the identities and configs in the blocks. */
+    @inject(PortTokens.IdentityProvider) readonly identityProvider: IdentityProvider,
   ) {}
 
   /** The number of committed blocks. */
@@ -72,6 +75,17 @@ export class LedgerReader {
     return block
   }
 
+  /** Returns the committed block with this header hash. */
+  async blockByHash(hash: Uint8Array): Promise<Block | undefined> {
+    const block = await this.ledger.blocks.byHash(hash)
+    return block !== undefined && block.number < this.height ? block : undefined
+  }
+
+  /** Returns the private write sets that this peer has for a block, without expired or purged keys. */
+  privateWrites(blockNumber: number): Promise<readonly BlockWriteSet[]> {
+    return this.ledger.privateData.get(blockNumber)
+  }
+
   /**
    * Yields the blocks from number `from` on. With a signal it follows new commits until the signal aborts or the peer stops; without
    * one it ends at the last stored block.
@@ -82,6 +96,11 @@ export class LedgerReader {
     return signal === undefined
       ? this.ledger.blocks.read(from)
       : this.committer.tail.follow(from, Number.POSITIVE_INFINITY, signal)
+  }
+
+  /** Resolves when `height` blocks are committed, the peer stops, or the signal aborts. */
+  reach(height: number, signal?: AbortSignal): Promise<void> {
+    return this.committer.reach(height, signal)
   }
 
   hasTransaction(transactionId: string): Awaitable<boolean> {

@@ -161,6 +161,7 @@ export class PeerChannel {
         transaction: (txId) => blockStore.transaction(txId),
       },
       missingPrivateData: () => this.privateData.missing(),
+      explain: async (txId) => (await import('../../inspect/ledger-inspector.ts')).LedgerInspector.of(ledger).transaction(txId),
       lastConfigBlock: () => committer.configBlock,
       mapError: (cause) => this.retryableIfBehind(cause),
     }

@@ -3,6 +3,8 @@ import { Block } from '../../model/block.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeddleError } from '../../model/errors.ts'
 import { SeekBehavior, SeekContentType, SeekInfo } from '../../model/messages/orderer.ts'
+import { bool, uint64 } from '../../model/protobuf/field.ts'
+import { message } from '../../model/protobuf/message.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import type { Ordered } from '../../ports/ordering-service.ts'
@@ -14,6 +16,21 @@ import { Reachability } from './reachability.ts'
 
 const BROADCAST = 'broadcast'
 const DELIVER = 'deliver'
+const PROGRESS = 'orderer-progress'
+
+/** How far an orderer is on a channel. */
+export interface OrdererProgress {
+  readonly height: number
+  readonly isLeader: boolean
+}
+
+const Progress = message('heddle.OrdererProgress', { height: uint64(1), isLeader: bool(2) })
+
+/** An ordering plugin that has a leader reports `role: 'leader'` in the status of that node. */
+export function ordererProgress(host: OrderingHost): OrdererProgress {
+  const { height, consensus } = host.status()
+  return { height, isLeader: consensus.role === 'leader' }
+}
 
 /**
  * Serves a channel's broadcast requests from remote nodes, and responds when the envelopes are durably ordered. As for
@@ -21,10 +38,12 @@ const DELIVER = 'deliver'
  */
 export function serveBroadcast(transport: Transport, host: OrderingHost): void {
   serveEnvelopes(transport, BROADCAST, host.channel, (envelope) => host.broadcast(envelope))
+  transport.onRequest(PROGRESS, host.channel, async () => Progress.encode(ordererProgress(host)))
 }
 
 export function withdrawBroadcast(transport: Transport, channel: string): void {
   transport.withdraw(BROADCAST, channel)
+  transport.withdraw(PROGRESS, channel)
 }
 
 /** The dependencies of {@link RemoteOrderer}. */
@@ -102,6 +121,15 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
     })
     const blocks = via().stream({ to: node, service: DELIVER, channel }, seek, signal, onUnresponsive)
     for await (const bytes of blocks) yield Block.decode(bytes)
+  }
+
+  /** @throws TransportError if the orderer is unreachable, or too old to know this request */
+  async progress(signal: AbortSignal): Promise<OrdererProgress> {
+    const { node, channel, via } = this.deps
+    const { height, isLeader } = Progress.decode(
+      await via().request({ to: node, service: PROGRESS, channel }, new Uint8Array(0), signal),
+    )
+    return { height: Number(height), isLeader }
   }
 
   /** Returns the orderer's height, which it reports in the error for a block that cannot exist. */

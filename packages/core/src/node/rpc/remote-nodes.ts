@@ -65,7 +65,7 @@ export class RemoteNodes {
     return this.orderers(channel)
   }
 
-  private orderers(channel: string): readonly RemoteOrderer[] {
+  orderers(channel: string): readonly RemoteOrderer[] {
     return this.names(this.deps.channels.get(channel)?.orderers).map((node) => this.orderer(node, channel))
   }
 

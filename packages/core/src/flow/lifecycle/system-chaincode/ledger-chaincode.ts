@@ -10,8 +10,11 @@ import { failure, type SystemChaincode, type SystemInvocation, success } from '.
 const NONE = new Uint8Array(0)
 const NUMBER = /^\d{1,20}$/
 
-/** Heddle's addition to Fabric's functions. It returns JSON, and has the ACL of GetChainInfo. */
-const MISSING_PRIVATE_DATA = 'GetMissingPrivateData'
+/** Heddle's additions to Fabric's functions, which return JSON. Each has the ACL of one of Fabric's. */
+const ADDITIONS: ReadonlyMap<string, string> = new Map([
+  ['GetMissingPrivateData', 'GetChainInfo'],
+  ['ExplainTransaction', 'GetTransactionByID'],
+])
 
 type Query = (blocks: EndorserBlocks, argument: Uint8Array, channel: EndorserChannel) => Promise<Uint8Array | undefined>
 
@@ -21,10 +24,8 @@ const QUERIES: ReadonlyMap<string, Query> = new Map<string, Query>([
   ['GetBlockByHash', async (blocks, hash) => (await blocks.byHash(hash))?.encode()],
   ['GetBlockByTxID', async (blocks, txId) => (await byTransaction(blocks, txId))?.block.encode()],
   ['GetTransactionByID', (blocks, txId) => processedTransaction(blocks, txId)],
-  [
-    MISSING_PRIVATE_DATA,
-    async (_blocks, _argument, channel) => Buffer.from(JSON.stringify((await channel.missingPrivateData?.()) ?? [])),
-  ],
+  ['GetMissingPrivateData', async (_blocks, _argument, channel) => json((await channel.missingPrivateData?.()) ?? [])],
+  ['ExplainTransaction', async (_blocks, txId, channel) => json(await channel.explain?.(Buffer.from(txId).toString()))],
 ])
 
 /** Fabric's `qscc`, which returns blocks and transactions to the readers of a channel. It uses no simulator. */
@@ -44,7 +45,7 @@ export class LedgerChaincode implements SystemChaincode {
     if (!isOuter) return failure(500, 'Rejecting invoke of QSCC from another chaincode because of potential for deadlocks')
     const query = QUERIES.get(name)
     if (query === undefined) return failure(500, `Requested function ${name.slice(0, 100)} not found.`)
-    const resource = name === MISSING_PRIVATE_DATA ? 'GetChainInfo' : name
+    const resource = ADDITIONS.get(name) ?? name
     if (resource !== 'GetChainInfo' && args.length < 3) return failure(500, `missing 3rd argument for ${name}`)
     const channel = this.channel(channelId)
     if (channel?.blocks === undefined) return failure(500, `Invalid chain ID, ${channelId.slice(0, 250)}`)
@@ -72,6 +73,10 @@ async function prunedSubject(channel: EndorserChannel, name: string, argument: U
   if (name === 'GetBlockByHash') return 'the block'
   if (name === 'GetBlockByNumber') return Number(text) < first ? `block ${text.slice(0, 20)}` : undefined
   return (await channel.hasTransaction(text)) ? 'the block of the transaction' : undefined
+}
+
+function json(value: object | undefined): Uint8Array | undefined {
+  return value && Buffer.from(JSON.stringify(value))
 }
 
 /** Returns the message of Fabric's block store for a failed lookup. */

@@ -4,7 +4,7 @@ import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
 import type { Height, QueryStatistics, StateReader } from '../../../ports/state-db.ts'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
-import { fillPage, listState, pageSize, queryState, type StatePage } from '../../endorse/state-pages.ts'
+import { historyPage, listState, queryState, type StatePage } from '../../endorse/state-pages.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
 import { fieldKey, NAMESPACES } from '../state-layout.ts'
 
@@ -105,28 +105,19 @@ async function pageOf(
   return { entries, bookmark: undefined }
 }
 
-/** The bookmark is the last transaction returned, which stays valid while new changes are committed. */
 async function history(channel: EndorserChannel, request: StateRequest): Promise<StateResponse> {
-  const { chaincode, collection, argument: key, limit, bookmark } = request
+  const { chaincode, collection, argument: key } = request
   if (collection !== undefined) throw badRequest('private data has no history')
   if (channel.history === undefined) throw badRequest('this peer keeps no history')
-  const changes = channel.history(chaincode, key)
-  async function* afterBookmark() {
-    let isAfter = !bookmark
-    for await (const change of changes) {
-      if (isAfter) yield change
-      isAfter ||= change.txId === bookmark
-    }
-  }
-  const { items, isLast } = await fillPage(afterBookmark(), pageSize(limit))
-  const records = items.map(({ txId, value, isDelete, timestamp }) => ({
+  const { changes, bookmark } = await historyPage(channel.history(chaincode, key), request)
+  const records = changes.map(({ txId, value, isDelete, timestamp }) => ({
     key,
     value: isDelete ? undefined : base64(value),
     transactionId: txId,
     // A client can state a time beyond the range of Date.
     timestamp: new Date(timestamp.seconds * 1000 + timestamp.nanos / 1e6).toJSON() ?? '',
   }))
-  return { records, bookmark: isLast ? undefined : items.at(-1)!.txId }
+  return { records, bookmark }
 }
 
 function requestOf(bytes: Uint8Array | undefined): StateRequest {

@@ -1,8 +1,8 @@
 // The port of service plugins. It is not in ports/, because it hands out components of a running peer.
 
-import type { GatewayConnection } from '../../../client/connection.ts'
 import type { Awaitable } from '../../../ports/lifecycle.ts'
 import type { CommitEvent, LedgerReader } from '../ledger-reader.ts'
+import type { PeerHost } from './peer-host.ts'
 
 declare module '../../../ports/plugin.ts' {
   interface PluginKinds {
@@ -11,13 +11,11 @@ declare module '../../../ports/plugin.ts' {
 }
 
 /** What a peer offers to a service. */
-export interface ServiceHost {
+export interface ServiceHost extends PeerHost {
   /** The key of the service under `peerServices`. */
   readonly name: string
   /** The ledgers that are open now, by channel. The map is empty during `start` and `stop`, and gains the channels that the peer joins. */
   readonly channels: ReadonlyMap<string, LedgerReader>
-  /** The peer's gateway, for `connect(host.gateway, identity)`. Unlike the ledgers, it applies the channel's access control. */
-  readonly gateway: GatewayConnection
 }
 
 /** A committed block, as delivered to a service. */

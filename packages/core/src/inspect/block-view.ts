@@ -1,0 +1,98 @@
+import { blockSignatures } from '../channel/block/block-acceptance.ts'
+import { BlockRefused } from '../channel/block/errors.ts'
+import type { ChannelConfig } from '../channel/config/channel-config.ts'
+import type { Block } from '../model/block.ts'
+import type { ActionView } from '../model/endorser-transaction-view.ts'
+import type { EnvelopeView } from '../model/envelope-view.ts'
+import { ChaincodeInvocationSpec } from '../model/messages/chaincode.ts'
+import { BlockMetadataIndex, HeaderType } from '../model/messages/common.ts'
+import { ChaincodeProposalPayload } from '../model/messages/proposal.ts'
+import { decoded } from '../model/protobuf/errors.ts'
+import { TxValidationCode, validationCodeName } from '../model/validation-code.ts'
+import { clipped, hex, identityView, timeView } from './field-views.ts'
+import { MAX_LIST_ITEMS, MAX_TEXT_LENGTH } from './limits.ts'
+import type { BlockSummary, BlockView, IdentityView, TransactionSummary } from './views.ts'
+
+const NONE = new Uint8Array(0)
+
+/** Returns the validation code of a transaction. A genesis block may have none, and counts as valid. */
+export function codeOf(block: Block, txNumber: number): number {
+  return block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)[txNumber] ?? TxValidationCode.VALID
+}
+
+export function isConflict(code: number): boolean {
+  return code === TxValidationCode.MVCC_READ_CONFLICT || code === TxValidationCode.PHANTOM_READ_CONFLICT
+}
+
+/** Decodes only the first envelope, so that it is cheap enough to call for every commit. */
+export function blockSummary(block: Block): BlockSummary {
+  const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+  const header = block.data.length === 0 ? undefined : decoded(() => block.envelope(0).channelHeader)
+  return {
+    number: block.number,
+    hash: hex(block.hash()),
+    transactions: block.data.length,
+    invalid: flags.filter((code) => code !== TxValidationCode.VALID).length,
+    conflicts: flags.filter(isConflict).length,
+    isConfig: header?.type === HeaderType.CONFIG && codeOf(block, 0) === TxValidationCode.VALID,
+    timestamp: timeView(header?.timestamp),
+  }
+}
+
+/**
+ * @param config the channel config before the block, which identifies the signers of a BFT block
+ * @param offset the number of the first transaction of the page
+ */
+export function blockView(block: Block, config: ChannelConfig, offset: number): BlockView {
+  return {
+    ...blockSummary(block),
+    previousHash: hex(block.header.previousHash),
+    dataHash: hex(block.header.dataHash),
+    size: block.data.reduce((sum, { length }) => sum + length, 0),
+    signers: signersOf(block, config),
+    page: block.data.slice(offset, offset + MAX_LIST_ITEMS).map((_, index) => transactionSummary(block, offset + index)),
+  }
+}
+
+export function transactionSummary(block: Block, txNumber: number): TransactionSummary {
+  const envelope = block.envelope(txNumber)
+  const header = decoded(() => envelope.channelHeader)
+  const invocation = decoded(() => invocationOf(actionOf(envelope)))
+  return {
+    blockNumber: block.number,
+    txNumber,
+    transactionId: clipped(header?.txId ?? ''),
+    type:
+      header === undefined ? '' : (Object.entries(HeaderType).find(([, type]) => type === header.type)?.[0] ?? `${header.type}`),
+    status: validationCodeName(codeOf(block, txNumber)),
+    timestamp: timeView(header?.timestamp),
+    creator: identityView(decoded(() => envelope.creator) ?? NONE),
+    chaincode: clipped(invocation?.chaincode ?? ''),
+    function: Buffer.from(invocation?.args[0]?.subarray(0, MAX_TEXT_LENGTH) ?? NONE).toString(),
+  }
+}
+
+/** Returns the action of an endorser transaction, or undefined for any other envelope. @throws DecodeError */
+export function actionOf(envelope: EnvelopeView): ActionView | undefined {
+  return envelope.type === HeaderType.ENDORSER_TRANSACTION ? envelope.transaction.actions[0] : undefined
+}
+
+/** Returns the chaincode and the arguments that the client proposed. The first argument is the function name. @throws DecodeError */
+export function invocationOf(action: ActionView | undefined): { chaincode: string; args: readonly Uint8Array[] } {
+  const { input } = ChaincodeProposalPayload.decode(action?.chaincodeProposalPayload ?? NONE)
+  const spec = ChaincodeInvocationSpec.decode(input).chaincodeSpec
+  // Validation goes by the name that the endorsers signed.
+  const chaincode = decoded(() => action?.chaincodeAction.chaincodeId?.name) ?? spec?.chaincodeId?.name ?? ''
+  return { chaincode, args: spec?.input?.args ?? [] }
+}
+
+function signersOf(block: Block, config: ChannelConfig): readonly IdentityView[] {
+  try {
+    return blockSignatures(block, config)
+      .slice(0, MAX_LIST_ITEMS)
+      .map(({ identity }) => identityView(identity))
+  } catch (error) {
+    if (error instanceof BlockRefused) return []
+    throw error
+  }
+}

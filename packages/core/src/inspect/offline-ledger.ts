@@ -1,0 +1,89 @@
+import { VerifyError } from '../adapters/block-store/offline/errors.ts'
+import { openLedgerFolder } from '../adapters/block-store/offline/ledger-folder.ts'
+import { MemoryHistory } from '../adapters/history/memory-history.ts'
+import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
+import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
+import { MemoryStateDB } from '../adapters/state-db/memory/memory-state-db.ts'
+import { channelConfigFromBlock } from '../channel/config/load-config.ts'
+import { historyWrites, keyHistory } from '../flow/commit/key-history.ts'
+import { StateWriter } from '../flow/commit/state-writer.ts'
+import { replay } from '../flow/validate/replay.ts'
+import { Block } from '../model/block.ts'
+import { HeddleError } from '../model/errors.ts'
+import { BlockMetadataIndex } from '../model/messages/common.ts'
+import { ledgerTransactionId } from '../model/transaction-id.ts'
+import type { TransactionLocation } from '../ports/block-store.ts'
+import { blockSummary, codeOf } from './block-view.ts'
+import { hex } from './field-views.ts'
+import type { InspectedLedger } from './inspected-ledger.ts'
+
+/** A ledger that was read from a folder. */
+export interface OfflineLedger extends InspectedLedger {
+  /** Why the ledger ends before the last block of the folder, if it does. */
+  readonly damage: string | undefined
+}
+
+/**
+ * Reads a peer's ledger into memory, from any folder that `verifyFolder` accepts, Fabric's included. The state and the key history are
+ * derived from the stored validation codes. Nothing is verified, the folder is not changed, and private values are not read.
+ *
+ * @param progress called after each block with the number of blocks so far
+ * @throws VerifyError if the folder has no readable ledger, several, or that of an orderer
+ */
+export async function openOfflineLedger(folder: string, progress?: (blocks: number) => void): Promise<OfflineLedger> {
+  const identityProvider = new X509IdentityProvider(new InlineSignaturePool())
+  const state = new MemoryStateDB()
+  const history = new MemoryHistory()
+  const writer = new StateWriter(state)
+  await state.open()
+  await writer.open()
+  // Encoded, because decoded envelopes take ten times the memory.
+  const encoded: Uint8Array[] = []
+  const numbers = new Map<string, number>()
+  const transactions = new Map<string, TransactionLocation>()
+  let config: InspectedLedger['config'] | undefined
+  let damage: string | undefined
+  for await (const { number, bytes, problem } of await openLedgerFolder(folder)) {
+    try {
+      if (bytes === undefined) throw unreadable(folder, problem ?? 'it is missing')
+      const block = Block.decode(bytes)
+      if (block.number !== encoded.length) throw unreadable(folder, `it has the number ${block.number}`)
+      if (number > 0 && block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER).length !== block.data.length)
+        throw unreadable(folder, "it has no validation codes, like an orderer's blocks; open the ledger of a peer")
+      const updates = await replay(block, state)
+      if (blockSummary(block).isConfig) config = channelConfigFromBlock(block, identityProvider)
+      await writer.commit(block, updates)
+      history.commit(number, historyWrites(block))
+      for (const txNumber of block.data.keys()) {
+        const id = ledgerTransactionId(block.envelope(txNumber))
+        if (id !== undefined && !transactions.has(id))
+          transactions.set(id, { blockNumber: number, txNumber, code: codeOf(block, txNumber) })
+      }
+      numbers.set(hex(block.hash()), number)
+      encoded.push(bytes)
+      progress?.(encoded.length)
+    } catch (error) {
+      if (!(error instanceof HeddleError)) throw error
+      damage = `block ${encoded.length} cannot be read: ${error.message}`
+      break
+    }
+  }
+  if (config === undefined) throw unreadable(folder, damage ?? 'block 0 is not a config block')
+  const block = async (number: number) => encoded[number] && Block.decode(encoded[number])
+  return {
+    height: encoded.length,
+    config,
+    identityProvider,
+    state,
+    damage,
+    block,
+    blockByHash: (hash) => block(numbers.get(hex(hash)) ?? -1),
+    transaction: async (id) => transactions.get(id),
+    history: (namespace, key) => keyHistory(history, { get: block }, namespace, key),
+    changedBefore: async (namespace, key, at) => history.writes(namespace, key, 1, at)[0],
+  }
+}
+
+function unreadable(folder: string, reason: string): VerifyError {
+  return new VerifyError('VERIFY_NO_LEDGER', reason, { folder })
+}

@@ -1,0 +1,135 @@
+import type { ChannelConfig } from '../channel/config/channel-config.ts'
+import { type Policy, type PolicyShape, RejectPolicy } from '../channel/policy/policy.ts'
+import { describePrincipal } from '../channel/policy/policy-text.ts'
+import { verifiedIdentities } from '../channel/policy/signed-data.ts'
+import { readDefinition } from '../flow/lifecycle/definitions.ts'
+import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from '../flow/validate/chaincode-policies.ts'
+import { keyPolicy } from '../flow/validate/endorsement.ts'
+import type { ActionView } from '../model/endorser-transaction-view.ts'
+import { isVerdict } from '../model/errors.ts'
+import type { SignaturePolicy, SignaturePolicyEnvelope } from '../model/messages/policies.ts'
+import type { Identity, IdentityProvider, Membership } from '../ports/identity.ts'
+import type { Height } from '../ports/state-db.ts'
+import { clipped, identityView } from './field-views.ts'
+import { changesOf, type LedgerPast } from './ledger-past.ts'
+import { MAX_LIST_ITEMS, MAX_RULE_NODES } from './limits.ts'
+import type { PolicyFailure, RuleView } from './views.ts'
+
+const UNKNOWN_COLLECTION = new RejectPolicy('the collection does not exist')
+
+/**
+ * Finds a policy that a transaction's endorsements do not satisfy. It applies the rules of `isEndorsed` to the config, definitions and
+ * key-level policies as they were before the transaction's block.
+ *
+ * @returns undefined if those policies are all satisfied
+ */
+export async function findPolicyFailure(
+  past: LedgerPast,
+  provider: IdentityProvider,
+  action: ActionView,
+  blockNumber: number,
+): Promise<PolicyFailure | undefined> {
+  const config = await past.configBefore(blockNumber)
+  const { endorsers, rejected } = await checkEndorsements(action, config, provider)
+  for await (const { policy, ...subject } of governingPolicies(past, config, action, { blockNumber, txNumber: 0 })) {
+    if (policy.evaluate(endorsers)) continue
+    return { ...subject, rule: new RuleMarker(endorsers, config.membership).ofShape(policy.shape), rejected }
+  }
+  return undefined
+}
+
+async function checkEndorsements(action: ActionView, { membership }: ChannelConfig, provider: IdentityProvider) {
+  const endorsers: Identity[] = []
+  const rejected: PolicyFailure['rejected'][number][] = []
+  for (const { endorser, signature } of action.endorsements.slice(0, MAX_LIST_ITEMS)) {
+    const reject = (reason: string) => rejected.push({ ...identityView(endorser), reason: clipped(reason) })
+    try {
+      const { id } = membership.identity(endorser)
+      const data = Buffer.concat([action.proposalResponsePayload, endorser])
+      const [identity] = await verifiedIdentities(membership, provider, [{ identity: endorser, data, signature }])
+      if (identity === undefined) reject('the signature does not match the results')
+      else if (endorsers.some((each) => each.id === id)) reject('the same identity has endorsed already')
+      else endorsers.push(identity)
+    } catch (error) {
+      if (!isVerdict(error)) throw error
+      reject(error.message)
+    }
+  }
+  return { endorsers, rejected }
+}
+
+async function* governingPolicies(
+  past: LedgerPast,
+  config: ChannelConfig,
+  action: ActionView,
+  at: Height,
+): AsyncGenerator<Pick<PolicyFailure, 'chaincode' | 'collection' | 'key'> & { readonly policy: Policy }> {
+  const compiler = new EndorsementPolicies(config)
+  const getMany = (namespace: string, keys: readonly string[]) =>
+    Promise.all(keys.map(async (key) => (await past.valueBefore(namespace, key, at)) ?? undefined))
+  const policiesOf = async (chaincode: string): Promise<ChaincodePolicies | undefined> => {
+    if (isLifecycle(chaincode)) return compiler.ofLifecycle()
+    const definition = await readDefinition({ getMany }, chaincode)
+    return definition && compiler.ofChaincode(definition)
+  }
+  const invoked = action.chaincodeAction.chaincodeId?.name ?? ''
+  const changes = changesOf(action.rwset()).slice(0, MAX_LIST_ITEMS)
+  const metadata = await past.metadataBefore(changes, at)
+  for (const chaincode of new Set([invoked, ...changes.map((change) => change.chaincode)])) {
+    const policies = await policiesOf(chaincode)
+    if (policies === undefined) continue
+    if (!changes.some((change) => change.chaincode === chaincode)) yield { chaincode, policy: policies.chaincode }
+    for (const [index, { collection, key, ...change }] of changes.entries()) {
+      if (change.chaincode !== chaincode) continue
+      const ofKey = metadata[index] && keyPolicy(metadata[index])
+      const general = collection === undefined ? policies.chaincode : (policies.collection(collection) ?? UNKNOWN_COLLECTION)
+      if (ofKey !== undefined) yield { chaincode, collection, key: clipped(key), policy: compiler.ofKey(ofKey) }
+      else yield { chaincode, collection, policy: general }
+    }
+  }
+}
+
+/** Marks which rules of a policy are satisfied. Like the real evaluation, it gives each principal the first endorser that is still unused. */
+class RuleMarker {
+  private readonly endorsers: readonly Identity[]
+  private readonly membership: Membership
+  private used: readonly Identity[] = []
+  private nodes = 0
+
+  constructor(endorsers: readonly Identity[], membership: Membership) {
+    this.endorsers = endorsers
+    this.membership = membership
+  }
+
+  ofShape(shape: PolicyShape): RuleView {
+    if (shape.kind === 'reject') return { label: clipped(shape.reason), satisfied: false }
+    if (shape.kind === 'implicit-meta')
+      return this.gate(`${shape.rule} ${shape.subPolicy}`, shape.threshold, shape.parts, (part) => this.ofShape(part))
+    // The signature policies of several organizations do not compete for endorsers.
+    this.used = []
+    return this.ofRule(shape.envelope.rule, shape.envelope)
+  }
+
+  private ofRule(rule: SignaturePolicy | undefined, envelope: SignaturePolicyEnvelope): RuleView {
+    const { used } = this
+    if (rule?.nOutOf !== undefined) {
+      const { n, rules } = rule.nOutOf
+      const label = n === rules.length ? 'AND' : n === 1 ? 'OR' : 'OutOf'
+      const gate = this.gate(label, n, rules, (each) => this.ofRule(each, envelope))
+      if (!gate.satisfied) this.used = used
+      // A gate around a single rule says nothing.
+      return n === 1 && rules.length === 1 ? (gate.rules?.[0] ?? gate) : gate
+    }
+    const principal = envelope.identities[rule?.signedBy ?? -1]!
+    const endorser = this.endorsers.find((each) => !used.includes(each) && this.membership.satisfies(each, principal))
+    if (endorser !== undefined) this.used = [...used, endorser]
+    return { label: clipped(describePrincipal(principal)), satisfied: endorser !== undefined }
+  }
+
+  private gate<T>(label: string, required: number, parts: readonly T[], mark: (part: T) => RuleView): RuleView {
+    const rules = parts.map(mark)
+    const satisfied = rules.filter((each) => each.satisfied).length >= required
+    this.nodes += rules.length
+    return this.nodes > MAX_RULE_NODES ? { label, satisfied, required } : { label, satisfied, required, rules }
+  }
+}

@@ -1,0 +1,79 @@
+import { isDeepStrictEqual } from 'node:util'
+import { keyOfHash } from '../flow/validate/block-state.ts'
+import type { RangeQueryInfo } from '../model/messages/kv-rwset.ts'
+import { hashedNamespace } from '../model/namespace.ts'
+import type { TxRwSet } from '../model/rwset-view.ts'
+import { compareUtf8 } from '../model/utf8.ts'
+import { TxValidationCode } from '../model/validation-code.ts'
+import type { Height } from '../ports/state-db.ts'
+import { clipped, heightOf } from './field-views.ts'
+import type { LedgerPast, PastChange } from './ledger-past.ts'
+import type { ConflictView } from './views.ts'
+
+/** What a transaction recorded about a key. */
+type Read = Pick<ConflictView, 'read' | 'range'>
+
+/**
+ * Finds the cause of a read conflict. Peers do not store it, so the blocks are searched backward for the latest change of each key that the
+ * transaction read, until one differs from the version that was read. That works on any ledger, with or without a key history.
+ *
+ * @param code MVCC_READ_CONFLICT or PHANTOM_READ_CONFLICT
+ * @returns undefined if the change is too far back, or if no transaction made it, as when private data expires
+ */
+export async function findConflict(
+  past: LedgerPast,
+  rwset: TxRwSet,
+  at: Height,
+  code: number,
+): Promise<ConflictView | undefined> {
+  const isPhantom = code === TxValidationCode.PHANTOM_READ_CONFLICT
+  const readOf = isPhantom ? rangeReads(rwset) : keyReads(rwset)
+  const current = new Set<string>()
+  for await (const change of past.changesBefore(at)) {
+    const found = readOf(change)
+    // Metadata for a key that does not exist has no effect.
+    if (found === undefined || current.has(idOf(change)) || (change.metadata !== undefined && found.read === null)) continue
+    const { chaincode, collection, key, isDelete, transactionId } = change
+    // Any write in the same block invalidates the read of a single key, even the deletion of a key that does not exist.
+    const isStale =
+      !isDeepStrictEqual(found.read, isDelete ? null : change.at) || (!isPhantom && change.at.blockNumber === at.blockNumber)
+    if (isStale) {
+      const hashed = collection === undefined ? {} : ({ collection, isHash: true } as const)
+      return { chaincode, ...hashed, key: clipped(key), ...found, winner: { ...change.at, transactionId, isDelete } }
+    }
+    current.add(idOf(change))
+  }
+  return undefined
+}
+
+function idOf({ namespace, key }: Pick<PastChange, 'namespace' | 'key'>): string {
+  return `${namespace.length}:${namespace}${key}`
+}
+
+function keyReads({ namespaces }: TxRwSet): (change: PastChange) => Read | undefined {
+  const reads = new Map<string, Read>()
+  for (const { namespace, kv, collections } of namespaces) {
+    for (const { key, version } of kv.reads) reads.set(idOf({ namespace, key }), { read: heightOf(version) ?? null })
+    for (const { name, hashed } of collections)
+      for (const { keyHash, version } of hashed.hashedReads)
+        reads.set(idOf({ namespace: hashedNamespace(namespace, name), key: keyOfHash(keyHash) }), {
+          read: heightOf(version) ?? null,
+        })
+  }
+  return (change) => reads.get(idOf(change))
+}
+
+function rangeReads({ namespaces }: TxRwSet): (change: PastChange) => Read | undefined {
+  return ({ namespace, key }) => {
+    const query = namespaces.find((each) => each.namespace === namespace)?.kv.rangeQueriesInfo.find((each) => covers(each, key))
+    if (query === undefined) return undefined
+    const range = { chaincode: namespace, startKey: clipped(query.startKey), endKey: clipped(query.endKey) }
+    if (query.readsMerkleHashes !== undefined) return { range, read: undefined }
+    return { range, read: heightOf(query.rawReads?.kvReads.find((each) => each.key === key)?.version) ?? null }
+  }
+}
+
+/** If the chaincode stopped before the end of the range, `endKey` is the last key that it read. */
+function covers({ startKey, endKey, itrExhausted }: RangeQueryInfo, key: string): boolean {
+  return compareUtf8(key, startKey) >= 0 && (endKey === '' || compareUtf8(key, endKey) < (itrExhausted ? 0 : 1))
+}

@@ -1,0 +1,94 @@
+import { memberOf } from '../channel/policy/signed-data.ts'
+import type { RunningPeer } from '../compose/nodes/running-peer.ts'
+import { Deadlines, within } from '../concurrency/deadlines.ts'
+import { HeddleError } from '../model/errors.ts'
+import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
+import { NodeError } from '../node/errors.ts'
+import type { ChannelNode, LocalUser, PeerHost } from '../node/peer/service-plugins/peer-host.ts'
+import { type OrdererProgress, ordererProgress } from '../node/rpc/orderer-over-transport.ts'
+import type { Environment } from '../ports/environment.ts'
+import type { ChannelRegistry } from './channel-registry.ts'
+import type { NetworkGateways } from './network-gateways.ts'
+import type { NodeRegistry } from './node-registry.ts'
+import type { OrganizationRegistry } from './organization-registry.ts'
+
+/** How long a remote node has to report its height. */
+const PROGRESS_TIMEOUT_MS = 2_000
+
+export interface PeerHostDeps {
+  readonly environment: Environment
+  readonly nodes: NodeRegistry
+  readonly channels: ChannelRegistry
+  readonly organizations: OrganizationRegistry
+  readonly gateways: NetworkGateways
+}
+
+/** Returns the host of a peer, which stays valid across its restarts. */
+export function peerHost(deps: PeerHostDeps, peer: RunningPeer): PeerHost {
+  const { environment, organizations, gateways } = deps
+  const { name: node, mspId } = peer
+  return {
+    node,
+    mspId,
+    environment: { clock: environment.clock, logger: environment.logger.child({ node }) },
+    get channels() {
+      const running = peer.node
+      return new Map(running?.channelNames.map((name) => [name, running.channel(name)!.ledger]))
+    },
+    gateway: gateways.ofPeer(peer),
+    connect: (identity) => gateways.connect(identity, {}),
+    users: () => localUsers(organizations),
+    isAdministrator(serialized) {
+      const membership = peer.localMembership?.()
+      const identity = membership && memberOf(membership, serialized)
+      if (identity === undefined || identity.expiresAt <= environment.clock.now()) return false
+      return membership!.satisfies(identity, rolePrincipal(mspId, MSPRoleType.ADMIN))
+    },
+    nodes: (channel) => channelNodes(deps, peer, channel),
+  }
+}
+
+function localUsers(organizations: OrganizationRegistry): readonly LocalUser[] {
+  return organizations.configs.flatMap(({ name: organization }) =>
+    organizations.get(organization).all.flatMap((member) => {
+      const { name, role, privateKey } = member
+      if ((role !== 'admin' && role !== 'client') || privateKey === '') return []
+      return { name, organization, role, ...organizations.clientIdentity(member) }
+    }),
+  )
+}
+
+function channelNodes(
+  { nodes, channels, gateways, environment }: PeerHostDeps,
+  peer: RunningPeer,
+  channel: string,
+): Promise<ChannelNode[]> {
+  const record = channels.records.get(channel)
+  const { transport } = peer
+  const remote = transport && gateways.remoteNodes(() => transport)
+  const deadlines = new Deadlines(environment.clock, PROGRESS_TIMEOUT_MS)
+  const describe = async (
+    role: ChannelNode['role'],
+    { node: name, mspId }: { readonly node: string; readonly mspId: string },
+    ask: (signal: AbortSignal) => Promise<Partial<OrdererProgress> | undefined> | Partial<OrdererProgress> | undefined,
+  ): Promise<ChannelNode> => {
+    const asking = new AbortController()
+    const timeout = () => new NodeError('NODE_STOPPED', `${name} did not report its height`, { node: name })
+    const progress = await within(deadlines, undefined, async () => ask(asking.signal), timeout).catch((error: unknown) => {
+      asking.abort()
+      if (error instanceof HeddleError) return undefined
+      throw error
+    })
+    return { name, mspId, role, height: progress?.height, isLeader: progress?.isLeader ?? false }
+  }
+  const localOrderers = [...nodes.orderers.values()].filter((each) => record?.orderers.has(each.name) || each.host(channel))
+  return Promise.all([
+    ...gateways.endorsers(channel).map((endpoint) => describe('peer', endpoint, () => endpoint.state())),
+    ...nodes.stoppedPeers(channel, record?.peers ?? []).map((stopped) => describe('peer', stopped, () => undefined)),
+    ...localOrderers.map((orderer) => {
+      const host = orderer.host(channel)
+      return describe('orderer', { node: orderer.name, mspId: orderer.mspId }, () => host && ordererProgress(host))
+    }),
+    ...(remote?.orderers(channel) ?? []).map((orderer) => describe('orderer', orderer, (signal) => orderer.progress(signal))),
+  ])
+}
