@@ -8,6 +8,8 @@ const unitTests = ['packages/*/src/**/*.test.ts']
 const slowTests = ['{packages,examples}/*/{src,test}/**/*.slow.test.ts', 'test/**/*.slow.test.ts']
 /** Files that need registries or toolchains. `npm run test:chaincode` runs these. */
 const chaincodeTests = ['packages/*/test/**/*.chaincode.test.ts']
+/** Files that drive Chromium. `npm run test:browser` runs these. */
+const browserTests = ['test/browser/*.browser.test.ts']
 /** Fabric's libraries register their messages in global variables, so two versions cannot share a process. */
 const withFabric = [
   'packages/core/src/model/**/{fabric-protos,validation-code}.test.ts',
@@ -21,6 +23,8 @@ export default defineConfig({
       { find: /^@heddle\/core$/, replacement: source('core/src/index.ts') },
       { find: /^@heddle\/core\/plugin$/, replacement: source('core/src/plugin.ts') },
       { find: /^@heddle\/core\/host$/, replacement: source('core/src/host.ts') },
+      { find: /^@heddle\/core\/inspect$/, replacement: source('core/src/inspect.ts') },
+      { find: /^@heddle\/(rest|explorer)$/, replacement: source('$1/src/index.ts') },
       { find: /^@heddle\/core\/model$/, replacement: source('core/src/model/index.ts') },
       { find: /^@heddle\/core\/testing$/, replacement: source('core/src/testing.ts') },
       { find: /^@heddle\/core\/chaincode$/, replacement: source('core/src/chaincode.ts') },
@@ -45,11 +49,12 @@ export default defineConfig({
         test: {
           name: 'isolated',
           include: [...withFabric, 'packages/*/test/**/*.test.ts', 'examples/*/test/**/*.test.ts', 'test/**/*.test.ts'],
-          exclude: [...slowTests, ...chaincodeTests],
+          exclude: [...slowTests, ...chaincodeTests, ...browserTests],
         },
       },
       { extends: true, test: { name: 'slow', include: slowTests } },
       { extends: true, test: { name: 'chaincode', include: chaincodeTests } },
+      { extends: true, test: { name: 'browser', include: browserTests } },
     ],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.
     maxWorkers: '100%',

@@ -49,6 +49,7 @@ const tasks = {
       ],
       ['node_modules/oxlint/bin/oxlint', ['.'], { quiet: true, log: 'check for dropped promises' }],
       ['node_modules/typescript/bin/tsc', ['-p', 'tsconfig.test.json'], { log: 'type-check the tests' }],
+      ...pageFolders().map((folder) => ['node_modules/typescript/bin/tsc', ['-p', folder]]),
       ['node_modules/vitest/vitest.mjs', ['run', '--project=units', '--project=isolated', ...args], { log: 'tests', cwd: root }],
     ],
   },
@@ -80,20 +81,15 @@ const tasks = {
   },
   'test:slow': {
     about: 'run the test files named *.slow.test.ts',
-    // `.ci/run --full` passes --full to every test:* script, but these tests have no long form.
-    steps: () => [
-      ['node_modules/vitest/vitest.mjs', ['run', '--project=slow', ...args.filter((arg) => arg !== '--full')], { cwd: root }],
-    ],
+    steps: () => vitest('--project=slow'),
   },
   'test:chaincode': {
     about: 'run chaincode on three versions of fabric-shim, in Go, in Java and in the sandbox',
-    steps: () => [
-      [
-        'node_modules/vitest/vitest.mjs',
-        ['run', '--project=chaincode', ...args.filter((arg) => arg !== '--full')],
-        { cwd: root },
-      ],
-    ],
+    steps: () => vitest('--project=chaincode'),
+  },
+  'test:browser': {
+    about: 'drive the explorer and the letter of credit in Chromium',
+    steps: () => vitest('--project=browser'),
   },
   'test:packages': {
     about: 'pack, lint and install the packages; run their READMEs and generated plugins',
@@ -151,6 +147,11 @@ const node = chooseNode()
 if (tasks[task].build !== false) build()
 await runSteps(tasks[task].steps())
 
+/** `.ci/run --full` passes --full to every test:* script, but these tests have no long form. */
+function vitest(project) {
+  return [['node_modules/vitest/vitest.mjs', ['run', project, ...args.filter((arg) => arg !== '--full')], { cwd: root }]]
+}
+
 function or(list, ...otherwise) {
   return list.length > 0 ? list : otherwise
 }
@@ -200,12 +201,29 @@ function chooseNode() {
 
 function build() {
   const started = Date.now()
-  const { status, stdout, stderr } = spawnSync(node, [join(root, 'node_modules/typescript/bin/tsc'), '-b', root], {
-    cwd: root,
-    encoding: 'utf8',
-  })
-  if (status !== 0) fail(`the build failed\n${stdout}${stderr}`)
+  const run = (file, ...options) => {
+    const { status, stdout, stderr } = spawnSync(node, [join(root, file), ...options], { cwd: root, encoding: 'utf8' })
+    if (status !== 0) fail(`the build failed\n${stdout}${stderr}`)
+  }
+  run('node_modules/typescript/bin/tsc', '-b', root)
+  for (const folder of pageFolders()) {
+    // Vite has no incremental build, so it runs only if a source or a library has changed.
+    const sources = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+    const hash = createHash('sha256').update(readFileSync(join(root, 'package-lock.json')))
+    for (const { parentPath, path = parentPath, name } of sources) hash.update(name).update(readFileSync(join(path, name)))
+    const [stamp, wanted] = [join(folder, '../dist/ui/.built'), hash.digest('hex')]
+    if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) continue
+    run('node_modules/vite/bin/vite.js', 'build', folder)
+    writeFileSync(stamp, wanted)
+  }
   log(`built (${((Date.now() - started) / 1000).toFixed(1)} s)`)
+}
+
+/** Returns the `ui/` folders of packages and examples, which hold web pages. */
+function pageFolders() {
+  return ['packages', 'examples']
+    .flatMap((parent) => readdirSync(join(root, parent)).map((name) => join(root, parent, name, 'ui')))
+    .filter((folder) => existsSync(join(folder, 'index.html')))
 }
 
 /** Finds the benchmark among the `bench/` folders. */

@@ -25,6 +25,7 @@ const LAYERS: readonly string[] = [
   'client',
   'pki',
   'verify',
+  'inspect',
   'node',
   'node/peer',
   'node/orderer',
@@ -33,6 +34,7 @@ const LAYERS: readonly string[] = [
   'network',
   'plugin.ts',
   'host.ts',
+  'inspect.ts',
   'testing.ts',
   'chaincode.ts',
   'worker.ts',
@@ -81,6 +83,8 @@ describe('dependencies point inward', () => {
     const wrong = offenses(plugins, (file) =>
       file.imports
         .filter(({ specifier }) => specifier.startsWith('@heddle/') && !specifier.startsWith('@heddle/core'))
+        // The explorer is a front end of the REST gateway.
+        .filter(({ specifier }) => !(specifier === '@heddle/rest' && file.path.startsWith('packages/explorer/')))
         .map(({ specifier }) => `imports ${specifier}`),
     )
     expect(wrong).toEqual([])
@@ -229,7 +233,7 @@ describe('style', () => {
   })
 
   it('no file is a chain of re-exports, apart from the entry points', () => {
-    const entries = /^packages\/[a-z-]+\/src\/(index|plugin|host|testing|worker|benchmark|simulator|model\/index)\.ts$/
+    const entries = /^packages\/[a-z-]+\/src\/(index|plugin|host|inspect|testing|worker|benchmark|simulator|model\/index)\.ts$/
     const wrong = shipped
       .filter((file) => !entries.test(file.path) && /^export \* from/m.test(file.text))
       .map((file) => file.path)
@@ -249,7 +253,7 @@ describe('style', () => {
     }
     for (const file of packages)
       if (
-        /\/src\/(index|plugin|host|testing|worker|benchmark|simulator|model\/index|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
+        /\/src\/(index|plugin|host|inspect|testing|worker|benchmark|simulator|model\/index|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
           file.path,
         )
       )

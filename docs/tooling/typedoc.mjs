@@ -16,6 +16,7 @@ const app = await Application.bootstrap({
     'core/src/index.ts',
     'core/src/plugin.ts',
     'core/src/host.ts',
+    'core/src/inspect.ts',
     'testkit/src/index.ts',
     ...(isCheck ? [] : ['core/src/model/index.ts']),
   ].map(packageFile),

@@ -51,3 +51,14 @@ export function table(rows: readonly (readonly string[])[]): string {
     )
     .join('')
 }
+
+/** Returns a key for display. A composite key is shown as its parts in brackets. */
+export function shownKey(key: string): string {
+  const isComposite = key.length > 1 && key.startsWith('\0') && key.endsWith('\0')
+  return printable(isComposite ? `[${key.slice(1, -1).replaceAll('\0', ' ')}]` : key)
+}
+
+/** Escapes control characters, with which a value could take over the terminal. */
+export function printable(text: string): string {
+  return text.replace(/\p{Cc}/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`)
+}

@@ -9,6 +9,7 @@ import { channelCommand } from './commands/channel.ts'
 import { completionCommand } from './commands/completion.ts'
 import { configCommand } from './commands/config.ts'
 import { devCommand } from './commands/dev.ts'
+import { exploreCommands } from './commands/explore.ts'
 import { initCommand } from './commands/init.ts'
 import { pluginCommand } from './commands/plugin.ts'
 import { privateDataCommand } from './commands/private-data.ts'
@@ -37,6 +38,7 @@ export function commandLine(output: Output): Command {
   transactCommands(program, output)
   blocksCommand(program, output)
   stateCommand(program, output)
+  exploreCommands(program, output)
   channelCommand(program, output)
   chaincodeCommand(program, output)
   privateDataCommand(program, output)

@@ -30,6 +30,7 @@ export interface DevOptions {
   readonly keep?: true
   readonly anyPorts?: true
   readonly watch: boolean
+  readonly explorer: boolean
   readonly json?: true
 }
 
@@ -106,6 +107,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
       await Promise.all(deployed)
     },
   })
+  await using explorer = options.explorer ? await startExplorer(network, options.anyPorts === true) : undefined
   isReady = true
   await fork?.[Symbol.asyncDispose]()
   progress.clear()
@@ -116,9 +118,9 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   if (options.json === true)
     output.json({
       ...{ event: 'ready', milliseconds, channel, chaincode: all[0], chaincodes: all, version },
-      ...{ identities, config, endpoints, inspect: inspect ?? null },
+      ...{ identities, config, endpoints, explorer: explorer?.url ?? null, inspect: inspect ?? null },
     })
-  else output.print(description(network, { channel, names: all, milliseconds, inspect }))
+  else output.print(description(network, { channel, names: all, milliseconds, inspect, explorer: explorer?.url }))
   const redeploy = ({ name, deployment }: (typeof developed)[number]): void => {
     deployment.next(network.network).then(
       (done) => {
@@ -137,6 +139,11 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   output.log('stopping')
 }
 
+async function startExplorer({ network }: DevNetwork, anyPort: boolean) {
+  const { serveExplorer } = await import('@heddle/explorer')
+  return serveExplorer({ development: network.peers.map(({ host }) => host) }, anyPort ? { port: 0 } : {})
+}
+
 function description(
   { endpoints, identities, config }: DevNetwork,
   {
@@ -144,11 +151,13 @@ function description(
     names,
     milliseconds,
     inspect,
+    explorer,
   }: {
     readonly channel: string
     readonly names: readonly string[]
     readonly milliseconds: number
     readonly inspect: Readonly<Record<string, number>> | undefined
+    readonly explorer: string | undefined
   },
 ): string {
   const width = Math.max(...endpoints.map(({ node }) => node.length))
@@ -162,7 +171,7 @@ function description(
   return `ready in ${milliseconds} ms: chaincode ${names.join(', ')} on channel ${channel}
 
 ${nodes.join('')}
-identities  ${identities}
+${explorer === undefined ? '' : `explorer    ${explorer}\n`}identities  ${identities}
 try         heddle query ${names[0]} FUNCTION [ARGUMENT...]${config === findDevConfig(process.cwd()) && !existsSync('network.yaml') ? '' : ` -c ${config}`}
 ${debuggers}stop        Ctrl-C
 `

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { STATE_CHAINCODE, type StateRecord, type StateRequest, type StateResponse } from '@heddle/core/host'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectTo } from '../network/client.ts'
-import { type Output, table } from '../output.ts'
+import { type Output, printable, shownKey, table } from '../output.ts'
 
 export interface StateOptions extends ClientOptions {
   readonly collection?: string
@@ -95,17 +95,7 @@ function rowOf({ key, value, version, transactionId, timestamp }: StateRecord): 
   return version === undefined ? [timestamp!, transactionId!, shown] : [shownKey(key), `block ${version.blockNumber}`, shown]
 }
 
-function shownKey(key: string): string {
-  const isComposite = key.length > 1 && key.startsWith('\0') && key.endsWith('\0')
-  return printable(isComposite ? `[${key.slice(1, -1).replaceAll('\0', ' ')}]` : key)
-}
-
 function shownValue(bytes: Buffer): string {
   const text = isUtf8(bytes) ? bytes.toString() : `0x${bytes.toString('hex')}`
   return text.length > VALUE_CHARS ? `${printable(text.slice(0, VALUE_CHARS))}... (${bytes.length} bytes)` : printable(text)
-}
-
-/** Escapes control characters, with which a value could take over the terminal. */
-function printable(text: string): string {
-  return text.replace(/\p{Cc}/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }

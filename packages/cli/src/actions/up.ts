@@ -58,7 +58,14 @@ export async function up(options: UpOptions, only: string | undefined, output: O
   }))
   const nodes = [...served, ...authorities]
   if (json === true)
-    output.json({ event: 'ready', milliseconds, network: network.name, nodes, operationsPort: network.operationsPort ?? null })
+    output.json({
+      event: 'ready',
+      milliseconds,
+      network: network.name,
+      nodes,
+      urls: serviceUrls(network),
+      operationsPort: network.operationsPort ?? null,
+    })
   else output.print(description(network, nodes, milliseconds))
   if (options.migrate === true) await (await import('./migrate.ts')).migrateChannels(network, { ...options, yes: true }, output)
   // Nodes without addresses have no socket to keep the process alive.
@@ -105,7 +112,17 @@ function description(
   const lines = nodes.map(
     ({ name, mspId, services }) => `  ${name.padEnd(width)}  ${(services ?? '(no services)').padEnd(21)}  ${mspId}\n`,
   )
+  const urls = serviceUrls(network).map(({ peer, service, url }) => `${service.padEnd(10)}  ${url} (${peer})\n`)
   const operations =
     network.operationsPort === undefined ? '' : `operations  http://127.0.0.1:${network.operationsPort}/metrics\n`
-  return `${network.name} is up (${milliseconds} ms), channels ${network.channels.join(', ')}\n\n${lines.join('')}\n${operations}stop        Ctrl-C\n`
+  return `${network.name} is up (${milliseconds} ms), channels ${network.channels.join(', ')}\n\n${lines.join('')}\n${urls.join('')}${operations}stop        Ctrl-C\n`
+}
+
+/** Returns the addresses that service plugins report in their status, such as that of the explorer. */
+function serviceUrls({ peers }: Network): readonly { readonly peer: string; readonly service: string; readonly url: string }[] {
+  return peers.flatMap((peer) =>
+    peer
+      .status()
+      .services.flatMap(({ name, details: { url } }) => (typeof url === 'string' ? { peer: peer.name, service: name, url } : [])),
+  )
 }

@@ -28,6 +28,7 @@ export function devCommand(program: Command, output: Output): void {
     .option('--fork <snapshot-or-ledger>', 'start with the public chaincode state of a Heddle or Fabric network')
     .option('--keep', 'keep the ledgers and identities of the previous run')
     .option('--any-ports', 'use free ports instead of those of the test network (7050, 7051, 9051, ...)')
+    .option('--no-explorer', 'do not serve the explorer')
     .option('--no-watch', 'do not redeploy when files change')
     .option('--json', 'print one JSON object per line')
     .addHelpText(

@@ -204,9 +204,9 @@ function callError(cause: grpc.ServiceError): CommandError {
 }
 
 /** Runs `work` and converts errors of Fabric's gateway client to command errors. */
-export async function withCommandErrors(work: () => Promise<void>): Promise<void> {
+export async function withCommandErrors<T>(work: () => Promise<T>): Promise<T> {
   try {
-    await work()
+    return await work()
   } catch (error) {
     if (error instanceof CommitError) {
       const { transactionId } = error

@@ -9,6 +9,8 @@ const PROVIDED: Readonly<Record<string, () => Promise<{ readonly default: unknow
   '@heddle/consensus-kafka': () => import('@heddle/consensus-kafka'),
   '@heddle/consensus-bft': () => import('@heddle/consensus-bft'),
   '@heddle/chaincode-sandbox': () => import('@heddle/chaincode-sandbox'),
+  '@heddle/explorer': () => import('@heddle/explorer'),
+  '@heddle/rest': () => import('@heddle/rest'),
   '@heddle/gossip': () => import('@heddle/gossip'),
   '@heddle/ca': () => import('@heddle/ca'),
   '@heddle/statedb-couchdb': () => import('@heddle/statedb-couchdb'),
@@ -34,7 +36,10 @@ export async function loadNetwork(file: string, { withCaPlugin = false } = {}): 
   const stateDbByPeer: Record<string, PluginReference> = {}
   for (const [peer, each] of Object.entries(config.stateDbByPeer))
     stateDbByPeer[peer] = await orBundled('stateDb', each, config.base)
-  return { ...config, ...found, stateDbByPeer } as NetworkConfig
+  const peerServices = await Promise.all(
+    config.peerServices.map(async (each) => ({ ...each, ...(await orBundled('service', each, config.base)) })),
+  )
+  return { ...config, ...found, stateDbByPeer, peerServices } as NetworkConfig
 }
 
 /** Replaces a reference to a bundled plugin that the project has not installed. */

@@ -34,7 +34,8 @@ const missing = ({ label, satisfied, rules }: RuleView): string[] => (satisfied 
 /** The recorded conflicts that no transaction won: private data expired, or a forged read set names the channel config. */
 const WITHOUT_WINNER = /expiry read|read made right after the write|config (read|key)/
 /** The recorded failures that satisfy the committed policies, but follow a change of the key's policy in the same block. */
-const WITHOUT_POLICY = /after the change, same block|after metadata on an absent key|^key policy: (write to m2|delete by|write again)/
+const WITHOUT_POLICY =
+  /after the change, same block|after metadata on an absent key|^key policy: (write to m2|delete by|write again)/
 
 describe.each(['fabric-ledger', 'fabric-ledger-2', 'fabric-bft-ledger'])('the recorded ledger %s', async (name) => {
   const { inspector, all } = await open(name)
@@ -55,7 +56,7 @@ describe.each(['fabric-ledger', 'fabric-ledger-2', 'fabric-bft-ledger'])('the re
       }
       const winner = (await inspector.transaction(conflict.winner))!
       expect(winner).toMatchObject({ status: 'VALID', transactionId: conflict.winner.transactionId })
-      expect(winner.writes.map(({ key }) => key)).toContain(conflict.key)
+      if (winner.omitted === 0) expect(winner.writes.map(({ key }) => key)).toContain(conflict.key)
       expect(conflict.read).not.toEqual({ blockNumber: winner.blockNumber, txNumber: winner.txNumber })
       if (view.status === 'MVCC_READ_CONFLICT')
         expect(view.reads).toContainEqual(expect.objectContaining({ key: conflict.key, version: conflict.read ?? undefined }))

@@ -1,0 +1,33 @@
+import { type OfflineLedger, openOfflineLedger } from '@heddle/core/inspect'
+import { CommandError } from '../errors.ts'
+import { type Output, printable, signaled } from '../output.ts'
+import { progressLine } from '../progress.ts'
+
+export interface ExploreOptions {
+  readonly port?: string
+  readonly json?: true
+}
+
+/** Serves the explorer for a ledger folder until interrupted. */
+export async function explore(folder: string, { port, json }: ExploreOptions, output: Output): Promise<void> {
+  if (port !== undefined && !(/^\d+$/.test(port) && Number(port) <= 65535))
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `--port ${port}: expected a number up to 65535`)
+  const ledger = await readLedger(folder, output)
+  const { serveExplorer } = await import('@heddle/explorer')
+  await using server = await serveExplorer({ ledger }, port === undefined ? {} : { port: Number(port) })
+  const stopped = signaled()
+  const { channel } = ledger.config
+  if (json === true) output.json({ event: 'ready', url: server.url, channel, blocks: ledger.height })
+  else output.print(`channel ${channel}, ${ledger.height} blocks\n\nexplorer  ${server.url}\nstop      Ctrl-C\n`)
+  await stopped
+}
+
+/** Reads a ledger folder with a progress line, and reports if it is damaged. */
+export async function readLedger(folder: string, output: Output): Promise<OfflineLedger> {
+  const progress = progressLine()
+  const ledger = await openOfflineLedger(folder, (blocks) => progress.show(`reading: ${blocks} blocks`)).finally(() =>
+    progress.clear(),
+  )
+  if (ledger.damage !== undefined) output.log(`${printable(ledger.damage)}; only the blocks before it are used`)
+  return ledger
+}

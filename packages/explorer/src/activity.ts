@@ -1,0 +1,68 @@
+import type { LedgerReader, PeerHost } from '@heddle/core'
+
+/** The transactions that a peer committed in one second. */
+export interface Activity {
+  /** The start of the second, in milliseconds since the epoch. */
+  readonly time: number
+  valid: number
+  invalid: number
+}
+
+const WINDOW_SECONDS = 120
+const SECOND_MS = 1_000
+
+/** Counts the commits of the last two minutes on each channel of some peers. Blocks have no time, so the ledger cannot answer this. */
+export class ActivityMeter {
+  private readonly peers: readonly PeerHost[]
+  private readonly seconds = new WeakMap<LedgerReader, Activity[]>()
+  /** By ledger. */
+  private readonly subscriptions = new Map<LedgerReader, () => void>()
+  private readonly timer: NodeJS.Timeout
+
+  constructor(peers: readonly PeerHost[]) {
+    this.peers = peers
+    // Peers restart and join channels at any time.
+    this.timer = setInterval(() => this.watch(peers), SECOND_MS).unref()
+    this.watch(peers)
+  }
+
+  /** Returns each second of the window, oldest first. The last one is not complete yet. */
+  of(peer: PeerHost, channel: string): readonly Activity[] {
+    this.watch(this.peers)
+    const ledger = peer.channels.get(channel)
+    const counted = new Map((ledger && this.seconds.get(ledger))?.map((each) => [each.time, each]))
+    const now = currentSecond(peer)
+    return Array.from({ length: WINDOW_SECONDS }, (_, index) => {
+      const time = now - (WINDOW_SECONDS - 1 - index) * SECOND_MS
+      return counted.get(time) ?? { time, valid: 0, invalid: 0 }
+    })
+  }
+
+  stop(): void {
+    clearInterval(this.timer)
+    this.watch([])
+  }
+
+  private watch(peers: readonly PeerHost[]): void {
+    const open = new Map(peers.flatMap((peer) => [...peer.channels.values()].map((ledger) => [ledger, peer] as const)))
+    for (const [ledger, unsubscribe] of this.subscriptions)
+      if (!open.has(ledger) && this.subscriptions.delete(ledger)) unsubscribe()
+    for (const [ledger, peer] of open)
+      if (!this.subscriptions.has(ledger)) this.subscriptions.set(ledger, this.count(peer, ledger))
+  }
+
+  private count(peer: PeerHost, ledger: LedgerReader): () => void {
+    const seconds: Activity[] = []
+    this.seconds.set(ledger, seconds)
+    return ledger.onCommit(({ transactions }) => {
+      const time = currentSecond(peer)
+      if (seconds.at(-1)?.time !== time && seconds.push({ time, valid: 0, invalid: 0 }) > WINDOW_SECONDS) seconds.shift()
+      const second = seconds.at(-1)!
+      for (const { code } of transactions) second[code === 0 ? 'valid' : 'invalid']++
+    })
+  }
+}
+
+function currentSecond({ environment }: PeerHost): number {
+  return Math.floor(environment.clock.now() / SECOND_MS) * SECOND_MS
+}

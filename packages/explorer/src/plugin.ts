@@ -1,0 +1,13 @@
+import { definePlugin, type PluginContext, type PluginFactory } from '@heddle/core/plugin'
+import { httpService, SERVER_OPTIONS, type ServerOptions } from '@heddle/rest'
+import { serveExplorer } from './server.ts'
+
+/** Serves the explorer on a peer. The URL is in the peer's status. */
+export const explorer: PluginFactory<'service', ServerOptions> = definePlugin({
+  name: '@heddle/explorer',
+  provides: 'service',
+  capabilities: {},
+  options: SERVER_OPTIONS,
+  create: (context: PluginContext, options: ServerOptions) =>
+    httpService(context, (peer, report) => serveExplorer({ peer }, { ...options, base: context.base, report })),
+})

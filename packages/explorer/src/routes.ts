@@ -1,0 +1,64 @@
+import { type IdentityView, identityView } from '@heddle/core/inspect'
+import type { CallerOf } from '@heddle/rest'
+import type { FastifyInstance, FastifySchema } from 'fastify'
+import type { ActivityMeter } from './activity.ts'
+import { search } from './search.ts'
+
+/** What the pages need to know about the server and the caller. */
+export interface Session {
+  /** The peer that answers; undefined for a ledger folder. */
+  readonly node: string | undefined
+  readonly mspId: string | undefined
+  /** Undefined for a read-only viewer. */
+  readonly identity: IdentityView | undefined
+  readonly mayReadState: boolean
+  /** The users that a request may choose to act as, as `ORGANIZATION/NAME`. Empty unless this is a development network. */
+  readonly users: readonly { readonly id: string; readonly role: string }[]
+  /** Something that the user must know about the ledger. */
+  readonly warning: string | undefined
+}
+
+export interface RouteDeps {
+  readonly callerOf: CallerOf
+  readonly activity: ActivityMeter
+  readonly users: () => Session['users']
+  readonly warning: string | undefined
+}
+
+/** Keeps a route out of the OpenAPI document. */
+const HIDDEN = { hide: true } as FastifySchema
+
+interface InChannel {
+  Params: { readonly channel: string }
+}
+
+/** The routes that the pages need besides those of the REST gateway. They are not a public interface. */
+export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users, warning }: RouteDeps): void {
+  const hidden = { schema: HIDDEN }
+
+  app.get('/session', hidden, async (request): Promise<Session> => {
+    const caller = callerOf(request)
+    const { peer, identity } = caller
+    const shown = identity && identityView(identity.identity)
+    return { node: peer?.node, mspId: peer?.mspId, identity: shown, mayReadState: caller.mayReadState(), users: users(), warning }
+  })
+
+  app.get<InChannel>('/channels/:channel/network', hidden, async (request) => {
+    const caller = callerOf(request)
+    const { peer } = caller
+    const { channel } = request.params
+    caller.inspect(channel, 'qscc/GetChainInfo')
+    return { nodes: (await peer?.nodes(channel)) ?? [], activity: peer && activity.of(peer, channel) }
+  })
+
+  app.get<InChannel>('/channels/:channel/conflicts', hidden, async (request) =>
+    callerOf(request).inspect(request.params.channel, 'qscc/GetBlockByNumber').conflicts(),
+  )
+
+  const querystring = { type: 'object', required: ['q'], properties: { q: { type: 'string', minLength: 1, maxLength: 1024 } } }
+  app.get<InChannel & { Querystring: { q: string } }>(
+    '/channels/:channel/search',
+    { schema: { ...HIDDEN, querystring } },
+    async (request) => search(callerOf(request), request.params.channel, request.query.q),
+  )
+}

@@ -1,0 +1,95 @@
+// Calls to the server, and the addresses of pages. A page and its data have the same path, the second under /api.
+import type { KeyView } from '@heddle/core/inspect'
+import type { Height } from '@heddle/core/plugin'
+import type { Problem } from '@heddle/rest'
+import { QueryClient, useQuery } from '@tanstack/react-query'
+import { useParams } from 'wouter'
+import type { Session } from '../src/routes.ts'
+
+/** An error response. Any other error of a call means that the server is unreachable. */
+export class ApiError extends Error {
+  readonly problem: Problem
+
+  constructor(problem: Problem) {
+    super(problem.detail)
+    this.problem = problem
+  }
+}
+
+// The browser's own idea of being offline says nothing about a server on loopback.
+export const queries = new QueryClient({
+  defaultOptions: { queries: { retry: false, networkMode: 'always' }, mutations: { networkMode: 'always' } },
+})
+
+type Credential = 'token' | 'user'
+
+/** Credentials last as long as the tab, so that each window of a development network can act as another user. */
+export function credential(name: Credential): string | null {
+  return sessionStorage.getItem(name)
+}
+
+export function setCredential(name: Credential, value: string | null): void {
+  if (value === null) sessionStorage.removeItem(name)
+  else sessionStorage.setItem(name, value)
+  void queries.resetQueries()
+}
+
+/** @param body makes it a POST request @throws ApiError */
+export async function request<T>(path: string, body?: unknown, user = credential('user')): Promise<T> {
+  const token = credential('token')
+  const response = await fetch(`/api${path}`, {
+    ...(body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }),
+    headers: {
+      ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+      ...(token === null ? {} : { authorization: `Bearer ${token}` }),
+      ...(user === null ? {} : { 'heddle-user': user }),
+    },
+  })
+  if (!response.ok) throw new ApiError(await response.json())
+  return response.json()
+}
+
+interface Loading {
+  /** Reloads at this interval, in milliseconds. By default, the data is reloaded when a block commits. */
+  readonly every?: number
+  /** Whether the data never changes once it exists. */
+  readonly isImmutable?: boolean
+  readonly body?: unknown
+  readonly enabled?: boolean
+}
+
+export function useApi<T>(path: string, { every, isImmutable, body, enabled }: Loading = {}) {
+  return useQuery<T>({
+    queryKey: [every === undefined ? 'on-commit' : 'periodic', path, body],
+    queryFn: () => request<T>(path, body),
+    refetchInterval: every,
+    staleTime: isImmutable ? 'static' : 0,
+    enabled,
+  })
+}
+
+export function useSession() {
+  return useApi<Session>('/session', { every: 10_000 })
+}
+
+export function withQuery(path: string, query: Readonly<Record<string, string | number | null | undefined>>): string {
+  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== '')
+  return given.length === 0 ? path : `${path}?${new URLSearchParams(given.map(([name, value]) => [name, `${value}`]))}`
+}
+
+/** Names from the ledger may contain anything, including half of a surrogate pair. */
+const segment = (name: string): string => encodeURIComponent(name.toWellFormed())
+
+/** Returns the paths within the current page's channel. */
+export function usePaths() {
+  const root = `/channels/${segment(useParams().channel!)}`
+  const chaincode = (name: string) => `${root}/chaincodes/${segment(name)}`
+  return {
+    root,
+    chaincode,
+    block: (number: number | string) => `${root}/blocks/${number}`,
+    position: ({ blockNumber, txNumber }: Height) => `${root}/blocks/${blockNumber}/transactions/${txNumber}`,
+    transaction: (id: string) => `${root}/transactions/${segment(id)}`,
+    key: ({ chaincode: name, collection, key }: KeyView) => withQuery(`${chaincode(name)}/state/value`, { key, collection }),
+  }
+}

@@ -1,0 +1,98 @@
+import type { ChannelView } from '@heddle/rest'
+import { Button, Center, Paper, PasswordInput, Stack, Text, Title } from '@mantine/core'
+import { Redirect, Route, Switch } from 'wouter'
+import { ApiError, credential, setCredential, useApi, useSession } from './api.ts'
+import { Empty, Loaded, Page } from './components/page.tsx'
+import { BlockPage, BlocksPage } from './pages/blocks.tsx'
+import { CallPage } from './pages/call.tsx'
+import { ConflictsPage } from './pages/conflicts.tsx'
+import { KeyPage } from './pages/key.tsx'
+import { OverviewPage } from './pages/overview.tsx'
+import { SearchPage } from './pages/search.tsx'
+import { StatePage } from './pages/state.tsx'
+import { TransactionPage } from './pages/transaction.tsx'
+import { Shell } from './shell.tsx'
+
+/** The pages of a channel, by their path within it. */
+const PAGES = [
+  ['', OverviewPage],
+  ['/blocks', BlocksPage],
+  ['/blocks/:block', BlockPage],
+  ['/blocks/:block/transactions/:index', TransactionPage],
+  ['/transactions/:id', TransactionPage],
+  ['/conflicts', ConflictsPage],
+  ['/state', StatePage],
+  ['/chaincodes/:chaincode/state', StatePage],
+  ['/chaincodes/:chaincode/state/value', KeyPage],
+  ['/call', CallPage],
+  ['/search', SearchPage],
+] as const
+
+export function App() {
+  const session = useSession()
+  if (session.error instanceof ApiError && session.error.problem.status === 401) return <SignIn />
+  return (
+    <Loaded query={session}>
+      {() => (
+        <Switch>
+          <Route path="/channels/:channel/*?">
+            <Shell>
+              <Switch>
+                {PAGES.map(([path, component]) => (
+                  <Route key={path} path={`/channels/:channel${path}`} component={component} />
+                ))}
+                <Page title="Not found">
+                  <Empty>There is no page at this address.</Empty>
+                </Page>
+              </Switch>
+            </Shell>
+          </Route>
+          <FirstChannel />
+        </Switch>
+      )}
+    </Loaded>
+  )
+}
+
+function FirstChannel() {
+  return (
+    <Loaded query={useApi<ChannelView[]>('/channels', { every: 2_000 })}>
+      {([first]) =>
+        first === undefined ? (
+          <Empty>This peer has no channel that you may read.</Empty>
+        ) : (
+          <Redirect to={`/channels/${first.name}`} replace />
+        )
+      }
+    </Loaded>
+  )
+}
+
+function SignIn() {
+  const signIn = (form: FormData) => {
+    // A user that was chosen on an earlier development network may be gone.
+    setCredential('user', null)
+    setCredential('token', encodeURI(String(form.get('token')).trim()) || null)
+  }
+  return (
+    <Center component="main" mih="100vh" p="md">
+      <Paper component="form" action={signIn} withBorder p="xl" w={420}>
+        <Stack>
+          <Title order={1} size="h3">
+            Heddle explorer
+          </Title>
+          <Text c="dimmed" size="sm">
+            Enter a token from the operator of this peer. It is kept until you close the tab.
+          </Text>
+          <PasswordInput
+            name="token"
+            label="Token"
+            error={credential('token') !== null && 'The token is unknown.'}
+            data-autofocus
+          />
+          <Button type="submit">Sign in</Button>
+        </Stack>
+      </Paper>
+    </Center>
+  )
+}

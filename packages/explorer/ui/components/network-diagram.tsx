@@ -1,0 +1,74 @@
+import type { ChannelNode } from '@heddle/core'
+import type { ChannelView } from '@heddle/rest'
+import { Badge, Box, Group, Paper, Text } from '@mantine/core'
+import { Data } from './fields.tsx'
+import { Note } from './value.tsx'
+
+/** The ordering service and the organizations of a channel, with the height of each node. A ledger folder knows no nodes. */
+export function NetworkDiagram({ channel, nodes }: { readonly channel: ChannelView; readonly nodes: readonly ChannelNode[] }) {
+  const highest = Math.max(channel.height, ...nodes.map(({ height = 0 }) => height))
+  const list = (role: ChannelNode['role'], mspId: string) =>
+    nodes
+      .filter((node) => node.role === role && node.mspId === mspId)
+      .map((node) => <NodeCard key={node.name} node={node} highest={highest} />)
+  return (
+    <Box>
+      <Paper withBorder p="sm" w="fit-content" maw="100%" mx="auto" bg="var(--page)">
+        <Group justify="center" gap="xs">
+          <Text fw={600} size="sm">
+            Ordering service
+          </Text>
+          <Badge tt="none">{channel.consensus}</Badge>
+        </Group>
+        <Group justify="center" align="start" mt="xs">
+          {channel.ordererOrganizations.map((mspId) => (
+            <Organization key={mspId} mspId={mspId} nodes={list('orderer', mspId)} />
+          ))}
+        </Group>
+      </Paper>
+      <div className="wire" />
+      <div className="bus">channel {channel.name}</div>
+      <Group justify="center" align="start" gap="0 var(--mantine-spacing-md)">
+        {channel.organizations.map((mspId) => (
+          <div key={mspId}>
+            <div className="wire" />
+            <Paper withBorder p="sm" bg="var(--page)">
+              <Organization mspId={mspId} nodes={list('peer', mspId)} />
+            </Paper>
+          </div>
+        ))}
+      </Group>
+    </Box>
+  )
+}
+
+function Organization({ mspId, nodes }: { readonly mspId: string; readonly nodes: readonly React.ReactNode[] }) {
+  return (
+    <div>
+      <Text ta="center" fw={600}>
+        <Data>{mspId}</Data>
+      </Text>
+      <Group justify="center" gap="xs" mt={nodes.length > 0 ? 6 : 0}>
+        {nodes}
+      </Group>
+    </div>
+  )
+}
+
+function NodeCard({ node: { name, height, isLeader }, highest }: { readonly node: ChannelNode; readonly highest: number }) {
+  const lag = highest - (height ?? 0)
+  // Nodes are asked at different moments, and a block takes a moment to reach them all.
+  const [state, isGood] = height === undefined ? ['down', false] : lag === 0 ? ['in sync', true] : [`${lag} behind`, lag <= 2]
+  return (
+    <Paper withBorder px="sm" py={6} data-node={name}>
+      <Group gap={6}>
+        <Data>{name}</Data>
+        {isLeader && <Badge size="xs">leader</Badge>}
+      </Group>
+      <Group gap={6} justify="space-between" mt={4}>
+        <Note>{height === undefined ? 'no answer' : `height ${height.toLocaleString('en')}`}</Note>
+        <span className={`status ${isGood ? 'good' : 'bad'}`}>{state}</span>
+      </Group>
+    </Paper>
+  )
+}

@@ -1,0 +1,74 @@
+import type { ChannelNode } from '@heddle/core'
+import type { BlockSummary } from '@heddle/core/inspect'
+import type { ChannelView } from '@heddle/rest'
+import { SimpleGrid, Skeleton } from '@mantine/core'
+import { lazy, Suspense } from 'react'
+import type { Activity } from '../../src/activity.ts'
+import { useApi, usePaths, useSession } from '../api.ts'
+import type { CountChartProps } from '../components/count-chart.tsx'
+import { To } from '../components/fields.tsx'
+import { NetworkDiagram } from '../components/network-diagram.tsx'
+import { Loaded, Page, Section } from '../components/page.tsx'
+import { Note } from '../components/value.tsx'
+import { BlockRows } from './blocks.tsx'
+
+const CountChart = lazy(() => import('../components/count-chart.tsx'))
+
+const LISTED_BLOCKS = 6
+
+export function OverviewPage() {
+  const { root } = usePaths()
+  const isLive = useSession().data!.node !== undefined
+  const channel = useApi<ChannelView>(root)
+  const network = useApi<{ nodes: ChannelNode[]; activity: Activity[] }>(`${root}/network`, {
+    every: 1_000,
+    enabled: isLive,
+  }).data
+  const blocks = useApi<BlockSummary[]>(`${root}/blocks?limit=${isLive ? LISTED_BLOCKS : 100}`)
+  // A ledger folder has no commit times, so its charts go by block.
+  const points = isLive
+    ? (network?.activity ?? []).map(({ time, valid, invalid }) => ({
+        label: new Date(time).toLocaleTimeString(),
+        all: valid + invalid,
+        invalid,
+      }))
+    : (blocks.data ?? [])
+        .toReversed()
+        .map(({ number, transactions, invalid }) => ({ label: `${number}`, all: transactions, invalid }))
+  const [unit, span] = isLive ? ['second', 'in the last two minutes'] : ['block', `in the last ${points.length} blocks`]
+  return (
+    <Page title="Overview">
+      <Section title="Network">
+        <Loaded query={channel}>{(view) => <NetworkDiagram channel={view} nodes={network?.nodes ?? []} />}</Loaded>
+      </Section>
+      <SimpleGrid cols={{ base: 1, md: 2 }}>
+        <Chart
+          name={`Transactions per ${unit}`}
+          span={span}
+          color="indigo.5"
+          points={points.map(({ label, all }) => ({ label, count: all }))}
+        />
+        <Chart
+          name={`Invalid transactions per ${unit}`}
+          span={span}
+          color="red.6"
+          points={points.map(({ label, invalid }) => ({ label, count: invalid }))}
+        />
+      </SimpleGrid>
+      <Section title="Latest blocks" aside={<To href={`${root}/blocks`}>All blocks</To>}>
+        <Loaded query={blocks}>{(list) => <BlockRows blocks={list.slice(0, LISTED_BLOCKS)} />}</Loaded>
+      </Section>
+    </Page>
+  )
+}
+
+function Chart({ span, ...chart }: CountChartProps & { readonly span: string }) {
+  const total = chart.points.reduce((sum, { count }) => sum + count, 0)
+  return (
+    <Section title={chart.name} aside={<Note>{`${total.toLocaleString('en')} ${span}`}</Note>}>
+      <Suspense fallback={<Skeleton h={170} />}>
+        <CountChart {...chart} />
+      </Suspense>
+    </Section>
+  )
+}

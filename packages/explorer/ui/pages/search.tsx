@@ -1,0 +1,49 @@
+import { Paper } from '@mantine/core'
+import { Redirect, useSearchParams } from 'wouter'
+import type { Match } from '../../src/search.ts'
+import { useApi, usePaths, withQuery } from '../api.ts'
+import { Data, Key, To } from '../components/fields.tsx'
+import { Loaded, Page, Rows } from '../components/page.tsx'
+
+export function SearchPage() {
+  const paths = usePaths()
+  const q = useSearchParams()[0].get('q') ?? ''
+  const matches = useApi<Match[]>(withQuery(`${paths.root}/search`, { q }))
+  const pathOf = (match: Match): string =>
+    match.kind === 'block'
+      ? paths.block(match.number)
+      : match.kind === 'key'
+        ? paths.key(match)
+        : paths.transaction(match.transactionId)
+  return (
+    <Page title="Search">
+      <Loaded query={matches}>
+        {(found) =>
+          found.length === 1 ? (
+            <Redirect to={pathOf(found[0]!)} replace />
+          ) : (
+            <Paper withBorder p="md">
+              <Rows
+                rows={found}
+                empty={
+                  <>
+                    No block, transaction or key matches <Data>{q}</Data>. For a composite key, separate its parts with spaces.
+                  </>
+                }
+                columns={{
+                  Kind: ({ kind }) => kind,
+                  Match: (match) =>
+                    match.kind === 'key' ? (
+                      <Key of={match} />
+                    ) : (
+                      <To href={pathOf(match)}>{match.kind === 'block' ? `Block ${match.number}` : match.transactionId}</To>
+                    ),
+                }}
+              />
+            </Paper>
+          )
+        }
+      </Loaded>
+    </Page>
+  )
+}

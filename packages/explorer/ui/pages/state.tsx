@@ -1,0 +1,171 @@
+import type { ChaincodeView } from '@heddle/core/inspect'
+import type { StatePageView } from '@heddle/rest'
+import { Button, Group, NativeSelect, Paper, Stack, Tabs, Textarea, TextInput } from '@mantine/core'
+import type { ReactNode } from 'react'
+import { Redirect, useLocation, useParams, useSearchParams } from 'wouter'
+import { useApi, usePaths, useSession, withQuery } from '../api.ts'
+import { KeyText, To, Version } from '../components/fields.tsx'
+import { Empty, Loaded, Page, Rows } from '../components/page.tsx'
+import { Note, ValuePreview } from '../components/value.tsx'
+import { Step } from './blocks.tsx'
+
+const PAGE_ENTRIES = 25
+
+export function StatePage() {
+  const paths = usePaths()
+  const { chaincode } = useParams()
+  const chaincodes = useApi<ChaincodeView[]>(`${paths.root}/chaincodes`)
+  return (
+    <Page title="World state">
+      <ForAdministrators>
+        <Loaded query={chaincodes}>
+          {(all) => {
+            if (chaincode !== undefined) return <Browser chaincode={chaincode} all={all} />
+            if (all[0] === undefined) return <Empty>No chaincode is defined on this channel yet.</Empty>
+            return <Redirect to={`${paths.chaincode(all[0].name)}/state`} replace />
+          }}
+        </Loaded>
+      </ForAdministrators>
+    </Page>
+  )
+}
+
+export function ForAdministrators({ children }: { readonly children: ReactNode }) {
+  const { mayReadState, mspId } = useSession().data!
+  return mayReadState ? (
+    children
+  ) : (
+    <Empty>The raw state bypasses the access control of chaincodes, so only administrators of {mspId} can see it.</Empty>
+  )
+}
+
+/** Everything that selects the entries is in the address. */
+function Browser({ chaincode, all }: { readonly chaincode: string; readonly all: readonly ChaincodeView[] }) {
+  const paths = usePaths()
+  const [, navigate] = useLocation()
+  const { identity } = useSession().data!
+  const { collection, prefix, query, bookmark } = Object.fromEntries(useSearchParams()[0])
+  const path = `${paths.chaincode(chaincode)}/state`
+  const show = (selection: Record<string, string | undefined>) => navigate(withQuery(path, { collection, ...selection }))
+  const named = all.find(({ name }) => name === chaincode)?.collections ?? []
+  const collections = identity === undefined ? [] : [...named, `_implicit_org_${identity.mspId}`]
+  const body = parsed(query)
+  const paging = { collection, bookmark, limit: PAGE_ENTRIES }
+  const page = useApi<StatePageView>(
+    query === undefined ? withQuery(path, { ...paging, prefix }) : withQuery(`${path}/query`, paging),
+    {
+      body,
+      enabled: query === undefined || body !== undefined,
+      // Without an index, a query scans every value.
+      every: query === undefined ? undefined : 10_000,
+    },
+  )
+  const filter = (form: FormData) => {
+    const parts = String(form.get('prefix'))
+    show({ prefix: form.get('kind') === 'composite' ? `\0${parts.trim().split(/\s+/).join('\0')}` : parts })
+  }
+  const isComposite = prefix?.startsWith('\0') === true
+  return (
+    <>
+      <Paper withBorder p="md">
+        <Stack>
+          <Group>
+            <NativeSelect
+              label="Chaincode"
+              value={chaincode}
+              data={[...new Set([...all.map(({ name }) => name), chaincode])]}
+              onChange={({ currentTarget }) => navigate(`${paths.chaincode(currentTarget.value)}/state`)}
+            />
+            <NativeSelect
+              label="Collection"
+              value={collection ?? ''}
+              data={[{ value: '', label: 'Public state' }, ...collections]}
+              onChange={({ currentTarget }) => show({ collection: currentTarget.value })}
+            />
+          </Group>
+          <Tabs key={`${prefix} ${query}`} defaultValue={query === undefined ? 'keys' : 'query'}>
+            <Tabs.List mb="sm">
+              <Tabs.Tab value="keys">By key</Tabs.Tab>
+              <Tabs.Tab value="query">Rich query</Tabs.Tab>
+            </Tabs.List>
+            <Tabs.Panel value="keys">
+              <form action={filter}>
+                <Group align="end">
+                  <NativeSelect
+                    name="kind"
+                    label="Kind"
+                    defaultValue={isComposite ? 'composite' : 'any'}
+                    data={[
+                      { value: 'any', label: 'Keys that start with' },
+                      { value: 'composite', label: 'Composite keys with the parts' },
+                    ]}
+                  />
+                  <TextInput
+                    name="prefix"
+                    label="Prefix"
+                    defaultValue={prefix?.replaceAll('\0', ' ').trimStart()}
+                    flex="1 1 10rem"
+                  />
+                  <Button type="submit">Filter</Button>
+                </Group>
+              </form>
+            </Tabs.Panel>
+            <Tabs.Panel value="query">
+              <form action={(form) => show({ query: String(form.get('query')) })}>
+                <Textarea
+                  name="query"
+                  label="Query in CouchDB's syntax"
+                  defaultValue={query ?? '{ "selector": {} }'}
+                  error={query !== undefined && body === undefined && 'The query is not valid JSON.'}
+                  rows={3}
+                  ff="monospace"
+                />
+                <Button type="submit" mt="sm">
+                  Run
+                </Button>
+              </form>
+            </Tabs.Panel>
+          </Tabs>
+        </Stack>
+      </Paper>
+      {page.isEnabled && (
+        <Paper withBorder p="md">
+          <Loaded query={page}>
+            {({ entries, bookmark: next, statistics }) => (
+              <>
+                <Rows
+                  rows={entries}
+                  empty="There are no matching keys."
+                  columns={{
+                    Key: ({ key }) => (
+                      <To href={paths.key({ chaincode, collection, key })}>
+                        <KeyText text={key} />
+                      </To>
+                    ),
+                    Value: ({ value }) => <ValuePreview value={value} />,
+                    Version: ({ version }) => <Version at={version} />,
+                  }}
+                />
+                <Group gap="xs" mt="sm">
+                  <Step label="First page" href={bookmark && withQuery(path, { collection, prefix, query })} />
+                  <Step label="Next page" href={next && withQuery(path, { collection, prefix, query, bookmark: next })} />
+                  {statistics && (
+                    <Note>{`${statistics.examined} values examined, ${statistics.index ? `index ${statistics.index}` : 'no index'}`}</Note>
+                  )}
+                </Group>
+              </>
+            )}
+          </Loaded>
+        </Paper>
+      )}
+    </>
+  )
+}
+
+function parsed(json: string | undefined): unknown {
+  try {
+    return json === undefined ? undefined : JSON.parse(json)
+  } catch {
+    return undefined
+  }
+}

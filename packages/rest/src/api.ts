@@ -1,0 +1,71 @@
+import type { ClientIdentity, PeerHost } from '@heddle/core'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { type Caller, type CallerOf, MemberCaller } from './caller.ts'
+import { RestError } from './errors.ts'
+import { sendProblem } from './problem.ts'
+import { callRoutes } from './routes/calls.ts'
+import { eventRoutes } from './routes/events.ts'
+import { ledgerRoutes } from './routes/ledger.ts'
+import { openApiRoute } from './routes/openapi.ts'
+import { stateRoutes } from './routes/state.ts'
+import { type Authenticator, bearerTokens, type TokenOption } from './tokens.ts'
+
+/** The options of {@link restApi}. Give either `tokens` or `identify`. */
+export interface RestApiOptions {
+  /** The peer to serve: `network.peer(NAME).host`. */
+  readonly peer: PeerHost
+  readonly tokens?: readonly TokenOption[]
+  /**
+   * Returns the ledger identity of a request, from the application's own session or token, or undefined to answer 401. Return the same
+   * object for the same user, so that its client is reused and its event streams are counted together.
+   */
+  readonly identify?: (request: FastifyRequest) => ClientIdentity | undefined | Promise<ClientIdentity | undefined>
+}
+
+/**
+ * A Fastify plugin with the routes of the REST gateway: `app.register(restApi, { prefix: '/ledger', peer, tokens })`. The application is
+ * responsible for TLS, the size of bodies, and for cross-site requests if `identify` relies on cookies.
+ *
+ * @throws RestError REST_BAD_OPTIONS
+ */
+export async function restApi(app: FastifyInstance, { peer, tokens, identify }: RestApiOptions): Promise<void> {
+  if ((tokens === undefined) === (identify === undefined))
+    throw new RestError('REST_BAD_OPTIONS', 'give either tokens or identify')
+  const callers = new WeakMap<ClientIdentity, Caller>()
+  const identified: Authenticator = async (request) => {
+    const identity = await identify!(request)
+    if (identity === undefined) throw new RestError('REST_UNAUTHENTICATED', 'the request is not authenticated')
+    if (!callers.has(identity)) callers.set(identity, new MemberCaller(peer, identity))
+    return callers.get(identity)!
+  }
+  const report = (err: unknown) => app.log.error({ err }, 'a request failed unexpectedly')
+  await addRoutes(app, tokens === undefined ? identified : await bearerTokens(peer, tokens, undefined), report)
+}
+
+/**
+ * Adds the routes to a Fastify scope of their own. All requests in the scope are authenticated, and all errors are problems.
+ *
+ * @param report receives unexpected errors
+ * @returns the function with which further routes of the scope find their caller
+ */
+export async function addRoutes(
+  app: FastifyInstance,
+  authenticate: Authenticator,
+  report: (error: unknown) => void,
+): Promise<CallerOf> {
+  const callers = new WeakMap<FastifyRequest, Caller>()
+  const callerOf: CallerOf = (request) => callers.get(request)!
+  app.setErrorHandler((error, _request, reply) => sendProblem(error, reply, report))
+  // The response schemas are documentation. Serializing by them would drop the fields that they leave open.
+  app.setSerializerCompiler(() => (data) => JSON.stringify(data))
+  app.addHook('onRequest', async (request, reply) => {
+    reply.header('cache-control', 'no-store')
+    callers.set(request, await authenticate(request))
+  })
+  await openApiRoute(app, callerOf)
+  callRoutes(app, callerOf)
+  ledgerRoutes(app, callerOf)
+  stateRoutes(app, callerOf)
+  eventRoutes(app, callerOf, report)
+  return callerOf
+}

@@ -1,0 +1,70 @@
+import { type Gateway, HeddleError } from '@heddle/core'
+
+/** A function of a contract. */
+export interface ContractFunction {
+  /** The name to call it by, with the contract's name unless that is the default contract. */
+  readonly name: string
+  /** Whether it is marked as a query. Otherwise it is meant to be submitted. */
+  readonly isQuery: boolean
+  /** `schema` is a JSON Schema, which may refer to `#/components/schemas/NAME`. */
+  readonly parameters: readonly { readonly name: string; readonly schema: unknown }[]
+}
+
+export interface ContractMetadata {
+  readonly functions: readonly ContractFunction[]
+  /** The schemas that parameters refer to, by name. */
+  readonly schemas: Readonly<Record<string, unknown>>
+}
+
+/** The contract that the contract APIs for Node, Go and Java all add to a chaincode. */
+const SYSTEM_CONTRACT = 'org.hyperledger.fabric'
+
+/** The metadata as the contract APIs write it. Go calls the tags `tag`, and each API spells them differently. */
+interface Document {
+  readonly contracts: Record<
+    string,
+    { default?: boolean; contractInstance?: { default?: boolean }; transactions?: readonly Transaction[] }
+  >
+  readonly components?: { readonly schemas?: Record<string, unknown> }
+}
+
+interface Transaction {
+  readonly name: string
+  readonly tag?: readonly string[]
+  readonly tags?: readonly string[]
+  readonly parameters?: readonly { readonly name: string; readonly schema?: unknown }[]
+}
+
+/** Queries a chaincode's metadata. Returns undefined if it has none, or if the query fails. */
+export async function contractMetadata(
+  gateway: Gateway,
+  channel: string,
+  chaincode: string,
+): Promise<ContractMetadata | undefined> {
+  let bytes: Uint8Array
+  try {
+    bytes = await gateway.channel(channel).contract(chaincode, SYSTEM_CONTRACT).evaluate('GetMetadata')
+  } catch (error) {
+    if (error instanceof HeddleError) return undefined
+    throw error
+  }
+  try {
+    return parseMetadata(JSON.parse(Buffer.from(bytes).toString()) as Document)
+  } catch {
+    // A chaincode without the contract API may answer any function with anything.
+    return undefined
+  }
+}
+
+function parseMetadata({ contracts, components }: Document): ContractMetadata {
+  const own = Object.entries(contracts).filter(([name]) => name !== SYSTEM_CONTRACT)
+  const functions = own.flatMap(([contract, { transactions = [], ...marks }]) => {
+    const isDefault = own.length === 1 || (marks.default ?? marks.contractInstance?.default) === true
+    return transactions.map(({ name, tag, tags = tag ?? [], parameters = [] }) => ({
+      name: isDefault ? String(name) : `${contract}:${name}`,
+      isQuery: tags.some((each) => /^evaluate/i.test(each)),
+      parameters: parameters.map(({ name, schema = {} }) => ({ name: String(name), schema })),
+    }))
+  })
+  return { functions, schemas: { ...components?.schemas } }
+}

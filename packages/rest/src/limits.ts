@@ -1,0 +1,31 @@
+// The limits and timeouts of the REST gateway.
+
+/** The default limit of a request body. A transaction that is larger should use gRPC, or raise `maxBodyBytes`. */
+export const MAX_BODY_BYTES = 1024 * 1024
+
+export const MAX_CONNECTIONS = 4096
+
+/** The time allowed to receive a whole request. */
+export const REQUEST_TIMEOUT_MS = 30_000
+
+/** Maximum number of blocks in a list. */
+export const MAX_PAGE_BLOCKS = 100
+
+/** Maximum number of event streams, in all and per identity. */
+export const MAX_STREAMS = 1_000
+export const MAX_STREAMS_PER_CALLER = 100
+
+/** How often an idle event stream gets a comment, so that proxies keep it open. */
+export const HEARTBEAT_INTERVAL_MS = 15_000
+
+/** How long the consumer of an event stream may read nothing before it is disconnected. It can resume from its last event. */
+export const STALL_TIMEOUT_MS = 60_000
+
+/** How many invalid transactions an idempotency key may leave on the ledger. Each is the result of one request. */
+export const MAX_KEY_ATTEMPTS = 100
+
+/** A shorter token could be guessed. */
+export const MIN_TOKEN_LENGTH = 16
+
+/** Maximum number of chaincodes whose functions appear in the OpenAPI document. Each costs a query. */
+export const MAX_DOCUMENTED_CHAINCODES = 50

@@ -1,0 +1,77 @@
+import { STATUS_CODES } from 'node:http'
+import { type Duty, type ErrorDetail, HeddleError } from '@heddle/core'
+import type { FastifyError, FastifyReply } from 'fastify'
+import { RestError } from './errors.ts'
+
+/** An error response in the format of RFC 9457, with Heddle's code and duty. */
+export interface Problem {
+  readonly title: string
+  readonly status: number
+  readonly detail: string
+  readonly code: string
+  readonly duty: Duty
+  readonly transactionId?: unknown
+  readonly blockNumber?: unknown
+  /** The answers of the nodes that failed. */
+  readonly details?: unknown
+  /** For TRANSACTION_CONFLICT, the key and the transaction that changed it. */
+  readonly conflict?: unknown
+}
+
+const BY_CODE: ReadonlyMap<string, number> = new Map([
+  ['REST_UNAUTHENTICATED', 401],
+  ['REST_FORBIDDEN', 403],
+  ['REST_BAD_ORIGIN', 403],
+  ['ENDORSER_ACCESS_DENIED', 403],
+  ['ENDORSER_IDENTITY_EXPIRED', 403],
+  ['ENDORSER_IDENTITY_REFUSED', 403],
+  ['COMMIT_STATUS_REFUSED', 403],
+  ['EVENTS_REFUSED', 403],
+  ['REST_NOT_FOUND', 404],
+  ['GATEWAY_UNKNOWN_CHANNEL', 404],
+  ['CHAINCODE_NOT_DEFINED', 404],
+  ['TRANSACTION_CONFLICT', 409],
+  ['LEDGER_BLOCK_PRUNED', 410],
+  ['TRANSACTION_INVALID', 422],
+  ['ENDORSE_REFUSED', 422],
+  ['EVALUATE_REFUSED', 422],
+  ['REST_IDEMPOTENCY_KEY_REUSED', 422],
+  ['REST_OVERLOADED', 429],
+  ['GATEWAY_OVERLOADED', 429],
+])
+
+const BY_DUTY: Readonly<Record<Duty, number>> = {
+  'fix-input': 400,
+  'fix-config': 500,
+  'tell-operator': 500,
+  'fix-chaincode': 502,
+  retry: 503,
+  'ask-status': 504,
+}
+
+export function problemOf(error: HeddleError, status = statusOf(error)): Problem {
+  const { code, duty, message } = error
+  const { transactionId, blockNumber, details, conflict } = error.data
+  return { title: STATUS_CODES[status]!, status, detail: message, code, duty, transactionId, blockNumber, details, conflict }
+}
+
+/** A peer's reason for a refusal, such as a denied ACL, says more than the gateway's code. */
+function statusOf({ code, duty, data }: HeddleError): number {
+  const [first] = (data.details ?? []) as readonly ErrorDetail[]
+  return BY_CODE.get(first?.code ?? '') ?? BY_CODE.get(code) ?? BY_DUTY[duty]
+}
+
+/** Answers with a problem. The message of an unexpected error goes only to `report`. */
+export function sendProblem(error: unknown, reply: FastifyReply, report: (error: unknown) => void): FastifyReply {
+  const { statusCode = 500, message } = error as FastifyError
+  let problem: Problem
+  if (error instanceof HeddleError) problem = problemOf(error)
+  else if (statusCode < 500) problem = problemOf(new RestError('REST_BAD_REQUEST', message), statusCode)
+  else {
+    report(error)
+    problem = problemOf(new RestError('REST_INTERNAL', 'internal error'))
+  }
+  if (problem.status === 401) reply.header('www-authenticate', 'Bearer')
+  if (problem.status === 429 || problem.status === 503) reply.header('retry-after', '1')
+  return reply.code(problem.status).type('application/problem+json').send(JSON.stringify(problem))
+}

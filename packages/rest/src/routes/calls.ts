@@ -1,0 +1,151 @@
+import { type ValueView, valueView } from '@heddle/core/inspect'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import type { CallerOf } from '../caller.ts'
+import { contractMetadata } from '../contract-metadata.ts'
+import { found, RestError } from '../errors.ts'
+import {
+  CHAINCODE,
+  COMMIT_STATUS,
+  callBody,
+  FUNCTION_VIEW,
+  list,
+  object,
+  RESULT,
+  route,
+  SUBMITTED,
+  strict,
+  TRANSACTION,
+  text,
+} from '../schemas.ts'
+import { type Call, commitStatus, IdempotentSubmitter, submit } from '../submission.ts'
+
+/** A chaincode's result. `json` is its parsed text, if that is JSON. */
+export interface ResultView extends ValueView {
+  readonly json?: unknown
+}
+
+interface CallRoute {
+  Params: { readonly channel: string; readonly chaincode: string; readonly function: string }
+  Body: {
+    readonly args?: readonly unknown[]
+    readonly transient?: Readonly<Record<string, unknown>>
+    readonly encoding?: 'utf8' | 'base64'
+    readonly endorsingOrganizations?: readonly string[]
+    readonly isInit?: boolean
+  }
+}
+
+const PATH = '/channels/:channel/chaincodes/:chaincode'
+const FUNCTION = { ...CHAINCODE, function: text('The name of the function, or `CONTRACT:FUNCTION`.') }
+const BASE64 = /^(?:[A-Za-z0-9+/_-]*)={0,2}$/
+
+/** Calls of chaincodes. They go through the gateway as the caller's identity, so the peers apply the channel's ACLs. */
+export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
+  const idempotent = new IdempotentSubmitter()
+  // A function without arguments needs no body.
+  const preValidation = async (request: FastifyRequest) => {
+    request.body ??= {}
+  }
+
+  app.post<CallRoute>(
+    `${PATH}/evaluate/:function`,
+    { ...route('Run a query', FUNCTION, object({ result: RESULT }), { body: callBody() }), preValidation },
+    async (request) => {
+      const call = callOf(request)
+      const contract = callerOf(request).gateway().channel(call.channel).contract(call.chaincode)
+      return { result: resultView(await contract.evaluate(call.function, call.options)) }
+    },
+  )
+
+  app.post<CallRoute & { Querystring: { wait: boolean }; Headers: { 'idempotency-key'?: string } }>(
+    `${PATH}/submit/:function`,
+    {
+      ...route('Submit a transaction', FUNCTION, SUBMITTED, {
+        body: callBody(),
+        querystring: strict({
+          wait: { type: 'boolean', default: true, description: 'If false, the answer is 202 once the transaction is ordered.' },
+        }),
+        headers: object({
+          'idempotency-key': text('Requests of one identity with the same key commit at most once.', {
+            minLength: 1,
+            maxLength: 255,
+          }),
+        }),
+      }),
+      preValidation,
+    },
+    async (request, reply) => {
+      const caller = callerOf(request)
+      const gateway = caller.gateway()
+      const call = callOf(request)
+      const { wait } = request.query
+      const key = request.headers['idempotency-key']
+      const ledger = () => found(caller.peer?.channels.get(call.channel), `channel ${call.channel}`)
+      const { result, isReplay, ...submitted } = await (key === undefined
+        ? submit(gateway, call, wait)
+        : idempotent.submit(gateway, ledger(), call, key, wait))
+      if (isReplay === true) reply.header('idempotent-replayed', 'true')
+      reply.code(submitted.blockNumber === undefined ? 202 : 200)
+      return { ...submitted, result: result && resultView(result) }
+    },
+  )
+
+  app.get<{ Params: { channel: string; id: string }; Querystring: { wait: boolean } }>(
+    '/channels/:channel/transactions/:id/status',
+    route('Get the commit status of a transaction', TRANSACTION, COMMIT_STATUS, {
+      querystring: strict({
+        wait: { type: 'boolean', default: true, description: 'Wait up to 60 s for the commit. If false, the answer may be 404.' },
+      }),
+    }),
+    async (request) => {
+      const caller = callerOf(request)
+      const { channel, id } = request.params
+      const { ledger } = caller.inspect(channel, 'gateway/CommitStatus')
+      if (!request.query.wait) found(await ledger.transaction(id), `transaction ${id}`)
+      return commitStatus(caller.gateway(), channel, id)
+    },
+  )
+
+  app.get<{ Params: { channel: string; chaincode: string } }>(
+    `${PATH}/functions`,
+    route("List the functions in a contract's metadata; empty if it has none", CHAINCODE, list(FUNCTION_VIEW)),
+    async (request) => {
+      const { channel, chaincode } = request.params
+      return (await contractMetadata(callerOf(request).gateway(), channel, chaincode))?.functions ?? []
+    },
+  )
+}
+
+export function resultView(bytes: Uint8Array): ResultView {
+  const view = valueView(bytes, Number.POSITIVE_INFINITY)
+  try {
+    return view.text === undefined ? view : { ...view, json: JSON.parse(view.text) }
+  } catch {
+    return view
+  }
+}
+
+function callOf({ params, body }: FastifyRequest<CallRoute>): Call {
+  const { args = [], transient, encoding, ...options } = body
+  const bytesOf = (value: unknown, what: string): Uint8Array => {
+    if (encoding === 'base64') {
+      if (typeof value === 'string' && BASE64.test(value)) return Buffer.from(value, 'base64')
+      throw new RestError('REST_BAD_REQUEST', `${what} is not base64`)
+    }
+    const exact = (_key: string, each: unknown): unknown => {
+      // JSON.parse has rounded such a number already.
+      if (typeof each !== 'number' || Math.abs(each) <= Number.MAX_SAFE_INTEGER) return each
+      throw new RestError('REST_BAD_REQUEST', `${what} has a number that is too large to be exact; send it as a string`)
+    }
+    return Buffer.from(typeof value === 'string' ? value : JSON.stringify(value, exact))
+  }
+  const entries = Object.entries(transient ?? {}).map(([name, value]) => [name, bytesOf(value, `the transient value ${name}`)])
+  return {
+    ...params,
+    options: {
+      ...options,
+      arguments: args.map((each, i) => bytesOf(each, `argument ${i + 1}`)),
+      transient: Object.fromEntries(entries),
+    },
+  }
+}

@@ -1,0 +1,123 @@
+import { once } from 'node:events'
+import { PassThrough } from 'node:stream'
+import { HeddleError } from '@heddle/core'
+import { blockSummary } from '@heddle/core/inspect'
+import type { FastifyInstance, FastifyReply } from 'fastify'
+import type { Caller, CallerOf } from '../caller.ts'
+import { RestError } from '../errors.ts'
+import { HEARTBEAT_INTERVAL_MS, MAX_STREAMS, MAX_STREAMS_PER_CALLER, STALL_TIMEOUT_MS } from '../limits.ts'
+import { problemOf } from '../problem.ts'
+import { CHAINCODE, CHANNEL, count, object, route, strict, text } from '../schemas.ts'
+import { resultView } from './calls.ts'
+
+interface EventRoute<Params> {
+  Params: Params & { readonly channel: string }
+  Querystring: { readonly startBlock?: number }
+  Headers: { readonly 'last-event-id'?: string }
+}
+
+/** An event's ID is the position after it: `BLOCK` before that block, or `BLOCK:TRANSACTION_ID` within it. */
+type Message = readonly [id: string, data: object]
+
+const STREAM = { content: { 'text/event-stream': { schema: { type: 'string' } } } }
+const POSITION = {
+  querystring: strict({ startBlock: count('Default: the next block to be committed.') }),
+  headers: object({
+    'last-event-id': text('Resume after this event. It overrides `startBlock`.', { pattern: '^[0-9]{1,15}(:[0-9a-f]{64})?$' }),
+  }),
+}
+
+/** Server-sent events. A stream reads the ledger at its consumer's pace, so a slow consumer holds up nothing and buffers little. */
+export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (error: unknown) => void): void {
+  const streams = new EventStreams(report)
+  app.addHook('preClose', async () => streams.close())
+  const options = (summary: string, params: typeof CHANNEL) => ({
+    ...route(summary, params, STREAM, POSITION),
+    exposeHeadRoute: false,
+  })
+
+  app.get<EventRoute<unknown>>(
+    '/channels/:channel/events',
+    options('Stream a summary of each block', CHANNEL),
+    (request, reply) => {
+      const caller = callerOf(request)
+      const { channel } = request.params
+      const { height } = caller.inspect(channel, 'event/Block').ledger
+      const start = request.headers['last-event-id'] ?? `${request.query.startBlock ?? height}`
+      const client = caller.gateway().channel(channel)
+      return streams.open(caller, reply, start, async function* (signal) {
+        for await (const block of client.blockEvents({ startBlock: Number.parseInt(start, 10), signal }))
+          yield [`${block.number + 1}`, blockSummary(block)]
+      })
+    },
+  )
+
+  app.get<EventRoute<{ chaincode: string }>>(
+    '/channels/:channel/chaincodes/:chaincode/events',
+    options("Stream the events of a chaincode's valid transactions", CHAINCODE),
+    (request, reply) => {
+      const caller = callerOf(request)
+      const { channel, chaincode } = request.params
+      const { height } = caller.inspect(channel, 'gateway/ChaincodeEvents').ledger
+      const start = request.headers['last-event-id'] ?? `${request.query.startBlock ?? height}`
+      const [block, after] = start.split(':')
+      const checkpoint = { read: () => ({ blockNumber: Number(block), transactionId: after }) }
+      const client = caller.gateway().channel(channel)
+      return streams.open(caller, reply, start, async function* (signal) {
+        for await (const { payload, ...event } of client.chaincodeEvents(chaincode, { checkpoint, signal }))
+          yield [`${event.blockNumber}:${event.transactionId}`, { ...event, payload: resultView(payload) }]
+      })
+    },
+  )
+}
+
+/** The open event streams of a server. */
+class EventStreams {
+  private readonly callers = new Map<AbortController, Caller>()
+  private readonly report: (error: unknown) => void
+
+  constructor(report: (error: unknown) => void) {
+    this.report = report
+  }
+
+  /** @param start the ID of the starting position, from which a consumer resumes if it gets no event */
+  open(caller: Caller, reply: FastifyReply, start: string, read: (signal: AbortSignal) => AsyncIterable<Message>): FastifyReply {
+    const own = [...this.callers.values()].filter((each) => each === caller).length
+    if (this.callers.size >= MAX_STREAMS || own >= MAX_STREAMS_PER_CALLER)
+      throw new RestError(
+        'REST_OVERLOADED',
+        `too many event streams are open: the limit is ${MAX_STREAMS_PER_CALLER} per identity and ${MAX_STREAMS} in all`,
+      )
+    const ended = new AbortController()
+    const body = new PassThrough()
+    this.callers.set(ended, caller)
+    body.once('close', () => ended.abort())
+    body.write(`id: ${start}\n\n`)
+    const heartbeat = setInterval(() => body.writableNeedDrain || body.write(':\n\n'), HEARTBEAT_INTERVAL_MS).unref()
+    void this.pump(read(ended.signal), body, ended.signal).finally(() => {
+      clearInterval(heartbeat)
+      this.callers.delete(ended)
+    })
+    return reply.type('text/event-stream').header('x-accel-buffering', 'no').send(body)
+  }
+
+  close(): void {
+    for (const ended of this.callers.keys()) ended.abort()
+  }
+
+  private async pump(messages: AsyncIterable<Message>, body: PassThrough, signal: AbortSignal): Promise<void> {
+    try {
+      for await (const [id, data] of messages) {
+        if (body.write(`id: ${id}\ndata: ${JSON.stringify(data)}\n\n`)) continue
+        await once(body, 'drain', { signal: AbortSignal.any([signal, AbortSignal.timeout(STALL_TIMEOUT_MS)]) })
+      }
+      body.end()
+    } catch (error) {
+      if (error instanceof HeddleError) body.end(`event: problem\ndata: ${JSON.stringify(problemOf(error))}\n\n`)
+      else {
+        if ((error as Error).name !== 'AbortError') this.report(error)
+        body.destroy()
+      }
+    }
+  }
+}

@@ -1,0 +1,131 @@
+import type { InspectedLedger } from '@heddle/core/inspect'
+import type { FastifyInstance } from 'fastify'
+import type { CallerOf } from '../caller.ts'
+import { found, RestError } from '../errors.ts'
+import { MAX_PAGE_BLOCKS } from '../limits.ts'
+import {
+  BLOCK_SUMMARY,
+  BLOCK_VIEW,
+  CHAINCODE_VIEW,
+  CHANNEL,
+  CHANNEL_VIEW,
+  count,
+  list,
+  route,
+  strict,
+  TRANSACTION,
+  TRANSACTION_VIEW,
+  text,
+} from '../schemas.ts'
+
+/** A channel as one peer has it. */
+export interface ChannelView {
+  readonly name: string
+  readonly height: number
+  /** The first block that the peer stores. It is above 0 after pruning, or after joining from a snapshot. */
+  readonly firstBlock: number
+  readonly consensus: string
+  /** MSP IDs. */
+  readonly organizations: readonly string[]
+  readonly ordererOrganizations: readonly string[]
+}
+
+interface InChannel {
+  readonly channel: string
+}
+
+/** Channels, blocks and transactions. Each route has the ACL of the corresponding function of `qscc`. */
+export function ledgerRoutes(app: FastifyInstance, callerOf: CallerOf): void {
+  app.get('/channels', route('List the channels that the caller may read', {}, list(CHANNEL_VIEW)), async (request) => {
+    const caller = callerOf(request)
+    return caller.channels().map((channel) => channelView(caller.inspect(channel, 'qscc/GetChainInfo').ledger))
+  })
+
+  app.get<{ Params: InChannel }>('/channels/:channel', route('Get a channel', CHANNEL, CHANNEL_VIEW), async (request) =>
+    channelView(callerOf(request).inspect(request.params.channel, 'qscc/GetChainInfo').ledger),
+  )
+
+  app.get<{ Params: InChannel }>(
+    '/channels/:channel/chaincodes',
+    route('List the chaincodes', CHANNEL, list(CHAINCODE_VIEW)),
+    async (request) => callerOf(request).inspect(request.params.channel, 'qscc/GetBlockByNumber').chaincodes(),
+  )
+
+  app.get<{ Params: InChannel; Querystring: { before?: number; limit: number } }>(
+    '/channels/:channel/blocks',
+    route('List blocks, newest first', CHANNEL, list(BLOCK_SUMMARY), {
+      querystring: strict({
+        before: count('Start below this block number. Default: the height.'),
+        limit: count('The number of blocks.', { minimum: 1, maximum: MAX_PAGE_BLOCKS, default: 20 }),
+      }),
+    }),
+    async (request) => {
+      const { before = Number.POSITIVE_INFINITY, limit } = request.query
+      return callerOf(request).inspect(request.params.channel, 'qscc/GetBlockByNumber').blocks(before, limit)
+    },
+  )
+
+  app.get<{ Params: InChannel & { block: string }; Querystring: { offset: number } }>(
+    '/channels/:channel/blocks/:block',
+    route(
+      'Get a block',
+      { ...CHANNEL, block: text('The number, or the hash in hex.', { pattern: '^([0-9]{1,15}|[0-9a-fA-F]{64})$' }) },
+      BLOCK_VIEW,
+      {
+        querystring: strict({ offset: count('The first transaction to list. A page has 100.', { default: 0 }) }),
+      },
+    ),
+    async (request) => {
+      const { channel, block } = request.params
+      const isHash = block.length === 64
+      const inspector = callerOf(request).inspect(channel, isHash ? 'qscc/GetBlockByHash' : 'qscc/GetBlockByNumber')
+      const { first = 0 } = inspector.ledger
+      const view = await inspector.block(isHash ? Buffer.from(block, 'hex') : Number(block), request.query.offset)
+      if (view === undefined && !isHash && Number(block) < first)
+        throw new RestError('REST_NOT_FOUND', `block ${block} is not stored; this peer's chain starts at block ${first}`)
+      return found(view, `block ${block}`)
+    },
+  )
+
+  app.get<{ Params: InChannel & { block: number; index: number } }>(
+    '/channels/:channel/blocks/:block/transactions/:index',
+    route(
+      'Get a transaction by position',
+      { ...CHANNEL, block: count('The block number.'), index: count('From 0.') },
+      TRANSACTION_VIEW,
+    ),
+    async (request) => {
+      const caller = callerOf(request)
+      const { channel, block: blockNumber, index: txNumber } = request.params
+      const view = await caller
+        .inspect(channel, 'qscc/GetBlockByNumber')
+        .transaction({ blockNumber, txNumber }, (chaincode, name) => caller.mayReadCollection(channel, chaincode, name))
+      return found(view, `transaction ${txNumber} of block ${blockNumber}`)
+    },
+  )
+
+  app.get<{ Params: InChannel & { id: string } }>(
+    '/channels/:channel/transactions/:id',
+    route('Get a transaction, with the reason if it is invalid', TRANSACTION, TRANSACTION_VIEW),
+    async (request) => {
+      const caller = callerOf(request)
+      const { channel, id } = request.params
+      const view = await caller
+        .inspect(channel, 'qscc/GetTransactionByID')
+        .transaction(id, (chaincode, name) => caller.mayReadCollection(channel, chaincode, name))
+      return found(view, `transaction ${id}`)
+    },
+  )
+}
+
+function channelView({ height, first = 0, config }: InspectedLedger): ChannelView {
+  const { application, orderer } = config.organizations
+  return {
+    name: config.channel,
+    height,
+    firstBlock: first,
+    consensus: config.ordering.consensusType,
+    organizations: application.map(({ mspId }) => mspId),
+    ordererOrganizations: orderer.map(({ mspId }) => mspId),
+  }
+}

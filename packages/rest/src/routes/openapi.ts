@@ -1,0 +1,81 @@
+import swagger from '@fastify/swagger'
+import type { FastifyInstance } from 'fastify'
+import type { Caller, CallerOf } from '../caller.ts'
+import { type ContractMetadata, contractMetadata } from '../contract-metadata.ts'
+import { MAX_DOCUMENTED_CHAINCODES } from '../limits.ts'
+import { callBody } from '../schemas.ts'
+
+interface Operation {
+  readonly parameters: readonly { readonly in: string }[]
+}
+
+interface Document {
+  readonly paths: Record<string, { readonly post: Operation }>
+  readonly components: { readonly schemas: Record<string, unknown> }
+}
+
+/** Serves the OpenAPI document. It must be called before the routes that it describes are added. */
+export async function openApiRoute(app: FastifyInstance, callerOf: CallerOf): Promise<void> {
+  await app.register(swagger, {
+    openapi: {
+      openapi: '3.1.0',
+      info: { title: 'Heddle REST gateway', version: '1' },
+      components: { securitySchemes: { bearer: { type: 'http', scheme: 'bearer' } } },
+      security: [{ bearer: [] }],
+    },
+  })
+  app.get('/openapi.json', { schema: { hide: true } }, async (request) => {
+    const document = structuredClone(app.swagger()) as unknown as Document
+    const caller = callerOf(request)
+    for (const { channel, chaincode, metadata } of await contractsOf(caller))
+      if (metadata !== undefined) addContract(document, app.prefix, channel, chaincode, metadata)
+    return document
+  })
+}
+
+async function contractsOf(caller: Caller) {
+  if (caller.identity === undefined) return []
+  const defined = await Promise.all(
+    caller.channels().map(async (channel) => {
+      const chaincodes = await caller.inspect(channel, 'qscc/GetChainInfo').chaincodes()
+      return chaincodes.map(({ name }) => ({ channel, chaincode: name }))
+    }),
+  )
+  return Promise.all(
+    defined
+      .flat()
+      .slice(0, MAX_DOCUMENTED_CHAINCODES)
+      .map(async (each) => ({ ...each, metadata: await contractMetadata(caller.gateway(), each.channel, each.chaincode) })),
+  )
+}
+
+/** Adds a path for each function, as a copy of the general one with typed arguments. */
+function addContract(document: Document, prefix: string, channel: string, chaincode: string, metadata: ContractMetadata): void {
+  // The schemas of different chaincodes may have the same names. An `$id` would change the base of their references.
+  const scope = `${channel}.${chaincode}.`
+  const scoped = (schema: unknown): unknown =>
+    JSON.parse(JSON.stringify(schema), (key, value) => {
+      if (typeof value !== 'string') return value
+      if (key === '$id') return undefined
+      return key === '$ref' ? `#/components/schemas/${scope}${value.split('/').at(-1)}` : value
+    })
+  for (const [name, schema] of Object.entries(metadata.schemas)) document.components.schemas[scope + name] = scoped(schema)
+  for (const { name, isQuery, parameters } of metadata.functions) {
+    const verb = isQuery ? 'evaluate' : 'submit'
+    const general = document.paths[`${prefix}/channels/{channel}/chaincodes/{chaincode}/${verb}/{function}`]!.post
+    const prefixItems = parameters.map((each) => ({ title: each.name, ...(scoped(each.schema) as object) }))
+    // The metadata of a JavaScript contract lists no parameters, whatever the function takes.
+    const args =
+      prefixItems.length === 0
+        ? undefined
+        : { type: 'array', prefixItems, minItems: prefixItems.length, maxItems: prefixItems.length }
+    const post = {
+      ...general,
+      summary: name,
+      tags: [`${chaincode} on ${channel}`],
+      parameters: general.parameters.filter((each) => each.in !== 'path'),
+      requestBody: { content: { 'application/json': { schema: callBody(args) } } },
+    }
+    document.paths[`${prefix}/channels/${channel}/chaincodes/${chaincode}/${verb}/${encodeURIComponent(name)}`] = { post }
+  }
+}

@@ -1,0 +1,139 @@
+import { historyPage, LIST_VALUE_BYTES, privateNamespace, timeView, type ValueView, valueView } from '@heddle/core/inspect'
+import { type Height, type KeyedValue, listState, type QueryStatistics, queryState, type StatePage } from '@heddle/core/plugin'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import type { CallerOf } from '../caller.ts'
+import { found, RestError } from '../errors.ts'
+import { CHAINCODE, count, ENTRY, HISTORY_PAGE, route, STATE_PAGE, strict, text } from '../schemas.ts'
+
+/** A key of the state with its value. */
+export interface EntryView {
+  readonly key: string
+  readonly value: ValueView
+  /** The position of the transaction that wrote it. */
+  readonly version: Height
+}
+
+/** A page of keys. Its values are cut to 1 KiB. */
+export interface StatePageView {
+  readonly entries: readonly EntryView[]
+  readonly bookmark: string | undefined
+  readonly statistics: QueryStatistics | undefined
+}
+
+/** A page of the changes of a key, newest first. A deletion has no value. */
+export interface HistoryPageView {
+  readonly changes: readonly {
+    readonly transactionId: string
+    readonly timestamp: string | undefined
+    readonly value: ValueView | undefined
+  }[]
+  readonly bookmark: string | undefined
+}
+
+interface Paging {
+  readonly limit?: number
+  readonly bookmark?: string
+}
+
+interface StateRoute<Query> {
+  Params: { readonly channel: string; readonly chaincode: string }
+  Querystring: Query & { readonly collection?: string }
+}
+
+const COLLECTION = { collection: text("Read the peer's private values of this collection instead of the public state.") }
+const KEY = { key: text('In a composite key, U+0000 (`%00`) precedes the object type and follows each part.') }
+const PAGING = {
+  limit: count('The number of results.', { minimum: 1, maximum: 1000, default: 100 }),
+  bookmark: text('From the previous page.'),
+}
+const PATH = '/channels/:channel/chaincodes/:chaincode'
+
+/** The raw state. No chaincode runs, so only administrators of the peer's organization may read it. */
+export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
+  const open = async (request: FastifyRequest<StateRoute<unknown>>) => {
+    const caller = callerOf(request)
+    const { channel, chaincode } = request.params
+    const { collection } = request.query
+    const { ledger } = caller.inspect(channel, 'qscc/GetBlockByNumber')
+    if (!caller.mayReadState())
+      throw new RestError(
+        'REST_FORBIDDEN',
+        `raw state bypasses the chaincode's access control, and needs an administrator of ${caller.peer?.mspId}`,
+      )
+    if (collection === undefined) return { ledger, namespace: chaincode }
+    if (!(await caller.mayReadCollection(channel, chaincode, collection)))
+      throw new RestError(
+        'REST_FORBIDDEN',
+        `only an administrator of a member organization may read collection ${collection.slice(0, 250)}`,
+      )
+    return { ledger, namespace: privateNamespace(chaincode, collection) }
+  }
+
+  app.get<StateRoute<Paging & { prefix?: string }>>(
+    `${PATH}/state`,
+    route('List keys and values in key order', CHAINCODE, STATE_PAGE, {
+      querystring: strict({ prefix: text('The start of the keys.'), ...PAGING, ...COLLECTION }),
+    }),
+    async (request) => {
+      const { ledger, namespace } = await open(request)
+      return pageView(await listState(ledger.state, namespace, request.query))
+    },
+  )
+
+  app.post<StateRoute<Paging> & { Body: object }>(
+    `${PATH}/state/query`,
+    route('Run a rich query', CHAINCODE, STATE_PAGE, {
+      querystring: strict({ ...PAGING, ...COLLECTION }),
+      body: { type: 'object', required: ['selector'], description: "A query in CouchDB's syntax." },
+    }),
+    async (request) => {
+      const { ledger, namespace } = await open(request)
+      return pageView(await queryState(ledger.state, namespace, JSON.stringify(request.body), request.query))
+    },
+  )
+
+  app.get<StateRoute<{ key: string; maxBytes?: number }>>(
+    `${PATH}/state/value`,
+    route('Get the value of a key', CHAINCODE, ENTRY, {
+      querystring: strict({ ...KEY, maxBytes: count('Cut the value to this size. Default: the whole value.'), ...COLLECTION }, [
+        'key',
+      ]),
+    }),
+    async (request) => {
+      const { ledger, namespace } = await open(request)
+      const { key, maxBytes = Number.POSITIVE_INFINITY } = request.query
+      const { value, version } = found(await ledger.state.get(namespace, key), `key ${JSON.stringify(key)}`)
+      return entryView({ key, value, version }, maxBytes)
+    },
+  )
+
+  app.get<StateRoute<Paging & { key: string }>>(
+    `${PATH}/state/history`,
+    route('List the changes of a public key, newest first', CHAINCODE, HISTORY_PAGE, {
+      querystring: strict({ ...KEY, ...PAGING }, ['key']),
+    }),
+    async (request): Promise<HistoryPageView> => {
+      const { ledger, namespace } = await open(request)
+      const { changes, bookmark } = await historyPage(ledger.history(namespace, request.query.key), request.query)
+      return {
+        changes: changes.map(({ txId, timestamp, value, isDelete }) => ({
+          transactionId: txId,
+          timestamp: timeView(timestamp),
+          value: isDelete ? undefined : valueView(value),
+        })),
+        bookmark,
+      }
+    },
+  )
+}
+
+function pageView({ entries, bookmark, statistics }: StatePage): StatePageView {
+  return { entries: entries.map((entry) => entryView(entry, LIST_VALUE_BYTES)), bookmark, statistics }
+}
+
+function entryView(
+  { key, value, version: { blockNumber, txNumber } }: Omit<KeyedValue, 'metadata'>,
+  maxBytes: number,
+): EntryView {
+  return { key, value: valueView(value, maxBytes), version: { blockNumber, txNumber } }
+}

@@ -1,0 +1,173 @@
+// The JSON Schemas of requests and responses. Requests are validated against them, and both appear in the OpenAPI document.
+
+type Schema = Readonly<Record<string, unknown>>
+
+export const text = (description: string, more: Schema = {}): Schema => ({ type: 'string', description, ...more })
+export const count = (description: string, more: Schema = {}): Schema => ({
+  type: 'integer',
+  minimum: 0,
+  maximum: Number.MAX_SAFE_INTEGER,
+  description,
+  ...more,
+})
+export const list = (items: Schema): Schema => ({ type: 'array', items })
+export const object = (properties: Readonly<Record<string, Schema>>, required: readonly string[] = []): Schema => ({
+  type: 'object',
+  properties,
+  required,
+})
+
+/** An object that rejects unknown names. Fastify would silently drop them for `additionalProperties: false`. */
+export const strict = (properties: Readonly<Record<string, Schema>>, required: readonly string[] = []): Schema => ({
+  ...object(properties, required),
+  propertyNames: { enum: Object.keys(properties) },
+})
+
+const STRING = { type: 'string' }
+const INTEGER = { type: 'integer' }
+const BOOLEAN = { type: 'boolean' }
+
+export const CHANNEL = { channel: text('The name of the channel.') }
+export const CHAINCODE = { ...CHANNEL, chaincode: text('The name of the chaincode.', { pattern: '^[a-zA-Z0-9_-]+$' }) }
+export const TRANSACTION = { ...CHANNEL, id: text('The transaction ID.') }
+
+export const POSITION = object({ blockNumber: INTEGER, txNumber: INTEGER })
+
+export const VALUE = object(
+  {
+    size: count('The length of the whole value, in bytes.'),
+    text: text('The value, if it is text.'),
+    base64: text('The value, if it is not text.'),
+    truncated: { ...BOOLEAN, description: 'Present if only the start of the value is given.' },
+  },
+  ['size'],
+)
+
+export const RESULT = {
+  ...VALUE,
+  description: "The chaincode's result.",
+  properties: { ...(VALUE.properties as Schema), json: { description: 'The parsed value, if it is JSON.' } },
+}
+
+/** Returns the schema of a call's body, given that of its arguments. */
+export const callBody = (args: Schema = { type: 'array', items: {} }): Schema =>
+  strict({
+    args: { ...args, description: 'A string is passed as it is, and any other value as JSON.' },
+    transient: {
+      type: 'object',
+      additionalProperties: true,
+      description: 'Data for the chaincode that is not written to the ledger.',
+    },
+    encoding: text('With `base64`, all arguments and transient values are strings of encoded bytes.', {
+      enum: ['utf8', 'base64'],
+    }),
+    endorsingOrganizations: { ...list(STRING), minItems: 1, description: 'MSP IDs. Default: those that the policies need.' },
+    isInit: { ...BOOLEAN, description: 'Initializes a chaincode whose definition requires it.' },
+  })
+
+export const SUBMITTED = object({ transactionId: STRING, blockNumber: INTEGER, result: RESULT }, ['transactionId'])
+export const COMMIT_STATUS = object({
+  transactionId: STRING,
+  blockNumber: INTEGER,
+  code: INTEGER,
+  status: STRING,
+  successful: BOOLEAN,
+})
+
+const IDENTITY = object({ mspId: STRING, name: STRING })
+const KEY = { chaincode: STRING, collection: STRING, key: STRING, isHash: BOOLEAN }
+const BLOCK_FIELDS = {
+  number: INTEGER,
+  hash: STRING,
+  transactions: INTEGER,
+  invalid: INTEGER,
+  conflicts: INTEGER,
+  isConfig: BOOLEAN,
+  timestamp: STRING,
+}
+const TRANSACTION_FIELDS = {
+  blockNumber: INTEGER,
+  txNumber: INTEGER,
+  transactionId: STRING,
+  type: STRING,
+  status: text('The name of the validation code.'),
+  timestamp: STRING,
+  creator: IDENTITY,
+  chaincode: STRING,
+  function: STRING,
+}
+
+export const BLOCK_SUMMARY = object(BLOCK_FIELDS)
+export const BLOCK_VIEW = object({
+  ...BLOCK_FIELDS,
+  previousHash: STRING,
+  dataHash: STRING,
+  size: INTEGER,
+  signers: list(IDENTITY),
+  page: list(object(TRANSACTION_FIELDS)),
+})
+export const TRANSACTION_VIEW = object({
+  ...TRANSACTION_FIELDS,
+  size: INTEGER,
+  arguments: list(VALUE),
+  endorsers: list(IDENTITY),
+  result: VALUE,
+  event: object({ name: STRING, payload: VALUE }),
+  reads: list(object({ ...KEY, version: POSITION })),
+  ranges: list(object({ chaincode: STRING, startKey: STRING, endKey: STRING })),
+  writes: list(object({ ...KEY, kind: STRING, before: { ...VALUE, type: ['object', 'null'] }, after: VALUE, valueHash: STRING })),
+  configChanges: list(object({ path: STRING, before: {}, after: {} })),
+  omitted: count('The number of list items that were left out.'),
+  decodeError: STRING,
+  failure: object({ summary: STRING, conflict: { type: 'object' }, policy: { type: 'object' }, original: POSITION }),
+})
+export const CHANNEL_VIEW = object({
+  name: STRING,
+  height: INTEGER,
+  firstBlock: INTEGER,
+  consensus: STRING,
+  organizations: list(STRING),
+  ordererOrganizations: list(STRING),
+})
+export const CHAINCODE_VIEW = object({ name: STRING, version: STRING, sequence: INTEGER, collections: list(STRING) })
+export const FUNCTION_VIEW = object({ name: STRING, isQuery: BOOLEAN, parameters: list(object({ name: STRING, schema: {} })) })
+
+export const ENTRY = object({ key: STRING, value: VALUE, version: POSITION })
+export const BOOKMARK = text('Pass it to get the next page. Absent after the last page.')
+export const STATE_PAGE = object({
+  entries: list(ENTRY),
+  bookmark: BOOKMARK,
+  statistics: object({ index: STRING, examined: INTEGER }),
+})
+export const HISTORY_PAGE = object({
+  changes: list(object({ transactionId: STRING, timestamp: STRING, value: VALUE })),
+  bookmark: BOOKMARK,
+})
+
+export const PROBLEM = object(
+  {
+    title: STRING,
+    status: INTEGER,
+    detail: STRING,
+    code: text("Heddle's stable error code."),
+    duty: text('What the caller should do.', {
+      enum: ['retry', 'ask-status', 'fix-input', 'fix-config', 'fix-chaincode', 'tell-operator'],
+    }),
+    transactionId: STRING,
+    details: list(object({ node: STRING, mspId: STRING, code: STRING, message: STRING })),
+  },
+  ['status', 'detail', 'code', 'duty'],
+)
+
+/** Returns the schema of a route. Every route can fail with a problem. */
+export function route(summary: string, params: Readonly<Record<string, Schema>>, response: Schema, more: Schema = {}) {
+  const problem = { description: 'An error.', content: { 'application/problem+json': { schema: PROBLEM } } }
+  return {
+    schema: {
+      summary,
+      params: object(params, Object.keys(params)),
+      response: { 200: { description: 'Success.', ...response }, default: problem },
+      ...more,
+    },
+  }
+}

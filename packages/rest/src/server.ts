@@ -1,0 +1,145 @@
+import { readFile } from 'node:fs/promises'
+import { type AddressInfo, isIP } from 'node:net'
+import cors from '@fastify/cors'
+import helmet from '@fastify/helmet'
+import type { PeerHost } from '@heddle/core'
+import { formatAddress } from '@heddle/core/host'
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
+import { RestError } from './errors.ts'
+import { MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
+import type { ServerOptions } from './options.ts'
+import { sendProblem } from './problem.ts'
+import { type Authenticator, badOption, bearerTokens, callerFor, pathOf } from './tokens.ts'
+
+/** A listening server. */
+export interface HttpServer extends AsyncDisposable {
+  /** Such as `http://127.0.0.1:7080`. */
+  readonly url: string
+  /** Closes all connections. */
+  stop(): Promise<void>
+}
+
+/** What a server needs besides its options. */
+export interface ServerSetup {
+  /** Where the search for a free port starts, if the options name none. */
+  readonly usualPort: number
+  /** The URL against which the paths in the options are resolved. */
+  readonly base?: string | undefined
+  /** Receives unexpected errors. */
+  readonly report: (error: unknown) => void
+  readonly addRoutes: (app: FastifyInstance) => Promise<unknown>
+}
+
+/** How many ports are tried, so that each peer of a process gets its own. */
+const PORT_ATTEMPTS = 20
+const DEFAULT_HOST = '127.0.0.1'
+
+/** Nothing is loaded from other hosts, and no inline script runs. Component libraries set inline styles. */
+const CONTENT_SECURITY_POLICY = {
+  defaultSrc: ["'none'"],
+  scriptSrc: ["'self'"],
+  styleSrc: ["'self'", "'unsafe-inline'"],
+  imgSrc: ["'self'", 'data:'],
+  connectSrc: ["'self'"],
+  baseUri: ["'none'"],
+  formAction: ["'none'"],
+  frameAncestors: ["'none'"],
+}
+
+/**
+ * Starts an HTTP server that checks the Host and Origin of each request, sets security headers, and reports errors as problems.
+ *
+ * @throws RestError REST_BAD_OPTIONS, REST_LISTEN_FAILED
+ */
+export async function startServer(
+  options: ServerOptions,
+  { usualPort, base, report, addRoutes }: ServerSetup,
+): Promise<HttpServer> {
+  const { host = DEFAULT_HOST, tls, origins = [], maxBodyBytes = MAX_BODY_BYTES } = options
+  checkExposure(options)
+  const fail = (error: unknown, _request: unknown, reply: Parameters<typeof sendProblem>[1]) => sendProblem(error, reply, report)
+  const settings = {
+    bodyLimit: maxBodyBytes,
+    requestTimeout: REQUEST_TIMEOUT_MS,
+    forceCloseConnections: true,
+    frameworkErrors: fail,
+  }
+  const app = (tls === undefined ? Fastify(settings) : await withTls(settings, tls, base)) as FastifyInstance
+  app.server.maxConnections = MAX_CONNECTIONS
+  app.setErrorHandler(fail)
+  app.setNotFoundHandler(({ method, url }) => {
+    throw new RestError('REST_NOT_FOUND', `there is no route ${method} ${url.slice(0, 300)}`)
+  })
+  await app.register(helmet, { contentSecurityPolicy: { useDefaults: false, directives: CONTENT_SECURITY_POLICY }, hsts: false })
+  app.addHook('onRequest', async (request) => checkSite(request, options))
+  if (origins.length > 0)
+    await app.register(cors, { origin: [...origins], exposedHeaders: ['idempotent-replayed', 'retry-after'] })
+  await addRoutes(app)
+  await app.ready()
+  for (let port = options.port ?? usualPort; ; port++) {
+    try {
+      await app.listen({ host, port })
+      break
+    } catch (cause) {
+      const { code } = cause as NodeJS.ErrnoException
+      if (code === 'EADDRINUSE' && options.port === undefined && port < usualPort + PORT_ATTEMPTS) continue
+      await app.close()
+      throw new RestError(
+        'REST_LISTEN_FAILED',
+        `cannot listen on ${formatAddress({ host, port })}: ${code}`,
+        { host, port },
+        { cause },
+      )
+    }
+  }
+  const address = formatAddress({ host, port: (app.server.address() as AddressInfo).port })
+  const stop = () => app.close()
+  return { url: `${tls === undefined ? 'http' : 'https'}://${address}`, stop, [Symbol.asyncDispose]: stop }
+}
+
+/** Returns the authenticator that the options describe, or undefined if they have neither `tokens` nor `anonymous`. */
+export async function authenticatorOf(
+  peer: PeerHost,
+  { tokens, anonymous }: ServerOptions,
+  base: string | undefined,
+): Promise<Authenticator | undefined> {
+  if (tokens !== undefined && anonymous !== undefined) throw new RestError('REST_BAD_OPTIONS', 'give either tokens or anonymous')
+  if (tokens !== undefined) return bearerTokens(peer, tokens, base)
+  const caller = anonymous === undefined ? undefined : await callerFor(peer, anonymous, base)
+  return caller && (() => caller)
+}
+
+function checkExposure({ host = DEFAULT_HOST, tokens, tls, proxy = false }: ServerOptions): void {
+  const isLoopback = host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'))
+  if (isLoopback && !proxy) return
+  const where = proxy ? 'behind a proxy' : `on ${host}`
+  if (tokens === undefined)
+    throw new RestError('REST_BAD_OPTIONS', `a server ${where} is reachable from other machines and needs tokens`)
+  if (tls === undefined && !proxy)
+    throw new RestError(
+      'REST_BAD_OPTIONS',
+      `a server ${where} would receive its tokens in plain text; set tls, or proxy if a proxy terminates TLS`,
+    )
+}
+
+async function withTls(settings: object, tls: NonNullable<ServerOptions['tls']>, base: string | undefined): Promise<unknown> {
+  try {
+    const [key, cert] = await Promise.all([tls.key, tls.certificate].map((path) => readFile(pathOf(path, base))))
+    return Fastify({ ...settings, https: { key, cert } })
+  } catch (cause) {
+    throw badOption('tls', cause)
+  }
+}
+
+/**
+ * A page of another site can send requests to this machine, and read the answers if its own name resolves here (DNS rebinding). The first
+ * shows in Origin and the second in Host. An IP address cannot be rebound.
+ */
+function checkSite({ hostname, headers }: FastifyRequest, { host, hosts = [], origins = [] }: ServerOptions): void {
+  const name = hostname.replace(/^\[|\]$/g, '').toLowerCase()
+  if (isIP(name) === 0 && ![host, 'localhost', ...hosts].some((each) => each?.toLowerCase() === name))
+    throw new RestError('REST_BAD_ORIGIN', `the server does not answer for the host ${name.slice(0, 250)}; add it to hosts`)
+  const { origin } = headers
+  if (origin !== undefined && !origins.includes(origin) && URL.parse(origin)?.host !== headers.host)
+    throw new RestError('REST_BAD_ORIGIN', `pages of ${origin.slice(0, 250)} may not call this server; add the site to origins`)
+}

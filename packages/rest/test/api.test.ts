@@ -1,0 +1,249 @@
+import { createNetwork, type Network } from '@heddle/core'
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { call, definition, hooks, type Request, send } from './network.fixture.ts'
+
+const COUNTER = '/channels/main/chaincodes/counter'
+
+let network: Network
+beforeAll(async () => {
+  network = await createNetwork(definition())
+})
+afterAll(() => network.stop())
+afterEach(() => {
+  hooks.afterRead = undefined
+})
+
+const url = (path: string) => `${network.peer('peer0.org1').status().services[0]!.details.url}${path}`
+const api = (path: string, request?: Request) => call(url(path), request)
+const submit = (name: string, args: unknown[], request?: Request) =>
+  api(`${COUNTER}/submit/${name}`, { body: { args }, ...request })
+const keyed = (key: string, as = 'client'): Request => ({ as, headers: { 'idempotency-key': key } })
+const stored = async (key: string) => (await api(`${COUNTER}/evaluate/get`, { body: { args: [key] } })).body.result.text
+
+/** Makes the next `add` lose against another transaction, which commits after both endorsers have read the key. */
+function interfere(key: string): void {
+  const committed = Promise.withResolvers<void>()
+  let readers = 0
+  hooks.afterRead = () => {
+    if (++readers === 2) {
+      hooks.afterRead = undefined
+      void network
+        .gateway('Org2')
+        .contract('counter')
+        .submit('put', key, '100')
+        .then(() => committed.resolve(), committed.reject)
+    }
+    return committed.promise
+  }
+}
+
+describe('calls', () => {
+  it('commit a transaction and report its block', async () => {
+    const { status, body } = await submit('add', ['a', 5])
+    expect([status, body.result]).toEqual([200, { size: 1, text: '5', json: 5 }])
+    expect((await api(`/channels/main/blocks/${body.blockNumber}`)).body.page).toMatchObject([
+      { transactionId: body.transactionId },
+    ])
+  })
+
+  it('answer 202 without waiting, and give the status later', async () => {
+    const { status, body } = await api(`${COUNTER}/submit/add?wait=false`, { body: { args: ['later'] } })
+    expect(status).toBe(202)
+    expect((await api(`/channels/main/transactions/${body.transactionId}/status`)).body).toMatchObject({ status: 'VALID' })
+    expect((await api(`/channels/main/transactions/${'0'.repeat(64)}/status?wait=false`)).status).toBe(404)
+  })
+
+  it('pass objects as JSON, and bytes as base64', async () => {
+    const echo = async (body: object) => (await api(`${COUNTER}/evaluate/echo`, { body })).body.result
+    expect(await echo({ args: [{ a: [1] }] })).toMatchObject({ text: '{"a":[1]}', json: { a: [1] } })
+    expect(await echo({ args: ['/wA='], encoding: 'base64' })).toEqual({ size: 2, base64: '/wA=' })
+  })
+
+  it("report the chaincode's refusal as a problem with a code and a duty", async () => {
+    const { status, headers, body } = await submit('fail', [])
+    expect([status, headers.get('content-type')]).toEqual([422, 'application/problem+json; charset=utf-8'])
+    expect(body).toMatchObject({
+      code: 'ENDORSE_REFUSED',
+      duty: 'fix-input',
+      detail: expect.stringContaining('against the rules'),
+      details: [{ mspId: 'Org1MSP' }],
+    })
+  })
+
+  it('report a conflict with its winner, and explain it later', async () => {
+    interfere('contended')
+    const { status, body } = await submit('add', ['contended'])
+    expect([status, body.code, body.duty]).toEqual([409, 'TRANSACTION_CONFLICT', 'retry'])
+    const { failure } = (await api(`/channels/main/transactions/${body.transactionId}`)).body
+    expect(failure.conflict).toMatchObject({
+      key: 'contended',
+      read: null,
+      winner: { transactionId: body.conflict.transactionId },
+    })
+  })
+
+  it.each<[string, string, unknown, number, string]>([
+    ['an unknown channel', '/channels/other/chaincodes/counter/evaluate/get', {}, 404, 'GATEWAY_UNKNOWN_CHANNEL'],
+    ['an unknown chaincode', '/channels/main/chaincodes/other/submit/get', {}, 404, 'ENDORSE_REFUSED'],
+    ['an unknown route', '/nothing', undefined, 404, 'REST_NOT_FOUND'],
+    ['a misspelled field', `${COUNTER}/submit/add`, { transiant: {} }, 400, 'REST_BAD_REQUEST'],
+    ['a number that JSON rounds', `${COUNTER}/submit/add`, { args: ['a', 2 ** 60] }, 400, 'REST_BAD_REQUEST'],
+    ['bad base64', `${COUNTER}/submit/add`, { args: ['*'], encoding: 'base64' }, 400, 'REST_BAD_REQUEST'],
+    ['a malformed path', '/channels/%zz', undefined, 400, 'REST_BAD_REQUEST'],
+    ['an oversized page', '/channels/main/blocks?limit=101', undefined, 400, 'REST_BAD_REQUEST'],
+    ['a block beyond the height', '/channels/main/blocks/999999', undefined, 404, 'REST_NOT_FOUND'],
+  ])('reject %s', async (_what, path, body, status, code) => {
+    expect(await api(path, { body })).toMatchObject({ status, body: { status, code } })
+  })
+})
+
+describe('an idempotency key', () => {
+  it('commits once, for concurrent requests and after a restart of the peer', async () => {
+    const answers = await Promise.all([1, 2, 3].map(() => submit('add', ['once'], keyed('k1'))))
+    await network.peer('peer0.org1').stop()
+    await network.peer('peer0.org1').start()
+    answers.push(await submit('add', ['once'], keyed('k1')))
+    for (const { status, body } of answers) expect([status, body]).toEqual([200, answers[0]!.body])
+    expect(answers.filter(({ headers }) => headers.has('idempotent-replayed'))).toHaveLength(3)
+    expect(await stored('once')).toBe('1')
+  })
+
+  it('commits once if it is repeated before the commit', async () => {
+    const early = () => api(`${COUNTER}/submit/add?wait=false`, { body: { args: ['early'] }, ...keyed('k2') })
+    await Promise.all([early(), early()])
+    expect((await submit('add', ['early'], keyed('k2'))).body.result.text).toBe('1')
+    expect(await stored('early')).toBe('1')
+  })
+
+  it('can be retried after a conflict, and then commits once', async () => {
+    interfere('retried')
+    expect((await submit('add', ['retried'], keyed('k3'))).status).toBe(409)
+    for (const _ of ['retry', 'repetition']) expect((await submit('add', ['retried'], keyed('k3'))).body.result.text).toBe('101')
+  })
+
+  it('is rejected for other arguments, and is separate for each identity', async () => {
+    await submit('add', ['own'], keyed('k4'))
+    expect(await submit('add', ['own', 2], keyed('k4'))).toMatchObject({
+      status: 422,
+      body: { code: 'REST_IDEMPOTENCY_KEY_REUSED' },
+    })
+    expect((await submit('add', ['own'], keyed('k4', 'admin'))).body.result.text).toBe('2')
+  })
+})
+
+describe('raw state', () => {
+  const admin = { as: 'admin' }
+
+  it('is listed, queried and traced by an administrator', async () => {
+    for (const value of [1, 2]) await submit('put', ['doc', { value }])
+    const first = (await api(`${COUNTER}/state?limit=1`, admin)).body
+    const second = (await api(`${COUNTER}/state?limit=1&bookmark=${first.bookmark}`, admin)).body
+    expect(first.entries[0].key < second.entries[0].key).toBe(true)
+    expect((await api(`${COUNTER}/state/query`, { ...admin, body: { selector: { value: 2 } } })).body.entries).toMatchObject([
+      { key: 'doc' },
+    ])
+    expect((await api(`${COUNTER}/state/history?key=doc`, admin)).body.changes).toMatchObject([
+      { value: { text: '{"value":2}' } },
+      { value: { text: '{"value":1}' } },
+    ])
+  })
+
+  it.each(['client', 'Org2/admin'])('is refused to %s', async (as) => {
+    for (const path of ['state', 'state/value?key=doc', 'state/history?key=doc'])
+      expect((await api(`${COUNTER}/${path}`, { as })).status).toBe(403)
+    expect((await api(`${COUNTER}/state/query`, { as, body: { selector: {} } })).status).toBe(403)
+  })
+
+  it('has private values for administrators of members, and hashes for all others', async () => {
+    const { transactionId } = (
+      await api(`${COUNTER}/submit/quote`, { body: { args: ['tea'], transient: { price: 'secret-4.20' } } })
+    ).body
+    const shown = async (as: string) => JSON.stringify((await api(`/channels/main/transactions/${transactionId}`, { as })).body)
+    expect(await shown('admin')).toContain('secret-4.20')
+    for (const as of ['client', 'Org2/admin']) expect(await shown(as)).not.toMatch(/secret-4.20|"key":"tea"/)
+    expect((await api(`${COUNTER}/state/value?key=tea&collection=prices`, admin)).body.value.text).toBe('secret-4.20')
+    expect((await api(`${COUNTER}/state?collection=_implicit_org_Org2MSP`, admin)).status).toBe(403)
+    expect((await api('/channels/main/chaincodes/counter$$pprices/state', admin)).status).toBe(400)
+  })
+})
+
+describe('an event stream', () => {
+  /** Opens a stream, and returns a function that reads its next message. */
+  async function open(path: string, lastId?: string) {
+    const closing = new AbortController()
+    const response = await send(url(path), {
+      signal: closing.signal,
+      headers: lastId === undefined ? {} : { 'last-event-id': lastId },
+    })
+    const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
+    let buffered = ''
+    const next = async (): Promise<{ id: string; data: unknown }> => {
+      const [message, id, data] = /^(?::\n\n)*id: (.*)\n(?:data: (.*)\n)?\n/.exec(buffered) ?? []
+      buffered = message === undefined ? buffered + (await reader.read()).value : buffered.slice(message.length)
+      return message === undefined ? next() : { id: id!, data: data && JSON.parse(data) }
+    }
+    return { next, [Symbol.dispose]: () => closing.abort() }
+  }
+
+  it('resumes after its last event, even if it has had none', async () => {
+    using live = await open(`${COUNTER}/events`)
+    const start = await live.next()
+    await Promise.all(['x', 'y'].map((key) => submit('add', [key])))
+    const [first, second] = [await live.next(), await live.next()]
+    expect(first.data).toMatchObject({ eventName: 'added', payload: { json: { value: 1 } } })
+    for (const [from, expected] of [
+      [start, first],
+      [first, second],
+    ] as const) {
+      using resumed = await open(`${COUNTER}/events`, from.id)
+      await resumed.next()
+      expect(await resumed.next()).toEqual(expected)
+    }
+  })
+
+  it('gives blocks from a start block, and resumes with the next', async () => {
+    using blocks = await open('/channels/main/events?startBlock=1')
+    await blocks.next()
+    const { id, data } = await blocks.next()
+    using resumed = await open('/channels/main/events?startBlock=1', id)
+    await resumed.next()
+    expect([data, (await resumed.next()).data]).toMatchObject([{ number: 1 }, { number: 2 }])
+  })
+
+  it('is limited per identity, and frees its slot when the consumer leaves', async () => {
+    const leaving = new AbortController()
+    const stream = () => send(url('/channels/main/events'), { as: 'Org2/client', signal: leaving.signal })
+    const statuses = (await Promise.all(Array.from({ length: 101 }, stream))).map(({ status }) => status)
+    expect(statuses.filter((status) => status !== 200)).toEqual([429])
+    leaving.abort()
+    const probe = async () => {
+      const response = await send(url('/channels/main/events'), { as: 'Org2/client' })
+      await response.body!.cancel()
+      return response.status
+    }
+    await expect.poll(probe).toBe(200)
+  })
+})
+
+it('needs a known token for every route', async () => {
+  for (const authorization of ['', 'Bearer the-token-of-nobody'])
+    for (const path of ['/channels', '/openapi.json', '/channels/main/events']) {
+      const { status, headers } = await api(path, { headers: { authorization } })
+      expect([status, headers.get('www-authenticate')]).toEqual([401, 'Bearer'])
+    }
+})
+
+it("applies the channel's current ACLs", async () => {
+  const resources = ['qscc/GetBlockByNumber', 'peer/Propose', 'event/Block']
+  await network
+    .channel('main')
+    .setAcls(Object.fromEntries(resources.map((resource) => [resource, '/Channel/Application/Org1/Writers'])))
+  for (const [as, status] of [
+    ['client', 200],
+    ['Org2/client', 403],
+  ] as const) {
+    expect((await api('/channels/main/blocks/0', { as })).status).toBe(status)
+    expect((await submit('add', ['acl'], { as })).status).toBe(status)
+  }
+  expect((await api('/channels/main/events', { as: 'Org2/client' })).status).toBe(403)
+})

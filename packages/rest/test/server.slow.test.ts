@@ -1,0 +1,175 @@
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { get, type IncomingMessage } from 'node:http'
+import { request as secureRequest } from 'node:https'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createNetwork, type Network } from '@heddle/core'
+import { TlsFolder } from '@heddle/fabric'
+import { rest, restApi, type ServerOptions } from '@heddle/rest'
+import { conformance } from '@heddle/testkit'
+import Fastify from 'fastify'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { call, counter, definition, tokenOf, tokens } from './network.fixture.ts'
+
+const urlOf = (network: Network, peer = 'peer0.org1') => network.peer(peer).status().services[0]!.details.url as string
+
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'heddle-rest-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  return folder
+}
+
+/** Unlike `fetch`, this can set any Host header. */
+const head = (url: string, headers: Record<string, string>) =>
+  new Promise<IncomingMessage>((resolve, reject) =>
+    get(url, { headers }, (response) => resolve(response.resume())).on('error', reject),
+  )
+
+conformance(rest, { describe, it, options: { port: 0, anonymous: 'admin' } })
+
+it.each<[ServerOptions, string]>([
+  [{}, 'set tokens'],
+  [{ host: '0.0.0.0', anonymous: 'client' }, 'needs tokens'],
+  [{ proxy: true, anonymous: 'client' }, 'needs tokens'],
+  [{ host: '0.0.0.0', tokens }, 'plain text'],
+  [{ tokens, anonymous: 'client' }, 'either tokens or anonymous'],
+  [{ tokens: [{ identity: 'client', env: 'HEDDLE_UNSET_TOKEN' }] }, 'HEDDLE_UNSET_TOKEN is not set'],
+  [{ tokens: [{ identity: 'client', env: 'HEDDLE_SHORT_TOKEN' }] }, 'at least 16 characters'],
+  [{ anonymous: 'nobody' }, 'Org1/client'],
+  [{ tokens, tls: { key: 'absent', certificate: 'absent' } }, 'tls: ENOENT'],
+])('refuses to start with %j', async (options, message) => {
+  vi.stubEnv('HEDDLE_SHORT_TOKEN', 'short')
+  await expect(createNetwork(definition(options))).rejects.toThrow(message)
+})
+
+it('checks Host and Origin, sets a content security policy, and bounds bodies', async () => {
+  const options = { anonymous: 'client', hosts: ['ledger.example'], origins: ['https://app.example'], maxBodyBytes: 1024 }
+  await using network = await createNetwork(definition(options))
+  const url = urlOf(network)
+  const status = async (headers: Record<string, string>) => (await head(`${url}/channels`, headers)).statusCode
+  for (const host of ['localhost:1', '[::1]:1', 'Ledger.example']) expect(await status({ host })).toBe(200)
+  for (const host of ['evil.example', 'localhost.evil.example', '127.0.0.1.evil.example'])
+    expect(await status({ host })).toBe(403)
+  for (const origin of ['https://evil.example', 'null', 'http://127.0.0.1:1']) expect(await status({ origin })).toBe(403)
+  expect(await status({ origin: url })).toBe(200)
+  expect((await head(`${url}/channels`, { origin: 'https://app.example' })).headers).toMatchObject({
+    'access-control-allow-origin': 'https://app.example',
+    'content-security-policy': expect.stringContaining("default-src 'none'"),
+  })
+  const large = await call(`${url}/channels/main/chaincodes/counter/submit/put`, { body: { args: ['a', 'x'.repeat(1024)] } })
+  expect(large).toMatchObject({ status: 413, body: { code: 'REST_BAD_REQUEST' } })
+})
+
+it('serves any address over TLS, with a token from a file and an identity from an MSP folder', async () => {
+  const folder = temporaryFolder()
+  const storage = { folder: join(folder, 'data') }
+  await (await createNetwork({ ...definition(), storage })).stop()
+  const tls = await (await TlsFolder.open(folder, 'peer', 'web')).certificateOf('web', ['localhost'])
+  for (const [name, content] of [
+    ['key', tls.key],
+    ['certificate', tls.certificate],
+    ['token', `${tokenOf('file')}\n`],
+  ] as const)
+    writeFileSync(join(folder, name), content)
+  const msp = readdirSync(storage.folder, { recursive: true, encoding: 'utf8' }).find((path) =>
+    /Org1.*client[^/]*\/msp$/i.test(path),
+  )!
+  const options = {
+    host: '0.0.0.0',
+    tls: { key: join(folder, 'key'), certificate: join(folder, 'certificate') },
+    tokens: [{ file: join(folder, 'token'), identity: { msp: join(storage.folder, msp) } }],
+  }
+  await using network = await createNetwork({ ...definition(options), storage })
+  const { port } = new URL(urlOf(network))
+  const request = { method: 'POST', ca: tls.authority!, family: 4, headers: { authorization: `Bearer ${tokenOf('file')}` } }
+  const response = await new Promise<IncomingMessage>((resolve, reject) =>
+    secureRequest(`https://localhost:${port}/channels/main/chaincodes/counter/evaluate/echo`, request, resolve)
+      .on('error', reject)
+      .end(),
+  )
+  expect(response.statusCode).toBe(200)
+  response.destroy()
+})
+
+it('commits once if a request is repeated at the servers of two peers, and after a restart of the network', async () => {
+  const both = {
+    ...definition(),
+    peerServices: { rest: rest({ port: 0, anonymous: 'Org1/client' }) },
+    storage: { folder: temporaryFolder() },
+  }
+  const add = (network: Network, peer: string, key: number) =>
+    call(`${urlOf(network, peer)}/channels/main/chaincodes/counter/submit/add`, {
+      body: { args: [`k${key}`] },
+      headers: { 'idempotency-key': `${key}` },
+    })
+  const keys = [...Array(10).keys()]
+  for (const _ of ['first run', 'second run']) {
+    await using network = await createNetwork(both)
+    const answers = await Promise.all(keys.flatMap((key) => ['peer0.org1', 'peer0.org2'].map((peer) => add(network, peer, key))))
+    expect(answers.map(({ body }) => body.result?.text ?? body)).toEqual(answers.map(() => '1'))
+  }
+})
+
+it("runs inside the application's own Fastify app, with its own authentication", async () => {
+  await using network = await createNetwork({
+    organizations: ['Org1'],
+    base: import.meta.url,
+    chaincodes: { counter: { chaincode: counter } },
+  })
+  const client = network.organization('Org1').identity('client')
+  await using app = Fastify()
+  app.get('/own', () => Promise.reject(new Error('not a problem document')))
+  await app.register(restApi, {
+    prefix: '/ledger',
+    peer: network.peer('peer0.org1').host,
+    identify: ({ headers }) => (headers['x-user'] === 'alice' ? client : undefined),
+  })
+  const add = (user: string) =>
+    app.inject({
+      method: 'POST',
+      url: '/ledger/channels/main/chaincodes/counter/submit/add',
+      payload: { args: ['a'] },
+      headers: { 'x-user': user },
+    })
+  expect((await add('alice')).json()).toMatchObject({ result: { json: 1 } })
+  expect((await add('mallory')).statusCode).toBe(401)
+  expect((await app.inject('/own')).json()).toMatchObject({ message: 'not a problem document' })
+  const { paths } = (await app.inject({ url: '/ledger/openapi.json', headers: { 'x-user': 'alice' } })).json()
+  expect(Object.keys(paths)).toContain('/ledger/channels/{channel}/blocks')
+})
+
+it("adds a contract's functions to the OpenAPI document", async () => {
+  // The answer of fabric-contract-api for a TypeScript contract, shortened.
+  const asset = { $id: 'Asset', type: 'object', properties: { parent: { $ref: 'Asset' } } }
+  const transactions = [
+    { name: 'Read', tags: ['EVALUATE'], parameters: [{ name: 'id', schema: { type: 'string' } }] },
+    {
+      name: 'Create',
+      tags: ['SUBMIT', 'submitTx'],
+      parameters: [{ name: 'asset', schema: { $ref: '#/components/schemas/Asset' } }],
+    },
+  ]
+  const contracts = {
+    Assets: { contractInstance: { default: true }, transactions },
+    Admin: { transactions: [{ name: 'Reset' }] },
+    'org.hyperledger.fabric': {},
+  }
+  const chaincodes = {
+    assets: { chaincode: () => JSON.stringify({ contracts, components: { schemas: { Asset: asset } } }) },
+    odd: { chaincode: () => '{"contracts":{"x":null}}' },
+    counter: { chaincode: counter },
+  }
+  await using network = await createNetwork({ ...definition(), chaincodes })
+  const { paths, components } = (await call(`${urlOf(network)}/openapi.json`)).body
+  const concrete = Object.keys(paths).filter((path) => path.startsWith('/channels/main/'))
+  expect(concrete.map((path) => path.slice('/channels/main/chaincodes/'.length))).toEqual([
+    'assets/evaluate/Read',
+    'assets/submit/Create',
+    'assets/submit/Admin%3AReset',
+  ])
+  const reference = { $ref: '#/components/schemas/main.assets.Asset' }
+  expect(paths[concrete[1]!].post.requestBody.content['application/json'].schema.properties.args.prefixItems).toEqual([
+    { title: 'asset', ...reference },
+  ])
+  expect(components.schemas['main.assets.Asset']).toEqual({ type: 'object', properties: { parent: reference } })
+})

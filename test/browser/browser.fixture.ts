@@ -1,0 +1,100 @@
+// Drives a real Chromium. Every window fails its test on a console error, a request to another host, or a serious accessibility finding.
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import axe from 'axe-core'
+import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import { afterAll, expect, onTestFinished } from 'vitest'
+
+/** It only catches hangs. */
+const STEP_TIMEOUT_MS = 120_000
+/** Without these, Chromium tries to reach Google's servers. */
+const OFFLINE = [
+  '--disable-background-networking',
+  '--disable-component-update',
+  '--disable-sync',
+  '--disable-quic',
+  '--disable-gpu',
+]
+
+let browser: Promise<Browser> | undefined
+afterAll(async () => (await browser)?.close())
+
+function findChromium(): string | undefined {
+  const folders = (process.env.PATH ?? '').split(delimiter)
+  const names = ['chromium', 'chromium-browser', 'google-chrome']
+  return process.env.HEDDLE_CHROMIUM ?? names.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync)
+}
+
+/** Returns the path of Chromium. As root on Debian, as in CI, it installs the package if necessary. */
+function installedChromium(): string {
+  if (findChromium() === undefined && process.getuid?.() === 0 && existsSync('/etc/debian_version')) {
+    const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
+    for (const args of [['update'], ['install', '-y', '--no-install-recommends', 'chromium', 'fonts-liberation']])
+      execFileSync('apt-get', ['-qq', ...args], { env })
+  }
+  const path = findChromium()
+  if (path === undefined) throw new Error('Chromium was not found: install it, or set HEDDLE_CHROMIUM to its path')
+  return path
+}
+
+export interface WindowOptions extends BrowserContextOptions {
+  /** Console errors that the test provokes. Chromium logs one for each failed request. */
+  readonly expectedErrors?: RegExp
+}
+
+/** Opens a window with storage of its own, for the rest of the test. */
+export async function openWindow(url: string, { expectedErrors, ...options }: WindowOptions = {}): Promise<Page> {
+  browser ??= chromium.launch({ executablePath: installedChromium(), args: OFFLINE })
+  const context = await (await browser).newContext({
+    viewport: { width: 1280, height: 800 },
+    locale: 'en-US',
+    reducedMotion: 'reduce',
+    ...options,
+  })
+  context.setDefaultTimeout(STEP_TIMEOUT_MS)
+  const problems: string[] = []
+  context.on('console', (message) => message.type() === 'error' && problems.push(message.text()))
+  context.on('weberror', (error) => problems.push(String(error.error())))
+  context.on('dialog', (dialog) => problems.push(`a script opened a dialog: ${dialog.message()}`))
+  context.on(
+    'request',
+    (request) => /^(data:|http:\/\/127\.0\.0\.1:)/.test(request.url()) || problems.push(`requested ${request.url()}`),
+  )
+  onTestFinished(async () => {
+    const unexpected = problems.filter((problem) => !expectedErrors?.test(problem))
+    await context.close()
+    expect(unexpected).toEqual([])
+  })
+  const page = await context.newPage()
+  await page.goto(url)
+  return page
+}
+
+/** Waits until a text is visible. */
+export function seeText(page: Page, text: string | RegExp): Promise<void> {
+  return page.getByText(text).filter({ visible: true }).first().waitFor()
+}
+
+/**
+ * Checks that the page fits the window's width, and that axe finds nothing serious. If HEDDLE_SCREENSHOTS names a folder, it also saves a
+ * picture of the page there.
+ */
+export async function checkPage(page: Page, name: string): Promise<void> {
+  const folder = process.env.HEDDLE_SCREENSHOTS
+  if (folder !== undefined) {
+    mkdirSync(folder, { recursive: true })
+    await page.screenshot({ path: join(folder, `${name}.png`), fullPage: true, animations: 'disabled' })
+  }
+  // The debugging protocol runs it, which the content security policy does not restrict.
+  await page.evaluate(`globalThis.axe ?? (0, eval)(${JSON.stringify(axe.source)}), undefined`)
+  const { violations } = (await page.evaluate(`axe.run({ preload: false, resultTypes: ['violations'] })`)) as axe.AxeResults
+  const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical')
+  expect(
+    serious.flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => `${name}: ${id}: ${html} ${failureSummary}`)),
+  ).toEqual([])
+  expect(
+    await page.evaluate('document.documentElement.scrollWidth - innerWidth'),
+    `${name} is wider than the window`,
+  ).toBeLessThanOrEqual(0)
+}
