@@ -96,7 +96,10 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     channel,
     organizations,
     anyPorts: options.anyPorts === true,
-    env: debugged === undefined ? {} : await inspectEnvironment(debugged),
+    env: {
+      CORE_CHAINCODE_LOGGING_LEVEL: process.env.CORE_CHAINCODE_LOGGING_LEVEL ?? 'info',
+      ...(debugged && (await inspectEnvironment(debugged))),
+    },
     runtime: options.runtime,
     chaincodes: fromStart,
     async onStarted(started) {

@@ -94,6 +94,17 @@ describe('an installed Node.js package', () => {
     expect(await call('isWaiting')).toBe('false')
   })
 
+  it('is restarted when it is in an endless loop', async () => {
+    const code = "module.exports = (stub) => { while (stub.getArgs()[0] === 'loop'); return String(process.pid) }"
+    const { folder: project } = await installNode(strict, {}, { 'index.js': code })
+    await strict.channel('main').deploy('loops', { project, timeout: 1000 })
+    const contract = strict.gateway('Org1').contract('loops')
+    const pid = () => vi.waitFor(async () => Buffer.from(await contract.evaluate('pid')).toString(), 120_000)
+    const first = await pid()
+    await expect(contract.evaluate('loop')).rejects.toThrow('did not answer')
+    expect(await pid()).not.toBe(first)
+  })
+
   it('gets its dependencies without running their install scripts', async () => {
     const marker = join(folder, 'script-ran')
     const scripts = { postinstall: `touch ${marker}`, prepare: `touch ${marker}` }
@@ -132,6 +143,7 @@ describe('an installed Node.js package', () => {
       { 'index.js': '', 'node_modules/fabric-shim/package.json': '{"version":"1.4.6"}', 'node_modules/fabric-shim/cli.js': '' },
       /fabric-shim 1\.4\.6, and only versions 2\.2 to 2\.5/,
     ],
+    ['asks for an old shim', { dependencies: { 'fabric-shim': '~1.4.0' } }, {}, /depends on fabric-shim ~1\.4\.0/],
     ['links a folder of the peer', { dependencies: { keys: 'file:../../../..' } }, { 'index.js': HELLO }, /outside the package/],
     ['makes npm write elsewhere', SHIM, { 'index.js': HELLO, 'package-lock.json': lockfile }, /outside the package/],
     ['depends on Git', { dependencies: { a: 'git+https://localhost/a.git' } }, { 'index.js': HELLO }, /could not be installed/],

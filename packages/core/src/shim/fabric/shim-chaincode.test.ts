@@ -36,6 +36,18 @@ describe('a chaincode written for fabric-shim', () => {
     expect(forgotten.endorsement).toBeUndefined()
   })
 
+  it.each([
+    ['throws', 'thrown'],
+    ['badPayload', 'the payload of a response must be a Buffer'],
+    ['badEvent', 'the event of the transaction cannot be encoded'],
+  ])('fails at once where fabric-shim would never answer: %s', async (name, message) => {
+    const peer = await peerWith('../../../test/support/shim/shim-chaincode.fixture.cjs')
+    expect((await peer.invoke({ args: [name] })).response).toMatchObject({
+      status: 500,
+      message: expect.stringContaining(message),
+    })
+  })
+
   it('does not swallow errors outside of an invocation with its logger', async () => {
     const peer = await peerWith('../../../test/support/shim/shim-chaincode.fixture.cjs', { runtime, clock: new SystemClock() })
     await expect(peer.invoke({ args: ['throwsOutside'] })).rejects.toMatchObject({ code: 'CHAINCODE_CRASHED' })

@@ -39,10 +39,11 @@ export function setDefaultLogLevel(): void {
   process.env.CORE_CHAINCODE_LOGGING_LEVEL ??= 'critical'
 }
 
-/** The names of the loggers that fabric-shim calls during a transaction. */
+/** The names of the loggers of fabric-shim itself. */
 const LOGGERS = [
   ...['handler', 'stub', 'chaincode', 'iterators', 'server'].map((file) => `lib/${file}.js`),
-  ...['chaincodefromcontract', 'datamarshall'].map((file) => `contracts-spi/${file}.js`),
+  ...['bootstrap', 'chaincodefromcontract', 'datamarshall'].map((file) => `contracts-spi/${file}.js`),
+  'fabric-shim/cli',
 ]
 
 type WinstonLogger = Record<'debug' | 'info', (...args: unknown[]) => unknown> & { isLevelEnabled(level: string): boolean }

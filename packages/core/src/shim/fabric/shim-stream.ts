@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events'
 import { messageOf } from '../../model/errors.ts'
+import { ChaincodeID } from '../../model/messages/chaincode.ts'
 import { ChaincodeMessage, ChaincodeMessageType } from '../../model/messages/chaincode-shim.ts'
 import type { ShimPackage } from './shim-package.ts'
 
@@ -52,7 +53,10 @@ export function connectShim(
       })
     }
   }
-  const stream = Object.assign(new EventEmitter(), { write: (message: ShimMessage) => send(encode(message)), end: () => {} })
+  const stream = Object.assign(new EventEmitter(), { write: (_message: ShimMessage) => {}, end: () => {} })
+  // The shim's own registration is dropped, because the server of version 2.5.0 cannot encode it.
   server.connect(stream)
+  stream.write = (message) => send(encode(message))
+  send(ChaincodeMessage.encode({ type: ChaincodeMessageType.REGISTER, payload: ChaincodeID.encode({ name }) }))
   return (bytes) => void stream.emit('data', deserialize(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)))
 }

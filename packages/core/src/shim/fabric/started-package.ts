@@ -3,7 +3,7 @@ import type { LoadedChaincode } from '../chaincode.ts'
 import { repairSerializer } from './contract-chaincode.ts'
 import { fatalListeners, removeListeners } from './loaded-packages.ts'
 import { runOnShim, type ShimChaincode } from './shim-chaincode.ts'
-import { findShim } from './shim-package.ts'
+import { findShim, silenceShim } from './shim-package.ts'
 
 /**
  * Prepares this process for the entry point of a Fabric package, which runs next. When the entry point hands its
@@ -22,6 +22,7 @@ export function interceptStart(name: string, entry: string): Promise<LoadedChain
   const listeners = fatalListeners()
   const exported = shim.require('./index.js') as object
   repairSerializer(shim)
+  silenceShim(shim)
   const commands = shim.require('./lib/contract-spi/bootstrap.js') as { bootstrap(): Promise<void> }
   // The loggers would swallow an exception of the entry point.
   removeListeners(listeners)

@@ -21,6 +21,19 @@ module.exports = class Chaincode {
     return shim.error(new Error('no letter without a bank'))
   }
 
+  async throws() {
+    throw new Error('thrown')
+  }
+
+  async badPayload() {
+    return shim.success({ not: 'bytes' })
+  }
+
+  async badEvent(stub) {
+    stub.setEvent('event', '{"not": "bytes"}')
+    return shim.success()
+  }
+
   async forgets(stub) {
     await stub.putState('a', Buffer.from('1'))
   }

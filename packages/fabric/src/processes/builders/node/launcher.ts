@@ -1,5 +1,6 @@
 // The first module of a Node.js chaincode process. It connects the chaincode to the peer through file descriptor 3.
 
+import { writeSync } from 'node:fs'
 import module from 'node:module'
 import { Socket } from 'node:net'
 import process from 'node:process'
@@ -44,8 +45,10 @@ function launch({ env, ...setup }: LauncherSetup): void {
   )
 }
 
+/** Exits at once, so that the entry point does not run and bury the message under errors of its own. */
 function fail(message: string): void {
-  process.stderr.write(`${message}\n`, () => process.exit(1))
+  writeSync(2, `${message}\n`)
+  process.exit(1)
 }
 
 // Threads and processes that the chaincode starts inherit the option that preloads this module, but not the variable.

@@ -10,7 +10,7 @@ export interface Manifest {
   readonly devDependencies: readonly string[]
 }
 
-/** @throws Error if the file is missing or is not a JSON object */
+/** @throws Error if the file is missing, is not a JSON object, or asks for fabric-shim 1 */
 export function readManifest(folder: string): Manifest {
   let fields: Record<string, unknown>
   try {
@@ -22,6 +22,10 @@ export function readManifest(folder: string): Manifest {
     })
   }
   if (typeof fields !== 'object' || fields === null) throw new Error('package.json is not a JSON object')
+  const shim = (fields.dependencies as Record<string, unknown> | null | undefined)?.['fabric-shim']
+  // The installed version is checked at the start. This saves restoring the many dependencies of an old one first.
+  if (typeof shim === 'string' && /^[~^]?1\.[\w.]+$/.test(shim))
+    throw new Error(`it depends on fabric-shim ${shim}, and only versions 2.2 to 2.5 are supported: depend on one of those`)
   const table = (name: string) => Object.entries(fields[name] ?? {}).filter(([, value]) => typeof value === 'string')
   return {
     main: typeof fields.main === 'string' ? fields.main : 'index.js',

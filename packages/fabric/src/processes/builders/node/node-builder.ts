@@ -2,11 +2,12 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import type { BuildContext, Builder, Launch, Project } from '../../builder.ts'
+import type { Builder, Launch, Project } from '../../builder.ts'
 import { requireUnconfined } from '../../run-build.ts'
 import { checkInstalled, removeLinks, restoreDependencies } from './dependencies.ts'
 import type { LauncherSetup } from './launcher.ts'
 import { findDependency, findFile, type Manifest, readManifest } from './manifest.ts'
+import { hasBuild, isCompiled, runOwnBuild } from './own-build.ts'
 import { permissionFlags } from './permissions.ts'
 import { parseStartScript, type StartCommand } from './start-script.ts'
 
@@ -27,11 +28,11 @@ export const nodeBuilder: Builder = {
     const entry = (typeof start === 'object' ? start.file : undefined) ?? manifest.main
     // Fabric never builds a package, so one that contains its output runs as it is. A project's output may be stale.
     const mayBeStale = !isInstalled && (options.development || options.unconfined) && isCompiled(folder, entry)
-    const tool = mayBeStale || findFile(folder, entry) === undefined ? buildTool(folder, manifest) : undefined
-    if (tool !== undefined) context.requireUnconfined(`the build of ${entry}, which the package does not contain,`)
-    if (isInstalled) await restoreDependencies(context, manifest, tool !== undefined)
+    const needsBuild = (mayBeStale || findFile(folder, entry) === undefined) && hasBuild(folder, manifest)
+    if (needsBuild) context.requireUnconfined(`the build of ${entry}, which the package does not contain,`)
+    if (isInstalled) await restoreDependencies(context, manifest, needsBuild)
     else checkInstalled(folder, manifest.dependencies)
-    await tool?.(context)
+    if (needsBuild) await runOwnBuild(context, manifest, entry)
     if (isInstalled) await removeLinks(folder)
     if (start !== 'shell' && findFile(folder, entry) === undefined)
       throw new Error(`package.json names the file ${entry.slice(0, 200)}, which does not exist`)
@@ -82,19 +83,4 @@ function entryPoint(folder: string, { file }: StartCommand): string {
 function npmStart({ folder, options }: Project, { scripts }: Manifest): Launch {
   requireUnconfined(options, `the start script '${scripts.start?.slice(0, 200)}', which needs a shell or bundles its shim,`)
   return { command: 'npm', args: ['start', '--silent', '--'], cwd: folder, transport: 'grpc' }
-}
-
-function isCompiled(folder: string, entry: string): boolean {
-  return existsSync(join(folder, 'tsconfig.json')) || /^(\.\/)?(dist|build|out)\//.test(entry)
-}
-
-/** Returns the project's own build: a script, or else its TypeScript compiler. */
-function buildTool(folder: string, { scripts }: Manifest): ((context: BuildContext) => Promise<unknown>) | undefined {
-  const script = ['build', 'compile', 'prestart'].find((name) => scripts[name] !== undefined)
-  if (script !== undefined) return ({ run }) => run('npm', ['run', script, '--silent'])
-  if (!existsSync(join(folder, 'tsconfig.json'))) return undefined
-  return ({ run }) => {
-    checkInstalled(folder, ['typescript'])
-    return run(process.execPath, [join(findDependency(folder, 'typescript')!, 'bin', 'tsc')])
-  }
 }

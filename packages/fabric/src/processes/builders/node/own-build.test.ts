@@ -1,0 +1,36 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import type { BuildContext } from '../../builder.ts'
+import { runOwnBuild } from './own-build.ts'
+
+const UNUSED = "src/a.ts(1,7): error TS6133: 'a' is declared but its value is never read."
+const DEPENDENCY = "node_modules/@types/node/fs.d.ts(9,1): error TS1005: ',' expected."
+const TYPE = "src/a.ts(2,7): error TS2322: Type 'string' is not assignable to type 'number'."
+
+it.each([
+  ['accepts', 'harmless errors', [DEPENDENCY, UNUSED], true],
+  ['refuses', 'harmless errors but no new output', [UNUSED], false],
+  ['refuses', 'a type error', [TYPE, UNUSED], true],
+  ['refuses', 'another failure', ['cp: no such file'], true],
+])('%s a build with %s', async (verdict, _, lines, writes) => {
+  const folder = await mkdtemp(join(tmpdir(), 'heddle-build-'))
+  const stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  onTestFinished(async () => {
+    stderr.mockRestore()
+    await rm(folder, { recursive: true })
+  })
+  const run = async (): Promise<string> => {
+    if (writes) await writeFile(join(folder, 'index.js'), '')
+    throw new Error(['npm exited with status 2:', ...lines].join('\n'))
+  }
+  const manifest = { main: 'index.js', scripts: { build: 'tsc' }, dependencies: [], devDependencies: [] }
+  const building = runOwnBuild({ name: 'cc', folder, run } as Partial<BuildContext> as BuildContext, manifest, 'index.js')
+  expect(
+    await building.then(
+      () => 'accepts',
+      () => 'refuses',
+    ),
+  ).toBe(verdict)
+})

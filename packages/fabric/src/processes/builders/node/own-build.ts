@@ -1,0 +1,43 @@
+import { existsSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import process from 'node:process'
+import type { BuildContext } from '../../builder.ts'
+import { checkInstalled } from './dependencies.ts'
+import { findDependency, findFile, type Manifest } from './manifest.ts'
+
+const BUILD_SCRIPTS = ['build', 'compile', 'prestart']
+/** TypeScript's errors for unused declarations, and any error in the declarations of a dependency. */
+const HARMLESS_ERROR = /error TS(6133|6138|6192|6196|6198|6199|6205):|(^|[/\\])node_modules[/\\][^(]*\.d\.[cm]?ts\(/
+
+/** Returns whether a project's entry point is the output of a build. */
+export function isCompiled(folder: string, entry: string): boolean {
+  return existsSync(join(folder, 'tsconfig.json')) || /^(\.\/)?(dist|build|out)\//.test(entry)
+}
+
+/** Returns whether a project has a build script or a TypeScript configuration. */
+export function hasBuild(folder: string, { scripts }: Manifest): boolean {
+  return BUILD_SCRIPTS.some((name) => name in scripts) || existsSync(join(folder, 'tsconfig.json'))
+}
+
+/**
+ * Runs the project's build script, or else its TypeScript compiler.
+ *
+ * The compiler writes its output in spite of errors, and Fabric's test network deploys that output. Projects therefore
+ * often have unnoticed errors. Those that cannot affect the output are only printed.
+ */
+export async function runOwnBuild({ name, folder, run }: BuildContext, { scripts }: Manifest, entry: string): Promise<void> {
+  const script = BUILD_SCRIPTS.find((each) => each in scripts)
+  if (script === undefined) checkInstalled(folder, ['typescript'])
+  const writtenAt = () => statSync(findFile(folder, entry) ?? join(folder, entry), { throwIfNoEntry: false })?.mtimeMs
+  const before = writtenAt()
+  try {
+    if (script === undefined) await run(process.execPath, [join(findDependency(folder, 'typescript')!, 'bin', 'tsc')])
+    else await run('npm', ['run', script, '--silent'])
+  } catch (error) {
+    const errors = (error as Error).message.match(/^.*error TS\d+:.*$/gm) ?? []
+    // The message holds only the end of the output, so its first error may be cut off before the file's path.
+    const complete = errors.length > 10 ? errors.slice(1) : errors
+    if (errors.length === 0 || !complete.every((line) => HARMLESS_ERROR.test(line)) || writtenAt() === before) throw error
+    process.stderr.write(`[${name}] ignoring compiler errors that do not affect the output, such as: ${errors.at(-1)}\n`)
+  }
+}
