@@ -201,11 +201,12 @@ describe('vocabulary', () => {
     const wrong = filesBelow('.')
       .filter((path) => /\.(ts|mjs|md|ya?ml)$/.test(path) && !path.endsWith('tidy.test.ts') && path !== 'CHANGELOG.md')
       .flatMap((path) => (readFileSync(join(root, path), 'utf8').match(RETIRED) ?? []).map((term) => `${path}: ${term}`))
-    // The first is hashed into simulation traces. The second passes the British spelling as a typo. The third is a phrase of Fabric's.
+    // The first is hashed into simulation traces. The second passes the British spelling as a typo. The others are a phrase of Fabric's.
     expect([...new Set(wrong)].sort()).toEqual([
       'packages/consensus-raft/sim/members.ts: anew',
       'packages/core/src/config/resolve-config.test.ts: organisations',
       'packages/fabric/src/services/gateway-status.ts: organisation',
+      'packages/fabric/test/gateway-errors.test.ts: organisation',
     ])
   })
 })

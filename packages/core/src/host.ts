@@ -28,6 +28,7 @@ export type {
   ServiceConfig,
 } from './config/definition.ts'
 export { editorSchema, type SchemaPlugin } from './config/editor-schema.ts'
+export type { CollectionRecord } from './flow/commit/collection-history.ts'
 export {
   STATE_CHAINCODE,
   type StateRecord,
@@ -35,6 +36,8 @@ export {
   type StateResponse,
 } from './flow/lifecycle/system-chaincode/state-chaincode.ts'
 export { isForkedNamespace } from './flow/snapshot/fork.ts'
+export type { StateEntry } from './flow/snapshot/format.ts'
+export type { SnapshotReader, SnapshotSource } from './flow/snapshot/snapshot-reader.ts'
 export { type ErrorEntry, errorCatalog } from './model/errors.ts'
 export { channelAddresses } from './network/channel-definition.ts'
 export { checkConfigEdit, readOrderingConfig } from './network/check-config-edit.ts'
@@ -49,6 +52,7 @@ export type { BroadcastEndpoint } from './node/directory.ts'
 export type { OrdererServices } from './node/orderer/orderer-services.ts'
 export type { DiscoveredOrganization, Discovery } from './node/peer/discovery/discovery.ts'
 export type { EndorsementDescriptor, KnownPeer } from './node/peer/discovery/endorsers.ts'
+export type { PeerAdministration } from './node/peer/endorser-options.ts'
 export type { PeerServices, ReadResource, SnapshotAdministration } from './node/peer/peer-services.ts'
 export type { PeerState, PublicEndpoint } from './node/peer-state.ts'
 export { QuorumBroadcaster, type QuorumTarget } from './node/quorum-broadcaster.ts'

@@ -180,6 +180,12 @@ describe('endorser discovery', () => {
     expect(layoutsOf(result)).toEqual([['Org2MSP:1']])
   })
 
+  it("applies a collection's policy instead of its chaincode's", async () => {
+    const collections = ['_implicit_org_Org2MSP']
+    const [result] = await ask([endorsersOf('main', interestIn(call('both', { collections })))])
+    expect(layoutsOf(result)).toEqual([['Org2MSP:1']])
+  })
+
   it.each<[string, () => discovery.Query, string]>([
     [
       'a chaincode that is not defined',

@@ -18,6 +18,7 @@ const probe = defineChaincode({
     if (refusing.includes(stub.getMspID())) throw new Error('not on this peer')
     await stub.putState('key', Buffer.from('value'))
   },
+  quote: (stub) => stub.putPrivateData('prices', 'key', 'value'),
   differ: (stub) => stub.putState('key', Buffer.from(stub.getMspID())),
   hold: () => new Promise<void>((resolve) => held.push(resolve)),
 })
@@ -33,7 +34,14 @@ beforeAll(async () => {
   network = await createNetwork({
     organizations: ['Org1', 'Org2'],
     base: import.meta.url,
-    chaincodes: { probe: { chaincode: probe, endorsement: "AND('Org1MSP.peer','Org2MSP.peer')" }, faulty: { chaincode: faulty } },
+    chaincodes: {
+      probe: {
+        chaincode: probe,
+        endorsement: "AND('Org1MSP.peer','Org2MSP.peer')",
+        collections: [{ name: 'prices', policy: "OR('Org1MSP.member')" }],
+      },
+      faulty: { chaincode: faulty },
+    },
     limits: { concurrentGatewayCalls: GATEWAY_CALLS },
   })
   services = await serveFabric(network)
@@ -183,6 +191,13 @@ describe('Endorse', () => {
       'failed to find any endorsing peers for org(s): Org1MSP, Org2MSP',
     )
   })
+
+  it('protects transient data from a needed organization that is not a member of the collection', () =>
+    expectStatus(
+      contract().submit('quote', { transientData }),
+      FAILED_PRECONDITION,
+      'requires endorsement from organisation(s) that are not in the distribution policy of the private data collection(s): [prices]',
+    ))
 
   it('lists the named organizations that have no peer', () =>
     expectStatus(

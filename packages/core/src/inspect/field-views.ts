@@ -24,6 +24,7 @@ export function valueView(bytes: Uint8Array, limit = DETAIL_VALUE_BYTES): ValueV
   return { size, ...(isText ? { text } : { base64: start.toString('base64') }), ...truncated }
 }
 
+/** Returns the MSP ID and common name of a serialized identity. It does not validate the identity. */
 export function identityView(serialized: Uint8Array): IdentityView {
   const id = sha256Hex(serialized)
   let view = identities.get(id)

@@ -21,6 +21,14 @@ const chaincode = defineChaincode({
     if (rejectedBy === stub.getMspID()) throw new Error('not on this peer')
     await stub.putState(key, Buffer.from('changed'))
   },
+  async quote(stub, collection = '') {
+    record(stub)
+    await stub.putPrivateData(collection, 'price', stub.getTransient().get('secret') ?? 'public')
+  },
+  async publish(stub, collection = '', how = '') {
+    const read = how === 'hash' ? stub.getPrivateDataHash(collection, 'price') : stub.getPrivateData(collection, 'price')
+    await stub.putState('published', await read)
+  },
   async forward(stub, callee = '', key = '') {
     record(stub)
     await stub.invokeChaincode(callee, ['write', key])
@@ -35,6 +43,14 @@ beforeAll(async () => {
       both: { chaincode, endorsement: "AND('Org1MSP.peer','Org2MSP.peer')" },
       either: { chaincode, endorsement: "OR('Org1MSP.peer','Org2MSP.peer')" },
       second: { chaincode, endorsement: "OR('Org2MSP.peer')" },
+      trade: {
+        chaincode,
+        endorsement: "AND('Org1MSP.peer',OR('Org2MSP.peer','Org3MSP.peer'))",
+        collections: [
+          { name: 'withThird', policy: "OR('Org1MSP.member','Org3MSP.member')" },
+          { name: 'alone', policy: "OR('Org1MSP.member')" },
+        ],
+      },
       third: { chaincode, endorsement: "OR('Org3MSP.peer')" },
       // Org1 and Org3 satisfy this policy. With Org2 as well, the inner gate consumes the signature of Org1.
       greedy: { chaincode, endorsement: "AND(OR('Org3MSP.peer',AND('Org1MSP.peer','Org2MSP.peer')),'Org1MSP.peer')" },
@@ -76,6 +92,33 @@ it('reaches the endorsers of both chaincodes when only the called one writes', a
   await contract('second').submit('forward', 'third', 'plain', { transient })
   expect(seenBy.slice(0, 2)).toEqual(['Org1MSP', 'Org1MSP'])
   expect(new Set(seenBy)).toEqual(new Set(['Org1MSP', 'Org2MSP', 'Org3MSP']))
+})
+
+it('goes only to members of the collection that it is written to', async () => {
+  await contract('trade').submit('quote', 'withThird', { transient })
+  expect(seenBy).toEqual(['Org1MSP', 'Org3MSP'])
+})
+
+it("stays in the organization whose implicit collection it is written to, whatever the chaincode's policy", async () => {
+  await contract('both').submit('quote', '_implicit_org_Org1MSP', { transient })
+  expect(seenBy).toEqual(['Org1MSP'])
+})
+
+it('is withheld if the policy needs a non-member, which may endorse the same write without it', async () => {
+  await expect(contract('trade').submit('quote', 'alone', { transient })).rejects.toMatchObject({
+    code: 'ENDORSE_TRANSIENT_PROTECTED',
+    data: { collections: ['alone'] },
+  })
+  expect(seenBy).toEqual(['Org1MSP'])
+  await contract('trade').submit('quote', 'alone')
+})
+
+it('needs members to endorse the read of a private value, but not that of its hash', async () => {
+  await contract('trade').submit('quote', 'withThird', { transient })
+  const endorsers = async (how: string) =>
+    (await contract('trade').newProposal('publish', 'withThird', how).endorse()).getEndorsers()
+  expect(await endorsers('value')).toEqual(['Org1MSP', 'Org3MSP'])
+  expect(await endorsers('hash')).toEqual(['Org1MSP', 'Org2MSP'])
 })
 
 it('leaves out the first endorsement if the policy fails with it', async () => {

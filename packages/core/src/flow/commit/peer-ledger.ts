@@ -232,7 +232,7 @@ export class PeerLedger {
     }
   }
 
-  /** Passes the content of a snapshot of the last block to `write`. No commit may be in flight until it is done. */
+  /** Passes the content of a snapshot of the last block to `write`. No commit may be in flight until it is done. @internal */
   async withContent<T>(write: (content: SnapshotContent) => Promise<T>): Promise<T> {
     const { channel, blocks, state } = this
     assertSupportsSnapshots(blocks)

@@ -1,10 +1,11 @@
 // What one call of a chaincode interest requires of its endorsers. Discovery and the gateway apply the same rules.
+
 import type { Policy } from '../../../channel/policy/policy.ts'
 import type { ChaincodeDefinition } from '../../../flow/lifecycle/definitions.ts'
+import { findCollection, isCollectionMember } from '../../../flow/private-data/collections.ts'
 import type { ChaincodePolicies, EndorsementPolicies } from '../../../flow/validate/chaincode-policies.ts'
 import { SignaturePolicyEnvelope } from '../../../model/messages/policies.ts'
 import type { ChaincodeCall } from '../../../model/messages/proposal-response.ts'
-import { implicitCollectionOwner } from '../../../model/namespace.ts'
 import type { Identity, Membership } from '../../../ports/identity.ts'
 
 /**
@@ -27,8 +28,6 @@ export function mayHoldCollection(
   peer: Identity,
   membership: Membership,
 ): boolean {
-  const owner = implicitCollectionOwner(collection)
-  if (owner !== undefined) return peer.mspId === owner
-  const members = definition?.collections.find(({ name }) => name === collection)?.memberOrgsPolicy?.signaturePolicy?.identities
-  return members?.some((principal) => membership.satisfies(peer, principal)) ?? false
+  const found = findCollection(definition?.collections ?? [], definition?.name ?? '', collection)
+  return found !== undefined && isCollectionMember(found, peer, membership)
 }
