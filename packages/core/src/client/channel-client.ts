@@ -130,6 +130,9 @@ function checkChaincode(name: unknown): void {
 function position(options: EventOptions): EventPosition {
   checkNames('event', options, ['startBlock', 'checkpoint', 'signal'])
   const { startBlock, checkpoint } = options
+  // Fabric's client takes a bigint, which would print like a valid number.
+  if (startBlock !== undefined && typeof startBlock !== 'number')
+    throw new GatewayError('GATEWAY_BAD_ARGUMENT', `startBlock must be of type number, not ${typeof startBlock}`)
   if (startBlock !== undefined && (!Number.isSafeInteger(startBlock) || startBlock < 0))
     throw new GatewayError('GATEWAY_BAD_ARGUMENT', `startBlock must be a block number, not ${startBlock}`)
   if (checkpoint !== undefined && typeof checkpoint.read !== 'function')

@@ -121,6 +121,18 @@ it('needs members to endorse the read of a private value, but not that of its ha
   expect(await endorsers('hash')).toEqual(['Org1MSP', 'Org2MSP'])
 })
 
+it('names the collection whose members cannot satisfy the policy of a transaction that reads it', async () => {
+  await expect(contract('trade').submit('publish', 'alone')).rejects.toMatchObject({
+    code: 'ENDORSE_POLICY_UNSATISFIABLE',
+    message: expect.stringContaining('only members of the private data collections that the transaction uses (alone)'),
+  })
+})
+
+it('says that a start block has the wrong type, although it looks like a number', () => {
+  const channel = network.gateway('Org1').channel('main')
+  expect(() => channel.blockAndPrivateDataEvents({ startBlock: 0n as never })).toThrow('must be of type number, not bigint')
+})
+
 it('leaves out the first endorsement if the policy fails with it', async () => {
   await contract('greedy', 'Org2').submit('write', 'plain', { transient })
   expect(seenBy[0]).toBe('Org2MSP')

@@ -20,15 +20,26 @@ import {
  * Returns the error for a policy that the live peers cannot satisfy.
  *
  * @param missed the unavailable peers that would satisfy it; if there are any, the error is retryable
+ * @param collections the collections of which every endorser must be a member
  */
-export function unsatisfiableError(call: ProposalCall, live: readonly Candidate[], missed: readonly KnownPeer[]): EndorseError {
+export function unsatisfiableError(
+  call: ProposalCall,
+  live: readonly Candidate[],
+  missed: readonly KnownPeer[],
+  collections: readonly string[],
+): EndorseError {
   const { transactionId, channel, chaincode } = call
   const message = `the live peers of ${channel} cannot satisfy the endorsement policy of ${chaincode}`
+  const restriction =
+    collections.length === 0
+      ? ''
+      : `; only members of the private data collections that the transaction uses (${collections.join(', ')}) can endorse it`
   const peers = live.map(({ endpoint }) => endpoint.node)
-  if (missed.length === 0) return new EndorseError('ENDORSE_POLICY_UNSATISFIABLE', message, { transactionId, peers })
+  if (missed.length === 0)
+    return new EndorseError('ENDORSE_POLICY_UNSATISFIABLE', message + restriction, { transactionId, peers })
   const details = missed.map(({ node, mspId }) => ({ node, mspId, message: 'is unavailable' }))
   const names = missed.map(({ node }) => node).join(', ')
-  return new EndorseError('ENDORSE_UNAVAILABLE', `${message} without ${names}`, { transactionId, peers, details })
+  return new EndorseError('ENDORSE_UNAVAILABLE', `${message} without ${names}${restriction}`, { transactionId, peers, details })
 }
 
 /**

@@ -147,7 +147,12 @@ export class EndorsementPlanner {
     const missed = membersOf(collections, unavailable)
     const identities = [...live, ...missed].map(({ identity }) => identity)
     const wouldHelp = policies.every((policy) => policy.evaluate(identities))
-    return unsatisfiableError(call, live, wouldHelp ? missed.map(({ endpoint }) => endpoint) : [])
+    return unsatisfiableError(
+      call,
+      live,
+      wouldHelp ? missed.map(({ endpoint }) => endpoint) : [],
+      collections.map(({ name }) => name),
+    )
   }
 
   /** Returns the plan for some policies. Plans for a single policy, the common case, are cached. */
