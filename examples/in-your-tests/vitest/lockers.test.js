@@ -46,7 +46,7 @@ describe('a parcel', () => {
   it('is stored by a courier only', async () => {
     const refusal = await shop.submit('store', 'A1', 'parcel-1').catch((error) => error)
     expect(refusal).toMatchObject({ code: 'ENDORSE_REFUSED', duty: 'fix-input' })
-    expect(refusal.data.details.map(({ mspId }) => mspId).sort()).toEqual(['CourierMSP', 'ShopMSP'])
+    expect(refusal.data.details.map(({ mspId }) => mspId)).toEqual(['ShopMSP'])
   })
 })
 

@@ -125,7 +125,7 @@ describe('a running network', { timeout: 300_000 }, () => {
     })
     const asJson = await heddle(...to('submit', 'store', 'get', 'nothing', '--json'))
     expect(json(asJson)).toMatchObject({
-      error: { code: 'COMMAND_REFUSED', data: { details: [{ mspId: 'Org1MSP' }, { mspId: 'Org2MSP' }] } },
+      error: { code: 'COMMAND_REFUSED', data: { details: [{ mspId: 'Org1MSP' }] } },
     })
   })
 

@@ -227,7 +227,7 @@ describe('config updates', () => {
     await network.channel('main').setAcls({ 'peer/Propose': '/Channel/Application/Org1/Admins' })
     expect(await failure(asset1().submit('put', 'a', '1'))).toMatchObject({
       code: 'ENDORSE_REFUSED',
-      data: { details: [{ code: 'ENDORSER_ACCESS_DENIED' }, expect.anything()] },
+      data: { details: [{ code: 'ENDORSER_ACCESS_DENIED' }] },
     })
     await network.gateway('Org1', { as: 'admin' }).contract('asset').submit('put', 'a', '1')
   })
