@@ -1,5 +1,16 @@
 import { type ChaincodeStub, KeyEndorsementPolicy } from '@heddle/core'
-import { type BillOfLading, CARRIER, EXPORTER_BANK, IMPORTER_BANK, type Letter, type LetterStatus, type Terms } from './letter.ts'
+import {
+  type BillOfLading,
+  CARRIER,
+  type DatedChange,
+  EXPORTER_BANK,
+  IMPORTER_BANK,
+  type Letter,
+  type LetterPage,
+  type LetterStatus,
+  type LetterWithBill,
+  type Terms,
+} from './letter.ts'
 
 /**
  * The business rules of the letter of credit.
@@ -28,6 +39,8 @@ const BANKS = 'banks'
 /** Every member of the channel sees the hash of a private value. Without a salt, it could find the value by hashing guesses. */
 const MIN_SALT_LENGTH = 16
 
+const PAGE_SIZE = 25
+
 type Salted<T> = T & { readonly salt: string }
 
 type Step = (stub: ChaincodeStub, params: string[]) => Promise<unknown>
@@ -51,6 +64,8 @@ const steps: Record<string, Step> = {
       throw new Error(`letter ${id} needs 'documents', a list of strings`)
     if ((await stub.getState(letterKey(stub, id))).length > 0) throw new Error(`letter ${id} already exists`)
     const { amount, currency, goods } = JSON.parse(transient(stub, 'terms')) as Terms
+    for (const [name, value] of Object.entries({ id, applicant, beneficiary, currency, goods }))
+      if (typeof value !== 'string') throw new Error(`letter ${id} needs '${name}', a string`)
     const terms = { amount: positiveInteger(String(amount), 'amount'), currency, goods }
     await putPrivate<Terms>(stub, termsKey(stub, id), { ...terms, salt: saltOf(stub) })
     const letter: Letter = { id, applicant, beneficiary, documents, status: 'applied', amendments: 0, presented: [] }
@@ -129,7 +144,7 @@ const steps: Record<string, Step> = {
     const { amount } = await readTerms(stub, id)
     const payer = await readAccount(stub, IMPORTER_BANK)
     const payee = await readAccount(stub, EXPORTER_BANK)
-    if (payer.balance < amount) throw new Error(`${payer.bank} holds ${payer.balance}, letter ${id} requires ${amount}`)
+    if (payer.balance < amount) throw new Error(`${payer.bank} holds ${payer.balance} cents, letter ${id} requires ${amount}`)
     await putPrivate(stub, accountKey(stub, payer.bank), { ...payer, balance: payer.balance - amount })
     await putPrivate(stub, accountKey(stub, payee.bank), { ...payee, balance: payee.balance + amount })
     stub.setEvent('paid', Buffer.from(id))
@@ -138,8 +153,33 @@ const steps: Record<string, Step> = {
 
   /** Reads a letter with its bill of lading: `show ID`. */
   async show(stub, [id = '']) {
-    const bill = await stub.getState(billKey(stub, id))
-    return { ...(await read(stub, id)), bill: bill.length === 0 ? null : JSON.parse(text(bill)) }
+    return withBill(stub, await read(stub, id))
+  },
+
+  /** Reads a page of letters, in the order of their IDs: `list [BOOKMARK]`. */
+  async list(stub, [bookmark = '']): Promise<LetterPage> {
+    // A bookmark is a key. The caller gets only the ID in it, and so cannot select other keys.
+    const start = bookmark === '' ? '' : letterKey(stub, bookmark)
+    const found: Letter[] = []
+    for await (const { value } of stub.getStateByPartialCompositeKeyWithPagination('letter', [], PAGE_SIZE + 1, start))
+      found.push(JSON.parse(text(value)))
+    const letters: LetterWithBill[] = []
+    for (const letter of found.slice(0, PAGE_SIZE)) letters.push(await withBill(stub, letter))
+    return { letters, bookmark: found[PAGE_SIZE]?.id ?? '' }
+  },
+
+  /** Lists the transactions that changed a letter or its bill of lading, newest first: `history ID`. */
+  async history(stub, [id = '']) {
+    const changes: DatedChange[] = []
+    for (const key of [letterKey(stub, id), billKey(stub, id)]) {
+      for await (const { txId, timestamp, value } of stub.getHistoryForKey(key)) {
+        const record = JSON.parse(text(value)) as Letter | BillOfLading
+        if (record.status === 'awaited') continue
+        const change = record.status === 'issued' && record.amendments > 0 ? 'amended' : record.status
+        changes.push({ change, transactionId: txId, time: Number(timestamp.seconds) * 1e3 + timestamp.nanos / 1e6 })
+      }
+    }
+    return changes.sort((a, b) => b.time - a.time)
   },
 
   /** Reads the terms of a letter: `terms ID`. The collection's `memberOnlyRead` rejects a caller that is not a bank. */
@@ -184,6 +224,11 @@ async function transition(
 
 function read(stub: ChaincodeStub, id: string): Promise<Letter> {
   return get<Letter>(stub, letterKey(stub, id), `letter ${id}`)
+}
+
+async function withBill(stub: ChaincodeStub, letter: Letter): Promise<LetterWithBill> {
+  const bill = await stub.getState(billKey(stub, letter.id))
+  return { ...letter, bill: bill.length === 0 ? null : JSON.parse(text(bill)) }
 }
 
 async function readTerms(stub: ChaincodeStub, id: string): Promise<Salted<Terms>> {

@@ -34,6 +34,26 @@ export interface BillOfLading {
   readonly vessel?: string
 }
 
+/** The result of `show`. A letter has a bill of lading from the time it is issued. */
+export interface LetterWithBill extends Letter {
+  readonly bill: BillOfLading | null
+}
+
+/** The result of `list`. */
+export interface LetterPage {
+  readonly letters: readonly LetterWithBill[]
+  /** Selects the next page. Empty on the last one. */
+  readonly bookmark: string
+}
+
+/** An entry in the result of `history`. */
+export interface DatedChange {
+  readonly change: LetterStatus | 'amended' | 'shipped'
+  readonly transactionId: string
+  /** The client's timestamp, in milliseconds since 1970. */
+  readonly time: number
+}
+
 /** The MSP IDs of the example's three organizations. */
 export const IMPORTER_BANK = 'ImporterBankMSP'
 export const EXPORTER_BANK = 'ExporterBankMSP'

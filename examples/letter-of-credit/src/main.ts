@@ -144,7 +144,39 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
       ['content hash', summary.contentHash],
     ])
     reporter.note(`verify again: npm run verify -- ${forShell(relative(process.cwd(), ledger) || '.')}`)
+    reporter.note('try it yourself in a browser: npm start -- --web')
     return summary
+  } finally {
+    await network.stop()
+  }
+}
+
+/** Serves the web application until the process is told to stop. */
+async function runWeb(options: Options, reporter: Reporter): Promise<void> {
+  const { accounts } = await readLetters(options.letters)
+  const { serveWeb } = await import('./web/server.ts')
+  const config = await configOf(options)
+  reporter.heading('A letter of credit, in the browser')
+  const network = await startNetwork(config)
+  try {
+    const { waitForBlock } = partiesOf(network, undefined)
+    const web = await serveWeb(network, {
+      channel: channelOf(network),
+      chaincode: CHAINCODE,
+      accounts,
+      port: options.port,
+      waitForBlock,
+    })
+    // The handlers stay installed: under npm, one Ctrl+C delivers the signal more than once.
+    const stopped = new Promise((resolve) => process.on('SIGINT', resolve).on('SIGTERM', resolve))
+    reporter.facts([
+      ['application', web.url],
+      ['explorer', web.explorerUrl],
+      ['data', relative(process.cwd(), config.folder!)],
+    ])
+    reporter.note('Ctrl+C stops it. The data is kept; delete its folder to start over.')
+    await stopped
+    await web.stop()
   } finally {
     await network.stop()
   }
@@ -164,12 +196,12 @@ async function loadNetwork(file: string): Promise<NetworkConfig> {
   return { ...config, chaincodes: config.chaincodes.map((each) => (each === chaincode ? { ...each, collections } : each)) }
 }
 
-/** Returns the configuration for the options, with an emptied data folder, because the scenario starts without accounts. */
+/** Returns the configuration for the options. The scenario starts without accounts, so its data folder is emptied. */
 async function configOf(options: Options): Promise<NetworkConfig> {
   const config = await loadNetwork(options.config)
   // Verification needs blocks on disk. The subfolder `latest` belongs to the example, so it is safe to clear.
-  const folder = join(config.folder ?? join(dirname(options.config), '.heddle'), 'latest')
-  await clearDataFolder(folder)
+  const folder = join(config.folder ?? join(dirname(options.config), '.heddle'), options.web ? 'web' : 'latest')
+  if (!options.web) await clearDataFolder(folder)
   return {
     ...config,
     folder,
@@ -299,6 +331,10 @@ async function main(): Promise<number> {
     options.json ? 'silent' : process.stdout.isTTY === true && process.env.NO_COLOR === undefined ? 'terminal' : 'plain',
   )
   try {
+    if (options.web) {
+      await runWeb(options, reporter)
+      return 0
+    }
     const summary = options.client ? await runAsClient(options, reporter) : await run(options, reporter)
     if (options.json) process.stdout.write(`${JSON.stringify(summary)}\n`)
     return summary.asExpected && (!('verified' in summary) || summary.verified) ? 0 : 1

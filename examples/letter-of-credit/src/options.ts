@@ -12,6 +12,8 @@ export interface Options {
   readonly runtime: string | undefined
   readonly killLeader: boolean
   readonly client: boolean
+  readonly web: boolean
+  readonly port: number | undefined
   readonly json: boolean
   readonly help: boolean
 }
@@ -24,6 +26,8 @@ export const HELP = `Usage: npm start -- [options]
 Runs letters of credit from application to payment on a network of two banks and a carrier, including steps that must be rejected.
 Then reads the ledger back from disk and verifies it from the genesis block.
 
+  --web                  serve the web application and the explorer instead, until Ctrl+C; the ledger is kept between runs
+  --port N               the port of the web application (default: the first free one from 7200 on)
   --config FILE          network to run on (default: examples/letter-of-credit/network.yaml); it needs the organizations
                          ImporterBankMSP, ExporterBankMSP and CarrierMSP
   --letters FILE         letters to issue (default: examples/letter-of-credit/letters.json)
@@ -56,6 +60,8 @@ export function readOptions(args: readonly string[]): Options {
       runtime: text,
       'kill-leader': flag,
       client: flag,
+      web: flag,
+      port: text,
       json: flag,
       help: { ...flag, short: 'h' },
     },
@@ -68,6 +74,11 @@ export function readOptions(args: readonly string[]): Options {
     throw new Error(`--${nodeOption} cannot be used with --client, which runs no nodes`)
   if (values.migrate !== undefined && values['kill-leader'] === true)
     throw new Error('--migrate cannot be used with --kill-leader')
+  const scriptOption = (['client', 'migrate', 'kill-leader', 'json'] as const).find((name) => values[name] !== undefined)
+  if (values.web === true && scriptOption !== undefined) throw new Error(`--${scriptOption} cannot be used with --web`)
+  if (values.port !== undefined && values.web !== true) throw new Error('--port needs --web')
+  if (values.port !== undefined && !(/^\d+$/.test(values.port) && Number(values.port) <= 65_535))
+    throw new Error(`--port must be a number from 0 to 65535, not '${values.port}'`)
   return {
     config: resolve(values.config ?? DEFAULT_CONFIG),
     letters: resolve(values.letters ?? join(home, 'letters.json')),
@@ -77,6 +88,8 @@ export function readOptions(args: readonly string[]): Options {
     migrate: values.migrate?.split(',').map((name) => specifier(name, '@heddle/consensus-')!) ?? [],
     killLeader: values['kill-leader'] ?? false,
     client: values.client ?? false,
+    web: values.web ?? false,
+    port: values.port === undefined ? undefined : Number(values.port),
     json: values.json ?? false,
     help: values.help ?? false,
   }

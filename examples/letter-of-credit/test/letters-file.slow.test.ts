@@ -74,7 +74,7 @@ describe('a custom letters file', () => {
     expect(unexpected).toEqual([])
     expect(steps.at(-1)).toMatchObject({
       code: 'ENDORSE_REFUSED',
-      reason: expect.stringContaining('ImporterBankMSP holds 13100000, letter LC-2043 requires 30500000'),
+      reason: expect.stringContaining('ImporterBankMSP holds 13100000 cents, letter LC-2043 requires 30500000'),
     })
     expect(facts).toEqual(['ImporterBank', '131,000.00', 'ExporterBank', '229,000.00'])
   })

@@ -1,0 +1,67 @@
+// What the backend and the pages share.
+import { CARRIER, type DatedChange, EXPORTER_BANK, IMPORTER_BANK, type LetterWithBill, type Terms } from '../letter.ts'
+
+/** The roles, by their name in URLs. Each acts with the identity of its own organization. */
+export const ROLES = {
+  'importer-bank': { mspId: IMPORTER_BANK, label: 'Importer’s bank' },
+  'exporter-bank': { mspId: EXPORTER_BANK, label: 'Exporter’s bank' },
+  carrier: { mspId: CARRIER, label: 'Carrier' },
+} as const
+
+export type Role = keyof typeof ROLES
+
+/** The fields of each action, besides the letter's `id`. Amounts are in cents. */
+export interface ActionFields {
+  apply: { applicant: string; beneficiary: string; goods: string; amount: number; documents: string[] }
+  issue: object
+  amend: { amount: number }
+  ship: { vessel: string }
+  present: { documents: string[] }
+  accept: object
+  refuse: { discrepancy: string }
+  pay: object
+}
+
+export type Action = keyof ActionFields
+
+/** The body of `POST /api/ROLE/actions/ACTION`. With `alone`, only the role's own organization is asked to endorse. */
+export type ActionRequest<A extends Action = Action> = ActionFields[A] & { id: string; alone?: boolean }
+
+export const PHASES = ['endorse', 'order', 'commit'] as const
+
+/** One line of the response to an action: a phase of the transaction has ended. */
+export interface PhaseResult {
+  readonly phase: (typeof PHASES)[number]
+  readonly milliseconds?: number
+  readonly summary: string
+  /** The transaction's page in the explorer, once it is in a block. */
+  readonly link?: string
+  /** Why the transaction ended here. */
+  readonly failure?: { readonly code: string; readonly explanation: string }
+}
+
+/** A letter as a role sees it. Only the banks get `terms`. */
+export interface LetterView extends LetterWithBill {
+  readonly terms?: Terms
+  readonly termsHash: string
+}
+
+/** The response of `GET /api/ROLE/letter?id=ID`. */
+export interface LetterDetails extends LetterView {
+  readonly history: readonly (DatedChange & { readonly link: string })[]
+}
+
+/** The response of `GET /api/ROLE/letters?bookmark=BOOKMARK`. */
+export interface LetterList {
+  readonly letters: readonly LetterView[]
+  /** Selects the next page. Empty on the last one. */
+  readonly bookmark: string
+  /** The balance of a bank, in cents. */
+  readonly balance?: number
+}
+
+/** The accounts have no exchange rates, so all letters are in one currency. */
+export const CURRENCY = 'USD'
+export const MAX_TEXT_LENGTH = 200
+export const MAX_AMOUNT = 1e14
+export const ID_PATTERN = '[A-Za-z0-9][A-Za-z0-9\\-]{0,31}'

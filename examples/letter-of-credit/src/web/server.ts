@@ -1,0 +1,85 @@
+import { fileURLToPath } from 'node:url'
+import files from '@fastify/static'
+import { HeddleError, type Network } from '@heddle/core'
+import { serveExplorer } from '@heddle/explorer'
+import { startServer } from '@heddle/rest'
+import type { FastifyInstance } from 'fastify'
+import { BANKS, randomSalt } from './actions.ts'
+import { ROLES } from './protocol.ts'
+import { addRoleRoutes, type Party } from './routes.ts'
+import type { Ledger } from './transact.ts'
+
+export interface WebOptions {
+  readonly channel: string
+  readonly chaincode: string
+  /** The opening balances by MSP ID, in cents. They apply only to accounts that do not exist yet. */
+  readonly accounts: Readonly<Record<string, number>>
+  /** 0 picks any free port. Default: the first free one from 7200 on. */
+  readonly port: number | undefined
+  readonly waitForBlock: Ledger['waitForBlock']
+}
+
+export interface WebApplication {
+  readonly url: string
+  readonly explorerUrl: string
+  stop(): Promise<void>
+}
+
+const USUAL_PORT = 7200
+/** The same folder whether this module runs from `src` or from `dist`. */
+const PAGES = fileURLToPath(new URL('../../dist/ui/', import.meta.url))
+
+/**
+ * Serves the application and the explorer on the loopback address.
+ * @throws RestError REST_LISTEN_FAILED
+ */
+export async function serveWeb(network: Network, options: WebOptions): Promise<WebApplication> {
+  const { channel, chaincode, accounts, port, waitForBlock } = options
+  const partyOf = (mspId: string): Party => {
+    const { name } = network.config.organizations.find((each) => each.mspId === mspId)!
+    const gateway = network.gateway(name, { channel })
+    return { gateway, channel, contract: gateway.contract(chaincode) }
+  }
+  await openAccounts(partyOf(ROLES['importer-bank'].mspId), accounts)
+  await waitForBlock(network.channel(channel).height - 1)
+
+  const explorer = await serveExplorer({ development: network.peers.map(({ host }) => host) })
+  const ledger: Ledger = { waitForBlock, linkTo: (id) => `${explorer.url}/channels/${channel}/transactions/${id}` }
+  const addRoutes = async (app: FastifyInstance): Promise<void> => {
+    for (const [role, { mspId }] of Object.entries(ROLES))
+      await app.register(async (api) => addRoleRoutes(api, partyOf(mspId), ledger), { prefix: `/api/${role}` })
+    app.get('/explorer', (_request, reply) => reply.redirect(`${explorer.url}/channels/${channel}`))
+    await app.register(files, { root: `${PAGES}assets`, prefix: '/assets/', immutable: true, maxAge: '1y' })
+    // Every page has an address of its own, and the same document.
+    for (const path of ['/', ...Object.keys(ROLES).flatMap((role) => [`/${role}`, `/${role}/*`])])
+      app.get(path, (_request, reply) => reply.sendFile('index.html', PAGES, { immutable: false, maxAge: 0 }))
+  }
+  try {
+    // The server checks the Host and Origin of each request, sets a content security policy, and reports errors as problem+json.
+    const server = await startServer(port === undefined ? {} : { port }, {
+      usualPort: USUAL_PORT,
+      report: console.error,
+      addRoutes,
+    })
+    return {
+      url: server.url,
+      explorerUrl: explorer.url,
+      stop: async () => void (await Promise.all([server.stop(), explorer.stop()])),
+    }
+  } catch (error) {
+    await explorer.stop()
+    throw error
+  }
+}
+
+async function openAccounts({ contract }: Party, accounts: WebOptions['accounts']): Promise<void> {
+  for (const [bank, balance] of Object.entries(accounts)) {
+    try {
+      await contract.evaluate('balance', bank)
+    } catch (error) {
+      if (!(error instanceof HeddleError && error.code === 'EVALUATE_REFUSED')) throw error
+      const transient = { balance: String(balance), salt: randomSalt() }
+      await contract.submit('open', bank, { transient, endorsingOrganizations: BANKS })
+    }
+  }
+}
