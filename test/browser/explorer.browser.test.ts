@@ -272,5 +272,8 @@ it('opens every transaction of a ledger that Fabric wrote', async () => {
     await visit(block, tx, code)
   }
   await visit(1, 0, 'VALID')
+  await checkPage(page, 'fabric-lifecycle')
+  await visit(12, 0, 'VALID')
+  expect(await section(page, 'Config changes').textContent()).toMatch(/ConsensusType.*\d+ unchanged lines.*\+ .*"state"/s)
   await checkPage(page, 'fabric-config')
 })

@@ -111,7 +111,7 @@ async function pageTimes(log: (line: string) => void): Promise<readonly Benchmar
       organizations: ['Org1'],
       base,
       chaincodes: { kv },
-      batch: { maxMessageCount: 1 },
+      channels: { main: { batch: { maxMessageCount: 1 } } },
       storage: { folder: join(folder, `${blocks}`) },
     }
     const network = await createNetwork(options)

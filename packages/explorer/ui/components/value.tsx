@@ -9,6 +9,8 @@ const MAX_CHANGED_LINES = 500
 /** Deeper JSON is not indented further, which would take quadratic space. */
 const MAX_INDENT = 20
 const MAX_HEX_BYTES = 1024
+/** The unchanged lines that are kept on each side of a change when a diff is folded. */
+const CONTEXT_LINES = 4
 
 /** A value in full: JSON indented, other text as it is, and binary data in hex. */
 export function Value({ value }: { readonly value: ValueView }) {
@@ -43,7 +45,14 @@ export function ValueChange({ before, after }: { readonly before: ValueView | nu
   )
 }
 
-export function Diff({ before, after }: { readonly before: string; readonly after: string }) {
+interface DiffProps {
+  readonly before: string
+  readonly after: string
+  /** Leaves out long runs of unchanged lines, so that a small change to a large text is in view. */
+  readonly folded?: boolean
+}
+
+export function Diff({ before, after, folded = false }: DiffProps) {
   const parts = useMemo(() => {
     const [from, to] = [before && `${before}\n`, after && `${after}\n`]
     return (
@@ -58,10 +67,18 @@ export function Diff({ before, after }: { readonly before: string; readonly afte
     <pre className="data" tabIndex={0}>
       {parts.map(({ value, added, removed }, index) => {
         const Element = added ? 'ins' : removed ? 'del' : 'span'
-        return <Element key={index}>{value.replace(/^(?=.)/gms, added ? '+ ' : removed ? '- ' : '  ')}</Element>
+        const text = folded && !added && !removed ? fold(value) : value
+        return <Element key={index}>{text.replace(/^(?=.)/gms, added ? '+ ' : removed ? '- ' : '  ')}</Element>
       })}
     </pre>
   )
+}
+
+function fold(unchanged: string): string {
+  const lines = unchanged.split(/(?<=\n)/)
+  const hidden = lines.length - 2 * CONTEXT_LINES
+  if (hidden > 1) lines.splice(CONTEXT_LINES, hidden, `… ${hidden} unchanged lines\n`)
+  return lines.join('')
 }
 
 export function Note({ children }: { readonly children: React.ReactNode }) {

@@ -134,7 +134,7 @@ function ConfigChanges({ changes }: { readonly changes: readonly ConfigChange[] 
         {changes.map(({ path, before, after }) => (
           <div key={path}>
             <Data length={400}>{path}</Data>
-            <Diff before={text(before)} after={text(after)} />
+            <Diff before={text(before)} after={text(after)} folded />
           </div>
         ))}
       </Stack>
