@@ -30,7 +30,7 @@ export default defineConfig({
       { find: /^@heddle\/core\/chaincode$/, replacement: source('core/src/chaincode.ts') },
       { find: /^@heddle\/core\/worker$/, replacement: source('core/src/worker.ts') },
       {
-        find: /^@heddle\/((?:consensus|statedb)-[a-z]+|chaincode-sandbox|gossip|fabric|ca)$/,
+        find: /^@heddle\/((?:consensus|statedb)-[a-z]+|chaincode-sandbox|gossip|fabric|ca|pkcs11)$/,
         replacement: source('$1/src/index.ts'),
       },
       { find: /^@heddle\/fabric\/(chaincode|processes)$/, replacement: source('fabric/src/$1/plugin.ts') },

@@ -115,6 +115,10 @@ const tasks = {
     about: 'keep the state in a real CouchDB and a real PostgreSQL while killing servers and peers',
     steps: () => [['packages/testkit/processes/state/main.ts', args]],
   },
+  'test:hsm': {
+    about: 'run nodes and CAs with their keys in SoftHSM',
+    steps: () => [['packages/pkcs11/processes/main.ts', args]],
+  },
   'test:gossip': {
     about: 'run ten gossip peers; kill leaders, restart peers and add one',
     steps: () => [['packages/gossip/processes/main.ts', args]],

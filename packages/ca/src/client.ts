@@ -8,7 +8,7 @@ import {
   signerOfKey,
 } from '@heddle/core/plugin'
 import { CaServiceError } from './errors.ts'
-import { createToken } from './identity/token.ts'
+import { createToken, tokenPayload } from './identity/token.ts'
 import { CLIENT_MAX_RESPONSE_BYTES, CLIENT_TIMEOUT_MS } from './limits.ts'
 
 /** An HTTPS client with which a member re-enrolls at a CA service. It also works with Fabric CA's server. */
@@ -48,7 +48,9 @@ export class AuthorityOverHttps implements AuthorityClient {
   private async post(path: string, own: RenewalRequest, signal: AbortSignal | undefined, body: object): Promise<unknown> {
     const bytes = Buffer.from(JSON.stringify(body))
     const signedRequest = { method: 'POST', uri: path, body: bytes }
-    const authorization = createToken(own.certificate, signedRequest, signerOfKey(own.privateKey))
+    const payload = tokenPayload(own.certificate, signedRequest)
+    const signature = await (own.signer?.sign(payload) ?? signerOfKey(own.privateKey)(payload))
+    const authorization = createToken(own.certificate, signedRequest, () => signature)
     const { host, port, trusted } = this.address
     const timeout = AbortSignal.timeout(CLIENT_TIMEOUT_MS)
     let status: number
@@ -61,9 +63,8 @@ export class AuthorityOverHttps implements AuthorityClient {
           path,
           method: 'POST',
           ca: [...trusted],
-          // Used only if the CA requires mutual TLS.
-          cert: own.certificate,
-          key: own.privateKey,
+          // Used only if the CA requires mutual TLS, which an external key cannot do.
+          ...(own.signer === undefined ? { cert: own.certificate, key: own.privateKey } : {}),
           agent: false,
           headers: { authorization, 'content-type': 'application/json', 'content-length': bytes.length },
           signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),

@@ -35,9 +35,12 @@ export function verifyToken(token: string, request: SignedRequest, legacy: boole
 
 /** Creates the token for a request, as Fabric CA's clients do. */
 export function createToken(certificate: string, request: SignedRequest, sign: (message: Uint8Array) => Uint8Array): string {
-  const encoded = base64(Buffer.from(certificate))
-  const signed = `${request.method}.${base64(Buffer.from(request.uri))}.${base64(request.body)}.${encoded}`
-  return `${encoded}.${base64(sign(Buffer.from(signed)))}`
+  return `${base64(Buffer.from(certificate))}.${base64(sign(tokenPayload(certificate, request)))}`
+}
+
+/** Returns the bytes that the token of a request signs. */
+export function tokenPayload(certificate: string, { method, uri, body }: SignedRequest): Uint8Array {
+  return Buffer.from(`${method}.${base64(Buffer.from(uri))}.${base64(body)}.${base64(Buffer.from(certificate))}`)
 }
 
 function read(certificate: string): PresentedCertificate {

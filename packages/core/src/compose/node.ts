@@ -1,7 +1,7 @@
 import { withLabels } from '../adapters/environment/metrics.ts'
 import { Retrier, RetrierToken } from '../concurrency/retrier.ts'
 import type { WireEnvironment } from '../node/rpc/tcp-wire.ts'
-import { privateKeyOf } from '../pki/identities.ts'
+import { signerOf } from '../pki/external-key.ts'
 import { RotatingSigner } from '../pki/rotating-signer.ts'
 import { coreToken } from '../ports/tokens.ts'
 import { Context } from './context.ts'
@@ -39,7 +39,9 @@ export const NODE_PROVIDERS: readonly Provider[] = [
     create: ({ wire }, hub, member, base) =>
       wire?.node(member, { ...base, logger: base.logger.child({ subsystem: 'transport' }) }) ??
       hub.connect({ name: member.name, identity: member.identity }, base.metrics),
-    start: (transport) => transport.start(),
+    // With an external key, TLS needs the Signer, which is created later. The node then starts the transport.
+    start: (transport, { wire }, _hub, member) =>
+      wire !== undefined && member.isKeyExternal === true ? undefined : transport.start(),
     stop,
   }),
   useFactory(Environment, [NodeName, BaseEnvironment, Disk, Transport], {
@@ -68,7 +70,7 @@ export const NODE_PROVIDERS: readonly Provider[] = [
     stop: close,
   }),
   useFactory(RotatingSignerToken, [IdentityProvider, Member], {
-    create: (provider, member) => new RotatingSigner(provider.signer(member.identity, privateKeyOf(member))),
+    create: (provider, member) => new RotatingSigner(signerOf(provider, member)),
   }),
   useFactory(Tokens.Signer, [RotatingSignerToken], { create: (signer) => signer }),
   useFactory(BlockStoreProvider, [Plugins, PluginContext], {

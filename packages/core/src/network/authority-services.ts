@@ -77,7 +77,7 @@ async function serve(
       identities.publish(list)
       await deps.organizations.store.publish(organization, list)
     },
-    environment: { ...environment, disk },
+    environment: { ...environment, disk, externalKeys: deps.organizations.provider },
   })
   identities.issuedByService ??= async () => (await service.issued?.(disk, identities.authority.certificate)) ?? []
   return { server, tlsRoot: tls.certificate }

@@ -118,7 +118,8 @@ export class NodeLauncher {
         mspId: identities.mspId,
       })
     // This rejects an invalid name, or another member's, before anything has changed.
-    identities.member(name, { role: 'peer' })
+    if (organizations.provider.generateKey === undefined) identities.member(name, { role: 'peer' })
+    else await identities.node(name, 'peer', organizations.provider)
     for (const channel of own) channels.addMember(channel, organization, [name])
     try {
       await this.startPeers(

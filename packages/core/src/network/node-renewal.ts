@@ -1,9 +1,10 @@
 import { join } from 'node:path'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
-import { newKeyFor, requestFor } from '../pki/ca/own-key.ts'
+import { type NewKey, newKeyFor, requestFor } from '../pki/ca/own-key.ts'
 import { presentedCertificate } from '../pki/ca/presented-certificate.ts'
 import { CertificateRenewal, type RenewalDeps } from '../pki/certificate-renewal.ts'
+import { delegateTls, requestWith } from '../pki/external-key.ts'
 import type { Member } from '../pki/identities.ts'
 import { hasTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls-authority.ts'
 import type { AuthorityClient, AuthorityService, RenewalRequest } from '../ports/certificate-authority.ts'
@@ -24,6 +25,7 @@ export interface RenewableNode {
   pinned?(next: Uint8Array): string | undefined
 }
 
+const NO_SIGNER = 'a Signer override holds its key; replace the certificate in its MSP folder and in that signer'
 const NO_CA_SERVICE =
   'its organization has no CA service; prepare the network again and copy the folder of the node to this machine'
 
@@ -48,7 +50,7 @@ export class NodeRenewals implements NetworkCertificates {
         kind: 'member',
         current: () => node.member.certificate,
         renew: (signal) => this.renewMember(node, signal),
-        pinned: () => (this.canRenew(node.member) ? this.pinned.get(node.member.certificate) : NO_CA_SERVICE),
+        pinned: () => this.obstacleOf(node.member),
       })
     }
   }
@@ -114,6 +116,12 @@ export class NodeRenewals implements NetworkCertificates {
     return openTlsAuthority(config.folder, kind, organization, environment)
   }
 
+  /** Returns why this process cannot renew a node's certificate, or undefined if it can. */
+  private obstacleOf(member: Member): string | undefined {
+    if (member.isKeyExternal === true && this.deps.organizations.provider.signWith === undefined) return NO_SIGNER
+    return this.canRenew(member) ? this.pinned.get(member.certificate) : NO_CA_SERVICE
+  }
+
   private kindOf(mspId: string): 'orderer' | 'peer' {
     return this.deps.config.orderers.some((each) => each.mspId === mspId) ? 'orderer' : 'peer'
   }
@@ -121,15 +129,12 @@ export class NodeRenewals implements NetworkCertificates {
   private async renewMember(node: RenewableNode, signal: AbortSignal): Promise<void> {
     const { member } = node
     const { name, mspId, role } = member
-    // An orderer keeps its key, because a channel configuration may identify it by that key, even one of a channel that
-    // it has not joined yet.
-    const { privateKey, request } =
-      role === 'orderer' ? { privateKey: member.privateKey, request: requestFor(name, member.privateKey) } : newKeyFor(name)
+    const { privateKey, request } = await this.nextKey(member)
     const identities = this.deps.organizations.get(this.organizationOf(mspId))
     const certificate = identities.hasCaKey
       ? identities.authority.renew({ enrollmentId: name, role }, { request }).certificate
       : await this.reenroll(member, { request, purpose: 'member' }, signal)
-    const next: Member = { ...member, certificate, privateKey, identity: serializeIdentity(mspId, certificate) }
+    let next: Member = { ...member, certificate, privateKey, identity: serializeIdentity(mspId, certificate) }
     this.check(member, next)
     const reason = node.pinned?.(next.identity)
     if (reason !== undefined) {
@@ -138,11 +143,20 @@ export class NodeRenewals implements NetworkCertificates {
         node: name,
       })
     }
+    if (member.isKeyExternal === true) next = { ...next, tls: await delegateTls(next, this.deps.organizations.signer(next)) }
     // The certificate is persisted before it is used, so that a crash leaves the node with either the old or the new
     // one.
     await this.deps.organizations.store.persist(next)
     node.rotate(next)
     identities.add(next)
+  }
+
+  private async nextKey(member: Member): Promise<NewKey> {
+    const { name, role, privateKey, isKeyExternal } = member
+    if (isKeyExternal === true) return { privateKey, request: await requestWith(member, this.deps.organizations.signer(member)) }
+    // An orderer keeps its key, because a channel configuration may identify it by that key, even one of a channel that
+    // it has not joined yet.
+    return role === 'orderer' ? { privateKey, request: requestFor(name, privateKey) } : newKeyFor(name)
   }
 
   /** Validates a new certificate, so that a faulty CA cannot take the node down. @throws NetworkError NETWORK_BAD_CERTIFICATE */
@@ -153,7 +167,8 @@ export class NodeRenewals implements NetworkCertificates {
       const message = `the new certificate of ${old.name} was rejected: ${why}`
       return new NetworkError('NETWORK_BAD_CERTIFICATE', message, { node: old.name }, { cause })
     }
-    if (!issued.belongsTo(next.privateKey)) throw refuse('it is for another key')
+    const isOwnKey = old.isKeyExternal === true ? issued.publicKey === before.publicKey : issued.belongsTo(next.privateKey)
+    if (!isOwnKey) throw refuse('it is for another key')
     if (issued.commonName !== before.commonName) throw refuse(`it was issued to '${issued.commonName}'`)
     if (issued.notAfter <= before.notAfter) throw refuse('it does not last longer than the old one')
     const { provider } = this.deps.organizations
@@ -169,12 +184,14 @@ export class NodeRenewals implements NetworkCertificates {
   }
 
   private async reenroll(
-    { mspId, certificate, privateKey }: Member,
+    member: Member,
     request: Pick<RenewalRequest, 'request' | 'purpose' | 'hosts'>,
     signal?: AbortSignal,
   ): Promise<string> {
+    const { mspId, certificate, privateKey, isKeyExternal } = member
     const client = await this.clientOf(mspId)
-    return client.reenroll({ certificate, privateKey, ...request }, signal)
+    const signer = isKeyExternal === true ? { signer: this.deps.organizations.signer(member) } : {}
+    return client.reenroll({ certificate, privateKey, ...signer, ...request }, signal)
   }
 
   private async clientOf(mspId: string): Promise<AuthorityClient> {

@@ -70,9 +70,11 @@ async function assemble(scope: Scope, overrides: Overrides, only: readonly strin
     const lock = await fileDisk(config.folder).lock('')
     scope.own('data folder lock', () => lock.release())
   }
+  // An override may replace the Signer of a node.
+  const externalKeys = provider.signWith !== undefined || overrides.node !== undefined ? provider : undefined
   const store = await (only === undefined
-    ? openIdentities(config, environment, readServiceRegistry)
-    : openPreparedIdentities(config, environment, only, readServiceRegistry))
+    ? openIdentities(config, { ...environment, externalKeys }, readServiceRegistry)
+    : openPreparedIdentities(config, { ...environment, externalKeys }, only, readServiceRegistry))
   const wire =
     config.nodes.length === 0
       ? undefined

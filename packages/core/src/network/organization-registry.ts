@@ -2,7 +2,8 @@ import type { ClientIdentity } from '../client/options.ts'
 import { KeyedMutex } from '../concurrency/keyed-mutex.ts'
 import type { NetworkConfig, OrganizationConfig } from '../config/definition.ts'
 import { mspConfig } from '../pki/ca/msp-definition.ts'
-import { type Member, type OrganizationIdentities, privateKeyOf } from '../pki/identities.ts'
+import { signerOf } from '../pki/external-key.ts'
+import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import type { IdentityStore } from '../pki/identity-store.ts'
 import type { Environment } from '../ports/environment.ts'
 import type { IdentityProvider, Signer } from '../ports/identity.ts'
@@ -54,7 +55,7 @@ export class OrganizationRegistry {
   signer(member: Member): Signer {
     let signer = this.signers.get(member)
     if (signer === undefined) {
-      signer = this.provider.signer(member.identity, privateKeyOf(member))
+      signer = signerOf(this.provider, member)
       this.signers.set(member, signer)
     }
     return signer

@@ -1,7 +1,11 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../adapters/environment/clock.ts'
+import { noMetrics } from '../adapters/environment/metrics.ts'
 import { systemRandom } from '../adapters/environment/random.ts'
+import { silentLogger } from '../adapters/environment/silent-logger.ts'
+import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
+import { loadPlugin } from '../compose/plugins/load-plugin.ts'
 import type { NetworkConfig } from '../config/definition.ts'
 import { suggestion } from '../config/nearest.ts'
 import type { CertificateAuthority } from '../pki/ca/certificate-authority.ts'
@@ -13,6 +17,7 @@ import { openIdentities } from '../pki/identity-store.ts'
 import { OrganizationFolder, readJson } from '../pki/organization-folder.ts'
 import { openTlsAuthority, organizationPath } from '../pki/tls-authority.ts'
 import type { Environment } from '../ports/environment.ts'
+import type { IdentityProvider } from '../ports/identity.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { readServiceRegistry } from './service-registry.ts'
 
@@ -31,7 +36,7 @@ export interface StoredCa {
   /**
    * Replaces a member's key and certificate in the organization's folder. A node in a separate process keeps its
    * current ones until the network is prepared again and its folder is distributed, because channels may first need an
-   * update for an orderer's new key.
+   * update for an orderer's new key. An external key is certified again instead of replaced.
    *
    * @throws NetworkError NETWORK_UNKNOWN_NAME; NETWORK_BAD_ARGUMENT for an orderer that does not run in a separate
    * process
@@ -68,9 +73,12 @@ export async function openStoredCas(
     throw new NetworkError('NETWORK_NOT_PREPARED', 'an in-memory network does not store its CAs; set storage.folder', {})
   const { fileDisk } = await import('../adapters/disk/file-disk.ts')
   const lock = await fileDisk(folder).lock('')
+  let externalKeys: IdentityProvider | undefined
+  const release = () => Promise.resolve(externalKeys?.close()).finally(() => lock.release())
   try {
-    const environment = { clock: systemClock, random: systemRandom() } as unknown as Environment
-    const store = await openIdentities(config, environment, readServiceRegistry)
+    const environment = { clock: systemClock, random: systemRandom(), logger: silentLogger, metrics: noMetrics } as Environment
+    externalKeys = await openExternalKeys(config, environment)
+    const store = await openIdentities(config, { ...environment, externalKeys }, readServiceRegistry)
     await store.save()
     return {
       get(organization) {
@@ -95,12 +103,23 @@ export async function openStoredCas(
             (await readJson(join(folder, 'public', 'members.json'))) !== undefined,
         })
       },
-      release: () => lock.release(),
+      release,
     }
   } catch (error) {
-    await lock.release()
+    await release()
     throw error
   }
+}
+
+/** Creates the identity plugin if it holds keys. */
+async function openExternalKeys(
+  { identity, name, base }: NetworkConfig,
+  environment: Environment,
+): Promise<IdentityProvider | undefined> {
+  const plugin = await loadPlugin('identity', identity, base)
+  if (plugin.capabilities.externalKeys !== true) return undefined
+  const context = { node: name, mspId: '', identity: new Uint8Array(0), environment, signatures: new InlineSignaturePool() }
+  return plugin.create(base === undefined ? context : { ...context, base })
 }
 
 /**
@@ -172,7 +191,13 @@ function storedCa(
         const message = `${organization} has no identity '${name}'${suggestion(name, names)}`
         throw new NetworkError('NETWORK_UNKNOWN_NAME', message, { name, names })
       }
-      if (member.role === 'orderer' && !(await runsInOwnProcess(name)))
+      if (member.isKeyExternal === true && identities.isRevoked(member.certificate))
+        throw new NetworkError(
+          'NETWORK_BAD_ARGUMENT',
+          `${name} was revoked, and renewal would keep its external key; add a node with another name`,
+          { name },
+        )
+      if (member.role === 'orderer' && member.isKeyExternal !== true && !(await runsInOwnProcess(name)))
         throw new NetworkError(
           'NETWORK_BAD_ARGUMENT',
           `${name} keeps its key: channels may identify it by that key and could not be updated before a new one is in use. To replace the key, run the orderer in a separate process: give it an address under 'nodes' and prepare the network`,

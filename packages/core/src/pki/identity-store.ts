@@ -4,7 +4,7 @@ import { serializeIdentity } from '../model/messages/identities.ts'
 import type { RegistryEntry } from '../ports/certificate-authority.ts'
 import type { Environment } from '../ports/environment.ts'
 import { NetworkError } from '../ports/network-errors.ts'
-import { type Member, OrganizationIdentities } from './identities.ts'
+import { authorityName, type KeyEnvironment, type Member, OrganizationIdentities } from './identities.ts'
 import type { OrganizationFolder } from './organization-folder.ts'
 
 /** Stores a network's identities and genesis blocks, in memory or in the data folder. */
@@ -44,7 +44,7 @@ type ServiceRegistryReader = (
  */
 export async function openPreparedIdentities(
   config: NetworkConfig,
-  environment: Environment,
+  environment: KeyEnvironment,
   only: readonly string[],
   readService: ServiceRegistryReader,
 ): Promise<IdentityStore> {
@@ -86,7 +86,8 @@ export async function openPreparedIdentities(
     identities ??= new OrganizationIdentities(name, mspId, { clock, random, deterministic: false }, definition)
     for (const node of nodes) {
       if (node.mspId !== mspId || identities.find(node.name) !== undefined) continue
-      if (only.includes(node.name)) identities.add(await readNodeMember(folder, node.name, mspId, node.role))
+      if (only.includes(node.name))
+        identities.add(await readNodeMember(folder, node.name, mspId, node.role, environment.externalKeys !== undefined))
       else identities.add({ ...node, privateKey: '', identity: serializeIdentity(mspId, node.certificate) })
     }
     if (identities.hasCaKey) identities.issuedByService = readService.bind(undefined, config, environment, identities)
@@ -151,7 +152,7 @@ async function renewUsers(
 /** Opens the identities of a configuration and enrolls any that are missing. */
 export async function openIdentities(
   config: NetworkConfig,
-  environment: Environment,
+  environment: KeyEnvironment,
   readService: ServiceRegistryReader,
 ): Promise<IdentityStore> {
   const organizations = new Map<string, OrganizationIdentities>()
@@ -178,14 +179,12 @@ export async function openIdentities(
       else await renewUsers(identities, organizationFolder, environment.clock.now(), config.certificates.renewBeforeFraction)
       folders.set(name, organizationFolder)
     }
-    const { clock, random } = environment
-    identities ??= new OrganizationIdentities(
-      name,
-      mspId,
-      { clock, random, deterministic: seed !== undefined },
-      undefined,
-      subjects,
-    )
+    if (identities === undefined) {
+      const { clock, random, externalKeys } = environment
+      const publicKey = externalKeys?.signWithSync && (await externalKeys.generateKey?.(authorityName(name)))
+      const sources = { clock, random, externalKeys, deterministic: seed !== undefined }
+      identities = new OrganizationIdentities(name, mspId, sources, undefined, { subjects, publicKey })
+    }
     if (folder !== undefined) identities.issuedByService = readService.bind(undefined, config, environment, identities)
     organizations.set(name, identities)
     return identities
@@ -194,7 +193,7 @@ export async function openIdentities(
   const add = async (organization: OrganizationConfig): Promise<OrganizationIdentities> => {
     const { peers, clients } = organization
     const identities = await openOrganization('peer', organization, peers)
-    for (const peer of peers) identities.member(peer, { role: 'peer' })
+    for (const peer of peers) await identities.node(peer, 'peer', environment.externalKeys)
     identities.member('admin', { role: 'admin' })
     for (const client of clients) identities.member(client)
     return identities
@@ -203,7 +202,7 @@ export async function openIdentities(
   const addOrderers = async (organization: OrdererOrganizationConfig): Promise<void> => {
     const { name, nodes } = organization
     const identities = organizations.get(name) ?? (await openOrganization('orderer', organization, nodes))
-    for (const node of nodes) identities.member(node, { role: 'orderer' })
+    for (const node of nodes) await identities.node(node, 'orderer', environment.externalKeys)
     identities.member('admin', { role: 'admin' })
   }
 

@@ -9,14 +9,14 @@ import { Mutex } from '../concurrency/mutex.ts'
 import { ConfigError } from '../config/errors.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { diskError, underlyingDiskError } from '../ports/disk-errors.ts'
-import type { Environment } from '../ports/environment.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { CertificateAuthority } from './ca/certificate-authority.ts'
 import type { AuthorityRecord } from './ca/certification.ts'
+import { CaError } from './ca/errors.ts'
 import { type LocalMsp, readMspFolder, replaceMspIdentity, writeMspFolder } from './ca/msp-folder.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
 import { checkMspOwner, findMspMaterial, listFolder, readCertificate } from './existing-material.ts'
-import { type Member, OrganizationIdentities } from './identities.ts'
+import { type KeyEnvironment, type Member, OrganizationIdentities } from './identities.ts'
 
 /** The CRL of the organization's CA service. It is stored where readers of the MSP folder find it. */
 const SERVICE_CRL_FILE = join('msp', 'crls', 'service.pem')
@@ -54,13 +54,14 @@ export class OrganizationFolder {
   async load(
     name: string,
     mspId: string,
-    environment: Environment,
+    environment: KeyEnvironment,
     mustBeComplete: (hasAuthority: boolean) => Promise<boolean>,
   ): Promise<OrganizationIdentities | undefined> {
     try {
       return await this.read(name, mspId, environment, mustBeComplete)
     } catch (cause) {
       if (cause instanceof NetworkError || cause instanceof ConfigError) throw cause
+      if (cause instanceof CaError && cause.code === 'CA_KEY_UNAVAILABLE') throw cause
       // An I/O error must not be reported as corruption, or the operator might delete irreplaceable keys.
       const readError = underlyingDiskError(cause, this.path)
       if (readError !== undefined) throw readError
@@ -73,7 +74,7 @@ export class OrganizationFolder {
   private async read(
     name: string,
     mspId: string,
-    { clock, random }: Environment,
+    { clock, random, externalKeys }: KeyEnvironment,
     mustBeComplete: (hasAuthority: boolean) => Promise<boolean>,
   ): Promise<OrganizationIdentities | undefined> {
     const record = await readJson<AuthorityRecord & { version: number; mspId: string }>(join(this.path, 'ca', 'authority.json'))
@@ -99,7 +100,7 @@ export class OrganizationFolder {
         `organization ${name} is configured with MSP ${mspId}, but its certificates in ${this.path} belong to ${record.mspId}`,
         { differences: [{ path: `${name}/mspId`, configured: mspId, ledger: record.mspId }] },
       )
-    const authority = CertificateAuthority.restoreRoot(record, { clock, random })
+    const authority = CertificateAuthority.restoreRoot(record, { clock, random, externalKeys })
     const identities = new OrganizationIdentities(name, mspId, { clock, random, deterministic: false }, authority)
     const published = await readText(join(this.path, SERVICE_CRL_FILE))
     if (published !== undefined) {
@@ -108,7 +109,8 @@ export class OrganizationFolder {
     }
     for (const { name: member, role, folder } of list.members) {
       const { certificate, privateKey } = await readMspFolder(join(this.path, folder, 'msp'), mspId)
-      if (certificate === undefined || privateKey === undefined)
+      const mayBeExternal = externalKeys !== undefined && (role === 'peer' || role === 'orderer')
+      if (certificate === undefined || (privateKey === undefined && !mayBeExternal))
         throw new NetworkError('NETWORK_DATA_CORRUPT', `${join(this.path, folder)} lacks the certificate or key of ${member}`, {
           path: this.path,
           member,
@@ -119,7 +121,7 @@ export class OrganizationFolder {
         mspId,
         role,
         certificate,
-        privateKey: encodePem('PRIVATE KEY', privateKey),
+        ...memberKey(privateKey),
         identity: serializeIdentity(mspId, certificate),
       })
       this.written.add(member)
@@ -215,7 +217,7 @@ export class OrganizationFolder {
       await checkMspOwner(msp, mspId, authority.certificate)
       for (const path of await listFolder(join(msp, 'signcerts'))) {
         const existing = await readCertificate(path)
-        if (existing === undefined || existing.belongsTo(member.privateKey)) continue
+        if (existing === undefined || (member.isKeyExternal !== true && existing.belongsTo(member.privateKey))) continue
         const message = `${path} already exists and will not be overwritten; restore its key, or move ${msp} away to enroll ${member.name} again`
         throw new NetworkError('NETWORK_DATA_CORRUPT', message, { path })
       }
@@ -243,16 +245,27 @@ export class OrganizationFolder {
  * Checks that a key matches its certificate and that one of the CAs signed the certificate. Otherwise a node would
  * start but all its signatures would be rejected: an orderer would write blocks that no peer accepts.
  */
-export function checkKeyPair(folder: string, certificate: string, privateKey: Uint8Array, authorities: readonly string[]): void {
+export function checkKeyPair(
+  folder: string,
+  certificate: string,
+  privateKey: Uint8Array | undefined,
+  authorities: readonly string[],
+): void {
   const corrupt = (message: string) => new NetworkError('NETWORK_DATA_CORRUPT', message, { path: folder })
   const { bits } = parseCertificate(pemBlock(certificate).bytes).publicKey
-  const { raw } = cryptoProvider('auto').importPrivateKey(privateKey).publicKey
-  if (Buffer.compare(bits, raw) !== 0) throw corrupt(`the key in ${folder} does not match the certificate`)
+  // An external key is tested when its node starts.
+  if (privateKey !== undefined && Buffer.compare(bits, cryptoProvider('auto').importPrivateKey(privateKey).publicKey.raw) !== 0)
+    throw corrupt(`the key in ${folder} does not match the certificate`)
   const presented = presentedCertificate(certificate)
   if (!authorities.some((authority) => presented.isIssuedBy(authority)))
     throw corrupt(
       `the certificate in ${folder} is not signed by its CA: it is damaged or belongs to another CA; restore it from a backup`,
     )
+}
+
+/** Returns the fields of a member for the key (PKCS#8 DER) in its MSP folder, or for an external key if the folder has none. */
+export function memberKey(privateKey: Uint8Array | undefined): Pick<Member, 'privateKey' | 'isKeyExternal'> {
+  return privateKey === undefined ? { privateKey: '', isKeyExternal: true } : { privateKey: encodePem('PRIVATE KEY', privateKey) }
 }
 
 function folderOf({ name, role }: Member, organization: string): string {

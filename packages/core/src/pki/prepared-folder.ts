@@ -2,7 +2,6 @@ import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
-import { encodePem } from '../adapters/crypto/pem.ts'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { NetworkConfig } from '../config/definition.ts'
 import type { Block } from '../model/block.ts'
@@ -16,8 +15,8 @@ import { readMspFolder, replaceMspIdentity, writeMspFolder } from './ca/msp-fold
 import { requestFor } from './ca/own-key.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
 import { checkMspOwner, readCertificate } from './existing-material.ts'
-import type { Member, OrganizationIdentities } from './identities.ts'
-import { checkKeyPair, readJson } from './organization-folder.ts'
+import { type Member, type OrganizationIdentities, sameKey } from './identities.ts'
+import { checkKeyPair, memberKey, readJson } from './organization-folder.ts'
 import { readGenesis } from './stored-genesis.ts'
 import { openTlsAuthority, tlsRoots } from './tls-authority.ts'
 
@@ -70,17 +69,17 @@ export async function writePrepared(
   const nodes: PublicNode[] = []
   for (const identities of all) {
     const definition = identities.mspDefinition()
-    for (const { name, mspId, role, certificate: first, privateKey } of identities.all) {
+    for (const { name, mspId, role, certificate: first, privateKey, isKeyExternal = false } of identities.all) {
       if (role !== 'peer' && role !== 'orderer') continue
       const path = join(folder, 'nodes', name, 'msp')
-      const renewed = await readRenewedIdentity(path, identities, first)
+      const renewed = await readRenewedIdentity(path, identities, first, isKeyExternal)
       await writeMspFolder(path, definition)
       let own = renewed ?? { certificate: first, privateKey }
       // This also replaces a previous key, which may have leaked.
       if (renewed === undefined) await replaceMspIdentity(path, own)
       if (identities.needsRenewal(own.certificate, environment.clock.now(), config.certificates.renewBeforeFraction)) {
-        const request = requestFor(name, own.privateKey)
-        own = { ...own, certificate: identities.authority.renew({ enrollmentId: name, role }, { request }).certificate }
+        const key = own.privateKey === '' ? sameKey(own.certificate) : { request: requestFor(name, own.privateKey) }
+        own = { ...own, certificate: identities.authority.renew({ enrollmentId: name, role }, key).certificate }
         // The CA is saved first, so that it can revoke the new certificate.
         await save()
         await replaceMspIdentity(path, own)
@@ -157,15 +156,16 @@ async function readRenewedIdentity(
   path: string,
   identities: OrganizationIdentities,
   first: string,
+  isKeyExternal: boolean,
 ): Promise<{ readonly certificate: string; readonly privateKey: string } | undefined> {
   try {
     const { certificate, privateKey, definition } = await readMspFolder(path, identities.mspId)
-    if (certificate === undefined || privateKey === undefined) return undefined
+    if (certificate === undefined || (privateKey === undefined && !isKeyExternal)) return undefined
     checkKeyPair(path, certificate, privateKey, [...definition.roots, ...(definition.intermediates ?? [])])
     const isRevoked = identities.isRevoked(certificate)
     // If exactly one of the two is revoked, the other is used regardless of expiry.
     if (isRevoked === identities.isRevoked(first) ? notAfterOf(certificate) <= notAfterOf(first) : isRevoked) return undefined
-    return { certificate, privateKey: encodePem('PRIVATE KEY', privateKey) }
+    return { certificate, ...memberKey(privateKey) }
   } catch {
     // An unreadable identity is written again.
     return undefined
@@ -208,7 +208,13 @@ export async function readPublicGenesis(folder: string, channel: string): Promis
  * Reads a node's certificate and key from its folder. @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT;
  * DiskError DISK_DENIED
  */
-export async function readNodeMember(folder: string, name: string, mspId: string, role: EnrollmentRole): Promise<Member> {
+export async function readNodeMember(
+  folder: string,
+  name: string,
+  mspId: string,
+  role: EnrollmentRole,
+  mayBeExternal: boolean,
+): Promise<Member> {
   const path = join(folder, 'nodes', name, 'msp')
   let found: Awaited<ReturnType<typeof readMspFolder>>
   try {
@@ -221,7 +227,7 @@ export async function readNodeMember(folder: string, name: string, mspId: string
     throw new NetworkError('NETWORK_NOT_PREPARED', message, { path, node: name }, { cause })
   }
   const { certificate, privateKey, definition } = found
-  if (certificate === undefined || privateKey === undefined)
+  if (certificate === undefined || (privateKey === undefined && !mayBeExternal))
     throw new NetworkError('NETWORK_NOT_PREPARED', `${path} lacks the certificate or key of ${name}`, { path, node: name })
   checkKeyPair(path, certificate, privateKey, [...definition.roots, ...(definition.intermediates ?? [])])
   // Nodes are identified by the name in their certificate, so the node would start but all others would reject it.
@@ -235,7 +241,7 @@ export async function readNodeMember(folder: string, name: string, mspId: string
     mspId,
     role,
     certificate,
-    privateKey: encodePem('PRIVATE KEY', privateKey),
+    ...memberKey(privateKey),
     identity: serializeIdentity(mspId, certificate),
   }
 }

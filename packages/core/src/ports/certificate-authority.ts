@@ -1,5 +1,6 @@
 import type { Disk } from './disk.ts'
 import type { Environment } from './environment.ts'
+import type { ExternalKeys, Signer } from './identity.ts'
 
 /** The network address of a certificate authority (CA). */
 export interface AuthorityEndpoint {
@@ -32,7 +33,7 @@ export interface AuthorityKeys {
   readonly subjects?: CertificateSubjects | undefined
   /** The CA certificate, in PEM format. */
   readonly certificate: string
-  /** The private key, in PKCS#8 PEM format. */
+  /** The private key, in PKCS#8 PEM format. It is empty if the host's `environment.externalKeys` holds the key. */
   readonly privateKey: string
   /**
    * The expiry of the CA certificate that the current one replaced, in milliseconds since the epoch. Channels may still
@@ -88,7 +89,9 @@ export interface AuthorityHost {
    */
   readonly publish?: (revocationList: string) => Promise<void>
   /** The service has `environment.disk` to itself. */
-  readonly environment: Pick<Environment, 'clock' | 'random' | 'disk' | 'logger' | 'metrics'>
+  readonly environment: Pick<Environment, 'clock' | 'random' | 'disk' | 'logger' | 'metrics'> & {
+    readonly externalKeys?: ExternalKeys | undefined
+  }
 }
 
 /** A running CA service. */
@@ -111,6 +114,8 @@ export interface RenewalRequest {
   /** A currently valid certificate (PEM) of the requester. `privateKey` is its key (PKCS#8 PEM). */
   readonly certificate: string
   readonly privateKey: string
+  /** Signs for a requester with an external key, whose `privateKey` is empty. */
+  readonly signer?: Signer
   /** A PKCS#10 certificate request (PEM) for the new key, with the same name. */
   readonly request: string
   /** `member` requests an enrollment certificate; `tls` requests a certificate from the TLS CA. */

@@ -78,11 +78,31 @@ export interface SignedData {
   readonly signature: Uint8Array
 }
 
+/** Identifies a P-256 key that is held outside the process. It is derived from the certificate, so nothing else has to be stored. */
+export interface KeyReference {
+  /** The name of the node or CA that owns the key, such as `peer0.org1` or `ca.org1`. */
+  readonly owner: string
+  /** The SHA-256 of `publicKey` in hexadecimal: Fabric's subject key identifier. */
+  readonly id: string
+  /** The uncompressed point. */
+  readonly publicKey: Uint8Array
+}
+
+/** The optional part of an identity plugin that keeps signing keys in an HSM or a key service. Signatures are ECDSA with SHA-256, in DER with a low S. */
+export interface ExternalKeys {
+  /** Generates a key for a new node or CA and returns its uncompressed point. It returns undefined if that owner's key belongs in a file. */
+  generateKey?(owner: string): Awaitable<Uint8Array | undefined>
+  /** Signs for a node that has no key file. It hashes the message itself. */
+  signWith?(key: KeyReference, message: Uint8Array): Awaitable<Uint8Array>
+  /** Signs for a CA, which issues certificates synchronously. Without this method, CAs keep their keys in files. */
+  signWithSync?(key: KeyReference, message: Uint8Array): Uint8Array
+}
+
 /**
  * The identity plugin of a network. It interprets the MSP definitions in the channel configuration and verifies
  * signatures. Core includes an implementation for X.509 with ECDSA.
  */
-export interface IdentityProvider {
+export interface IdentityProvider extends ExternalKeys {
   readonly name: string
   /**
    * Builds a Membership from the serialized msp.MSPConfig of every organization in a channel. @throws IdentityError

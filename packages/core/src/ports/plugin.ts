@@ -67,7 +67,14 @@ export interface PluginKinds {
       readonly remote?: boolean
     }
   }
-  identity: { product: IdentityProvider; capabilities: { readonly verifies: boolean } }
+  identity: {
+    product: IdentityProvider
+    capabilities: {
+      readonly verifies: boolean
+      /** Whether the provider implements `ExternalKeys`. Default: false. */
+      readonly externalKeys?: boolean
+    }
+  }
   chaincodeRuntime: {
     product: ChaincodeRuntime
     capabilities: {

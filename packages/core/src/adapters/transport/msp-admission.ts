@@ -7,6 +7,7 @@ import { encodePem } from '../crypto/pem.ts'
 import { TransportError } from '../environment/transport-errors.ts'
 import { type Certificate, parseCertificate } from '../identity/certificate.ts'
 import type { Admission, Admitted } from './admission.ts'
+import { memberCertificate } from './delegation.ts'
 
 /** A node as listed in the network config. */
 export interface KnownNode {
@@ -141,7 +142,7 @@ function isMember(membership: Membership, serialized: Uint8Array): boolean {
 
 function parse(der: Uint8Array): Certificate {
   try {
-    return parseCertificate(der)
+    return memberCertificate(parseCertificate(der))
   } catch (cause) {
     throw refused('IDENTITY_MALFORMED', `malformed certificate: ${(cause as Error).message}`, {}, cause)
   }

@@ -6,7 +6,8 @@ import { HeddleError } from '../../model/errors.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { NodeError } from '../../node/errors.ts'
 import { NodeLifecycle } from '../../node/node-lifecycle.ts'
-import { type Member, type OrganizationIdentities, privateKeyOf } from '../../pki/identities.ts'
+import { delegateTls, signerOf } from '../../pki/external-key.ts'
+import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
 import type { Transport } from '../../ports/transport.ts'
 import type { Container, NodeScope, Overrides } from '../container.ts'
 import { Context } from '../context.ts'
@@ -114,9 +115,20 @@ export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends
     })
     const signer = scope.get(RotatingSignerToken)
     const provider = scope.get(Tokens.IdentityProvider)
-    this.rotateSigner = (next) => signer.rotate(provider.signer(next.identity, privateKeyOf(next)))
+    this.rotateSigner = (next) => signer.rotate(signerOf(provider, next))
     // The certificate may have been renewed while the scope was opening.
     if (this.member !== member) this.rotate(this.member)
+    if (member.isKeyExternal === true) await this.useExternalKey(scope)
+  }
+
+  /** Delegates to a TLS key, and starts the transport with it. A key that cannot be used therefore fails the start. */
+  private async useExternalKey(scope: Scope): Promise<void> {
+    const { member } = this
+    const tls = await delegateTls(member, scope.get(Tokens.Signer))
+    // A renewal in the meantime has brought its own delegation.
+    if (this.member === member) this.rotate({ ...member, tls })
+    scope.assertOpen()
+    await this.deps.scope.get(Context.Resources).wire?.start(this.name)
   }
 
   /** Makes the scope stop the node first, then the channel scopes, and then its own components. */

@@ -1,3 +1,4 @@
+import type { Credentials } from '../../adapters/transport/admission.ts'
 import { MspAdmission } from '../../adapters/transport/msp-admission.ts'
 import { TcpTransport } from '../../adapters/transport/tcp-transport.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
@@ -22,6 +23,10 @@ export interface ConfiguredNode {
   readonly name: string
   readonly mspId: string
   readonly role: 'peer' | 'orderer'
+}
+
+function credentialsOf({ tls, certificate, privateKey }: Member): Credentials {
+  return tls ?? { certificates: certificate, privateKey }
 }
 
 /** Connects the nodes of a network over TCP. It knows their addresses and decides which connections are admitted. */
@@ -68,8 +73,13 @@ export class TcpWire {
   }
 
   /** Uses a new certificate for a local node's new connections. Established connections continue. */
-  rotate({ name, certificate, privateKey }: Member): void {
-    this.transports.get(name)?.rotate({ certificates: certificate, privateKey })
+  rotate(member: Member): void {
+    this.transports.get(member.name)?.rotate(credentialsOf(member))
+  }
+
+  /** Starts a local node's transport, if it has one. */
+  async start(node: string): Promise<void> {
+    await this.transports.get(node)?.start()
   }
 
   /** Applies a channel's current membership to a local node's connections. */
@@ -95,11 +105,10 @@ export class TcpWire {
     admission: MspAdmission,
     rest: { listen?: { host: string; port: number } },
   ): TcpTransport {
-    const { certificate, privateKey, identity } = member
     return new TcpTransport({
       self,
-      identity,
-      credentials: { certificates: certificate, privateKey },
+      identity: member.identity,
+      credentials: credentialsOf(member),
       addressOf: (name) => this.config.nodes.find((each) => each.name === name)?.address,
       admission,
       ...environment,

@@ -1,12 +1,10 @@
-import { createHash } from 'node:crypto'
 import type { Extension, Name } from '@peculiar/asn1-x509'
-import { signDeterministically } from '../../adapters/crypto/deterministic-signature.ts'
-import { encodePkcs8 } from '../../adapters/crypto/p256.ts'
 import { encodePem, pemBlock } from '../../adapters/crypto/pem.ts'
 import { cryptoProvider } from '../../adapters/crypto/providers.ts'
 import { KeyUsage, Oid, parseCertificate } from '../../adapters/identity/certificate.ts'
 import type { CertificateSubjects, RegistryEntry } from '../../ports/certificate-authority.ts'
 import type { CryptoProvider } from '../../ports/crypto-provider.ts'
+import { type AuthorityKey, authorityKey, keyId, newKey } from './authority-key.ts'
 import * as encoding from './certificate-encoding.ts'
 import type {
   AuthorityEnvironment,
@@ -38,8 +36,7 @@ export class CertificateAuthority {
   readonly commonName: string
   readonly #environment: AuthorityEnvironment
   readonly #crypto: CryptoProvider
-  readonly #makeSignature: encoding.SignTbs
-  readonly #pkcs8: Uint8Array
+  readonly #key: AuthorityKey
   readonly #subject: Name
   readonly #keyId: Uint8Array
   readonly #organization: string | undefined
@@ -68,16 +65,8 @@ export class CertificateAuthority {
     this.#organization = options.organization
     this.#subjects = options.subjects
     this.#maxPathLength = maxPathLength
-    const storedKey = record === undefined ? undefined : pemBlock(record.privateKey).bytes
-    const generated = storedKey === undefined ? newKey(environment) : undefined
-    this.#pkcs8 = storedKey ?? generated!.pkcs8
-    const key = this.#crypto.importPrivateKey(this.#pkcs8)
-    const point = generated?.point ?? key.publicKey.raw
-    const scalar = generated?.scalar
-    this.#makeSignature =
-      environment.deterministic === true && scalar !== undefined
-        ? (tbs) => signDeterministically(scalar, tbs)
-        : (tbs) => this.#crypto.sign(key, tbs)
+    this.#key = authorityKey(options, environment, record)
+    const { point } = this.#key
     this.#keyId = keyId(point)
     this.#subject = encoding.encodeName({
       ...options.subjects?.ca,
@@ -138,7 +127,7 @@ export class CertificateAuthority {
     const { maxPathLength } = parseCertificate(pemBlock(this.certificate).bytes)
     const { raw } = this.#sign({
       subject: this.#subject,
-      publicKey: this.#crypto.importPrivateKey(this.#pkcs8).publicKey.raw,
+      publicKey: this.#key.point,
       ...checkedValidity(this.#notBefore, floorToSeconds(this.#environment.clock.now()) + lifetime),
       extensions: authorityExtensions(maxPathLength, this.#keyId, this.#keyId),
     })
@@ -158,7 +147,7 @@ export class CertificateAuthority {
       organization: this.#organization,
       ...(this.#subjects === undefined ? {} : { subjects: this.#subjects }),
       certificate: this.certificate,
-      privateKey: encodePem('PRIVATE KEY', this.#pkcs8),
+      privateKey: this.#key.privateKey,
       issued: Object.fromEntries([...this.#issued].map(([serial, { enrollmentId }]) => [serial, enrollmentId])),
       revoked: Object.fromEntries(this.#revoked),
       listNumber: this.#listNumber,
@@ -201,14 +190,14 @@ export class CertificateAuthority {
 
   /** Issues another certificate to a member, for the key of a CSR or for a new key. @throws CaError CA_BAD_REQUEST, CA_EXPIRED */
   renew(registration: Registration, options: EnrollmentOptions = {}): Enrollment {
-    return this.#issueMember(registration, this.#keyFor(options.request), options)
+    return this.#issueMember(registration, this.#keyFor(options), options)
   }
 
   /** Issues a TLS server and client certificate with subject alternative names. Use a separate CA for TLS, as Fabric does. */
   issueTls(commonName: string, hosts: readonly string[], options: Omit<EnrollmentOptions, 'hosts'> = {}): Enrollment {
     const subject = encoding.encodeName({ organization: this.#organization, commonName })
     const usage = KeyUsage.DIGITAL_SIGNATURE | KeyUsage.KEY_ENCIPHERMENT
-    return this.#issue(commonName, subject, this.#keyFor(options.request), options, [
+    return this.#issue(commonName, subject, this.#keyFor(options), options, [
       encoding.keyUsage(usage),
       encoding.extendedKeyUsage(Oid.SERVER_AUTH, Oid.CLIENT_AUTH),
       ...(hosts.length === 0 ? [] : [encoding.subjectAltNames(hosts)]),
@@ -289,7 +278,7 @@ export class CertificateAuthority {
         authorityKeyId: this.#keyId,
         revoked: [...this.#revoked].map(([serial, at]) => ({ serialNumber: Buffer.from(serial, 'hex'), at })),
       },
-      this.#makeSignature,
+      this.#key.sign,
     )
     return encodePem('X509 CRL', list)
   }
@@ -338,7 +327,7 @@ export class CertificateAuthority {
         authorityKeyId: this.#keyId,
         revoked: revoked.map(({ serialNumber, at, reason }) => ({ serialNumber: Buffer.from(serialNumber, 'hex'), at, reason })),
       },
-      this.#makeSignature,
+      this.#key.sign,
     )
     return encodePem('X509 CRL', list)
   }
@@ -418,11 +407,12 @@ export class CertificateAuthority {
     const serialNumber = this.#environment.random.bytes(16)
     // Makes the serial number positive and 127 bits long, which exceeds the required 64 bits of entropy.
     serialNumber[0] = (serialNumber[0]! & 0x3f) | 0x40
-    const raw = encoding.encodeCertificate({ ...certificate, serialNumber, issuer: this.#subject }, this.#makeSignature)
+    const raw = encoding.encodeCertificate({ ...certificate, serialNumber, issuer: this.#subject }, this.#key.sign)
     return { raw, serialNumber: Buffer.from(serialNumber).toString('hex') }
   }
 
-  #keyFor(request: string | undefined): MemberKey {
+  #keyFor({ request, publicKey }: EnrollmentOptions): MemberKey {
+    if (publicKey !== undefined) return { point: this.#crypto.importPublicKey(publicKey).raw, pkcs8: undefined }
     if (request === undefined) return newKey(this.#environment)
     return { point: readSigningRequest(request, this.#environment.crypto).point, pkcs8: undefined }
   }
@@ -460,26 +450,6 @@ function checkedValidity(notBefore: number, end: number): { readonly notBefore: 
   if (!(notAfter > notBefore))
     throw new CaError('CA_BAD_ARGUMENT', 'the certificate would expire before it becomes valid', { notBefore, notAfter })
   return { notBefore, notAfter }
-}
-
-const ORDER_MINUS_ONE = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632550n
-
-/** Generates a key from the random stream, as in FIPS 186-5, A.2.1 (extra random bits). */
-function newKey({ random, crypto }: AuthorityEnvironment): {
-  readonly point: Uint8Array
-  readonly scalar: Uint8Array
-  readonly pkcs8: Uint8Array
-} {
-  const seed = BigInt(`0x${Buffer.from(random.bytes(48)).toString('hex')}`)
-  const scalar = Buffer.from(((seed % ORDER_MINUS_ONE) + 1n).toString(16).padStart(64, '0'), 'hex')
-  const provider = cryptoProvider(crypto)
-  const point = provider.importPrivateKey(encodePkcs8(scalar)).publicKey.raw
-  return { point, scalar, pkcs8: encodePkcs8(scalar, point) }
-}
-
-/** Returns Fabric's subject key identifier, the SHA-256 of the point. Key files in a keystore are named after it. */
-export function keyId(point: Uint8Array): Uint8Array {
-  return createHash('sha256').update(point).digest()
 }
 
 function floorToSeconds(milliseconds: number): number {

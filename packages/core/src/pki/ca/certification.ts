@@ -1,6 +1,7 @@
 import type { CryptoChoice } from '../../adapters/crypto/providers.ts'
 import type { CertificateSubjects } from '../../ports/certificate-authority.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { ExternalKeys } from '../../ports/identity.ts'
 import type { Random } from '../../ports/random.ts'
 import type { SubjectName } from './certificate-encoding.ts'
 
@@ -17,6 +18,8 @@ export interface AuthorityEnvironment {
   /** Signs according to RFC 6979 instead of with a random nonce, so that a seed determines the certificates in tests. */
   readonly deterministic?: boolean
   readonly crypto?: CryptoChoice
+  /** Signs for a CA with an external key. */
+  readonly externalKeys?: ExternalKeys | undefined
 }
 
 /** Options for creating a CA. */
@@ -28,6 +31,8 @@ export interface AuthorityOptions {
   readonly lifetime?: number
   /** The maximum number of CAs below this one. The default is unlimited for a root and 0 for an intermediate. */
   readonly maxPathLength?: number
+  /** The uncompressed point of an external key. Without it, the CA generates a key. */
+  readonly publicKey?: Uint8Array | undefined
 }
 
 /** The identity to which a certificate is issued. */
@@ -49,6 +54,8 @@ export interface Registration {
 export interface EnrollmentOptions {
   /** A PKCS#10 CSR (PEM), which lets the owner keep the private key. Without it, the CA generates a key. */
   readonly request?: string
+  /** In place of `request`: an uncompressed P-256 point that is known to belong to the owner. */
+  readonly publicKey?: Uint8Array
   /** In milliseconds. The default is 1 year, as in Fabric CA. The certificate never outlives that of the CA. */
   readonly lifetime?: number
   /** In milliseconds since 1970. The default is one hour ago. */
@@ -100,7 +107,7 @@ export interface AuthorityRecord {
   readonly subjects?: CertificateSubjects | undefined
   /** PEM. */
   readonly certificate: string
-  /** PKCS#8 PEM. */
+  /** PKCS#8 PEM, or empty for an external key. */
   readonly privateKey: string
   /** The enrollment IDs of issued certificates, by serial number. */
   readonly issued: Readonly<Record<string, string>>

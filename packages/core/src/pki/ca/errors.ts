@@ -9,6 +9,10 @@ export class CaError extends errorFamily('CaError', {
     duty: 'fix-input',
     meaning: 'The registration has reached its enrollment limit. Register with a higher limit.',
   },
+  CA_KEY_UNAVAILABLE: {
+    duty: 'fix-config',
+    meaning: "The CA's key is in an HSM or a key service and could not sign. The message has the reason.",
+  },
   CA_BAD_REQUEST: {
     duty: 'fix-input',
     meaning: 'The certificate signing request is malformed, is not signed by its own key, or has a key that is not P-256.',

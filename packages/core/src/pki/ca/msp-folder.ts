@@ -5,7 +5,7 @@ import { privateKeyFromPem } from '../../adapters/crypto/private-key.ts'
 import { cryptoProvider } from '../../adapters/crypto/providers.ts'
 import { writeFileAtomic } from '../../adapters/disk/write-file.ts'
 import { parseCertificate } from '../../adapters/identity/certificate.ts'
-import { keyId } from './certificate-authority.ts'
+import { keyId } from './authority-key.ts'
 import { CaError } from './errors.ts'
 import { DEFAULT_NODE_OUS, type MspDefinition, type NodeOus } from './msp-definition.ts'
 
@@ -86,7 +86,7 @@ export async function writeMspFolder(
   await writeFile(join(folder, 'config.yaml'), yamlOf(config, ''))
   if (own === undefined) return
   // The key is written first, so that a crash does not leave a certificate without its key.
-  if (own.privateKey !== undefined) {
+  if (own.privateKey !== undefined && own.privateKey !== '') {
     const { bits } = parseCertificate(pemBlock(own.certificate).bytes).publicKey
     await mkdir(join(folder, 'keystore'), { recursive: true, mode: 0o700 })
     await writeFile(join(folder, 'keystore', `${Buffer.from(keyId(bits)).toString('hex')}_sk`), own.privateKey, { mode: 0o600 })
@@ -175,7 +175,7 @@ async function findKey(folder: string, certificate: string): Promise<Uint8Array 
 
 /**
  * Replaces the signing certificate and key of an MSP folder. After a crash at any point, the folder has a matching
- * pair, either the old or the new one.
+ * pair, either the old or the new one. An empty `privateKey` stands for an external key.
  */
 export async function replaceMspIdentity(
   folder: string,
@@ -188,7 +188,7 @@ export async function replaceMspIdentity(
   await mkdir(keystore, { recursive: true, mode: 0o700 })
   await mkdir(signcerts, { recursive: true })
   // The key is written first, because it is harmless without its certificate.
-  await writeFileAtomic(join(keystore, key), own.privateKey, 0o600)
+  if (own.privateKey !== '') await writeFileAtomic(join(keystore, key), own.privateKey, 0o600)
   await writeFileAtomic(join(signcerts, 'cert.pem'), own.certificate)
   for (const name of await readdir(signcerts)) if (name !== 'cert.pem') await rm(join(signcerts, name))
   for (const name of await readdir(keystore)) if (name !== key) await rm(join(keystore, name))

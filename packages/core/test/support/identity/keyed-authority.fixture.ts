@@ -1,7 +1,7 @@
 import { type KeyPairKeyObjectResult, sign } from 'node:crypto'
 import type { Extension } from '@peculiar/asn1-x509'
 import { encodePem } from '../../../src/adapters/crypto/pem.ts'
-import { keyId } from '../../../src/pki/ca/certificate-authority.ts'
+import { keyId } from '../../../src/pki/ca/authority-key.ts'
 import {
   authorityKeyId,
   basicConstraints,

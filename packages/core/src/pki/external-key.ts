@@ -1,0 +1,72 @@
+// Signing with keys that are held outside the process, through the identity plugin.
+
+import { encodePem } from '../adapters/crypto/pem.ts'
+import { cryptoProvider } from '../adapters/crypto/providers.ts'
+import type { Credentials } from '../adapters/transport/admission.ts'
+import { DELEGATED_NAME, delegationStatement } from '../adapters/transport/delegation.ts'
+import type { IdentityProvider, Signer } from '../ports/identity.ts'
+import { NetworkError } from '../ports/network-errors.ts'
+import { keyReference } from './ca/authority-key.ts'
+import * as encoding from './ca/certificate-encoding.ts'
+import { presentedCertificate } from './ca/presented-certificate.ts'
+import { type Member, privateKeyOf } from './identities.ts'
+
+/** Returns a member's signer. That of an external key fails on use if the provider cannot reach such keys. @throws NetworkError NETWORK_NOT_HERE */
+export function signerOf(provider: IdentityProvider, member: Member): Signer {
+  const { name, mspId, identity, certificate, isKeyExternal } = member
+  if (isKeyExternal !== true) return provider.signer(identity, privateKeyOf(member))
+  const key = keyReference(name, Buffer.from(presentedCertificate(certificate).publicKey, 'hex'))
+  return {
+    mspId,
+    identity,
+    sign(message) {
+      if (provider.signWith !== undefined) return provider.signWith(key, message)
+      const reason = `the key of ${name} is not in its MSP folder, and neither the identity plugin nor a Signer override provides it; restore the key`
+      throw new NetworkError('NETWORK_DATA_CORRUPT', reason, { member: name })
+    },
+  }
+}
+
+/**
+ * Creates a TLS key that stands for a member's certificate, and thereby tests the signer.
+ *
+ * @throws NetworkError NETWORK_BAD_CERTIFICATE if the signer's key does not match the certificate
+ */
+export async function delegateTls({ name, certificate }: Member, signer: Signer): Promise<Credentials> {
+  const own = presentedCertificate(certificate)
+  const crypto = cryptoProvider()
+  const key = crypto.generateKeyPair()
+  const publicKey = key.publicKey.raw
+  const statement = delegationStatement(own.raw, publicKey)
+  const signature = await signer.sign(statement)
+  if (!own.signed(statement, signature)) {
+    const message = `the external key of ${name} does not match its certificate, or its signatures are not in DER with a low S`
+    throw new NetworkError('NETWORK_BAD_CERTIFICATE', message, { node: name })
+  }
+  const subject = encoding.encodeName({ commonName: DELEGATED_NAME })
+  const attributes = {
+    certificate: Buffer.from(own.raw).toString('base64'),
+    signature: Buffer.from(signature).toString('base64'),
+  }
+  const { notBefore, notAfter } = own
+  const extensions = [encoding.fabricAttributes(attributes)]
+  const delegated = encoding.encodeCertificate(
+    { serialNumber: Uint8Array.of(1), issuer: subject, subject, notBefore, notAfter, publicKey, extensions },
+    (tbs) => crypto.sign(key, tbs),
+  )
+  return { certificates: encodePem('CERTIFICATE', delegated), privateKey: encodePem('PRIVATE KEY', crypto.exportPrivateKey(key)) }
+}
+
+/** Creates a CSR (PEM) for the key of a member's certificate. */
+export async function requestWith({ name, certificate }: Member, signer: Signer): Promise<string> {
+  const publicKey = Buffer.from(presentedCertificate(certificate).publicKey, 'hex')
+  const encode = (sign: encoding.SignTbs) => encoding.encodeSigningRequest({ commonName: name }, publicKey, sign)
+  // The encoder is synchronous, so a first pass finds the bytes to sign.
+  let signed: Uint8Array = new Uint8Array(0)
+  encode((tbs) => (signed = tbs))
+  const signature = await signer.sign(signed)
+  return encodePem(
+    'CERTIFICATE REQUEST',
+    encode(() => signature),
+  )
+}
