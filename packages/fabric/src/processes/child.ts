@@ -1,4 +1,5 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, type IOType, type SpawnOptions, spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import process from 'node:process'
 import type { Duplex } from 'node:stream'
 import { forEachLine } from '@heddle/core/plugin'
@@ -35,6 +36,31 @@ const HAS_PROCESS_GROUPS = process.platform !== 'win32'
  */
 const REAPER_SCRIPT = 'read group || exit; read _; kill -s KILL -- "-$group"'
 
+/**
+ * Closes the file descriptors above its first argument and replaces itself with the command that follows. LevelDB opens
+ * its files without `O_CLOEXEC`, so a child would inherit write access to the peer's databases, whatever its user or
+ * permissions. Only the child can close them without a race, because LevelDB opens files on its own threads.
+ */
+const EXEC_SCRIPT = `for fd in /dev/fd/*; do
+  [ "\${fd##*/}" -gt "$1" ] 2>/dev/null && eval "exec \${fd##*/}>&-"
+done
+unset PWD OLDPWD; shift; exec "$@"`
+/** The shell starts its own error messages with this name. */
+const EXEC_NAME = 'heddle-exec'
+/** The shell's exit statuses for a command that it cannot run. */
+const EXEC_ERRORS: Readonly<Record<number, string>> = { 126: 'EACCES', 127: 'ENOENT' }
+
+/** Like `spawn`, but the process inherits no file descriptors other than those of `stdio`. */
+function spawnClean(command: string, args: readonly string[], options: SpawnOptions & { stdio: IOType[] }): ChildProcess {
+  if (!HAS_PROCESS_GROUPS) return spawn(command, args, options)
+  // Debian's sh cannot name a descriptor above 9. Under the name sh, Bash reads no startup files.
+  const shell = existsSync('/bin/bash') ? '/bin/bash' : '/bin/sh'
+  return spawn(shell, ['-c', EXEC_SCRIPT, EXEC_NAME, `${options.stdio.length - 1}`, command, ...args], {
+    ...options,
+    argv0: 'sh',
+  })
+}
+
 /** A child process that, together with its descendants, does not outlive this process. */
 export class Child {
   /** Resolves when the process has ended and its output has been read. It never rejects. */
@@ -52,7 +78,7 @@ export class Child {
     reaper?.on('error', () => this.kill())
     reaper?.stdin?.on('error', () => {})
     try {
-      this.process = spawn(command, args, {
+      this.process = spawnClean(command, args, {
         ...{ cwd, env, uid: user?.uid, gid: user?.gid, detached: HAS_PROCESS_GROUPS },
         stdio: hasPipe ? ['ignore', 'pipe', 'pipe', 'pipe'] : ['ignore', 'pipe', 'pipe'],
       })
@@ -89,6 +115,13 @@ export class Child {
       })
       child.on('close', (status, signal) => {
         clearTimeout(drain)
+        const code = EXEC_ERRORS[status ?? 0]
+        if (code !== undefined && this.outputTail.startsWith(`\n${EXEC_NAME}: `)) {
+          const message = this.outputTail.trim()
+          this.outputTail = ''
+          resolve({ isSuccess: false, description: spawnFailure({ code, message }, cwd, user) })
+          return
+        }
         resolve({ isSuccess: status === 0, description: signal ? `was ended by ${signal}` : `exited with status ${status}` })
       })
     })
@@ -117,7 +150,11 @@ export class Child {
   }
 }
 
-function spawnFailure({ code, message }: NodeJS.ErrnoException, cwd: string, user: OsUser | undefined): string {
+function spawnFailure(
+  { code, message }: Pick<NodeJS.ErrnoException, 'code' | 'message'>,
+  cwd: string,
+  user: OsUser | undefined,
+): string {
   if (code === 'ENOENT') return "was not found; install it and add it to the peer's PATH"
   if (code === 'EACCES' && user !== undefined)
     return `cannot be run by user ${user.name} in ${cwd}; give that user access to the program and to that folder`

@@ -8,6 +8,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { deployInstalled } from '../lifecycle.fixture.ts'
 import { installNode } from './node-package.fixture.ts'
 
+const WORKSPACE = fileURLToPath(new URL('../../../../', import.meta.url))
+
 let folder: string
 let open: Network
 let strict: Network
@@ -17,7 +19,7 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'heddle-node-'))
   await writeFile(join(folder, 'secret'), 'key')
   // Packages find fabric-shim above the data folder, which saves downloading it for each.
-  await symlink(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(folder, 'node_modules'))
+  await symlink(join(WORKSPACE, 'node_modules'), join(folder, 'node_modules'))
   vi.stubEnv('PEER_SECRET', 'visible')
   const start = (name: string, options: Record<string, unknown>) =>
     createNetwork({ organizations: ['Org1'], storage: { folder: join(folder, name) }, processChaincode: { options } })
@@ -53,7 +55,10 @@ describe('an installed Node.js package', () => {
   })
 
   it('cannot reach the files, environment or process of its peer', async () => {
+    // Each round through the workspace's link returns to the same folder, but seems to descend by one.
+    const detour = `${WORKSPACE}${'node_modules/@heddle/core/../../'.repeat(16)}${'../'.repeat(15)}${folder}/secret`
     const code = `const attempts = {
+      link: () => require('node:fs').readFileSync(${JSON.stringify(detour)}),
       read: () => require('node:fs').readFileSync(${JSON.stringify(join(folder, 'secret'))}),
       list: () => require('node:fs').readdirSync('../../..'),
       write: () => require('node:fs').writeFileSync('index.js', ''),
@@ -66,6 +71,12 @@ describe('an installed Node.js package', () => {
     }
     module.exports = () => Object.keys(attempts).filter((name) => { try { return attempts[name](), true } catch {} }).join()`
     expect(await (await deploy({}, { 'index.js': code }))('try')).toBe('own')
+  })
+
+  it("inherits none of the files that the peer's databases have open", async () => {
+    const code = `const isFile = (fd) => { try { return require('node:fs').fstatSync(fd).isFile() } catch {} }
+    module.exports = () => JSON.stringify([...Array(1024).keys()].filter(isFile))`
+    expect(await (await deploy({}, { 'index.js': code }))('list')).toBe('[]')
   })
 
   it('keeps the faults of one invocation from the others', async () => {

@@ -1,6 +1,6 @@
-import { realpathSync } from 'node:fs'
+import { type Dirent, readdirSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join, sep } from 'node:path'
+import { basename, dirname, join, sep } from 'node:path'
 import type { Project } from '../../builder.ts'
 import { findDependency, type Manifest } from './manifest.ts'
 
@@ -15,10 +15,13 @@ export function permissionFlags({ folder, isInstalled, options }: Project, manif
   const linked = isInstalled ? [] : manifest.dependencies.flatMap((name) => findDependency(folder, name) ?? [])
   const roots = [folder, realpathSync(folder), ...heddle, ...linked]
   const readable = [...new Set([...roots, ...roots.flatMap(modulesAbove)])]
+  // The package's own search path stays whole. Otherwise, importing an absent package would be denied instead of not found.
+  const searched = [folder, realpathSync(folder), ...linked].flatMap(modulesAbove)
   return [
     '--permission',
     ...readable
       .filter((path) => !readable.some((other) => path.startsWith(other + sep)))
+      .flatMap((path) => (basename(path) === 'node_modules' && !searched.includes(path) ? splitAtLinks(path) : path))
       .map((path) => `--allow-fs-read=${join(path, '*')}`),
     // SQLite opens files without asking the permission model.
     '--no-experimental-sqlite',
@@ -30,4 +33,25 @@ export function permissionFlags({ folder, isInstalled, options }: Project, manif
 function modulesAbove(folder: string): string[] {
   const parent = dirname(folder)
   return parent === folder ? [] : [join(parent, 'node_modules'), ...modulesAbove(parent)]
+}
+
+/**
+ * Replaces a node_modules folder with its packages if any of them is a link, as in a workspace. The permission model
+ * cancels `link/..` without resolving the link, so access to the folder that holds a link is access to every file.
+ */
+function splitAtLinks(modules: string): string[] {
+  const packages = entriesOf(modules).flatMap((entry) =>
+    entry.isDirectory() && entry.name.startsWith('@') ? entriesOf(join(modules, entry.name)) : entry,
+  )
+  if (!packages.some((entry) => entry.isSymbolicLink())) return [modules]
+  return packages.map(({ parentPath, name }) => join(parentPath, name))
+}
+
+function entriesOf(folder: string): Dirent[] {
+  try {
+    return readdirSync(folder, { withFileTypes: true })
+  } catch {
+    // Most of the folders do not exist.
+    return []
+  }
 }
