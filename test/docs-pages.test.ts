@@ -1,7 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { parse } from 'yaml'
 import { TxValidationCode } from '../packages/core/src/index.ts'
+import { PROBLEM_KINDS } from '../packages/core/src/network/health/problems.ts'
 import { filesBelow, root, sourcesBelow } from './source-tree.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
@@ -31,6 +33,31 @@ describe('docs/guides/test-chaincode.md', () => {
 it('docs/reference/metrics.md lists exactly the existing metrics', () => {
   const listed = [...read('docs/reference/metrics.md').matchAll(/^\| `(heddle_\w+)` \|/gm)].map(([, name]) => name!)
   expect(listed.sort()).toEqual(inSources(/'(heddle_\w+)'/g))
+})
+
+describe('docs/reference/alerts.yml', () => {
+  type Rule = { expr: string; annotations: { summary: string } }
+  const { groups } = parse(read('docs/reference/alerts.yml')) as { groups: { rules: Rule[] }[] }
+  const rules = groups.flatMap((group) => group.rules)
+  const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, found]) => found!)
+
+  it.each(rules)('uses existing metrics and their labels in $expr', ({ expr, annotations }) => {
+    const metrics = captures(expr, /(heddle_\w+)/g)
+    expect(inSources(/'(heddle_\w+)'/g)).toEqual(expect.arrayContaining(metrics))
+    const labels = metrics.flatMap((name) =>
+      captures(read('docs/reference/metrics.md'), RegExp(`^\\| \`${name}\` \\| ([^|]*) \\|`, 'gm')),
+    )
+    const known = ['job', 'instance', ...labels.flatMap((list) => list.split(', '))]
+    const used = [...captures(annotations.summary, /\$labels\.(\w+)/g), ...captures(expr, /[{(](\w+)(?:=|\) [(g])/g)]
+    expect(known).toEqual(expect.arrayContaining(used))
+  })
+
+  it('covers exactly the existing problems, as the guide does', () => {
+    const alerted = rules.flatMap(({ expr }) => captures(expr, /problem=~?"([^"]+)"/g)).flatMap((list) => list.split('|'))
+    expect(alerted.sort()).toEqual(PROBLEM_KINDS.toSorted())
+    const section = read('docs/guides/monitor-a-network.md').split('## Respond to problems')[1]!.split('\n## ')[0]!
+    expect(captures(section, /^\| `(\w+)` \|/gm).sort()).toEqual(PROBLEM_KINDS.toSorted())
+  })
 })
 
 it('docs/guides/monitor-a-network.md lists the log subsystems', () => {

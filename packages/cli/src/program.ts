@@ -15,6 +15,7 @@ import { pluginCommand } from './commands/plugin.ts'
 import { privateDataCommand } from './commands/private-data.ts'
 import { snapshotCommand } from './commands/snapshot.ts'
 import { stateCommand } from './commands/state.ts'
+import { statusCommand } from './commands/status.ts'
 import { transactCommands } from './commands/transact.ts'
 import { upCommands } from './commands/up.ts'
 import { verifyCommand } from './commands/verify.ts'
@@ -35,6 +36,7 @@ export function commandLine(output: Output): Command {
   initCommand(program, output)
   devCommand(program, output)
   upCommands(program, output)
+  statusCommand(program, output)
   transactCommands(program, output)
   blocksCommand(program, output)
   stateCommand(program, output)

@@ -180,7 +180,7 @@ type Row = { readonly name?: string; readonly label?: string }
 
 async function queried(client: NetworkClient, what: string): Promise<readonly Row[]> {
   if (what === 'installed') {
-    const bytes = await evaluate(client, 'QueryInstalledChaincodes', QueryInstalledChaincodesArgs.encode({}))
+    const bytes = await client.readPeer('', LIFECYCLE, 'QueryInstalledChaincodes', QueryInstalledChaincodesArgs.encode({}))
     return QueryInstalledChaincodesResult.decode(bytes).installedChaincodes.map(({ packageId, label, references }) => ({
       packageId,
       label,

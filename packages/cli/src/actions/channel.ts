@@ -49,7 +49,7 @@ export interface CreateOptions {
 export function list(options: JsonClientOptions, output: Output): Promise<void> {
   return withCommandErrors(async () => {
     using client = await connectTo({ as: 'admin', ...options })
-    const bytes = await client.gateway.getNetwork(client.channel).getContract('cscc').evaluateTransaction('GetChannels')
+    const bytes = await client.readPeer('', 'cscc', 'GetChannels', [])
     const names = ChannelQueryResponse.decode(bytes).channels.map(({ channelId }) => channelId)
     const channels = await Promise.all(
       names.map(async (name) => {

@@ -5,10 +5,10 @@ import type { NetworkClient } from './client.ts'
 
 /** Returns the height of a channel at the peer and the hash of its last block. `stored` is the first block after any snapshot. */
 export async function chainInfo(
-  { gateway, channel: own }: NetworkClient,
+  { readPeer, channel: own }: NetworkClient,
   channel = own,
 ): Promise<{ readonly height: number; readonly hash: string; readonly stored: number }> {
-  const info = await gateway.getNetwork(channel).getContract('qscc').evaluateTransaction('GetChainInfo', channel)
+  const info = await readPeer(channel, 'qscc', 'GetChainInfo', channel)
   const { height, currentBlockHash, bootstrappingSnapshotInfo: snapshot } = BlockchainInfo.decode(info)
   return {
     height: Number(height),

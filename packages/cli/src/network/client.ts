@@ -20,6 +20,8 @@ import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 
 const PROCESS_PROPOSAL = '/protos.Endorser/ProcessProposal'
 
+type SystemArguments = string | Uint8Array | readonly string[]
+
 /** Selects the user, the peer and the channel. */
 export interface ClientOptions {
   readonly config: string
@@ -42,12 +44,12 @@ export interface NetworkClient extends Disposable {
   /** Makes a unary gRPC call to the peer. @throws CommandError */
   call(path: string, message: Uint8Array, timeoutMs: number): Promise<Uint8Array>
   /** Invokes a system chaincode on the peer itself. Its gateway might pass the proposal on to another peer. */
-  askPeer(
-    chaincode: string,
-    name: string,
-    args: string | Uint8Array | readonly string[],
-    timeoutMs?: number,
-  ): Promise<ProposalResponse['response']>
+  askPeer(chaincode: string, name: string, args: SystemArguments, timeoutMs?: number): Promise<ProposalResponse['response']>
+  /**
+   * Returns the result of a system chaincode's query on the peer itself. Without a channel (`''`), the peer accepts only users of its
+   * own organization. @throws CommandError
+   */
+  readPeer(channel: string, chaincode: string, name: string, args: SystemArguments): Promise<Uint8Array>
 }
 
 /**
@@ -105,6 +107,22 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
         error === null ? resolve(answer!) : reject(callError(error)),
       )
     })
+  const propose = async (
+    on: string,
+    chaincode: string,
+    name: string,
+    args: SystemArguments,
+    timeoutMs = NODE_REQUEST_TIMEOUT_MS,
+  ) => {
+    const proposal = gateway
+      .getNetwork(on)
+      .getContract(chaincode)
+      .newProposal(name, { arguments: [args].flat() })
+    const signature = await signer(proposal.getDigest())
+    const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
+    const reply = await call(PROCESS_PROPOSAL, SignedProposal.encode(signed), timeoutMs)
+    return ProposalResponse.decode(reply).response
+  }
   return {
     gateway,
     channel,
@@ -113,15 +131,11 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     creator: SerializedIdentity.encode({ mspid: organization.mspId, idBytes: certificate }),
     sign: (message) => signer(hash.sha256(message)),
     call,
-    async askPeer(chaincode, name, args, timeoutMs = NODE_REQUEST_TIMEOUT_MS) {
-      const proposal = gateway
-        .getNetwork('')
-        .getContract(chaincode)
-        .newProposal(name, { arguments: [args].flat() })
-      const signature = await signer(proposal.getDigest())
-      const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
-      const reply = await call(PROCESS_PROPOSAL, SignedProposal.encode(signed), timeoutMs)
-      return ProposalResponse.decode(reply).response
+    askPeer: (...request) => propose('', ...request),
+    async readPeer(on, chaincode, name, args) {
+      const response = await propose(on, chaincode, name, args)
+      if (response?.status !== 200) throw new CommandError('COMMAND_REFUSED', `${peer}: ${response?.message}`, { peer })
+      return response.payload
     },
     [Symbol.dispose]: () => {
       gateway.close()

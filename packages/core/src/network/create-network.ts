@@ -14,6 +14,7 @@ import type { Metrics } from '../ports/metrics.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { Random } from '../ports/random.ts'
 import { Network, type NetworkServices } from './network.ts'
+import type { NodeRenewals } from './node-renewal.ts'
 import { type NetworkComponents, openNetwork, startNodes } from './open-network.ts'
 
 /** The options of a network that cannot be written in a configuration file. */
@@ -128,7 +129,7 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
   })
 }
 
-/** Starts what runs beside the nodes: certificate authorities, certificate renewal and the operations endpoint. */
+/** Starts what runs beside the nodes: certificate authorities, certificate renewal, health checks and the operations endpoint. */
 async function startServices(components: NetworkComponents): Promise<Network> {
   const { config, only, scope, environment, nodes, launcher } = components
   const services: NetworkServices = { authorities: new Map() }
@@ -137,17 +138,29 @@ async function startServices(components: NetworkComponents): Promise<Network> {
     const { authorityService, serveAuthorities } = await import('./authority-services.ts')
     services.authorities = await serveAuthorities(components, await authorityService(components))
   }
+  let renewals: NodeRenewals | undefined
   // A network in memory does not live long enough for a certificate to expire.
   if (config.folder !== undefined) {
-    const renewals = new (await import('./node-renewal.ts')).NodeRenewals(components)
+    renewals = new (await import('./node-renewal.ts')).NodeRenewals(components)
     renewals.manageNodes([...nodes.peers.values(), ...nodes.orderers.values()])
-    launcher.onNodesStarted = (started) => renewals.manageNodes(started)
+    launcher.onNodesStarted = (started) => renewals!.manageNodes(started)
     services.renewals = renewals
   }
   const operations = operationsOf(config, only)
+  // A network in memory without an operations endpoint is a test, which stops its nodes on purpose.
+  if (config.folder === undefined && operations === undefined) return network
+  const health = new (await import('./health/health-monitor.ts')).HealthMonitor({
+    ...environment,
+    status: () => network.status(),
+    peerChannels: () =>
+      [...nodes.peers.values()].flatMap(({ node }) => node?.channelNames.map((name) => node.channel(name)!.host) ?? []),
+    certificates: () => renewals?.expiries ?? [],
+  })
+  scope.own('health monitor', () => health.stop())
+  health.start()
   if (operations !== undefined) {
     const { serveOperations } = await import('./operations-server.ts')
-    const server = await serveOperations(operations, { ...environment, status: () => network.status() })
+    const server = await serveOperations(operations, { ...environment, check: () => health.check() })
     scope.own('operations endpoint', () => server.close())
     services.operationsPort = server.port
   }

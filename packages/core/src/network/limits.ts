@@ -22,6 +22,13 @@ export const DEPLOY_RETRY_INTERVAL_MS = 200
 /** How long a remote deployment waits for an organization whose approval is not required. */
 export const DEPLOY_GRACE_MS = 5_000
 
+/** How often the nodes of a process are checked for problems, and how long an orderer has to respond to a peer's probe. */
+export const HEALTH_CHECK_INTERVAL_MS = 5_000
+/** A peer is cut off after this many checks without a response from any orderer. A restart of the only orderer takes less. */
+export const SILENT_ORDERER_CHECKS = 2
+/** How often a lasting problem is logged again. */
+export const PROBLEM_REMINDER_MS = 600_000
+
 /** Limits of the operations endpoint, whose clients send only small requests. */
 export const OPERATIONS_MAX_HEADER_BYTES = 8 * 1024
 export const OPERATIONS_MAX_BODY_CHARS = 8 * 1024

@@ -3,7 +3,7 @@ import { serializeIdentity } from '../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
 import { type NewKey, newKeyFor, requestFor } from '../pki/ca/own-key.ts'
 import { presentedCertificate } from '../pki/ca/presented-certificate.ts'
-import { CertificateRenewal, type RenewalDeps } from '../pki/certificate-renewal.ts'
+import { type CertificateExpiry, CertificateRenewal, type RenewalDeps } from '../pki/certificate-renewal.ts'
 import { delegateTls, requestWith } from '../pki/external-key.ts'
 import type { Member } from '../pki/identities.ts'
 import { hasTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls-authority.ts'
@@ -69,6 +69,11 @@ export class NodeRenewals implements NetworkCertificates {
     this.all.push(renewal)
     scope.own(`renewal of ${certificate.node}`, () => renewal.stop())
     renewal.start()
+  }
+
+  /** When the managed certificates expire. */
+  get expiries(): readonly CertificateExpiry[] {
+    return this.all.map(({ expiry }) => expiry)
   }
 
   async settled(): Promise<void> {

@@ -5,13 +5,16 @@ import type { Clock } from '../ports/clock.ts'
 import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import type { Problem, ProblemKind } from './health/problems.ts'
 import {
   OPERATIONS_MAX_BODY_CHARS,
   OPERATIONS_MAX_CONNECTIONS,
   OPERATIONS_MAX_HEADER_BYTES,
   OPERATIONS_REQUEST_TIMEOUT_MS,
 } from './limits.ts'
-import type { NetworkStatus } from './network.ts'
+
+/** The problems that fail `/healthz`. */
+const FATAL: ReadonlySet<ProblemKind> = new Set(['halted', 'authority_failed'])
 
 /** Metrics that can be scraped, such as those of `prometheusMetrics`. */
 interface Scrapable {
@@ -34,15 +37,16 @@ export interface OperationsDeps {
   readonly metrics: Metrics
   readonly logger: Logger
   readonly clock: Clock
-  status(): NetworkStatus
+  /** Returns the current problems and updates their metric. */
+  check(): readonly Problem[]
 }
 
 /**
  * Serves Fabric's operations API (core/operations): metrics, health, log levels and version.
  *
  * `/healthz` returns 200 unless a channel has halted or a certificate authority has failed. `/readyz`, which Fabric
- * lacks, also requires that every node runs, no peer is catching up and every orderer can order. A missing leader does
- * not fail `/healthz`, because restarting the node would remove what is left of the quorum. etcd separates `/livez` and
+ * lacks, fails on every problem except those named by `?exclude=`. The other problems do not fail `/healthz`, because
+ * restarting the node would not solve them, and might remove what is left of a quorum. etcd separates `/livez` and
  * `/readyz` in the same way.
  *
  * The endpoint has no authentication, so log levels can be changed only from the local machine.
@@ -83,18 +87,18 @@ export async function serveOperations(
   }
 }
 
-async function handleRequest(
-  request: IncomingMessage,
-  { metrics, logger, clock, status }: OperationsDeps,
-): Promise<HttpResponse> {
-  const path = request.url?.split('?', 1)[0]
+async function handleRequest(request: IncomingMessage, { metrics, logger, clock, check }: OperationsDeps): Promise<HttpResponse> {
+  const [path, query] = request.url?.split('?', 2) ?? []
   const method = request.method ?? ''
   const isRead = method === 'GET' || method === 'HEAD'
   switch (path) {
     case '/healthz':
     case '/readyz': {
       if (!isRead) return { code: 405, type: undefined, body: '' }
-      const failed = failedChecks(status(), path === '/readyz')
+      const excluded = new URLSearchParams(query).getAll('exclude')
+      const failed = check()
+        .filter(({ kind }) => (path === '/readyz' ? !excluded.includes(kind) : FATAL.has(kind)))
+        .map(failedCheck)
       const time = new Date(clock.now()).toISOString()
       if (failed.length === 0) return json(200, { status: 'OK', time })
       return json(503, { status: 'Service Unavailable', time, failed_checks: failed })
@@ -102,6 +106,7 @@ async function handleRequest(
     case '/metrics':
       if (!isRead) return json(405, { error: `invalid request method: ${method}` })
       if (!isScrapable(metrics)) return json(404, { error: 'this network exports its metrics elsewhere' })
+      check()
       return { code: 200, type: metrics.contentType, body: await metrics.text() }
     case '/version':
       if (!isRead) return json(400, { Error: `invalid request method: ${method}` })
@@ -175,35 +180,9 @@ function listen(server: Server, port: number, host: string): Promise<void> {
   })
 }
 
-/** A failure in the format of Fabric's health checks. */
-interface FailedCheck {
-  readonly component: string
-  readonly reason: string
-}
-
-function failedChecks({ peers, orderers, authorities }: NetworkStatus, checkReadiness: boolean): FailedCheck[] {
-  const failed: FailedCheck[] = authorities.flatMap(({ name, failed: reason }) =>
-    reason === undefined ? [] : [{ component: name, reason: reason.message }],
-  )
-  for (const { name, channels } of checkReadiness ? orderers : [])
-    for (const { channel, notReadyReason } of channels)
-      if (notReadyReason !== undefined)
-        failed.push({ component: `${name}/${channel}`, reason: `channel ${channel} is not ready to order: ${notReadyReason}` })
-  for (const { name, channels } of checkReadiness ? peers : [])
-    for (const { channel, height, catchingUp } of channels)
-      if (catchingUp !== undefined)
-        failed.push({
-          component: `${name}/${channel}`,
-          reason: `channel ${channel} is catching up: it has ${height} of ${catchingUp.ordered} blocks`,
-        })
-  for (const node of [...peers, ...orderers]) {
-    if (checkReadiness && !node.running) failed.push({ component: node.name, reason: `${node.name} is not running` })
-    if (checkReadiness && node.notReadyReason !== undefined) failed.push({ component: node.name, reason: node.notReadyReason })
-    for (const { channel, halted } of node.channels)
-      if (halted !== undefined)
-        failed.push({ component: `${node.name}/${channel}`, reason: `channel ${channel} halted: ${halted.message}` })
-  }
-  return failed
+/** Returns a problem in the format of Fabric's health checks. */
+function failedCheck({ node, channel, reason }: Problem): { readonly component: string; readonly reason: string } {
+  return { component: channel === undefined ? node : `${node}/${channel}`, reason }
 }
 
 function isScrapable(metrics: Metrics): metrics is Metrics & Scrapable {

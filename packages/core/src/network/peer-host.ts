@@ -3,8 +3,10 @@ import type { RunningPeer } from '../compose/nodes/running-peer.ts'
 import { Deadlines, within } from '../concurrency/deadlines.ts'
 import { HeddleError } from '../model/errors.ts'
 import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
+import type { EndorserEndpoint } from '../node/directory.ts'
 import { NodeError } from '../node/errors.ts'
 import type { ChannelNode, LocalUser, PeerHost } from '../node/peer/service-plugins/peer-host.ts'
+import { statedIdentity } from '../node/peer-state.ts'
 import { type OrdererProgress, ordererProgress } from '../node/rpc/orderer-over-transport.ts'
 import type { Environment } from '../ports/environment.ts'
 import type { ChannelRegistry } from './channel-registry.ts'
@@ -14,6 +16,8 @@ import type { OrganizationRegistry } from './organization-registry.ts'
 
 /** How long a remote node has to report its height. */
 const PROGRESS_TIMEOUT_MS = 2_000
+/** The length to which another node's description of its problem is cut. */
+const MAX_PROBLEM_CHARS = 100
 
 export interface PeerHostDeps {
   readonly environment: Environment
@@ -58,6 +62,11 @@ function localUsers(organizations: OrganizationRegistry): readonly LocalUser[] {
   )
 }
 
+async function peerProgress(endpoint: EndorserEndpoint): Promise<Partial<OrdererProgress> | undefined> {
+  const state = await endpoint.state()
+  return state && { height: state.height, identity: statedIdentity(state) ?? new Uint8Array(0), problem: state.problem ?? '' }
+}
+
 function channelNodes(
   { nodes, channels, gateways, environment }: PeerHostDeps,
   peer: RunningPeer,
@@ -79,15 +88,22 @@ function channelNodes(
       if (error instanceof HeddleError) return undefined
       throw error
     })
-    return { name, mspId, role, height: progress?.height, isLeader: progress?.isLeader ?? false }
+    const { height, isLeader = false, identity, problem } = progress ?? {}
+    const membership = peer.channel(channel)?.config.membership
+    const expiresAt = identity && membership && memberOf(membership, identity)?.expiresAt
+    return { name, mspId, role, height, isLeader, expiresAt, problem: problem?.slice(0, MAX_PROBLEM_CHARS) || undefined }
   }
   const localOrderers = [...nodes.orderers.values()].filter((each) => record?.orderers.has(each.name) || each.host(channel))
   return Promise.all([
-    ...gateways.endorsers(channel).map((endpoint) => describe('peer', endpoint, () => endpoint.state())),
+    ...gateways.endorsers(channel).map((endpoint) => describe('peer', endpoint, () => peerProgress(endpoint))),
     ...nodes.stoppedPeers(channel, record?.peers ?? []).map((stopped) => describe('peer', stopped, () => undefined)),
     ...localOrderers.map((orderer) => {
       const host = orderer.host(channel)
-      return describe('orderer', { node: orderer.name, mspId: orderer.mspId }, () => host && ordererProgress(host))
+      return describe(
+        'orderer',
+        { node: orderer.name, mspId: orderer.mspId },
+        () => host && ordererProgress(host, orderer.member.identity),
+      )
     }),
     ...(remote?.orderers(channel) ?? []).map((orderer) => describe('orderer', orderer, (signal) => orderer.progress(signal))),
   ])

@@ -18,6 +18,8 @@ export interface PeerState {
   readonly stateInfo: Uint8Array
   /** The CA certificate of the peer's TLS certificate in PEM, or empty if the peer uses plain text. */
   readonly tlsAuthority: string
+  /** The peer's worst problem on the channel, in a few words. It is not signed. */
+  readonly problem?: string | undefined
 }
 
 /** The endpoint at which a peer serves clients. */
@@ -35,16 +37,22 @@ const State = message('heddle.PeerState', {
   membershipInfo: bytes(3),
   stateInfo: bytes(4),
   tlsAuthority: string(5),
+  problem: string(6),
 })
 
 export function encodePeerState(state: PeerState): Uint8Array {
-  return State.encode({ ...state, chaincodes: [...state.chaincodes] })
+  return State.encode({ ...state, chaincodes: [...state.chaincodes], problem: state.problem ?? '' })
 }
 
 /** @throws DecodeError */
 export function decodePeerState(encoded: Uint8Array): PeerState {
   const state = State.decode(encoded)
-  return { ...state, height: Number(state.height) }
+  return { ...state, height: Number(state.height), problem: state.problem || undefined }
+}
+
+/** Returns the serialized identity that a peer states as its current one. @throws DecodeError */
+export function statedIdentity({ membershipInfo }: PeerState): Uint8Array | undefined {
+  return GossipMessage.decode(GossipEnvelope.decode(membershipInfo).payload).aliveMsg?.identity
 }
 
 /** Builds and signs a peer's state. `started` (the peer's start time) and `now` are in milliseconds since the epoch. */

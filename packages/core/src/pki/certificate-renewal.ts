@@ -31,6 +31,12 @@ export interface RenewalDeps {
   readonly pinned?: () => string | undefined
 }
 
+/** When a node's certificate expires. */
+export interface CertificateExpiry extends Pick<RenewalDeps, 'node' | 'kind'> {
+  /** In milliseconds since 1970. */
+  readonly notAfter: number
+}
+
 /** Renews a certificate when a given fraction of its lifetime remains. Failures are logged and retried. */
 export class CertificateRenewal {
   private readonly deps: RenewalDeps
@@ -41,6 +47,7 @@ export class CertificateRenewal {
   /** Chosen again for each certificate. */
   private jitter: number
   private warnedAt = Number.NEGATIVE_INFINITY
+  private parsed: { readonly pem: string; readonly notAfter: number } | undefined
 
   constructor(deps: RenewalDeps) {
     this.deps = deps
@@ -60,6 +67,14 @@ export class CertificateRenewal {
   /** Resolves when no renewal is in progress. */
   get settled(): Promise<void> {
     return this.running
+  }
+
+  /** That of the certificate in use. */
+  get expiry(): CertificateExpiry {
+    const { node, kind, current } = this.deps
+    const pem = current()
+    if (this.parsed?.pem !== pem) this.parsed = { pem, notAfter: presentedCertificate(pem).notAfter }
+    return { node, kind, notAfter: this.parsed.notAfter }
   }
 
   private check(): void {

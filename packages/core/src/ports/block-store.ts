@@ -48,6 +48,8 @@ export interface BlockStore {
   readonly height: number
   /** The hash of the last block's header, or undefined before block 0. */
   readonly lastHash: Uint8Array | undefined
+  /** Describes the first damaged block that a read has found since the store was opened. While it is set, the node is not ready. */
+  readonly damage?: string | undefined
   /**
    * Appends the next block and resolves when it is durable. The caller may append again without waiting; the promises
    * resolve in order.

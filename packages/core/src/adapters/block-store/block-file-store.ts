@@ -82,6 +82,7 @@ export class BlockFileStore implements BlockStore {
   #next: number
   #tailHash: Uint8Array | undefined
   #failed: Error | undefined
+  #damage: string | undefined
   #closed = false
 
   private constructor(
@@ -136,6 +137,10 @@ export class BlockFileStore implements BlockStore {
     return this.#lastHash
   }
 
+  get damage(): string | undefined {
+    return this.#damage
+  }
+
   append(block: Block): Promise<void> {
     return this.appendAll([block])
   }
@@ -182,9 +187,26 @@ export class BlockFileStore implements BlockStore {
     if (number < this.first) return number === this.#start.configBlock?.number ? this.#start.configBlock : undefined
     const known = this.#cache.get(number) ?? this.#reading.get(number)
     if (known !== undefined) return known
-    const reading = this.#load(number).finally(() => this.#reading.delete(number))
+    const reading = this.#load(number)
+      .catch((error: unknown) => this.#readFailed(number, error))
+      .finally(() => this.#reading.delete(number))
     this.#reading.set(number, reading)
     return reading
+  }
+
+  /** Otherwise only the client that asked for a damaged block would learn of it. */
+  #readFailed(number: number, error: unknown): never {
+    const isDamage =
+      error instanceof BlockStoreError && (error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'LEDGER_BLOCKS_LOST')
+    // A read that overlaps with pruning or closing may miss an intact block.
+    if (isDamage && this.#damage === undefined && !this.#closed && number >= this.first) {
+      this.#damage = error.message
+      this.#deps.logger.error(
+        { err: error, block: number },
+        'a stored block is damaged; restore the ledger or fetch it from other nodes',
+      )
+    }
+    throw error
   }
 
   async #load(number: number): Promise<Block> {

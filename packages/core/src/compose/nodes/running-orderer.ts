@@ -149,7 +149,7 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
     scope.assertOpen()
     await orderingStep(scope, () => components.node.join(host))
     const transport = scope.get(Tokens.Transport)
-    serveBroadcast(transport, host)
+    serveBroadcast(transport, host, () => this.member.identity)
     scope.own('broadcast', () => withdrawBroadcast(transport, channel))
     scope.own('takeover', this.localTakeover(scope, host).serve(transport))
   }

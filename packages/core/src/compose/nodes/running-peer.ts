@@ -132,6 +132,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       join: (genesis) => this.joinByGenesis(genesis),
       joinBySnapshot: (folder, options) => this.joinBySnapshot(folder, options),
       startJoinBySnapshot: (folder) => continueInBackground(scope, this.joinBySnapshot(folder, {})),
+      nodes: (channel) => this.deps.hostOf(this).nodes(channel),
       joining: () => this.snapshotJoins.joining,
     }
     scope.set(PeerAdministrationToken, this.administration)

@@ -36,6 +36,8 @@ export interface OrderingStatus {
   readonly configSequence: number
   readonly inFlight: { readonly envelopes: number; readonly bytes: number }
   readonly halted: { readonly code: string; readonly message: string } | undefined
+  /** Describes a damaged block that the node has read. */
+  readonly damage: string | undefined
   /** Why this running orderer cannot order at the moment, for example because there is no leader or the log is unreachable. */
   readonly notReadyReason: string | undefined
   readonly consensus: Readonly<Record<string, unknown>>
@@ -218,6 +220,7 @@ export class OrderingHost {
       configSequence: config.sequence,
       inFlight: { envelopes: this.inFlight.count, bytes: this.inFlight.bytes },
       halted: halted && { code: halted instanceof HeddleError ? halted.code : halted.name, message: halted.message },
+      damage: this.store.damage,
       notReadyReason: halted === undefined ? this.service.notReadyReason : undefined,
       consensus: this.service.status(),
     }

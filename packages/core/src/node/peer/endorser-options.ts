@@ -12,6 +12,7 @@ import type { Block } from '../../model/block.ts'
 import type { Membership, Signer } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
+import type { ChannelNode } from './service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
 /** What requests without a channel need from the peer. */
@@ -24,6 +25,8 @@ export interface PeerAdministration {
   joinBySnapshot(folder: string, options: JoinBySnapshotOptions): Promise<SnapshotInfo>
   /** Like `joinBySnapshot`, but a long join continues in the background, where a failure is logged. */
   startJoinBySnapshot(folder: string): Promise<void>
+  /** Asks the nodes of a channel for their state. */
+  nodes(channel: string): Promise<readonly ChannelNode[]>
   /** Returns the join by snapshot that is in progress. */
   joining(): { readonly folder: string; readonly progress: SnapshotProgress | undefined } | undefined
 }
@@ -45,7 +48,7 @@ export function endorserOptions(
     channel,
     systemChaincodes: [
       new LifecycleChaincode(mspId, packages, () => packageReferences(all(), mspId)),
-      new LedgerChaincode(channel),
+      new LedgerChaincode(channel, (name) => administration.nodes(name)),
       new StateChaincode(channel),
       new ConfigChaincode({
         all,

@@ -32,6 +32,8 @@ export interface PeerChannelStatus {
   /** The orderers' height while the peer is far behind it; otherwise undefined. */
   readonly catchingUp: { readonly ordered: number } | undefined
   readonly halted: { readonly code: string; readonly message: string } | undefined
+  /** Describes a damaged block that the node has read. */
+  readonly damage: string | undefined
 }
 
 export const PeerChannelToken = coreToken<PeerChannel>('PeerChannel')
@@ -121,6 +123,7 @@ export class PeerChannel {
       configSequence: committer.config.sequence,
       catchingUp: catchUpTarget === undefined ? undefined : { ordered: catchUpTarget },
       halted: failure === undefined ? undefined : { code: failure.code ?? 'UNKNOWN', message: failure.message },
+      damage: this.blockStore.damage,
     }
   }
 

@@ -12,6 +12,7 @@ import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import type { EndorserEndpoint } from '../directory.ts'
 import { notRunning } from '../errors.ts'
 import { type PeerState, type PublicEndpoint, signedPeerState } from '../peer-state.ts'
+import { reportedProblem } from '../reported-problem.ts'
 import type { PeerChannel } from './peer-channel.ts'
 
 interface CachedState {
@@ -143,6 +144,13 @@ export class PeerNode {
 
   /** Returns the peer's signed state on a channel; undefined if it is not running or has not joined. */
   async state(channel: string): Promise<PeerState | undefined> {
+    const state = await this.signedState(channel)
+    const joined = this.joined.get(channel)
+    const problem = joined && reportedProblem(joined.status())
+    return state === undefined || problem === undefined ? state : { ...state, problem }
+  }
+
+  private async signedState(channel: string): Promise<PeerState | undefined> {
     const view = this.views.get(channel)
     const height = this.joined.get(channel)?.committed
     if (!this.running || view === undefined || height === undefined) return undefined

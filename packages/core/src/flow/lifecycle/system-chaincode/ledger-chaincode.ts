@@ -13,6 +13,7 @@ const NUMBER = /^\d{1,20}$/
 /** Heddle's additions to Fabric's functions, which return JSON. Each has the ACL of one of Fabric's. */
 const ADDITIONS: ReadonlyMap<string, string> = new Map([
   ['GetMissingPrivateData', 'GetChainInfo'],
+  ['GetChannelNodes', 'GetChainInfo'],
   ['ExplainTransaction', 'GetTransactionByID'],
 ])
 
@@ -33,9 +34,14 @@ export class LedgerChaincode implements SystemChaincode {
   readonly name = 'qscc'
   readonly simulates = false
   private readonly channel: (name: string) => EndorserChannel | undefined
+  private readonly queries: ReadonlyMap<string, Query>
 
-  constructor(channel: (name: string) => EndorserChannel | undefined) {
+  /** @param nodes returns the state of a channel's nodes as JSON data */
+  constructor(channel: (name: string) => EndorserChannel | undefined, nodes?: (channel: string) => Promise<readonly object[]>) {
     this.channel = channel
+    this.queries = new Map(QUERIES).set('GetChannelNodes', async (_blocks, _argument, { name }) =>
+      json((await nodes?.(name)) ?? []),
+    )
   }
 
   async invoke({ args, isOuter, checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {
@@ -43,7 +49,7 @@ export class LedgerChaincode implements SystemChaincode {
     const name = Buffer.from(args[0]!).toString()
     const channelId = Buffer.from(args[1]!).toString()
     if (!isOuter) return failure(500, 'Rejecting invoke of QSCC from another chaincode because of potential for deadlocks')
-    const query = QUERIES.get(name)
+    const query = this.queries.get(name)
     if (query === undefined) return failure(500, `Requested function ${name.slice(0, 100)} not found.`)
     const resource = ADDITIONS.get(name) ?? name
     if (resource !== 'GetChainInfo' && args.length < 3) return failure(500, `missing 3rd argument for ${name}`)

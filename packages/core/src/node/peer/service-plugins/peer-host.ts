@@ -20,6 +20,10 @@ export interface ChannelNode {
   readonly height: number | undefined
   /** Whether an orderer reports that it leads the consensus. */
   readonly isLeader: boolean
+  /** When its enrollment certificate expires, in milliseconds since 1970. Undefined if it reports none that the channel accepts. */
+  readonly expiresAt: number | undefined
+  /** The worst problem that the node reports, in a few words, such as `cannot order`. */
+  readonly problem: string | undefined
 }
 
 /** What a peer offers to code that serves its ledgers, whether that is a service plugin or a part of the application. */

@@ -1,0 +1,53 @@
+# Prometheus alert rules for Heddle. Add this file to `rule_files`, and scrape every node's operations endpoint in a job named `heddle`.
+# docs/guides/monitor-a-network.md says what to do about each problem.
+groups:
+  - name: heddle
+    rules:
+      - alert: HeddleProcessDown
+        expr: up{job="heddle"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: 'The operations endpoint {{ $labels.instance }} does not respond' }
+      - alert: HeddleCannotOrder
+        expr: heddle_node_problem{problem="cannot_order"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: '{{ $labels.node }} cannot order on {{ $labels.channel }}; the quorum may be lost' }
+      - alert: HeddlePeerCutOff
+        expr: heddle_node_problem{problem="no_orderer"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: '{{ $labels.node }} cannot reach any orderer of {{ $labels.channel }}' }
+      - alert: HeddleNodeFailed
+        expr: heddle_node_problem{problem=~"halted|authority_failed|block_damaged|certificate_expired"} == 1
+        labels: { severity: critical }
+        annotations: { summary: '{{ $labels.node }} needs an operator: {{ $labels.problem }}' }
+      - alert: HeddleNodeNotReady
+        expr: heddle_node_problem{problem=~"stopped|backend_unavailable|catching_up"} == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: '{{ $labels.node }} is not ready: {{ $labels.problem }}' }
+      - alert: HeddlePeerBehind
+        expr: max by (channel) (heddle_order_height) - on (channel) group_right () heddle_peer_height > 100
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: '{{ $labels.node }} is {{ $value }} blocks behind on {{ $labels.channel }}' }
+      - alert: HeddleOrdererBehind
+        expr: max by (channel) (heddle_order_height) - on (channel) group_right () heddle_order_height > 100
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: '{{ $labels.node }} is {{ $value }} blocks behind on {{ $labels.channel }}' }
+      - alert: HeddleCertificateExpiring
+        expr: heddle_certificate_expiry_seconds - time() < 14 * 86400
+        for: 1h
+        labels: { severity: warning }
+        annotations: { summary: 'The {{ $labels.kind }} certificate of {{ $labels.node }} expires within 14 days' }
+      - alert: HeddlePrivateDataMissing
+        expr: heddle_private_data_missing > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: '{{ $labels.node }} lacks private data of {{ $labels.chaincode }}/{{ $labels.collection }}' }
+      - alert: HeddleBlocksRefused
+        expr: increase(heddle_peer_blocks_refused_total[10m]) > 0
+        labels: { severity: warning }
+        annotations: { summary: '{{ $labels.node }} received blocks of {{ $labels.channel }} that failed verification' }

@@ -1,0 +1,59 @@
+import process from 'node:process'
+import type { ChannelNode } from '@heddle/core/plugin'
+import { Exit } from '../exit.ts'
+import { type ClientOptions, connectTo } from '../network/client.ts'
+import { type Output, table } from '../output.ts'
+
+export interface StatusOptions extends ClientOptions {
+  readonly json?: true
+}
+
+const DAY_MS = 86_400_000
+
+/** Shows the nodes of a channel, as the connected peer sees them. */
+export async function status(options: StatusOptions, output: Output): Promise<void> {
+  using client = await connectTo(options)
+  const { peer, channel } = client
+  const bytes = await client.readPeer(channel, 'qscc', 'GetChannelNodes', channel)
+  const now = Date.now()
+  const report = summarize(JSON.parse(Buffer.from(bytes).toString()) as readonly ChannelNode[], now)
+  if (!report.healthy) process.exitCode = Exit.FAILED
+  if (options.json === true) return output.json({ peer, channel, ...report })
+  const rows = report.nodes.map(({ name, role, mspId, isLeader, height, behind, expires, problem }) => [
+    name,
+    isLeader ? `${role} (leader)` : role,
+    mspId,
+    String(height ?? '-'),
+    String(behind ?? '-'),
+    expires === null ? '-' : `${expires.slice(0, 10)} (${Math.trunc((Date.parse(expires) - now) / DAY_MS)} days)`,
+    // Another organization's node wrote this text, which must not control the terminal.
+    problem?.replace(/\p{Cc}/gu, ' ') ?? 'ok',
+  ])
+  output.print(`channel ${channel} at height ${report.height}, as seen by ${peer}\n`)
+  output.print(table([['node', 'role', 'organization', 'height', 'behind', 'certificate expires', 'state'], ...rows]))
+}
+
+/** Compares the nodes with the highest one. Unknown values are null, so that the JSON output always has the same keys. */
+function summarize(all: readonly ChannelNode[], now: number) {
+  const highest = Math.max(0, ...all.map(({ height }) => height ?? 0))
+  const nodes = all
+    .toSorted((a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name, 'en', { numeric: true }))
+    .map((node) => ({
+      name: node.name,
+      role: node.role,
+      mspId: node.mspId,
+      isLeader: node.isLeader,
+      height: node.height ?? null,
+      behind: node.height === undefined ? null : highest - node.height,
+      // Null also for a time beyond the range of Date.
+      expires: new Date(node.expiresAt ?? Number.NaN).toJSON() as string | null,
+      problem: problemOf(node, now),
+    }))
+  const leader = nodes.find(({ isLeader }) => isLeader)?.name ?? null
+  return { healthy: nodes.every(({ problem }) => problem === null), height: highest, leader, nodes }
+}
+
+function problemOf({ height, expiresAt, problem }: ChannelNode, now: number): string | null {
+  if (expiresAt !== undefined && expiresAt < now) return 'certificate expired'
+  return height === undefined ? 'no response' : (problem ?? null)
+}

@@ -1,0 +1,136 @@
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import process from 'node:process'
+import { fileURLToPath } from 'node:url'
+import { loadConfigFile, type Network, pinoLogger, prepareNetwork, startNetwork, systemClock } from '@heddle/core'
+import { serveConfigured } from '@heddle/fabric'
+import { freePorts } from '@heddle/testkit'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { run } from '../src/program.ts'
+
+const ORDERERS = ['orderer0.orderer', 'orderer1.orderer']
+const NODES = [...ORDERERS, 'peer0.org1', 'peer1.org1']
+const EVENTUALLY = { timeout: 90_000, interval: 250 }
+
+let folder: string
+/** Each node is a network of its own, which reaches the others over TCP. */
+const nodes = new Map<string, Network>()
+const services: AsyncDisposable[] = []
+const lines: { level: string; node?: string; problem?: string; msg: string }[] = []
+let skewMs = 0
+const skewed = { ...systemClock, now: () => systemClock.now() + skewMs }
+
+async function heddle(...args: string[]) {
+  const printed: string[] = []
+  const values: Record<string, unknown>[] = []
+  const returned = await run([...args, '--config', join(folder, 'network.yaml')], {
+    print: (text) => void printed.push(String(text)),
+    json: (value) => void values.push(JSON.parse(JSON.stringify(value))),
+    log: (line) => void printed.push(line),
+  })
+  const status = returned || Number(process.exitCode ?? 0)
+  process.exitCode = undefined
+  return { status, out: printed.join(''), json: values[0] ?? {} }
+}
+
+async function states(): Promise<Record<string, string | null>> {
+  const found = ((await heddle('status', '--json')).json.nodes ?? []) as { name: string; problem: string | null }[]
+  return Object.fromEntries(found.map(({ name, problem }) => [name, problem]))
+}
+
+const get = (node: string, path: string) => fetch(`http://127.0.0.1:${nodes.get(node)!.operationsPort}${path}`)
+
+/** Waits for the log line, and then checks the metric and the health responses. */
+async function expectProblem(node: string, problem: string, message: RegExp, reason: RegExp): Promise<void> {
+  await expect.poll(() => lines.some((line) => line.node === node && message.test(line.msg)), EVENTUALLY).toBe(true)
+  expect(await (await get(node, '/metrics')).text()).toMatch(RegExp(`^heddle_node_problem\\{.*problem="${problem}".*\\} 1$`, 'm'))
+  const ready = await get(node, '/readyz')
+  expect(ready.status).toBe(503)
+  expect(await ready.text()).toMatch(reason)
+  expect(await (await get(node, `/readyz?exclude=${problem}`)).text()).not.toMatch(reason)
+  expect((await get(node, '/healthz')).status).toBe(200)
+}
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'heddle-status-'))
+  const ports = await freePorts(NODES.length + 2)
+  const address = (i: number) => `127.0.0.1:${ports[i]}`
+  await writeFile(join(folder, 'kv.mjs'), "export default (stub) => stub.putState('k', 'v')")
+  const definition = {
+    organizations: [{ name: 'Org1', peers: 2 }],
+    orderers: 2,
+    ordering: fileURLToPath(import.meta.resolve('@heddle/consensus-raft')),
+    chaincodes: { kv: { module: './kv.mjs' } },
+    storage: { folder: './data' },
+    nodes: Object.fromEntries(NODES.map((name, i) => [name, { address: address(i), operations: 0 }])),
+    services: { 'peer0.org1': address(4), 'peer1.org1': address(5) },
+  }
+  await writeFile(join(folder, 'network.yaml'), JSON.stringify(definition))
+  const config = await loadConfigFile(join(folder, 'network.yaml'))
+  await prepareNetwork(config)
+  const logger = await pinoLogger({ level: 'warn', destination: { write: (line) => void lines.push(JSON.parse(line)) } })
+  for (const name of NODES) {
+    const network = await startNetwork(config, { only: [name], logger, ...(name === 'peer1.org1' && { clock: skewed }) })
+    nodes.set(name, network)
+    services.push(await serveConfigured(network))
+  }
+  await using operator = await startNetwork(config, { only: [], logger })
+  await operator.deploy()
+  for (const call of ['MARKER', 'put']) await operator.gateway('Org1').contract('kv').submit(call)
+}, 240_000)
+
+afterAll(async () => {
+  for (const service of services) await service[Symbol.asyncDispose]()
+  for (const network of [...nodes.values()].reverse()) await network.stop()
+  await rm(folder, { recursive: true })
+}, 120_000)
+
+it('shows the heights, the leader and the certificates of nodes in other processes', { timeout: 120_000 }, async () => {
+  const node = (name: string) => ({ name, behind: 0, problem: null, expires: expect.stringMatching(/^20\d\d-/) })
+  await expect
+    .poll(() => heddle('status', '--json'), EVENTUALLY)
+    .toMatchObject({ status: 0, json: { healthy: true, leader: expect.stringMatching(/^orderer[01]/), nodes: NODES.map(node) } })
+  await expect
+    .poll(async () => (await heddle('status')).out, EVENTUALLY)
+    .toMatch(/^orderer[01]\.orderer +orderer \(leader\) +OrdererMSP +\d+ +0 +20\d\d-\d\d-\d\d \(36\d days\) +ok$/m)
+})
+
+it('reports a damaged block once it is read', { timeout: 120_000 }, async () => {
+  const peer = nodes.get('peer1.org1')!.peer('peer1.org1')
+  const file = join(peer.ledgerPath('main')!, 'blocks', 'blocks-000000')
+  const height = peer.height('main')
+  await peer.stop()
+  const bytes = await readFile(file)
+  bytes[bytes.indexOf('MARKER')] = 0
+  await writeFile(file, bytes)
+  await peer.start()
+  await expect(peer.block('main', height - 2)).rejects.toMatchObject({ code: 'LEDGER_BLOCK_CORRUPT' })
+  await expectProblem('peer1.org1', 'block_damaged', /block is damaged/, /does not match its checksum/)
+  await expect.poll(states, EVENTUALLY).toMatchObject({ 'peer0.org1': null, 'peer1.org1': 'damaged block' })
+})
+
+it('asks the peer that --peer names, although its gateway rotates among the peers', { timeout: 120_000 }, async () => {
+  const file = join(folder, 'package.tar.gz')
+  const silent = { print: () => {}, json: () => {}, log: () => {} }
+  expect(await run(['chaincode', 'package', '--server', '127.0.0.1:1', '--label', 'only-here', '-o', file], silent)).toBe(0)
+  expect(await heddle('chaincode', 'install', file, '--peer', 'peer1.org1')).toMatchObject({ status: 0 })
+  const has = async (peer: string) => (await heddle('chaincode', 'query', 'installed', '--peer', peer)).out.includes('only-here')
+  for (let i = 0; i < 4; i++) expect([await has('peer0.org1'), await has('peer1.org1')]).toEqual([false, true])
+})
+
+it('reports a lost quorum, and then a peer without any orderer', { timeout: 240_000 }, async () => {
+  await nodes.get(ORDERERS[1]!)!.orderer(ORDERERS[1]!).kill()
+  await expectProblem(ORDERERS[0]!, 'cannot_order', /lost its quorum/, /not ready to order/)
+  await expect.poll(states, EVENTUALLY).toMatchObject({ [ORDERERS[0]!]: 'cannot order', [ORDERERS[1]!]: 'no response' })
+  expect((await heddle('status')).status).toBe(1)
+
+  await nodes.get(ORDERERS[0]!)!.orderer(ORDERERS[0]!).kill()
+  await expectProblem('peer0.org1', 'no_orderer', /cannot reach any orderer/, /no orderer of channel main responds/)
+})
+
+it('reports an expired certificate', { timeout: 120_000 }, async () => {
+  skewMs = 400 * 86_400_000
+  await get('peer1.org1', '/readyz')
+  await expectProblem('peer1.org1', 'certificate_expired', /certificate has expired/, /member certificate of peer1.org1 expired/)
+})

@@ -1,0 +1,108 @@
+import { describe, expect, it } from 'vitest'
+import { ManualClock } from '../../adapters/environment/clock.ts'
+import { MemoryMetrics } from '../../adapters/environment/metrics.ts'
+import type { DeliverEndpoint } from '../../ports/dissemination.ts'
+import type { Logger } from '../../ports/logger.ts'
+import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '../limits.ts'
+import type { NetworkStatus } from '../network.ts'
+import { HealthMonitor } from './health-monitor.ts'
+
+function monitored() {
+  const clock = new ManualClock()
+  const metrics = new MemoryMetrics()
+  const lines: string[] = []
+  const log = (level: string) => (fields: { problem?: string }) => void lines.push(`${level} ${fields.problem}`)
+  const logger = { child: () => logger, warn: log('warn'), error: log('error') } as unknown as Logger
+  const world = {
+    notReadyReason: undefined as string | undefined,
+    notAfter: Number.MAX_SAFE_INTEGER,
+    orderers: { a: 'up', b: 'up' } as Record<string, 'up' | 'down' | 'silent'>,
+    asked: [] as string[],
+  }
+  const endpoint = (name: string) =>
+    ({
+      name,
+      height() {
+        world.asked.push(name)
+        if (world.orderers[name] === 'down') throw new Error('refused')
+        return world.orderers[name] === 'up' ? 1 : new Promise(() => {})
+      },
+    }) as unknown as DeliverEndpoint
+  const channel = { node: 'peer', channel: 'main', orderers: () => Object.keys(world.orderers).map(endpoint) }
+  const orderer = () => ({ name: 'a', running: true, channels: [{ channel: 'main', notReadyReason: world.notReadyReason }] })
+  const monitor = new HealthMonitor({
+    clock,
+    metrics,
+    logger,
+    status: () => ({ peers: [], authorities: [], orderers: [orderer()] }) as unknown as NetworkStatus,
+    peerChannels: () => [channel],
+    certificates: () => [{ node: 'peer', kind: 'tls', notAfter: world.notAfter }],
+  })
+  monitor.start()
+  async function rounds(count: number, ms = HEALTH_CHECK_INTERVAL_MS): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      clock.advance(ms)
+      await new Promise(setImmediate)
+    }
+  }
+  const gauge = (problem: string, node: string, channel = 'main') =>
+    metrics.value('heddle_node_problem', { node, channel, problem })
+  return { clock, world, lines, monitor, rounds, gauge }
+}
+
+describe('HealthMonitor', () => {
+  it('logs a lost quorum, repeats it rarely and logs its end, but does not log an election', async () => {
+    const { world, lines, rounds, gauge } = monitored()
+    world.notReadyReason = 'there is no leader'
+    await rounds(2)
+    expect(gauge('cannot_order', 'a')).toBe(1)
+    world.notReadyReason = undefined
+    await rounds(1)
+    expect([lines, gauge('cannot_order', 'a')]).toEqual([[], 0])
+
+    world.notReadyReason = 'there is no leader'
+    await rounds(10)
+    expect(lines).toEqual(['error cannot_order'])
+    await rounds(2, PROBLEM_REMINDER_MS)
+    world.notReadyReason = undefined
+    await rounds(1)
+    expect(lines).toEqual(['error cannot_order', 'error cannot_order', 'warn cannot_order'])
+  })
+
+  it('reports a peer as cut off only while every orderer refuses or is silent', async () => {
+    const { world, lines, monitor, rounds, gauge } = monitored()
+    await rounds(3)
+    expect(world.asked).toEqual(['a', 'b', 'b', 'b'])
+    world.orderers.b = 'silent'
+    await rounds(5)
+    expect(lines).toEqual([])
+
+    world.orderers.a = 'down'
+    await rounds(3)
+    expect(monitor.check()).toMatchObject([{ kind: 'no_orderer', node: 'peer', channel: 'main' }])
+    expect(gauge('no_orderer', 'peer')).toBe(1)
+    world.orderers.b = 'up'
+    await rounds(2)
+    expect([monitor.check(), gauge('no_orderer', 'peer')]).toEqual([[], 0])
+    expect(lines).toEqual(['error no_orderer', 'warn no_orderer'])
+  })
+
+  it('reports an expired certificate until it is replaced, and nothing else after a jump of the clock', async () => {
+    const { clock, world, lines, monitor, rounds, gauge } = monitored()
+    const year = 365 * 86_400_000
+    world.notAfter = clock.now() + year
+    await rounds(1, year + 1)
+    expect(monitor.check()).toMatchObject([{ reason: 'the tls certificate of peer expired at 2026-01-01T00:00:00.000Z' }])
+    expect(gauge('certificate_expired', 'peer', '')).toBe(1)
+    world.notAfter = clock.now() + year
+    await rounds(1)
+    expect(lines).toEqual(['error certificate_expired', 'warn certificate_expired'])
+  })
+
+  it('probes no more after it has stopped', async () => {
+    const { world, monitor, rounds } = monitored()
+    monitor.stop()
+    await rounds(2)
+    expect(world.asked).toEqual([])
+  })
+})

@@ -1,0 +1,128 @@
+import type { CertificateExpiry } from '../../pki/certificate-renewal.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { DeliverEndpoint } from '../../ports/dissemination.ts'
+import type { Environment } from '../../ports/environment.ts'
+import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '../limits.ts'
+import type { NetworkStatus } from '../network.ts'
+import { OrdererProbe } from './orderer-probe.ts'
+import { certificateProblems, type Problem, type ProblemKind, statusProblems } from './problems.ts'
+
+/** A channel of a running peer. The object changes when the peer restarts. */
+export interface ProbedChannel {
+  readonly node: string
+  readonly channel: string
+  orderers(): readonly DeliverEndpoint[]
+}
+
+export interface HealthMonitorDeps extends Pick<Environment, 'clock' | 'logger' | 'metrics'> {
+  status(): NetworkStatus
+  peerChannels(): readonly ProbedChannel[]
+  certificates(): readonly CertificateExpiry[]
+}
+
+/**
+ * The problems that no component logs by itself. Each is logged once it has lasted for `afterMs`, which keeps an ordinary election out
+ * of the log.
+ */
+const LOGGED: Partial<Record<ProblemKind, { readonly afterMs: number; readonly message: string }>> = {
+  cannot_order: { afterMs: 10_000, message: 'orderer cannot order transactions; the channel may have lost its quorum' },
+  no_orderer: { afterMs: 0, message: 'peer cannot reach any orderer; it cannot submit transactions and its ledger may be stale' },
+  certificate_expired: { afterMs: 0, message: 'certificate has expired and is rejected by others; renew it' },
+}
+
+interface OpenProblem {
+  readonly problem: Problem
+  /** Monotonic times. */
+  readonly since: number
+  loggedAt?: number
+}
+
+/** Derives the log lines, the metric and the health responses of this process's nodes from one list of problems, so that they agree. */
+export class HealthMonitor {
+  private readonly deps: HealthMonitorDeps
+  private readonly open = new Map<string, OpenProblem>()
+  private readonly probes = new Map<ProbedChannel, OrdererProbe>()
+  private timer: Timer | undefined
+  private isStopped = false
+
+  constructor(deps: HealthMonitorDeps) {
+    this.deps = { ...deps, logger: deps.logger.child({ subsystem: 'health' }) }
+  }
+
+  start(): void {
+    if (this.isStopped) return
+    this.timer = this.deps.clock.setTimer(HEALTH_CHECK_INTERVAL_MS, () => {
+      try {
+        this.probe()
+        this.check()
+      } catch (err) {
+        this.deps.logger.error({ err }, 'health check failed')
+      }
+      // Probes need the event loop to complete. A manual clock that jumps by a year would otherwise run millions of rounds first.
+      queueMicrotask(() => this.start())
+    })
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.timer?.cancel()
+    for (const probe of this.probes.values()) probe.stop()
+  }
+
+  /** Returns the current problems, and updates the log and the metric. */
+  check(): readonly Problem[] {
+    const { status, certificates, clock } = this.deps
+    const problems = [...statusProblems(status()), ...certificateProblems(certificates(), clock.now()), ...this.cutOff()]
+    const current = new Map(problems.map((problem) => [`${problem.kind} ${problem.node} ${problem.channel}`, problem]))
+    for (const [key, open] of this.open) if (!current.has(key)) this.resolve(key, open)
+    for (const [key, problem] of current) this.report(key, problem)
+    return problems
+  }
+
+  private probe(): void {
+    const channels = new Set(this.deps.peerChannels())
+    for (const [channel, probe] of this.probes) {
+      if (channels.has(channel)) continue
+      probe.stop()
+      this.probes.delete(channel)
+    }
+    for (const channel of channels) {
+      const probe = this.probes.get(channel) ?? new OrdererProbe(() => channel.orderers())
+      this.probes.set(channel, probe)
+      probe.ask()
+    }
+  }
+
+  private cutOff(): Problem[] {
+    return this.deps
+      .peerChannels()
+      .filter((each) => this.probes.get(each)?.isCutOff)
+      .map(({ node, channel }) => ({ kind: 'no_orderer', node, channel, reason: `no orderer of channel ${channel} responds` }))
+  }
+
+  private report(key: string, problem: Problem): void {
+    const now = this.deps.clock.monotonic()
+    const open = this.open.get(key) ?? { problem, since: now }
+    this.open.set(key, open)
+    this.record(problem, 1)
+    const { kind, node, channel, reason } = problem
+    const logged = LOGGED[kind]
+    if (logged === undefined) return
+    if (now < (open.loggedAt === undefined ? open.since + logged.afterMs : open.loggedAt + PROBLEM_REMINDER_MS)) return
+    open.loggedAt = now
+    this.deps.logger.error({ node, channel, problem: kind, reason }, logged.message)
+  }
+
+  private resolve(key: string, { problem, loggedAt }: OpenProblem): void {
+    this.open.delete(key)
+    this.record(problem, 0)
+    const { kind, node, channel } = problem
+    // A warning, so that a log at the default level that has the start of a problem also has its end.
+    if (loggedAt !== undefined) this.deps.logger.warn({ node, channel, problem: kind }, 'problem has ended')
+  }
+
+  private record({ kind, node, channel = '' }: Problem, value: number): void {
+    const help = '1 while a node has the problem, and 0 after it has ended.'
+    this.deps.metrics.gauge('heddle_node_problem', help, { node, channel, problem: kind }).set(value)
+  }
+}
