@@ -3,6 +3,9 @@
 /** The default limit of a request body. A transaction that is larger should use gRPC, or raise `maxBodyBytes`. */
 export const MAX_BODY_BYTES = 1024 * 1024
 
+/** The deepest JSON that is written as JSON. Deeper results are still available as text. */
+export const MAX_JSON_DEPTH = 100
+
 export const MAX_CONNECTIONS = 4096
 
 /** The time allowed to receive a whole request. */

@@ -61,12 +61,20 @@ function statusOf({ code, duty, data }: HeddleError): number {
   return BY_CODE.get(first?.code ?? '') ?? BY_CODE.get(code) ?? BY_DUTY[duty]
 }
 
+/** The validator's own message for an unknown name says neither which one it is nor which are allowed. */
+function messageOf({ message, validation = [], validationContext }: FastifyError): string {
+  const name = validation.find(({ keyword }) => keyword === 'propertyNames')?.params.propertyName
+  const allowed = validation[0]?.params.allowedValues
+  if (typeof name !== 'string' || !Array.isArray(allowed)) return message
+  return `the ${validationContext} has the unknown name ${JSON.stringify(name.slice(0, 250))}; it may have ${allowed.join(', ')}`
+}
+
 /** Answers with a problem. The message of an unexpected error goes only to `report`. */
 export function sendProblem(error: unknown, reply: FastifyReply, report: (error: unknown) => void): FastifyReply {
-  const { statusCode = 500, message } = error as FastifyError
+  const { statusCode = 500 } = error as FastifyError
   let problem: Problem
   if (error instanceof HeddleError) problem = problemOf(error)
-  else if (statusCode < 500) problem = problemOf(new RestError('REST_BAD_REQUEST', message), statusCode)
+  else if (statusCode < 500) problem = problemOf(new RestError('REST_BAD_REQUEST', messageOf(error as FastifyError)), statusCode)
   else {
     report(error)
     problem = problemOf(new RestError('REST_INTERNAL', 'internal error'))

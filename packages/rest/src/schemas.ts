@@ -46,7 +46,10 @@ export const VALUE = object(
 export const RESULT = {
   ...VALUE,
   description: "The chaincode's result.",
-  properties: { ...(VALUE.properties as Schema), json: { description: 'The parsed value, if it is JSON.' } },
+  properties: {
+    ...(VALUE.properties as Schema),
+    json: { description: 'The parsed value, if it is JSON without inexact numbers or very deep nesting.' },
+  },
 }
 
 /** Returns the schema of a call's body, given that of its arguments. */
@@ -154,6 +157,8 @@ export const PROBLEM = object(
       enum: ['retry', 'ask-status', 'fix-input', 'fix-config', 'fix-chaincode', 'tell-operator'],
     }),
     transactionId: STRING,
+    blockNumber: INTEGER,
+    conflict: { type: 'object', description: 'For a read conflict, the key and the transaction that changed it.' },
     details: list(object({ node: STRING, mspId: STRING, code: STRING, message: STRING })),
   },
   ['status', 'detail', 'code', 'duty'],
@@ -166,8 +171,8 @@ export function route(summary: string, params: Readonly<Record<string, Schema>>,
     schema: {
       summary,
       params: object(params, Object.keys(params)),
-      response: { 200: { description: 'Success.', ...response }, default: problem },
       ...more,
+      response: { 200: { description: 'Success.', ...response }, ...(more.response as Schema), default: problem },
     },
   }
 }

@@ -1,8 +1,10 @@
 import { createNetwork, type Network } from '@heddle/core'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { call, definition, hooks, type Request, send } from './network.fixture.ts'
+import { call, definition, hooks, type Request, send, tokenOf } from './network.fixture.ts'
 
 const COUNTER = '/channels/main/chaincodes/counter'
+/** `JSON.parse` accepts it, and `JSON.stringify` overflows the stack. */
+const DEEP = `${'['.repeat(50_000)}${']'.repeat(50_000)}`
 
 let network: Network
 beforeAll(async () => {
@@ -59,6 +61,19 @@ describe('calls', () => {
     expect(await echo({ args: ['/wA='], encoding: 'base64' })).toEqual({ size: 2, base64: '/wA=' })
   })
 
+  it.each([
+    ['very deep', DEEP],
+    ['inexact', '{"balance":12345678901234567891}'],
+  ])('give %s JSON only as text', async (_what, text) => {
+    const { status, body } = await submit('echo', [text])
+    expect([status, body.result]).toEqual([200, { size: text.length, text }])
+  })
+
+  it('name an unknown field, and the known ones', async () => {
+    const { body } = await api(`${COUNTER}/submit/add`, { body: { transiant: {} } })
+    expect(body.detail).toMatch(/"transiant".* transient/)
+  })
+
   it("report the chaincode's refusal as a problem with a code and a duty", async () => {
     const { status, headers, body } = await submit('fail', [])
     expect([status, headers.get('content-type')]).toEqual([422, 'application/problem+json; charset=utf-8'])
@@ -88,6 +103,14 @@ describe('calls', () => {
     ['an unknown route', '/nothing', undefined, 404, 'REST_NOT_FOUND'],
     ['a misspelled field', `${COUNTER}/submit/add`, { transiant: {} }, 400, 'REST_BAD_REQUEST'],
     ['a number that JSON rounds', `${COUNTER}/submit/add`, { args: ['a', 2 ** 60] }, 400, 'REST_BAD_REQUEST'],
+    ['arguments that are not a list', `${COUNTER}/submit/add`, { args: null }, 400, 'REST_BAD_REQUEST'],
+    [
+      'a very deep argument',
+      `${COUNTER}/submit/add`,
+      { args: [JSON.parse(DEEP.slice(49_800, -49_800))] },
+      400,
+      'REST_BAD_REQUEST',
+    ],
     ['bad base64', `${COUNTER}/submit/add`, { args: ['*'], encoding: 'base64' }, 400, 'REST_BAD_REQUEST'],
     ['a malformed path', '/channels/%zz', undefined, 400, 'REST_BAD_REQUEST'],
     ['an oversized page', '/channels/main/blocks?limit=101', undefined, 400, 'REST_BAD_REQUEST'],
@@ -201,6 +224,13 @@ describe('an event stream', () => {
     }
   })
 
+  it('is not ended by an event with very deep JSON', async () => {
+    using live = await open(`${COUNTER}/events`)
+    await live.next()
+    await submit('announce', [DEEP])
+    expect((await live.next()).data).toHaveProperty('payload', { size: DEEP.length, text: DEEP })
+  })
+
   it('gives blocks from a start block, and resumes with the next', async () => {
     using blocks = await open('/channels/main/events?startBlock=1')
     await blocks.next()
@@ -223,6 +253,19 @@ describe('an event stream', () => {
     }
     await expect.poll(probe).toBe(200)
   })
+})
+
+it.each([
+  ['an unknown operator', '{"$unknown":1}'],
+  ['very deep JSON', DEEP],
+])('blames the caller for a rich query with %s', async (_what, condition) => {
+  const headers = { authorization: `Bearer ${tokenOf('admin')}`, 'content-type': 'application/json' }
+  const response = await fetch(url(`${COUNTER}/state/query`), {
+    method: 'POST',
+    headers,
+    body: `{"selector":{"a":${condition}}}`,
+  })
+  expect(await response.json()).toMatchObject({ status: 400, duty: 'fix-input' })
 })
 
 it('needs a known token for every route', async () => {

@@ -16,6 +16,7 @@ export const counter = defineChaincode({
   get: (stub, key = '') => stub.getState(key),
   put: (stub, key = '', value = '') => stub.putState(key, value),
   echo: (stub) => stub.getBufferArgs()[1],
+  announce: (stub, payload = '') => stub.setEvent('announced', payload),
   quote: (stub, key = '') => stub.putPrivateData('prices', key, stub.getTransient().get('price')!),
   fail: () => Promise.reject(new Error('against the rules')),
 })

@@ -103,7 +103,7 @@ function policyLines({ chaincode, collection, key: name, rule, rejected }: Polic
 
 function ruleLines({ label, satisfied, required, rules = [] }: RuleView): readonly string[] {
   if (required === undefined) return [`${label}: ${satisfied ? 'endorsed' : 'MISSING'}`]
-  const verdict = `${rules.filter((each) => each.satisfied).length} of ${required} needed`
+  const verdict = `needs ${required}, has ${rules.filter((each) => each.satisfied).length}`
   return [`${label}: ${verdict}`, ...rules.flatMap(ruleLines).map((line) => `  ${line}`)]
 }
 

@@ -84,7 +84,7 @@ function Policy({ policy: { chaincode, collection, key, rule, rejected } }: { re
 function Rule({ rule: { label, satisfied, required, rules } }: { readonly rule: RuleView }) {
   const isGate = required !== undefined
   const verdict = isGate
-    ? `${rules?.filter((each) => each.satisfied).length ?? '?'} of ${required} needed`
+    ? `needs ${required}, has ${rules?.filter((each) => each.satisfied).length ?? '?'}`
     : satisfied
       ? 'endorsed'
       : 'missing'

@@ -3,6 +3,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { CallerOf } from '../caller.ts'
 import { contractMetadata } from '../contract-metadata.ts'
 import { found, RestError } from '../errors.ts'
+import { jsonFlaw } from '../json.ts'
 import {
   CHAINCODE,
   COMMIT_STATUS,
@@ -19,7 +20,7 @@ import {
 } from '../schemas.ts'
 import { type Call, commitStatus, IdempotentSubmitter, submit } from '../submission.ts'
 
-/** A chaincode's result. `json` is its parsed text, if that is JSON. */
+/** A chaincode's result. `json` is its parsed text, if that is JSON without inexact numbers or very deep nesting. */
 export interface ResultView extends ValueView {
   readonly json?: unknown
 }
@@ -42,9 +43,12 @@ const BASE64 = /^(?:[A-Za-z0-9+/_-]*)={0,2}$/
 /** Calls of chaincodes. They go through the gateway as the caller's identity, so the peers apply the channel's ACLs. */
 export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
   const idempotent = new IdempotentSubmitter()
-  // A function without arguments needs no body.
   const preValidation = async (request: FastifyRequest) => {
+    // A function without arguments needs no body.
     request.body ??= {}
+    // Validation would wrap any other value in a list, and turn `null` into the argument "null".
+    const { args = [] } = request.body as { args?: unknown }
+    if (!Array.isArray(args)) throw new RestError('REST_BAD_REQUEST', 'args must be a list')
   }
 
   app.post<CallRoute>(
@@ -62,6 +66,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     {
       ...route('Submit a transaction', FUNCTION, SUBMITTED, {
         body: callBody(),
+        response: { 202: { description: 'Ordered, but not known to be committed.', ...SUBMITTED } },
         querystring: strict({
           wait: { type: 'boolean', default: true, description: 'If false, the answer is 202 once the transaction is ordered.' },
         }),
@@ -118,8 +123,10 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
 export function resultView(bytes: Uint8Array): ResultView {
   const view = valueView(bytes, Number.POSITIVE_INFINITY)
+  if (view.text === undefined) return view
   try {
-    return view.text === undefined ? view : { ...view, json: JSON.parse(view.text) }
+    const json: unknown = JSON.parse(view.text)
+    return jsonFlaw(json) === undefined ? { ...view, json } : view
   } catch {
     return view
   }
@@ -132,12 +139,9 @@ function callOf({ params, body }: FastifyRequest<CallRoute>): Call {
       if (typeof value === 'string' && BASE64.test(value)) return Buffer.from(value, 'base64')
       throw new RestError('REST_BAD_REQUEST', `${what} is not base64`)
     }
-    const exact = (_key: string, each: unknown): unknown => {
-      // JSON.parse has rounded such a number already.
-      if (typeof each !== 'number' || Math.abs(each) <= Number.MAX_SAFE_INTEGER) return each
-      throw new RestError('REST_BAD_REQUEST', `${what} has a number that is too large to be exact; send it as a string`)
-    }
-    return Buffer.from(typeof value === 'string' ? value : JSON.stringify(value, exact))
+    const flaw = jsonFlaw(value)
+    if (flaw !== undefined) throw new RestError('REST_BAD_REQUEST', `${what} ${flaw}; send it as a string`)
+    return Buffer.from(typeof value === 'string' ? value : JSON.stringify(value))
   }
   const entries = Object.entries(transient ?? {}).map(([name, value]) => [name, bytesOf(value, `the transient value ${name}`)])
   return {

@@ -1,3 +1,4 @@
+import { HeddleError } from '@heddle/core'
 import { historyPage, LIST_VALUE_BYTES, privateNamespace, timeView, type ValueView, valueView } from '@heddle/core/inspect'
 import { type Height, type KeyedValue, listState, type QueryStatistics, queryState, type StatePage } from '@heddle/core/plugin'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
@@ -88,7 +89,13 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     }),
     async (request) => {
       const { ledger, namespace } = await open(request)
-      return pageView(await queryState(ledger.state, namespace, JSON.stringify(request.body), request.query))
+      try {
+        return pageView(await queryState(ledger.state, namespace, queryText(request.body), request.query))
+      } catch (cause) {
+        // The store blames the chaincode for a bad query, but here the caller wrote it.
+        if (!(cause instanceof HeddleError && cause.duty === 'fix-chaincode')) throw cause
+        throw new RestError('REST_BAD_REQUEST', cause.message, {}, { cause })
+      }
     },
   )
 
@@ -125,6 +132,14 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
       }
     },
   )
+}
+
+function queryText(query: unknown): string {
+  try {
+    return JSON.stringify(query)
+  } catch (cause) {
+    throw new RestError('REST_BAD_REQUEST', 'the query is nested too deeply', {}, { cause })
+  }
 }
 
 function pageView({ entries, bookmark, statistics }: StatePage): StatePageView {
