@@ -41,7 +41,7 @@ export function hintOf({ code, duty, meaning, data }: HintInput): string | undef
     if (aboutMember !== undefined) return aboutMember
   }
   if (code === 'LEDGER_DIFFERS' && (data?.firstDifference as { readonly what?: string } | undefined)?.what === 'state')
-    return "keep a copy of the folder, then stop the peer and remove the channel's `state` folder: it is rebuilt from the blocks"
+    return 'keep a copy of the folder, then stop the peer and run `heddle node rebuild --node PEER`'
   const advice = BY_CODE[code] ?? (duty === 'tell-operator' ? (meaning ?? BY_DUTY[duty]) : BY_DUTY[duty])
   return advice ?? approvalMissing(data?.details)
 }

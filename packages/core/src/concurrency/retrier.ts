@@ -6,6 +6,8 @@ import { sleep } from './sleep.ts'
 
 const INITIAL_BACKOFF_MS = 20
 const MAX_BACKOFF_MS = 2_000
+/** As long as a node may miss heartbeats before callers try another. */
+const OUTAGE_AFTER_MS = 2_000
 
 export const RetrierToken = coreToken<Retrier>('Retrier')
 
@@ -22,6 +24,8 @@ export class Retrier {
   readonly environment: Pick<Environment, 'clock' | 'random' | 'logger'>
   /** The calls that are being repeated, oldest first. Each has its own controller, because a signal with many listeners is slow. */
   private readonly failing = new Map<AbortController, string>()
+  /** When `failing` was last empty, on the monotonic clock. */
+  private failingSince = 0
   private isStopped = false
 
   constructor(environment: Retrier['environment']) {
@@ -31,6 +35,11 @@ export class Retrier {
   /** Describes the oldest call that is being repeated; undefined if there is none. */
   get notReadyReason(): string | undefined {
     return this.failing.values().next().value
+  }
+
+  /** Whether calls have been failing for so long that requests are better sent to another node. */
+  get isOutage(): boolean {
+    return this.failing.size > 0 && this.environment.clock.monotonic() - this.failingSince >= OUTAGE_AFTER_MS
   }
 
   /**
@@ -47,7 +56,10 @@ export class Retrier {
     let last = error
     try {
       for (let retry = 0; isRetryable(last) && !this.isStopped && clock.monotonic() < end; retry++) {
-        if (this.failing.size === 0) logger.warn({ err: last, call: what }, 'a call failed; retrying with backoff')
+        if (this.failing.size === 0) {
+          this.failingSince = clock.monotonic()
+          logger.warn({ err: last, call: what }, 'a call failed; retrying with backoff')
+        }
         this.failing.set(abort, `retrying ${what}: ${messageOf(last)}`)
         await sleep(clock, withJitter(backoffDelay(retry, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS), random), abort.signal, true)
         try {

@@ -12,12 +12,12 @@ export interface EndorserEndpoint {
   readonly identity: Uint8Array
   /** Whether the peer is believed to be running and reachable. */
   readonly alive: boolean
-  /** Whether the peer recently missed a heartbeat. Other peers are then preferred. */
+  /** Whether the peer recently missed a heartbeat or is waiting for a backend. Other peers are then preferred. */
   readonly isUnresponsive?: boolean
   /**
    * @param height the height of the client's peer. An endorser that is committing the last of these blocks finishes
    * first, so that both peers read the same state and no retry is needed.
-   * @param onUnresponsive called when the peer misses a heartbeat; it may still respond
+   * @param onUnresponsive called when the peer misses a heartbeat or is waiting for a backend; it may still respond
    */
   endorse(proposal: ParsedProposal, evaluate: boolean, height: number, onUnresponsive?: () => void): Promise<ProposalResponse>
   /** The number of committed blocks, if known. */

@@ -19,6 +19,10 @@ export class NodeError extends errorFamily('NodeError', {
   },
   NODE_BAD_CALL: { duty: 'fix-input', meaning: 'A call from another process is malformed or names an unknown method.' },
   NODE_STOPPED: { duty: 'retry', meaning: 'The node is not running. Start it or use another node.' },
+  NODE_BACKEND_DOWN: {
+    duty: 'retry',
+    meaning: 'The peer is waiting for a backend, such as its state database. Use another peer; `/readyz` gives the reason.',
+  },
   NODE_CATCHING_UP: {
     duty: 'retry',
     meaning:

@@ -32,6 +32,7 @@ function peerWith(dissemination: unknown): PeerNode {
     { stop: async () => {} } as Endorser,
     dissemination as Dissemination,
     new Map(),
+    { isOutage: false },
   )
 }
 

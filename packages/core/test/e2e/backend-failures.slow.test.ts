@@ -235,3 +235,25 @@ it('awaits a commit that missed its deadline instead of repeating it', async () 
   expect(commits).toBe(1)
   expect(peer.status().channels[0]!.halted).toBeUndefined()
 })
+
+it('sends proposals to the other peer while the state database of one is down', async () => {
+  const clock = manualClock()
+  let isDown = false
+  const overrides: Overrides = {
+    channel(container, { node }) {
+      if (node.name !== 'peer1.org1') return
+      container.wrap(Tokens.StateDB, (inner) =>
+        intercepted(inner, 'StateDB', PORTS.channel.StateDB, (site, call) => (isDown && site.endsWith('.get') ? busy() : call())),
+      )
+    },
+  }
+  await using network = await start((_, call) => call(), { clock, overrides, organizations: [{ name: 'Org1', peers: 2 }] })
+  const contract = network.gateway('Org1').contract('counter')
+  isDown = true
+  // The gateway rotates among the peers, so one of these finds the outage.
+  for (const key of ['a', 'b']) contract.evaluate('add', key).catch(() => {})
+  await vi.waitFor(() => expect(network.peer('peer1.org1').status().notReadyReason).toContain('busy'), WAIT)
+  clock.advance(2_000)
+  for (const key of ['c', 'd', 'e', 'f']) expect(Buffer.from(await contract.evaluate('add', key)).toString()).toBe('1')
+  isDown = false
+})

@@ -1,3 +1,4 @@
+import { type Retrier, RetrierToken } from '../../concurrency/retrier.ts'
 import { type Endorser, EndorserToken } from '../../flow/endorse/endorser.ts'
 import type { EndorserChannel, RunningDefinition } from '../../flow/endorse/endorser-channel.ts'
 import { approvedDefinitions } from '../../flow/lifecycle/packages/package-references.ts'
@@ -52,6 +53,7 @@ export class PeerNode {
     @inject(EndorserToken) private readonly endorser: Endorser,
     @inject(PortTokens.Dissemination) private readonly dissemination: Dissemination,
     @inject(EndorserChannelsToken) private readonly views: Map<string, EndorserChannel>,
+    @inject(RetrierToken) private readonly retrier: Pick<Retrier, 'isOutage'>,
   ) {
     this.mspId = signer.mspId
     this.clock = clock
@@ -199,6 +201,9 @@ export class PeerNode {
       get alive() {
         return peer.running && peer.joined.get(channel)?.running === true
       },
+      get isUnresponsive() {
+        return peer.retrier.isOutage
+      },
       get height() {
         return peer.joined.get(channel)?.committed
       },
@@ -206,8 +211,9 @@ export class PeerNode {
       get isFarBehind() {
         return peer.joined.get(channel)?.catchUpTarget !== undefined
       },
-      endorse: (proposal, evaluate, height) => {
+      endorse: (proposal, evaluate, height, onUnresponsive) => {
         if (!peer.running) return Promise.reject(notRunning('peer', peer.name))
+        if (peer.retrier.isOutage) onUnresponsive?.()
         const settling = peer.joined.get(channel)?.committer.settle(height)
         const options = { evaluate, interest: true }
         if (settling === undefined) return peer.endorser.processProposal(proposal, options)

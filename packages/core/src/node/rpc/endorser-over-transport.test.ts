@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest'
-import { systemClock } from '../../adapters/environment/clock.ts'
+import { signedProposal } from '../../../test/support/endorse/endorsement.fixture.ts'
+import { ManualClock, systemClock } from '../../adapters/environment/clock.ts'
 import { InProcessHub } from '../../adapters/environment/in-process-transport.ts'
-import type { ParsedProposal } from '../../flow/endorse/proposal.ts'
+import { type ParsedProposal, parseProposal } from '../../flow/endorse/proposal.ts'
 import { ProposalResponse } from '../../model/messages/proposal-response.ts'
 import type { PeerNode } from '../peer/peer-node.ts'
 import { RemoteEndorser, serveEndorser } from './endorser-over-transport.ts'
@@ -52,4 +53,27 @@ it('retries a proposal whose connection closed, and does not mark the peer as do
   hub.cut('peer', 'gateway')
   await expect(endorser.endorse(proposal, false, 0)).rejects.toMatchObject({ code: 'TRANSPORT_UNREACHABLE' })
   expect(endorser.alive).toBe(false)
+})
+
+it('reports a peer whose backend is down as unresponsive, and still takes its late response', async () => {
+  const hub = new InProcessHub()
+  const identity = new Uint8Array(1)
+  const [peer, gateway] = [hub.connect({ name: 'peer', identity }), hub.connect({ name: 'gateway', identity })]
+  await Promise.all([peer.start(), gateway.start()])
+  const proposal = parseProposal(signedProposal())
+  const channel = proposal.channelId
+  const back = Promise.withResolvers<void>()
+  const endorse = (_proposal: ParsedProposal, evaluate: boolean) => back.promise.then(() => ({ version: evaluate ? 2 : 1 }))
+  serveEndorser(peer, channel, {
+    name: 'peer',
+    endorserEndpoint: () => ({ isUnresponsive: true, endorse }),
+  } as unknown as PeerNode)
+  const deps = { node: 'peer', mspId: 'Org1MSP', identity, channel, via: () => gateway, clock: new ManualClock() }
+  const endorser = new RemoteEndorser(deps)
+  const warned = Promise.withResolvers<void>()
+  const response = endorser.endorse(proposal, true, 0, warned.resolve)
+  await warned.promise
+  expect(endorser.isUnresponsive).toBe(true)
+  back.resolve()
+  expect((await response).version).toBe(2)
 })

@@ -16,6 +16,9 @@ const ENDORSE = 'endorse'
 /** The request type, which is the first byte of a request. */
 const RequestType = { ENDORSE: 0, EVALUATE: 1, REACH: 2, STATE: 3 } as const
 
+/** Added to ENDORSE or EVALUATE after NODE_BACKEND_DOWN: the caller has been warned, and waits for the backend to return. */
+const WAIT_FOR_BACKEND = 0x80
+
 /** The size of an encoded height, which starts every response. */
 const HEIGHT_BYTES = 8
 
@@ -26,7 +29,8 @@ const HEIGHT_BYTES = 8
 export function serveEndorser(transport: Transport, channel: string, node: PeerNode): void {
   transport.onRequest(ENDORSE, channel, async (_from, request, signal) => {
     const endpoint = node.endorserEndpoint(channel)
-    const [ask] = request
+    const [first] = request
+    const ask = first === undefined ? undefined : first & ~WAIT_FOR_BACKEND
     if (ask === RequestType.REACH) {
       if (request.length !== 1 + HEIGHT_BYTES) throw badRequest()
       await endpoint.reach(readHeight(request, 1), signal)
@@ -41,6 +45,8 @@ export function serveEndorser(transport: Transport, channel: string, node: PeerN
     const proposal = parseProposal(request.subarray(1 + HEIGHT_BYTES))
     // The transport admitted the caller for this channel only.
     if (proposal.channelId !== channel) throw badRequest()
+    if (endpoint.isUnresponsive === true && first === ask)
+      throw new NodeError('NODE_BACKEND_DOWN', `peer ${node.name} is waiting for a backend`, { node: node.name })
     const response = await endpoint.endorse(proposal, ask === RequestType.EVALUATE, readHeight(request, 1))
     return withHeight(endpoint.height, ProposalResponse.encode(response))
   })
@@ -103,7 +109,16 @@ export class RemoteEndorser implements EndorserEndpoint {
     request[0] = evaluate ? RequestType.EVALUATE : RequestType.ENDORSE
     request.writeBigUInt64BE(BigInt(height), 1)
     request.set(bytes, 1 + HEIGHT_BYTES)
-    return ProposalResponse.decode(await this.ask(request, undefined, onUnresponsive))
+    try {
+      return ProposalResponse.decode(await this.ask(request, undefined, onUnresponsive))
+    } catch (error) {
+      if (!(error instanceof HeddleError) || error.code !== 'NODE_BACKEND_DOWN') throw error
+    }
+    // The caller tries other peers, but may find that it cannot do without this one.
+    this.reachability.markUnresponsive()
+    onUnresponsive?.()
+    const waiting = Buffer.concat([Uint8Array.of(request[0] | WAIT_FOR_BACKEND), request.subarray(1)])
+    return ProposalResponse.decode(await this.ask(waiting, undefined, onUnresponsive))
   }
 
   async reach(height: number, signal?: AbortSignal): Promise<void> {
