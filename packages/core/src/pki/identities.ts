@@ -27,7 +27,11 @@ export interface Member {
   readonly privateKey: string
   /** Whether the identity plugin or a `Signer` override holds the key. Only nodes have such keys. */
   readonly isKeyExternal?: boolean
-  /** The TLS key to which a running node with an external key has delegated. It is never stored. */
+  /**
+   * The TLS key to which a running node with an external key has delegated. It is never stored.
+   *
+   * @internal
+   */
   readonly tls?: Credentials
   /** SerializedIdentity. */
   readonly identity: Uint8Array

@@ -203,7 +203,8 @@ export async function expectHealthy(network: Network, channel = 'main'): Promise
   const { peers, orderers } = network.status()
   for (const node of [...peers, ...orderers]) for (const each of node.channels) expect(each.halted).toBeUndefined()
   for (const { channels } of orderers) for (const { inFlight } of channels) expect(inFlight).toEqual({ envelopes: 0, bytes: 0 })
-  for (const peer of network.peers) expect(endorserOf(network, peer.name).load).toBe(0)
+  // The gateway reports the first refusal without waiting for the simulations that it started in parallel.
+  for (const peer of network.peers) await expect.poll(() => endorserOf(network, peer.name).load, { timeout: 60_000 }).toBe(0)
 }
 
 /** Writes the ledger to files and checks it with the offline verifier. */

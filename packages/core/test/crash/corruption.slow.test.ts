@@ -194,11 +194,11 @@ describe('another format version is rejected and left unchanged', () => {
     it(`${name}: ${code}`, async () => {
       await copyNetwork()
       const db = new ClassicLevel<string, string>(ledger(PEER, name))
-      await db.put('\0f', '2')
+      await db.put('\0f', '99')
       await db.close()
       await expect(open()).rejects.toMatchObject({ code })
       await db.open()
-      expect(await db.get('\0f')).toBe('2')
+      expect(await db.get('\0f')).toBe('99')
       await db.close()
     })
   }

@@ -91,7 +91,7 @@ describe('updates to a running channel', () => {
     await network.channel('main').revoke('Org1', 'mallory')
     await expect(contract.submit('put', 'a', '2')).rejects.toMatchObject({
       code: 'ENDORSE_REFUSED',
-      data: { details: [{ code: 'ENDORSER_IDENTITY_REFUSED' }, expect.anything()] },
+      data: { details: [{ code: 'ENDORSER_IDENTITY_REFUSED' }] },
     })
     await network.gateway('Org1').contract('asset').submit('put', 'a', '3')
   })
