@@ -15,6 +15,7 @@ import { presentedCertificate } from '@heddle/core/plugin'
 import { gossip } from '@heddle/gossip'
 import { type Pkcs11Options, pkcs11 } from '@heddle/pkcs11'
 import { freePorts } from '@heddle/testkit'
+import { Checks } from '../../testkit/processes/checks.ts'
 import { createTokens, importKey, LIBRARY, PIN } from './soft-hsm.ts'
 
 const TRANSACTIONS = process.argv.includes('--full') ? 500 : 20
@@ -193,22 +194,15 @@ const CHECKS: Record<string, (folder: string) => Promise<void>> = {
   },
 }
 
-let failed = 0
+const checks = new Checks()
 try {
   createTokens(root, ['main', 'other'])
   process.env.HSM_PIN = PIN
   for (const [title, check] of Object.entries(CHECKS)) {
-    try {
-      await check(mkdtempSync(join(root, 'network-')))
-      console.log(`ok   ${title}`)
-    } catch (error) {
-      failed++
-      console.log(`FAIL ${title}\n`, error)
-    }
+    await checks.check(title, () => check(mkdtempSync(join(root, 'network-'))))
     for (const network of running.splice(0).reverse()) await network.stop()
   }
 } finally {
   rmSync(root, { recursive: true, force: true })
 }
-console.log(`${Object.keys(CHECKS).length - failed} passed, ${failed} failed`)
-process.exitCode = failed === 0 ? 0 : 1
+checks.end()

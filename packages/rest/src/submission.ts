@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { type CallOptions, EndorseError, type Gateway, type LedgerReader, TxValidationCode } from '@heddle/core'
 import { actionOf, commitError, invocationOf } from '@heddle/core/inspect'
 import { CommitStatusRequest, SignedCommitStatusRequest, transactionId } from '@heddle/core/model'
+import { KeyedMutex } from '@heddle/core/plugin'
 import { RestError } from './errors.ts'
 import { MAX_KEY_ATTEMPTS } from './limits.ts'
 
@@ -49,16 +50,12 @@ export function commitStatus(gateway: Gateway, channelId: string, transactionId:
  */
 export class IdempotentSubmitter {
   /** By the first ID of the key. A repeated request waits for the one in flight, which saves the ledger a duplicate. */
-  private readonly inFlight = new Map<string, Promise<unknown>>()
+  private readonly mutex = new KeyedMutex()
 
   /** @throws RestError REST_IDEMPOTENCY_KEY_REUSED; as {@link submit} */
   async submit(gateway: Gateway, ledger: LedgerReader, call: Call, key: string, wait: boolean): Promise<Submitted> {
     const { id } = attemptOf(gateway, call, key, 0)
-    while (this.inFlight.has(id)) await this.inFlight.get(id)
-    const submitting = submitOnce(gateway, ledger, call, key, wait)
-    const release = () => this.inFlight.delete(id)
-    this.inFlight.set(id, submitting.then(release, release))
-    return submitting
+    return this.mutex.run(id, () => submitOnce(gateway, ledger, call, key, wait))
   }
 }
 

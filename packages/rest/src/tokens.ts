@@ -1,9 +1,10 @@
-import { createHash, createPrivateKey } from 'node:crypto'
+import { createPrivateKey } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type ClientIdentity, type PeerHost, serializeIdentity } from '@heddle/core'
 import { readMspFolder } from '@heddle/core/host'
+import { sha256Hex } from '@heddle/core/model'
 import { signerOfKey } from '@heddle/core/plugin'
 import type { FastifyRequest } from 'fastify'
 import { type Caller, MemberCaller } from './caller.ts'
@@ -51,7 +52,7 @@ export async function bearerTokens(
   }
   return ({ headers }) => {
     const token = /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1]
-    const caller = token === undefined ? undefined : callers.get(sha256(token))
+    const caller = token === undefined ? undefined : callers.get(sha256Hex(Buffer.from(token)))
     if (caller !== undefined) return caller
     throw new RestError(
       'REST_UNAUTHENTICATED',
@@ -110,9 +111,5 @@ async function hashOf({ env, file, sha256: hash }: TokenOption, base: string | u
     throw new Error(
       `a token needs at least ${MIN_TOKEN_LENGTH} characters and no spaces; create one with \`openssl rand -hex 32\``,
     )
-  return sha256(token)
-}
-
-function sha256(token: string): string {
-  return createHash('sha256').update(token).digest('hex')
+  return sha256Hex(Buffer.from(token))
 }

@@ -1,7 +1,7 @@
 // The documents of a state database. README.md describes them for the reader of a database.
 
 import { isUtf8 } from 'node:buffer'
-import { compareUtf8 } from '@heddle/core/model'
+import { compareUtf8, plainBytes } from '@heddle/core/model'
 import {
   asBuffer,
   ByteReader,
@@ -99,11 +99,10 @@ export function encodeDocument({ namespace, key, value, metadata, version }: Sta
 
 /** Decodes a document whose attachment, if it has one, is included. The caller compares the checksum, which covers missing fields. */
 export function decodeDocument({ _id, version, metadata, text, base64, _attachments }: ValueDocument): StateEntry {
-  const plain = (bytes: Buffer) => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
   return {
     ...splitStatePath(_id.slice(VALUE_PREFIX.length)),
-    value: plain(text === undefined ? Buffer.from(base64 ?? _attachments?.bytes?.data ?? '', 'base64') : Buffer.from(text)),
-    metadata: metadata === undefined ? undefined : plain(Buffer.from(metadata, 'base64')),
+    value: plainBytes(text === undefined ? Buffer.from(base64 ?? _attachments?.bytes?.data ?? '', 'base64') : Buffer.from(text)),
+    metadata: metadata === undefined ? undefined : plainBytes(Buffer.from(metadata, 'base64')),
     version: version ?? { blockNumber: 0, txNumber: 0 },
   }
 }

@@ -1,6 +1,7 @@
 // The tables of a channel's schema. README.md describes them for the reader of a database.
 
 import { createHash } from 'node:crypto'
+import { plainBytes } from '@heddle/core/model'
 import { documentOf, type StateEntry, splitStatePath } from '@heddle/core/plugin'
 
 export const FORMAT = 1
@@ -64,11 +65,10 @@ export function joinPath({ head, tail }: PathColumns): string {
 }
 
 export function entryOf(row: StateRow): StateEntry {
-  const plain = (bytes: Buffer) => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
   return {
     ...splitStatePath(joinPath(row)),
-    value: plain(row.value),
-    metadata: row.metadata === null ? undefined : plain(row.metadata),
+    value: plainBytes(row.value),
+    metadata: row.metadata === null ? undefined : plainBytes(row.metadata),
     version: { blockNumber: Number(row.block), txNumber: Number(row.tx) },
   }
 }

@@ -26,8 +26,6 @@ import { type Output, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 import { readInput } from '../read-input.ts'
 
-const OK = 200
-
 export interface PackageOptions {
   readonly label?: string
   readonly server?: string
@@ -96,10 +94,10 @@ export function install(file: string, options: JsonClientOptions, output: Output
     progress.show(`${client.peer} is building and starting the package`)
     const args = InstallChaincodeArgs.encode({ chaincodeInstallPackage: bytes })
     // The gateway would give up after 30 seconds.
-    const response = await client.askPeer(LIFECYCLE, 'InstallChaincode', args, INSTALL_TIMEOUT_MS).finally(() => progress.clear())
-    if (response?.status !== OK)
-      throw new CommandError('COMMAND_REFUSED', `${client.peer}: ${response?.message}`, { peer: client.peer })
-    const { packageId, label } = InstallChaincodeResult.decode(response.payload)
+    const result = await client
+      .readPeer('', LIFECYCLE, 'InstallChaincode', args, INSTALL_TIMEOUT_MS)
+      .finally(() => progress.clear())
+    const { packageId, label } = InstallChaincodeResult.decode(result)
     if (options.json === true) output.json({ event: 'installed', peer: client.peer, packageId, label })
     else output.print(`${packageId}\n`)
   })

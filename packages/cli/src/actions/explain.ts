@@ -21,7 +21,6 @@ export interface ExplainOptions extends ClientOptions {
 /** A label and its text. An empty label continues the line above. */
 type Line = readonly [string, string]
 
-const OK = 200
 const LABEL_WIDTH = 14
 
 /** Prints a transaction, and why it is invalid if it is. */
@@ -46,9 +45,8 @@ export async function explain(id: string, options: ExplainOptions, output: Outpu
 
 async function askPeer(id: string, options: ClientOptions): Promise<TransactionView> {
   using client = await connectTo(options)
-  const response = await client.askPeer('qscc', 'ExplainTransaction', [client.channel, id])
-  if (response?.status === OK) return JSON.parse(Buffer.from(response.payload).toString()) as TransactionView
-  throw new CommandError('COMMAND_REFUSED', `${client.peer}: ${response?.message}`, { peer: client.peer })
+  const view = await client.readPeer('', 'qscc', 'ExplainTransaction', [client.channel, id])
+  return JSON.parse(Buffer.from(view).toString()) as TransactionView
 }
 
 async function read(id: string, folder: string, output: Output): Promise<TransactionView> {

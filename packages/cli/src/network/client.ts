@@ -49,7 +49,7 @@ export interface NetworkClient extends Disposable {
    * Returns the result of a system chaincode's query on the peer itself. Without a channel (`''`), the peer accepts only users of its
    * own organization. @throws CommandError
    */
-  readPeer(channel: string, chaincode: string, name: string, args: SystemArguments): Promise<Uint8Array>
+  readPeer(channel: string, chaincode: string, name: string, args: SystemArguments, timeoutMs?: number): Promise<Uint8Array>
 }
 
 /**
@@ -132,8 +132,8 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     sign: (message) => signer(hash.sha256(message)),
     call,
     askPeer: (...request) => propose('', ...request),
-    async readPeer(on, chaincode, name, args) {
-      const response = await propose(on, chaincode, name, args)
+    async readPeer(...request) {
+      const response = await propose(...request)
       if (response?.status !== 200) throw new CommandError('COMMAND_REFUSED', `${peer}: ${response?.message}`, { peer })
       return response.payload
     },

@@ -4,10 +4,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { VerifyError } from '../adapters/block-store/offline/errors.ts'
 import { StateError } from '../adapters/state-db/memory/errors.ts'
+import { type StateEntry } from '../flow/snapshot/format.ts'
 import { isLocalNamespace } from '../model/namespace.ts'
 import { sha256Hex } from '../model/sha256.ts'
 import { compareUtf8 } from '../model/utf8.ts'
-import type { StateDB, StateWrite } from '../ports/state-db.ts'
+import type { StateDB } from '../ports/state-db.ts'
 
 /** A peer's state database, as far as verification reads it. It must not change meanwhile. */
 export type StoredState = Pick<StateDB, 'savePoint' | 'entries'>
@@ -109,13 +110,11 @@ export async function* stateDifferences(replayed: StoredState, stored: StoredSta
   }
 }
 
-type Entry = StateWrite & { readonly value: Uint8Array }
-
-async function* sharedEntries(state: StoredState): AsyncGenerator<Entry, undefined> {
+async function* sharedEntries(state: StoredState): AsyncGenerator<StateEntry, undefined> {
   for await (const entry of state.entries()) if (!isLocalNamespace(entry.namespace)) yield entry
 }
 
-function isSame(a: Entry, b: Entry): boolean {
+function isSame(a: StateEntry, b: StateEntry): boolean {
   return (
     a.version.blockNumber === b.version.blockNumber &&
     a.version.txNumber === b.version.txNumber &&
@@ -124,7 +123,7 @@ function isSame(a: Entry, b: Entry): boolean {
   )
 }
 
-function describe(entry: Entry | undefined): string {
+function describe(entry: StateEntry | undefined): string {
   if (entry === undefined) return 'no value'
   const { value, metadata, version } = entry
   const digest = (bytes: Uint8Array): string => `${bytes.length} bytes, SHA-256 ${sha256Hex(bytes).slice(0, 16)}`

@@ -12,6 +12,7 @@ import {
   PeerDeliverResponse,
   sha256,
   TxPvtReadWriteSet,
+  varint,
 } from '@heddle/core/model'
 import type { BlockWriteSet, Identity } from '@heddle/core/plugin'
 import type { Method, Methods, StreamCall } from '../grpc/method.ts'
@@ -196,10 +197,6 @@ function privateResponse(block: Block, writeSets: readonly BlockWriteSet[]): Uin
     return field(2, Buffer.concat([key, field(2, TxPvtReadWriteSet.encode({ nsPvtRwset }))]))
   })
   return field(4, Buffer.concat([field(1, block.encode()), ...entries]))
-}
-
-function varint(value: number): number[] {
-  return value > 0x7f ? [(value & 0x7f) | 0x80, ...varint(value >>> 7)] : [value]
 }
 
 /**

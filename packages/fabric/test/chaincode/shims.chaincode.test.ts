@@ -5,10 +5,10 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type ChaincodeDefinition, createNetwork, defineChaincode, type Network } from '@heddle/core'
+import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { installNode } from './node-package.fixture.ts'
 
@@ -52,14 +52,6 @@ afterAll(async () => {
   await rm(folder, { recursive: true })
 })
 
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return port
-}
-
 let deployed = 0
 
 /** Deploys a chaincode and returns the result of each probe. Over gRPC, writes that are not awaited are a race. */
@@ -90,7 +82,7 @@ describe.each(VERSIONS)('fabric-shim %s', (version) => {
     const manifest = { main: 'index.js', scripts: { start: 'fabric-chaincode-node start' }, dependencies }
     const files = { 'index.js': CONTRACT, 'own-stub.js': OWN_STUB, 'probes.cjs': await readFile(PROBES, 'utf8') }
     project = (await installNode(network, manifest, files)).folder
-    const [name, address] = [`server${++deployed}`, `127.0.0.1:${await freePort()}`]
+    const [name, address] = [`server${++deployed}`, `127.0.0.1:${(await freePorts(1))[0]}`]
     const args = ['node_modules/fabric-shim/cli.js', 'server', '--chaincode-address', address, '--chaincode-id', name]
     servers.push(spawn(process.execPath, args, { cwd: project, stdio: 'ignore', env: { CORE_PEER_LOCALMSPID: 'Org1MSP' } }))
     expected = { ...(await probe({ server: { address, dialTimeout: 60_000 } }, name)), ...KEPT_WRITES }

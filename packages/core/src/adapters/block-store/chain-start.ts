@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib'
 import { Block } from '../../model/block.ts'
 import type { ChainStart } from '../../ports/block-store.ts'
 import type { Disk } from '../../ports/disk.ts'
+import { readFile } from '../../storage/read-file.ts'
 import { displayPath, SEGMENT_HEADER_BYTES } from '../../storage/segment-file.ts'
 import { writeAtomic } from '../../storage/write-atomic.ts'
 import { BlockStoreError } from './errors.ts'
@@ -21,9 +22,7 @@ const GENESIS: StoredStart = { first: 0, previousHash: new Uint8Array(0), segmen
 export async function readStart(disk: Disk, folder: string): Promise<StoredStart> {
   const path = `${folder}/${START_FILE}`
   if (!(await disk.exists(path))) return GENESIS
-  const file = await disk.open(path)
-  const content = await file.read(0, file.size).finally(() => file.close())
-  const [json = '', checksum] = Buffer.from(content).toString().split('\n')
+  const [json = '', checksum] = (await readFile(disk, path)).toString().split('\n')
   if (checksum !== `${crc32(json)}`)
     throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${displayPath(disk, path)} does not match its checksum`, { path })
   const { first, previousHash, segment, offset, configBlock } = JSON.parse(json)

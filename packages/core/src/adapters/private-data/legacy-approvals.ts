@@ -3,7 +3,7 @@ import { bytes, string } from '../../model/protobuf/field.ts'
 import { message } from '../../model/protobuf/message.ts'
 import { sha256 } from '../../model/sha256.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { asBuffer } from '../../storage/frame-scanner.ts'
+import { readFile } from '../../storage/read-file.ts'
 
 const PATH = 'private/values'
 const FORMAT = Buffer.from('heddle-private-values 1\n')
@@ -17,8 +17,7 @@ const Record = message('heddle.PrivateValue', { namespace: string(1), collection
  */
 export async function legacyApprovals(disk: Disk): Promise<PrivateValue[]> {
   if (!(await disk.exists(PATH))) return []
-  const file = await disk.open(PATH)
-  const content = asBuffer(await file.read(0, file.size).finally(() => file.close()))
+  const content = await readFile(disk, PATH)
   const values: PrivateValue[] = []
   for (let at = FORMAT.length; at + HEADER_BYTES <= content.length; ) {
     const end = at + HEADER_BYTES + content.readUInt32BE(at)

@@ -56,7 +56,7 @@ function missingIn(shape: PolicyShape, mspIds: ReadonlySet<string>): readonly st
 }
 
 /** Returns a principal's MSP id, or undefined for a kind of principal that has none. */
-function mspIdOf(principal: MSPPrincipal | undefined): string | undefined {
+export function mspIdOf(principal: MSPPrincipal | undefined): string | undefined {
   if (principal === undefined) return undefined
   const { principalClassification: kind, principal: bytes } = principal
   return decoded(() => {

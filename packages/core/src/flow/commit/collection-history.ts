@@ -1,9 +1,9 @@
-import { CollectionConfigPackage, type StaticCollectionConfig } from '../../model/messages/collection.ts'
+import { type StaticCollectionConfig } from '../../model/messages/collection.ts'
 import { LifecycleStateData } from '../../model/messages/lifecycle-db.ts'
 import { LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import type { Namespace, StateReader, StateWrite } from '../../ports/state-db.ts'
-import { collectionsKey, LEGACY_LIFECYCLE_NAMESPACE } from '../lifecycle/definitions.ts'
+import { collectionsKey, LEGACY_LIFECYCLE_NAMESPACE, staticCollections } from '../lifecycle/definitions.ts'
 import { fieldKey, NAMESPACES } from '../lifecycle/state-layout.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 
@@ -34,8 +34,7 @@ export async function collectionsAt(state: StateReader, chaincode: string, block
   const iterator = state.range(COLLECTION_HISTORY_NAMESPACE, historyKey(chaincode, block - 1), `${collectionsKey(chaincode)}~`)
   try {
     const [newest] = await iterator.next(1)
-    const { config } = CollectionConfigPackage.decode(newest?.value ?? new Uint8Array(0))
-    return config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? [])
+    return newest === undefined ? [] : staticCollections(newest.value)
   } finally {
     await iterator.close()
   }

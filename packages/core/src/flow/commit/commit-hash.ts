@@ -1,4 +1,5 @@
 import { Metadata } from '../../model/messages/common.ts'
+import { varint } from '../../model/protobuf/varint.ts'
 import { Writer } from '../../model/protobuf/writer.ts'
 import { sha256 } from '../../model/sha256.ts'
 import type { Height, StateWrite } from '../../ports/state-db.ts'
@@ -101,11 +102,4 @@ function writeOrdered(writer: Writer, value: number): void {
   let count = 0
   for (let rest = value; rest > 0; rest = Math.floor(rest / 256), count++) writer.raw([rest % 256])
   writer.varint32(count)
-}
-
-function varint(value: number): Uint8Array {
-  const bytes: number[] = []
-  let rest = value
-  for (; rest > 0x7f; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80)
-  return Uint8Array.of(...bytes, rest)
 }

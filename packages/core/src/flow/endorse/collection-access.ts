@@ -1,10 +1,11 @@
 import { andThen } from '../../concurrency/awaitable.ts'
-import { CollectionConfigPackage, type StaticCollectionConfig } from '../../model/messages/collection.ts'
+import { type StaticCollectionConfig } from '../../model/messages/collection.ts'
 import { LifecycleStateData } from '../../model/messages/lifecycle-db.ts'
 import { implicitCollectionOwner, LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Identity } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
+import { staticCollections } from '../lifecycle/definitions.ts'
 import { fieldKey, metadataKey, NAMESPACES, RECORDS } from '../lifecycle/state-layout.ts'
 import { type Collection, findCollection, isCollectionMember } from '../private-data/collections.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
@@ -69,8 +70,7 @@ export class CollectionAccess {
     const fields = RECORDS.ChaincodeDefinition.map((field) => fieldKey(NAMESPACES, namespace, field))
     return andThen(simulator.getStates(LIFECYCLE_NAMESPACE, [metadataKey(NAMESPACES, namespace), ...fields]), (values) => {
       const packed = values[1 + RECORDS.ChaincodeDefinition.indexOf('Collections')]
-      const { config } = CollectionConfigPackage.decode((packed && LifecycleStateData.decode(packed).bytes) ?? new Uint8Array(0))
-      return config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? [])
+      return staticCollections((packed && LifecycleStateData.decode(packed).bytes) ?? new Uint8Array(0))
     })
   }
 }

@@ -101,7 +101,8 @@ async function readLegacyDefinition(
   })
 }
 
-function staticCollections(bytes: Uint8Array): StaticCollectionConfig[] {
+/** Decodes a CollectionConfigPackage. @throws DecodeError */
+export function staticCollections(bytes: Uint8Array): StaticCollectionConfig[] {
   return CollectionConfigPackage.decode(bytes).config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? [])
 }
 

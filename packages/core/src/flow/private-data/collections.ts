@@ -1,10 +1,8 @@
+import { mspIdOf } from '../../channel/policy/satisfiability.ts'
 import type { StaticCollectionConfig } from '../../model/messages/collection.ts'
-import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { MSPPrincipalClassification, MSPRole, OrganizationUnit } from '../../model/messages/msp-principal.ts'
 import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
 import { implicitCollectionOwner } from '../../model/namespace.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
-import type { Identity, Membership, Principal } from '../../ports/identity.ts'
+import type { Identity, Membership } from '../../ports/identity.ts'
 import type { StateReader } from '../../ports/state-db.ts'
 import { readDefinition } from '../lifecycle/definitions.ts'
 
@@ -31,7 +29,7 @@ export function collectionOf(namespace: string, config: StaticCollectionConfig):
   return {
     namespace,
     name,
-    members: [...new Set(memberPolicy?.identities.flatMap((principal) => organizationOf(principal) ?? []))],
+    members: [...new Set(memberPolicy?.identities.flatMap((principal) => mspIdOf(principal) ?? []))],
     memberPolicy,
     requiredPeerCount,
     maxPeerCount: maximumPeerCount,
@@ -76,19 +74,4 @@ export async function readCollection(state: StateReader, namespace: string, name
 export function isCollectionMember({ memberPolicy, members }: Collection, identity: Identity, membership: Membership): boolean {
   if (memberPolicy === undefined) return members.includes(identity.mspId)
   return memberPolicy.identities.some((principal) => membership.satisfies(identity, principal))
-}
-
-function organizationOf({ principalClassification, principal }: Principal): string | undefined {
-  return decoded(() => {
-    switch (principalClassification) {
-      case MSPPrincipalClassification.ROLE:
-        return MSPRole.decode(principal).mspIdentifier
-      case MSPPrincipalClassification.ORGANIZATION_UNIT:
-        return OrganizationUnit.decode(principal).mspIdentifier
-      case MSPPrincipalClassification.IDENTITY:
-        return SerializedIdentity.decode(principal).mspid
-      default:
-        return undefined
-    }
-  })
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { isLocalNamespace } from '../../model/namespace.ts'
+import { varint } from '../../model/protobuf/varint.ts'
 import { sha256Hex } from '../../model/sha256.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { COLLECTION_HISTORY_NAMESPACE } from '../commit/collection-history.ts'
@@ -145,13 +146,6 @@ class RecordFiles {
     this.file ??= await this.disk.open(`${this.path}.data`, { create: true })
     await this.file.append([chunk])
   }
-}
-
-function varint(value: number): Uint8Array {
-  const bytes: number[] = []
-  let rest = value
-  for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) bytes.push((rest % 0x80) | 0x80)
-  return Uint8Array.of(...bytes, rest)
 }
 
 function json(value: object): Uint8Array {

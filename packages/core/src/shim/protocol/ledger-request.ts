@@ -1,3 +1,4 @@
+import { andThen } from '../../concurrency/awaitable.ts'
 import {
   ChaincodeMessage,
   ChaincodeMessageType,
@@ -48,30 +49,30 @@ const EMPTY = new Uint8Array(0)
 const HANDLERS: Readonly<Record<number, Handler>> = {
   [ChaincodeMessageType.GET_STATE]: (payload, { ledger }) => {
     const { key, collection } = GetState.decode(payload)
-    return then(ledger.getState(key, optional(collection)), (value) => value ?? EMPTY)
+    return andThen(ledger.getState(key, optional(collection)), (value) => value ?? EMPTY)
   },
   [ChaincodeMessageType.GET_STATE_MULTIPLE]: (payload, { ledger }) => {
     const { keys, collection } = GetStateMultiple.decode(payload)
     checkBatch(keys.length)
-    return then(ledger.getStates(keys, optional(collection)), (values) =>
+    return andThen(ledger.getStates(keys, optional(collection)), (values) =>
       GetStateMultipleResult.encode({ values: values.map((value) => value ?? EMPTY) }),
     )
   },
   [ChaincodeMessageType.PUT_STATE]: (payload, { ledger }) => {
     const { key, value, collection } = PutState.decode(payload)
-    return then(ledger.putState(key, copy(value), optional(collection)), empty)
+    return andThen(ledger.putState(key, copy(value), optional(collection)), empty)
   },
   [ChaincodeMessageType.DEL_STATE]: (payload, { ledger }) => {
     const { key, collection } = DelState.decode(payload)
-    return then(ledger.deleteState(key, optional(collection)), empty)
+    return andThen(ledger.deleteState(key, optional(collection)), empty)
   },
   [ChaincodeMessageType.PURGE_PRIVATE_DATA]: (payload, { ledger }) => {
     const { key, collection } = PurgePrivateState.decode(payload)
-    return then(ledger.purgePrivateData(required(collection), key), empty)
+    return andThen(ledger.purgePrivateData(required(collection), key), empty)
   },
   [ChaincodeMessageType.GET_PRIVATE_DATA_HASH]: (payload, { ledger }) => {
     const { key, collection } = GetState.decode(payload)
-    return then(ledger.getPrivateDataHash(required(collection), key), (hash) => hash ?? EMPTY)
+    return andThen(ledger.getPrivateDataHash(required(collection), key), (hash) => hash ?? EMPTY)
   },
   [ChaincodeMessageType.WRITE_BATCH_STATE]: (payload, { ledger }) => {
     const { rec } = WriteBatchState.decode(payload)
@@ -80,41 +81,41 @@ const HANDLERS: Readonly<Record<number, Handler>> = {
   },
   [ChaincodeMessageType.GET_STATE_METADATA]: (payload, { ledger }) => {
     const { key, collection } = GetStateMetadata.decode(payload)
-    return then(ledger.getStateMetadata(key, optional(collection)), (metadata) =>
+    return andThen(ledger.getStateMetadata(key, optional(collection)), (metadata) =>
       StateMetadataResult.encode({ entries: [...(metadata ?? [])].map(([metakey, value]) => ({ metakey, value })) }),
     )
   },
   [ChaincodeMessageType.PUT_STATE_METADATA]: (payload, { ledger }) => {
     const { key, collection, metadata } = PutStateMetadata.decode(payload)
-    return then(
+    return andThen(
       ledger.putStateMetadata(key, metadata?.metakey ?? '', copy(metadata?.value ?? EMPTY), optional(collection)),
       empty,
     )
   },
   [ChaincodeMessageType.GET_STATE_BY_RANGE]: (payload, { ledger, chaincode }) => {
     const { startKey, endKey, collection, metadata } = GetStateByRange.decode(payload)
-    return then(ledger.getStateByRange(startKey, endKey, pageOf(metadata), optional(collection)), (page) =>
+    return andThen(ledger.getStateByRange(startKey, endKey, pageOf(metadata), optional(collection)), (page) =>
       statePage(page, '', chaincode),
     )
   },
   [ChaincodeMessageType.GET_QUERY_RESULT]: (payload, { ledger, chaincode }) => {
     const { query, collection, metadata } = GetQueryResult.decode(payload)
-    return then(ledger.getQueryResult(query, pageOf(metadata), optional(collection)), (page) => statePage(page, '', chaincode))
+    return andThen(ledger.getQueryResult(query, pageOf(metadata), optional(collection)), (page) => statePage(page, '', chaincode))
   },
   [ChaincodeMessageType.GET_HISTORY_FOR_KEY]: (payload, { ledger }) =>
-    then(ledger.getHistoryForKey(GetHistoryForKey.decode(payload).key), (page) => historyPage(page, '')),
+    andThen(ledger.getHistoryForKey(GetHistoryForKey.decode(payload).key), (page) => historyPage(page, '')),
   [ChaincodeMessageType.QUERY_STATE_NEXT]: (payload, { ledger, chaincode }) => {
     const { id } = QueryStateNext.decode(payload)
-    return then(ledger.queryNext(id), (page) => (isHistory(page) ? historyPage(page, id) : statePage(page, id, chaincode)))
+    return andThen(ledger.queryNext(id), (page) => (isHistory(page) ? historyPage(page, id) : statePage(page, id, chaincode)))
   },
   [ChaincodeMessageType.QUERY_STATE_CLOSE]: (payload, { ledger }) => {
     const { id } = QueryStateClose.decode(payload)
-    return then(id === '' ? undefined : ledger.queryClose(id), () => QueryResponse.encode({ id }))
+    return andThen(id === '' ? undefined : ledger.queryClose(id), () => QueryResponse.encode({ id }))
   },
   [ChaincodeMessageType.INVOKE_CHAINCODE]: (payload, { ledger, txId, channelId }) => {
     const { chaincodeId, input } = ChaincodeSpec.decode(payload)
     const { name, channel } = calledChaincode(chaincodeId?.name ?? '')
-    return then(ledger.invokeChaincode(name, input?.args ?? [], channel), (response) =>
+    return andThen(ledger.invokeChaincode(name, input?.args ?? [], channel), (response) =>
       ChaincodeMessage.encode({
         type: ChaincodeMessageType.COMPLETED,
         payload: Response.encode(response),
@@ -137,10 +138,6 @@ export function isLedgerRequest(type: number): boolean {
  */
 export function handleLedgerRequest(type: number, payload: Uint8Array, context: RequestContext): Awaitable<Uint8Array> {
   return HANDLERS[type]!(payload, context)
-}
-
-function then<T, R>(value: Awaitable<T>, next: (value: T) => R): Awaitable<R> {
-  return value instanceof Promise ? value.then(next) : next(value)
 }
 
 function empty(): Uint8Array {

@@ -1,4 +1,5 @@
 import { ChaincodeInput, ChaincodeMessage, ChaincodeMessageType } from '../../model/index.ts'
+import { varint } from '../../model/protobuf/varint.ts'
 import type { Invocation } from '../../ports/chaincode.ts'
 
 /** The protobuf tag of `ChaincodeMessage.proposal`: field 5, length-delimited. */
@@ -25,12 +26,4 @@ export function transactionMessage({
     channelId,
   })
   return Buffer.concat([message, Uint8Array.of(PROPOSAL_TAG, ...varint(signedProposal.length)), signedProposal])
-}
-
-function varint(value: number): number[] {
-  const bytes: number[] = []
-  let rest = value
-  for (; rest > 0x7f; rest = Math.floor(rest / 128)) bytes.push((rest % 128) | 0x80)
-  bytes.push(rest)
-  return bytes
 }

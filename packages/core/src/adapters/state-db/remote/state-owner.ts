@@ -1,5 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto'
 import type { PluginContext } from '../../../ports/plugin.ts'
+import { readFile } from '../../../storage/read-file.ts'
 import { writeAtomic } from '../../../storage/write-atomic.ts'
 import { StateError } from '../memory/errors.ts'
 
@@ -27,12 +28,7 @@ export class StateOwner {
   static async of({ node, environment: { disk } }: PluginContext, prefix: string): Promise<StateOwner> {
     // Not the environment's randomness, which networks with the same seed share.
     if (!(await disk.exists(ID_FILE))) await writeAtomic(disk, ID_FILE, Buffer.from(randomUUID()))
-    const file = await disk.open(ID_FILE)
-    try {
-      return new StateOwner(prefix, node, Buffer.from(await file.read(0, file.size)).toString())
-    } finally {
-      await file.close()
-    }
+    return new StateOwner(prefix, node, (await readFile(disk, ID_FILE)).toString())
   }
 
   /** Returns `PREFIX_NODE_CHANNEL` in lowercase letters, digits and underscores, with a hash if that loses information. */

@@ -2,8 +2,8 @@ import { crc32 } from 'node:zlib'
 import { Mutex } from '../../../concurrency/mutex.ts'
 import type { Disk, DiskFile } from '../../../ports/disk.ts'
 import type { Logger } from '../../../ports/logger.ts'
-import { asBuffer } from '../../../storage/frame-scanner.ts'
 import { folderOf } from '../../../storage/path.ts'
+import { readFile } from '../../../storage/read-file.ts'
 import { writeAtomic } from '../../../storage/write-atomic.ts'
 import { PrivateDataError } from './errors.ts'
 
@@ -164,8 +164,7 @@ export class TransientFiles {
   /** Reads records up to the first bad one. Other members hold the same data, so damage is not a reason to refuse to start. */
   private async read(segment: Segment): Promise<void> {
     const { path } = segment
-    const file = await this.disk.open(path)
-    const content = asBuffer(await file.read(0, file.size).finally(() => file.close()))
+    const content = await readFile(this.disk, path)
     const head = content.subarray(0, FORMAT.length)
     if (/^heddle-transient [2-9]/.test(head.toString('latin1')))
       throw new PrivateDataError('TRANSIENT_STORE_FORMAT_UNKNOWN', `${path} was written by a later version of Heddle`, { path })

@@ -7,6 +7,7 @@ import { hashedKey, hashedNamespace } from '../../../model/namespace.ts'
 import { decoded } from '../../../model/protobuf/errors.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Environment } from '../../../ports/environment.ts'
+import { readFile } from '../../../storage/read-file.ts'
 import { writeAtomic } from '../../../storage/write-atomic.ts'
 import { IN_FLIGHT_MS, SWEEP_INTERVAL_MS } from './limits.ts'
 import type { PrivateDataMetrics } from './metrics.ts'
@@ -130,8 +131,7 @@ export class TransientSweeper {
   private async readCheckpoint(): Promise<number> {
     const { disk } = this.deps.environment
     if (!(await disk.exists(this.checkpointPath))) return 0
-    const file = await disk.open(this.checkpointPath)
-    const text = Buffer.from(await file.read(0, file.size).finally(() => file.close())).toString()
+    const text = (await readFile(disk, this.checkpointPath)).toString()
     return /^\d{1,15}$/.test(text) && Number(text) <= this.deps.ledger.height ? Number(text) : 0
   }
 

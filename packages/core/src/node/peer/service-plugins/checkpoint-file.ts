@@ -1,5 +1,6 @@
 import type { Block } from '../../../model/block.ts'
 import type { Disk } from '../../../ports/disk.ts'
+import { readFile } from '../../../storage/read-file.ts'
 import { writeAtomic } from '../../../storage/write-atomic.ts'
 import type { LedgerReader } from '../ledger-reader.ts'
 
@@ -27,8 +28,7 @@ export class CheckpointFile {
    */
   async read(ledger: LedgerReader): Promise<number | undefined> {
     if (!(await this.disk.exists(this.path))) return 0
-    const file = await this.disk.open(this.path)
-    const text = Buffer.from(await file.read(0, file.size).finally(() => file.close())).toString()
+    const text = (await readFile(this.disk, this.path)).toString()
     const next = Number(/"next":(\d+)/.exec(text)?.[1] ?? 0)
     // A pruned block cannot be compared, but the peer prunes only blocks that its services have handled.
     if (next > 0 && next <= ledger.first && text.includes(`"plugin":${JSON.stringify(this.plugin)}`)) return next

@@ -1,7 +1,6 @@
-import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
+import { memberOf } from '../../../channel/policy/signed-data.ts'
 import { SnapshotError } from '../../../flow/snapshot/errors.ts'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
-import { isVerdict } from '../../../model/errors.ts'
 import type { IdentityProvider } from '../../../ports/identity.ts'
 
 /** What a peer knows of the snapshot that it is about to join by. */
@@ -24,16 +23,6 @@ export async function checkSnapshot(
   if (info.channel !== channel) throw foreign(`belongs to channel ${info.channel}, not to ${channel}`)
   if (hash !== undefined && hash.toLowerCase() !== info.hash) throw foreign(`has the hash ${info.hash}, not ${hash}`)
   const { config } = await snapshot.check(provider, progress)
-  if (member !== undefined && !isMember(config, member))
+  if (member !== undefined && memberOf(config.membership, member) === undefined)
     throw foreign(`belongs to another network, or is older than this peer's organization's admission to ${channel}`)
-}
-
-function isMember({ membership }: ChannelConfig, identity: Uint8Array): boolean {
-  try {
-    membership.identity(identity)
-    return true
-  } catch (error) {
-    if (isVerdict(error)) return false
-    throw error
-  }
 }

@@ -1,0 +1,7 @@
+/** Encodes a non-negative safe integer as a protobuf varint: groups of seven bits, least significant first. */
+export function varint(value: number): Uint8Array {
+  const bytes: number[] = []
+  let rest = value
+  for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) bytes.push((rest % 0x80) | 0x80)
+  return Uint8Array.of(...bytes, rest)
+}
