@@ -8,15 +8,18 @@ export interface Activity {
   invalid: number
 }
 
+interface Count {
+  readonly seconds: readonly Activity[]
+  unsubscribe(): void
+}
+
 const WINDOW_SECONDS = 120
 const SECOND_MS = 1_000
 
 /** Counts the commits of the last two minutes on each channel of some peers. Blocks have no time, so the ledger cannot answer this. */
 export class ActivityMeter {
   private readonly peers: readonly PeerHost[]
-  private readonly seconds = new WeakMap<LedgerReader, Activity[]>()
-  /** By ledger. */
-  private readonly subscriptions = new Map<LedgerReader, () => void>()
+  private readonly counts = new Map<LedgerReader, Count>()
   private readonly timer: NodeJS.Timeout
 
   constructor(peers: readonly PeerHost[]) {
@@ -30,7 +33,7 @@ export class ActivityMeter {
   of(peer: PeerHost, channel: string): readonly Activity[] {
     this.watch(this.peers)
     const ledger = peer.channels.get(channel)
-    const counted = new Map((ledger && this.seconds.get(ledger))?.map((each) => [each.time, each]))
+    const counted = new Map((ledger && this.counts.get(ledger))?.seconds.map((each) => [each.time, each]))
     const now = currentSecond(peer)
     return Array.from({ length: WINDOW_SECONDS }, (_, index) => {
       const time = now - (WINDOW_SECONDS - 1 - index) * SECOND_MS
@@ -45,21 +48,23 @@ export class ActivityMeter {
 
   private watch(peers: readonly PeerHost[]): void {
     const open = new Map(peers.flatMap((peer) => [...peer.channels.values()].map((ledger) => [ledger, peer] as const)))
-    for (const [ledger, unsubscribe] of this.subscriptions)
-      if (!open.has(ledger) && this.subscriptions.delete(ledger)) unsubscribe()
-    for (const [ledger, peer] of open)
-      if (!this.subscriptions.has(ledger)) this.subscriptions.set(ledger, this.count(peer, ledger))
+    for (const [ledger, { unsubscribe }] of this.counts) {
+      if (open.has(ledger)) continue
+      this.counts.delete(ledger)
+      unsubscribe()
+    }
+    for (const [ledger, peer] of open) if (!this.counts.has(ledger)) this.counts.set(ledger, this.count(peer, ledger))
   }
 
-  private count(peer: PeerHost, ledger: LedgerReader): () => void {
+  private count(peer: PeerHost, ledger: LedgerReader): Count {
     const seconds: Activity[] = []
-    this.seconds.set(ledger, seconds)
-    return ledger.onCommit(({ transactions }) => {
+    const unsubscribe = ledger.onCommit(({ transactions }) => {
       const time = currentSecond(peer)
       if (seconds.at(-1)?.time !== time && seconds.push({ time, valid: 0, invalid: 0 }) > WINDOW_SECONDS) seconds.shift()
       const second = seconds.at(-1)!
       for (const { code } of transactions) second[code === 0 ? 'valid' : 'invalid']++
     })
+    return { seconds, unsubscribe }
   }
 }
 

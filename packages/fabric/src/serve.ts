@@ -1,4 +1,4 @@
-import type { Network, Orderer, Peer } from '@heddle/core'
+import type { Address, Network, Orderer, Peer } from '@heddle/core'
 import { formatAddress, isWildcardAddress, type PublicEndpoint } from '@heddle/core/host'
 import type { Logger } from '@heddle/core/plugin'
 import { type DiscoveryOptions, discoveryService, type ServedOrderers } from './discovery/discovery.ts'
@@ -101,8 +101,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
     const methods = methodsOf(tls?.clientAuthorities !== undefined)
     const server = await GrpcServer.listen({ host, port, methods, limits, logger, ...(tls === undefined ? {} : { tls }) })
     servers.set(node, { host, server })
-    // A node that listens on a wildcard address is advertised under its name.
-    const address = formatAddress({ host: isWildcardAddress(host) ? node : host, port: server.port })
+    const address = advertisedAddress(node, { host, port: server.port })
     advertised.set(node, address)
     const open = { address, ...(tls?.authority === undefined ? {} : { tlsAuthority: tls.authority }) }
     if (role === 'orderer') served.push({ node, mspId, ...open })
@@ -158,7 +157,7 @@ function ordererEndpoints({ config }: Network, here: readonly ServedEndpoint[]):
     const own = here.filter((each) => nodes.includes(each.node))
     const elsewhere = config.services
       .filter(({ name }) => nodes.includes(name) && !own.some(({ node }) => node === name))
-      .map(({ name, address: { host, port } }) => formatAddress({ host: isWildcardAddress(host) ? name : host, port }))
+      .map(({ name, address }) => advertisedAddress(name, address))
     const addresses = [...own.map(({ address }) => address), ...elsewhere]
     const tlsAuthorities = own.flatMap(({ tlsAuthority }) => tlsAuthority ?? [])
     if (addresses.length > 0) found.set(mspId, { addresses, tlsAuthorities })
@@ -169,7 +168,12 @@ function ordererEndpoints({ config }: Network, here: readonly ServedEndpoint[]):
 /** Returns the `host:port` of a node that is not served here. A node that listens nowhere has only its name. */
 function configuredAddress({ config }: Network, node: string): string {
   const address = [...config.services, ...config.nodes].find(({ name }) => name === node)?.address
-  return address === undefined ? node : formatAddress({ ...address, host: isWildcardAddress(address.host) ? node : address.host })
+  return address === undefined ? node : advertisedAddress(node, address)
+}
+
+/** A node that listens on a wildcard address is advertised under its name. */
+function advertisedAddress(node: string, { host, port }: Address): string {
+  return formatAddress({ host: isWildcardAddress(host) ? node : host, port })
 }
 
 function defaultEndpoint(): Endpoint {

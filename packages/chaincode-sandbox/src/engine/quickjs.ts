@@ -55,7 +55,6 @@ export interface QuickJs extends Readonly<Record<Counter, Global>> {
   qjs_get_array_buffer(value: Handle, lengthOut: number): number
   qjs_get_own_property_names(object: Handle): Handle
   qjs_get_prop_string(object: Handle, name: number): Handle
-  qjs_get_prop_value(object: Handle, key: Handle): Handle
   qjs_get_prop_uint32(object: Handle, index: number): Handle
   qjs_set_prop_uint32(object: Handle, index: number, value: Handle): number
   qjs_define_prop_string(object: Handle, name: number, value: Handle, flags: number): number

@@ -1,3 +1,4 @@
+import type { Writable } from 'node:stream'
 import { GrpcStatus, Status } from './status.ts'
 
 /** The size of the message prefix: a compression flag and a big-endian length. */
@@ -95,4 +96,13 @@ export function frame(message: Uint8Array): Buffer {
   framed.writeUInt32BE(message.length, 1)
   framed.set(message, PREFIX_BYTES)
   return framed
+}
+
+/** Writes a framed message. The messages of one turn of the event loop share a system call. Returns false under back-pressure. */
+export function writeFrame(stream: Writable, message: Uint8Array): boolean {
+  if (stream.writableCorked === 0) {
+    stream.cork()
+    setImmediate(() => stream.uncork())
+  }
+  return stream.write(frame(message))
 }

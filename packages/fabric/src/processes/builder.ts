@@ -61,5 +61,5 @@ export interface Builder {
   /** Restores dependencies and compiles. Peers in one process share the build of a configured project. */
   build(context: BuildContext): Promise<void>
   /** Describes the process of a finished build. It is called for every start, also after the peer has restarted. */
-  launch(project: Project, peer: { readonly node: string; readonly mspId: string }): Launch | Promise<Launch>
+  launch(project: Project): Launch | Promise<Launch>
 }

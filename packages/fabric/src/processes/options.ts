@@ -27,3 +27,8 @@ export const DEFAULT_PROCESS_OPTIONS: ProcessOptions = Object.freeze({
   startTimeout: 120_000,
   development: false,
 })
+
+/** Whether a project's own code may run without confinement. */
+export function allowsUnconfined({ unconfined, development }: ProcessOptions): boolean {
+  return unconfined || development
+}

@@ -2,7 +2,7 @@ import type { Duplex } from 'node:stream'
 import { ChaincodeError, ChaincodeHandler, type Clock } from '@heddle/core/plugin'
 import type { ChaincodeLimits } from '../chaincode/limits.ts'
 import type { HandlerOwner } from '../chaincode/registered-chaincode.ts'
-import { FrameReader, frame } from '../grpc/frame-reader.ts'
+import { FrameReader, writeFrame } from '../grpc/frame-reader.ts'
 import { HEARTBEAT_GRACE_MS } from './limits.ts'
 
 /** Speaks the chaincode protocol on a socket that the process inherited, which no other process can connect to. */
@@ -13,14 +13,7 @@ export function connectPipe(pipe: Duplex, owner: HandlerOwner, limits: Chaincode
     limits,
     heartbeat: { clock, grace: HEARTBEAT_GRACE_MS },
     stream: {
-      send(message) {
-        // The messages of one turn of the event loop share a system call.
-        if (pipe.writableCorked === 0) {
-          pipe.cork()
-          setImmediate(() => pipe.uncork())
-        }
-        return pipe.write(frame(message))
-      },
+      send: (message) => writeFrame(pipe, message),
       drained: () =>
         new Promise((resolve) => {
           if (!pipe.writableNeedDrain) return resolve()

@@ -63,12 +63,12 @@ export class ProcessRuntime implements ChaincodeRuntime {
 
   load(name: string, source: ChaincodeSource): Promise<ChaincodeInstance> {
     return this.withBuild(name, source, async (build, id) => {
-      const { node, mspId, environment } = this.context
+      const { mspId, environment } = this.context
       let isStarted = false
       const supervisor = new Supervisor({
         ...{ name: build.project.name, id, mspId, user: this.user, options: this.options },
         ...{ clock: environment.clock, logger: this.logger },
-        launch: () => build.builder.launch(build.project, { node, mspId }),
+        launch: () => build.builder.launch(build.project),
         closed: () => {
           this.chaincodes.delete(chaincode)
           // A build that does not start may be damaged, for example by a power loss.

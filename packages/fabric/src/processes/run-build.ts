@@ -3,7 +3,7 @@ import type { BuildContext, Builder, Project } from './builder.ts'
 import { Child } from './child.ts'
 import { buildEnvironment } from './environment.ts'
 import { MAX_TOOL_OUTPUT_CHARS } from './limits.ts'
-import type { ProcessOptions } from './options.ts'
+import { allowsUnconfined, type ProcessOptions } from './options.ts'
 import type { OsUser } from './os-user.ts'
 
 export interface BuildDeps {
@@ -16,8 +16,8 @@ export interface BuildDeps {
 }
 
 /** @throws Error unless the operator allows unconfined code */
-export function requireUnconfined({ unconfined, development }: ProcessOptions, step: string): void {
-  if (unconfined || development) return
+export function requireUnconfined(options: ProcessOptions, step: string): void {
+  if (allowsUnconfined(options)) return
   throw new Error(
     `${step} runs unconfined and could read the peer's keys. If you trust the code, set processChaincode.options.unconfined to true in the peer's configuration, preferably with a separate OS user`,
   )

@@ -34,6 +34,3 @@ export const MAX_DISCOVERY_CALLS = 100
 
 /** Concurrent calls of each snapshot method. Only administrators use them. */
 export const SNAPSHOT_CONCURRENCY = 64
-
-/** How far the time of a snapshot command may be from the peer's clock, as for Fabric's deliver requests. */
-export const SNAPSHOT_COMMAND_WINDOW_MS = 15 * 60_000

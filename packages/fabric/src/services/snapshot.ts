@@ -4,7 +4,7 @@ import { QueryPendingSnapshotsResponse, SignedSnapshotRequest, SnapshotRequest }
 import type { Method, Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
-import { SNAPSHOT_COMMAND_WINDOW_MS, SNAPSHOT_CONCURRENCY } from './limits.ts'
+import { MAX_CLOCK_SKEW_MS, SNAPSHOT_CONCURRENCY } from './limits.ts'
 
 /**
  * A request for what Fabric's service lacks, as `heddle snapshot` sends it to `/heddle.Snapshot/Run`. It travels as JSON in a
@@ -68,7 +68,7 @@ export function snapshotService(peer: PeerServices, now: () => number): Methods 
       const command = commandOf(signed.request)
       const administration = await authorize(Buffer.from(command.creator, 'base64'), signed)
       if (command.peer !== peer.name) throw invalid(`the request is for ${command.peer}, not for ${peer.name}`)
-      if (!(Math.abs(command.time - now()) <= SNAPSHOT_COMMAND_WINDOW_MS))
+      if (!(Math.abs(command.time - now()) <= MAX_CLOCK_SKEW_MS))
         throw invalid("the request's time is too far from the peer's clock")
       const response = await run(administration, command).then(
         (result) => ({ result }),

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { cp, lstat, readdir, readFile, realpath, rm, stat } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import type { BuildContext } from '../../builder.ts'
+import { allowsUnconfined } from '../../options.ts'
 import { findDependency, type Manifest } from './manifest.ts'
 
 /** Without the operator's opt-in, npm gets this in place of git, because a Git dependency runs its own build. */
@@ -28,7 +29,7 @@ export async function restoreDependencies(context: BuildContext, manifest: Manif
   if (wanted.length === 0 || existsSync(join(folder, 'node_modules'))) return
   if (options.installScripts) context.requireUnconfined('an install script')
   const lockfiles = ['npm-shrinkwrap.json', 'package-lock.json'].map((name) => join(folder, name)).filter(existsSync)
-  const isTrusted = options.unconfined || options.development
+  const isTrusted = allowsUnconfined(options)
   if (!isTrusted) {
     // These settings can name programs for npm to run.
     await rm(join(folder, '.npmrc'), { force: true, recursive: true })

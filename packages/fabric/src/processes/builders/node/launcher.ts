@@ -6,7 +6,7 @@ import { Socket } from 'node:net'
 import process from 'node:process'
 import { inspect } from 'node:util'
 import { type ProcessSetup, runChaincodeProcess } from '@heddle/core/worker'
-import { FrameReader, frame } from '../../../grpc/frame-reader.ts'
+import { FrameReader, writeFrame } from '../../../grpc/frame-reader.ts'
 
 /** The content of the environment variable HEDDLE_CHAINCODE. */
 export interface LauncherSetup extends Omit<ProcessSetup, 'id' | 'mspId'> {
@@ -25,12 +25,7 @@ function launch({ env, ...setup }: LauncherSetup): void {
   let pipe: Socket | undefined
   const send = (message: Uint8Array): void => {
     pipe ??= new Socket({ fd: 3 })
-    // The messages of one turn of the event loop share a system call.
-    if (pipe.writableCorked === 0) {
-      pipe.cork()
-      setImmediate(() => pipe!.uncork())
-    }
-    pipe.write(frame(message))
+    writeFrame(pipe, message)
   }
   process.once('beforeExit', () => fail('its entry point ended without starting a chaincode'))
   runChaincodeProcess({ ...setup, id, mspId }, send).then(

@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Builder, Launch, Project } from '../../builder.ts'
+import { allowsUnconfined } from '../../options.ts'
 import { requireUnconfined } from '../../run-build.ts'
 import { checkInstalled, removeLinks, restoreDependencies } from './dependencies.ts'
 import type { LauncherSetup } from './launcher.ts'
@@ -27,7 +28,7 @@ export const nodeBuilder: Builder = {
     const start = startOf(folder, manifest)
     const entry = (typeof start === 'object' ? start.file : undefined) ?? manifest.main
     // Fabric never builds a package, so one that contains its output runs as it is. A project's output may be stale.
-    const mayBeStale = !isInstalled && (options.development || options.unconfined) && isCompiled(folder, entry)
+    const mayBeStale = !isInstalled && allowsUnconfined(options) && isCompiled(folder, entry)
     const needsBuild = (mayBeStale || findFile(folder, entry) === undefined) && hasBuild(folder, manifest)
     if (needsBuild) context.requireUnconfined(`the build of ${entry}, which the package does not contain,`)
     if (isInstalled) await restoreDependencies(context, manifest, needsBuild)
