@@ -42,7 +42,7 @@ export class SandboxedChaincode implements ChaincodeInstance {
   invoke(invocation: Invocation, ledger: LedgerAccess, signal: AbortSignal): Promise<ChaincodeResponse> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted()
-      // The caller is released at once, but the place only when the thread is done, so that no backlog builds up there.
+      // The caller is released at once, but the slot only when the thread is done, so that no backlog builds up there.
       const abandon = (): void => {
         this.queue.delete(start)
         reject(signal.reason)
@@ -57,7 +57,7 @@ export class SandboxedChaincode implements ChaincodeInstance {
           })
           .then(resolve, reject)
       }
-      // A call from a chaincode must not wait, because its callers may hold every place.
+      // A call from a chaincode must not wait, because its callers may hold every slot.
       if (invocation.isCalled === true && this.running >= 2 * this.concurrency) {
         const { name } = this.setup
         throw new ChaincodeError('CHAINCODE_OVERLOADED', `chaincode ${name} has too many invocations in flight`, {

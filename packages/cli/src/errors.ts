@@ -4,7 +4,7 @@ import { errorFamily } from '@heddle/core/plugin'
 export class CommandError extends errorFamily('CommandError', {
   COMMAND_NO_CHAINCODE: {
     duty: 'fix-input',
-    meaning: 'The folder contains no chaincode. It needs a package.json and a main module or TypeScript sources.',
+    meaning: 'The folder contains no Node.js, Go or Java chaincode project.',
   },
   COMMAND_PORT_TAKEN: {
     duty: 'fix-config',

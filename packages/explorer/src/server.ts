@@ -35,7 +35,7 @@ export interface ExplorerOptions extends ServerOptions {
   readonly report?: (error: unknown) => void
 }
 
-const USUAL_PORT = 7100
+const DEFAULT_PORT = 7100
 /** The same folder whether this module runs from `src` or from `dist`. */
 const PAGES = fileURLToPath(new URL('../dist/ui/', import.meta.url))
 /** The header with which the pages of a development network choose their user. */
@@ -70,7 +70,7 @@ export async function serveExplorer(source: ExplorerSource, options: ExplorerOpt
   }
   try {
     return await startServer(options, {
-      usualPort: USUAL_PORT,
+      defaultPort: DEFAULT_PORT,
       base,
       report,
       async addRoutes(app) {

@@ -5,7 +5,7 @@ import type { IdentityOption, TokenOption } from './tokens.ts'
 export interface ServerOptions {
   /** The address to listen on. Any address but loopback needs `tokens`, and either `tls` or `proxy`. Default: 127.0.0.1. */
   readonly host?: string
-  /** 0 picks any free port. By default, the server takes the first free port from its usual one on. */
+  /** 0 picks any free port. By default, the server takes the first free port from its default port on. */
   readonly port?: number
   /** The paths of a PEM key and certificate chain. */
   readonly tls?: { readonly key: string; readonly certificate: string }
@@ -43,7 +43,7 @@ export const SERVER_OPTIONS = closed({
     type: 'integer',
     minimum: 0,
     maximum: 65535,
-    description: 'The port. Default: the first free one from the usual port on.',
+    description: 'The port. Default: the first free one from the default port of the service on.',
   },
   tls: {
     ...closed({ key: STRING, certificate: STRING }, ['key', 'certificate']),

@@ -4,7 +4,7 @@ import { RestError } from './errors.ts'
 import { SERVER_OPTIONS, type ServerOptions } from './options.ts'
 import { authenticatorOf, type HttpServer, startServer } from './server.ts'
 
-const USUAL_PORT = 7080
+const DEFAULT_PORT = 7080
 
 /** Serves a peer over HTTP. The URL is in the peer's status. */
 export const rest: PluginFactory<'service', ServerOptions> = definePlugin({
@@ -21,7 +21,7 @@ export const rest: PluginFactory<'service', ServerOptions> = definePlugin({
           'set tokens, or for local development `anonymous: client`, to say which identity requests act as',
         )
       return startServer(options, {
-        usualPort: USUAL_PORT,
+        defaultPort: DEFAULT_PORT,
         base: context.base,
         report,
         addRoutes: async (app) => app.register(async (scope) => void (await addRoutes(scope, authenticate, report))),

@@ -22,7 +22,7 @@ export interface HttpServer extends AsyncDisposable {
 /** What a server needs besides its options. */
 export interface ServerSetup {
   /** Where the search for a free port starts, if the options name none. */
-  readonly usualPort: number
+  readonly defaultPort: number
   /** The URL against which the paths in the options are resolved. */
   readonly base?: string | undefined
   /** Receives unexpected errors. */
@@ -53,7 +53,7 @@ const CONTENT_SECURITY_POLICY = {
  */
 export async function startServer(
   options: ServerOptions,
-  { usualPort, base, report, addRoutes }: ServerSetup,
+  { defaultPort, base, report, addRoutes }: ServerSetup,
 ): Promise<HttpServer> {
   const { host = DEFAULT_HOST, tls, origins = [], maxBodyBytes = MAX_BODY_BYTES } = options
   checkExposure(options)
@@ -76,13 +76,13 @@ export async function startServer(
     await app.register(cors, { origin: [...origins], exposedHeaders: ['idempotent-replayed', 'retry-after'] })
   await addRoutes(app)
   await app.ready()
-  for (let port = options.port ?? usualPort; ; port++) {
+  for (let port = options.port ?? defaultPort; ; port++) {
     try {
       await app.listen({ host, port })
       break
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException
-      if (code === 'EADDRINUSE' && options.port === undefined && port < usualPort + PORT_ATTEMPTS) continue
+      if (code === 'EADDRINUSE' && options.port === undefined && port < defaultPort + PORT_ATTEMPTS) continue
       await app.close()
       throw new RestError(
         'REST_LISTEN_FAILED',

@@ -77,7 +77,7 @@ export class CouchClient {
     const text = (await buffer(response)).toString()
     // A proxy's error page is not JSON. Neither is a stream of rows that CouchDB had to break off, which must fail.
     const parsed = status >= 300 && !text.startsWith('{') ? { error: response.statusMessage } : JSON.parse(text)
-    if (status < 300 && parsed.error !== undefined) throw new Error(`the response was broken off: ${parsed.error}`)
+    if (status < 300 && parsed.error !== undefined) throw new Error(`the response was truncated: ${parsed.error}`)
     return { status, body: parsed as T, connection }
   }
 

@@ -145,7 +145,7 @@ export class CouchStateDB extends RemoteStateDB {
       await this.#recover()
       const { savePoint: stored } = this.#ledger
       if (stored?.blockNumber !== previous?.blockNumber || stored?.txNumber !== previous?.txNumber)
-        throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has another save point than expected`)
+        throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
       try {
         await this.#replaceLedger({ savePoint, _attachments: attachment(encodeBatch(writes)) })
         await this.#apply(writes, new Map())
@@ -199,7 +199,7 @@ export class CouchStateDB extends RemoteStateDB {
       [...writes.keys()].map((path) => VALUE_PREFIX + path),
       true,
     )
-    // If another process has begun a later batch, these documents must not be set back.
+    // If another process has begun a later batch, these documents must not be reverted.
     if ((await this.#readLedger())._rev !== ledger._rev)
       throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during recovery`)
     for (const [i, [path, { namespace, key, value, metadata, version }]] of [...writes].entries()) {

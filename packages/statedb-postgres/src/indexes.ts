@@ -79,7 +79,7 @@ export class Indexes {
       const wanted = new Map(definitions.map((each) => new OrderedIndex(each)).map((each) => [idOf(namespace, each), each]))
       const kept = this.#of(namespace).filter(({ id, isBuilt }) => isBuilt && wanted.has(id))
       const { schema } = this.#deps
-      // The table learns first that an index is no longer maintained, in case the peer stops here.
+      // Obsolete indexes are marked as unbuilt first, in case the peer stops here.
       const obsolete = await this.#query<{ id: string }>(
         `UPDATE ${schema}.indexes SET is_built = false WHERE namespace = $1 AND id <> ALL($2) RETURNING id`,
         [Buffer.from(namespace), kept.map(({ id }) => id)],

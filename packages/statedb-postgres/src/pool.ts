@@ -4,7 +4,7 @@ import pg from 'pg'
 
 const CONNECT_TIMEOUT_MS = 10_000
 const NO_TIMEOUT_MS = 2 ** 31 - 1
-/** SQLSTATEs of failures that pass: connection, serialization, resources, shutdown, I/O, a lock timeout, a standby or an idle transaction. */
+/** SQLSTATEs of transient failures: connection, serialization, resources, shutdown, I/O, a lock timeout, a standby or an idle transaction. */
 const TRANSIENT = /^(08|40|53|57|58|55P03|25006|25P03)/
 /** Invalid authorization, a missing database, and insufficient privilege. */
 const DENIED = /^(28|3D000|42501)/

@@ -124,8 +124,7 @@ export class PostgresStateDB extends RemoteStateDB {
         `UPDATE ${this.#schema}.ledger SET block = $1, tx = $2 WHERE (block, tx) IS NOT DISTINCT FROM ($3, $4) RETURNING 1`,
         [savePoint.blockNumber, savePoint.txNumber, previous?.blockNumber, previous?.txNumber],
       )
-      if (updated.length === 0)
-        throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has another save point than expected`)
+      if (updated.length === 0) throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
       for (const chunk of chunksOf(writes.values())) {
         await this.#writeRows(session, chunk)
         await this.#indexes.update(session, chunk)

@@ -25,7 +25,7 @@ export interface WebApplication {
   stop(): Promise<void>
 }
 
-const USUAL_PORT = 7200
+const DEFAULT_PORT = 7200
 /** The same folder whether this module runs from `src` or from `dist`. */
 const PAGES = fileURLToPath(new URL('../../dist/ui/', import.meta.url))
 
@@ -57,7 +57,7 @@ export async function serveWeb(network: Network, options: WebOptions): Promise<W
   try {
     // The server checks the Host and Origin of each request, sets a content security policy, and reports errors as problem+json.
     const server = await startServer(port === undefined ? {} : { port }, {
-      usualPort: USUAL_PORT,
+      defaultPort: DEFAULT_PORT,
       report: console.error,
       addRoutes,
     })

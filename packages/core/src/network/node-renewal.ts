@@ -50,7 +50,7 @@ export class NodeRenewals implements NetworkCertificates {
         kind: 'member',
         current: () => node.member.certificate,
         renew: (signal) => this.renewMember(node, signal),
-        pinned: () => this.obstacleOf(node.member),
+        pinned: () => this.notRenewableReason(node.member),
       })
     }
   }
@@ -122,7 +122,7 @@ export class NodeRenewals implements NetworkCertificates {
   }
 
   /** Returns why this process cannot renew a node's certificate, or undefined if it can. */
-  private obstacleOf(member: Member): string | undefined {
+  private notRenewableReason(member: Member): string | undefined {
     if (member.isKeyExternal === true && this.deps.organizations.provider.signWith === undefined) return NO_SIGNER
     return this.canRenew(member) ? this.pinned.get(member.certificate) : NO_CA_SERVICE
   }

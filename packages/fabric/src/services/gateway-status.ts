@@ -32,12 +32,14 @@ export function evaluateStatus(error: unknown, proposal: ProposalFacts, isTarget
   if (isUnknownChannel(error)) return new GrpcStatus(Status.UNAVAILABLE, `${noConfig(channel)}: ${error.message}`)
   if (!(error instanceof EvaluateError)) return otherStatus(error)
   if (error.code === 'EVALUATE_TIMEOUT') return new GrpcStatus(Status.DEADLINE_EXCEEDED, 'evaluate timeout expired')
-  const details = calledByFabric(error, proposal)
+  const details = endorserFailures(error, proposal)
   const last = details.at(-1)
   if (last === undefined) {
     const noPeers = `no peers available to evaluate chaincode ${chaincode} in channel ${channel}: ${error.message}`
-    const isConfined = proposal.hasTransient && !isTargeted
-    const message = isConfined ? `${NO_OWN_ENDORSERS} target organization(s) to protect transient data: ${noPeers}` : noPeers
+    const isLimitedToOwnOrg = proposal.hasTransient && !isTargeted
+    const message = isLimitedToOwnOrg
+      ? `${NO_OWN_ENDORSERS} target organization(s) to protect transient data: ${noPeers}`
+      : noPeers
     return withDetails(Status.FAILED_PRECONDITION, message, error.data.details ?? [], addressOf)
   }
   if (error.data.status !== undefined || isRejection(last)) {
@@ -62,7 +64,7 @@ export function endorseStatus(error: unknown, proposal: ProposalFacts, named: re
   // Fabric's gateway does not distinguish peers that are down from peers that do not exist.
   if (peers !== undefined)
     return explained(Status.FAILED_PRECONDITION, `${NO_PLAN}: no peer combination can satisfy the endorsement policy`)
-  const details = calledByFabric(error, proposal)
+  const details = endorserFailures(error, proposal)
   if (details.length > 0) {
     const message = stage === 'first' ? 'failed to endorse transaction' : 'failed to collect enough transaction endorsements'
     return withDetails(Status.ABORTED, `${message}, ${SEE_DETAILS}`, details, addressOf)
@@ -143,7 +145,7 @@ function noConfig(channel: string): string {
 }
 
 /** Returns the failures of the peers that Fabric's gateway would have called, in Fabric's words. */
-function calledByFabric({ data }: HeddleError, proposal: ProposalFacts): readonly ErrorDetail[] {
+function endorserFailures({ data }: HeddleError, proposal: ProposalFacts): readonly ErrorDetail[] {
   return ((data.details ?? []) as readonly ErrorDetail[])
     .filter((detail) => !lacksChaincode(detail))
     .map((detail) => ({ ...detail, message: fabricMessage(detail, proposal) }))

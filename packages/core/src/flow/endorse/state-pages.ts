@@ -39,7 +39,7 @@ export async function listState(
   const next = bookmark ? `${Buffer.from(bookmark, 'base64url')}\0` : prefix
   const iterator = state.range(namespace, compareUtf8(next, prefix) > 0 ? next : prefix, '')
   try {
-    const { items: entries, isLast } = await fillPage(oneByOne(iterator, prefix), size)
+    const { items: entries, isLast } = await fillPage(entriesOf(iterator, prefix), size)
     return { entries, bookmark: isLast ? undefined : Buffer.from(entries.at(-1)!.key).toString('base64url') }
   } finally {
     await iterator.close()
@@ -62,7 +62,7 @@ export async function queryState(
   const size = pageSize(limit)
   const iterator = state.query(namespace, query, { size, bookmark })
   try {
-    const { items: entries, isLast } = await fillPage(oneByOne(iterator, ''), size)
+    const { items: entries, isLast } = await fillPage(entriesOf(iterator, ''), size)
     const next = isLast ? undefined : await iterator.bookmark?.()
     return { entries, bookmark: next || undefined, statistics: await iterator.statistics?.() }
   } finally {
@@ -111,6 +111,6 @@ async function fillPage<T extends { readonly value: Uint8Array }>(
 }
 
 /** Reads no entry ahead, because the bookmark of a query follows the last entry that was read. */
-async function* oneByOne(iterator: StateIterator, prefix: string): AsyncGenerator<KeyedValue> {
+async function* entriesOf(iterator: StateIterator, prefix: string): AsyncGenerator<KeyedValue> {
   for (let [entry] = await iterator.next(1); entry?.key.startsWith(prefix); [entry] = await iterator.next(1)) yield entry
 }

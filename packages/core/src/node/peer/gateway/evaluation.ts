@@ -40,8 +40,8 @@ interface Evaluation {
 export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeResponse> {
   const { peer, call, proposal, mspId, signal } = evaluation
   const { transactionId } = call
-  const isConfined = proposal.transient.size > 0 && call.organizations === undefined
-  const organizations = isConfined ? [mspId] : call.organizations
+  const isLimitedToOwnOrg = proposal.transient.size > 0 && call.organizations === undefined
+  const organizations = isLimitedToOwnOrg ? [mspId] : call.organizations
   const candidates = evaluation.candidates.filter(({ endpoint }) => organizations?.includes(endpoint.mspId) ?? true)
   const failures: Failed[] = []
   const details = (): ErrorDetail[] => failures.map(({ candidate, error }) => detailOf(candidate, error))
@@ -79,7 +79,7 @@ export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeRe
     all.push({ node: peer.node, mspId: peer.mspId, code: notYetMember.code, message: notYetMember.message })
   const message =
     all.find(({ code }) => code === 'NODE_CATCHING_UP')?.message ??
-    (isConfined && candidates.length === 0
+    (isLimitedToOwnOrg && candidates.length === 0
       ? transientWithheldMessage(call, mspId)
       : `no peer is available to evaluate ${call.chaincode}`)
   throw new EvaluateError('EVALUATE_UNAVAILABLE', message, { transactionId, details: all }, { cause: notYetMember })
