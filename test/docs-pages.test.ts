@@ -81,9 +81,9 @@ it('every error code in the docs exists', () => {
   const known = new Set([
     ...sources.flatMap(({ text }) => [...text.matchAll(declared)].map(([, member, constant]) => member ?? constant)),
     ...Object.keys(TxValidationCode),
-    // Environment variables, an error code of Node.js, and the pattern of a database name.
+    // Environment variables, and an error code of Node.js.
     ...['HTTPS_PROXY', 'JAVA_HOME', 'CORE_CHAINCODE_ID_NAME', 'CORE_CHAINCODE_LOGGING_LEVEL'],
-    ...['ERR_ACCESS_DENIED', 'PREFIX_PEER_CHANNEL'],
+    'ERR_ACCESS_DENIED',
   ])
   const named = ['README.md', ...docs.filter((path) => path !== 'docs/errors.md')].flatMap((page) =>
     [...read(page).matchAll(/`([A-Z]+_[A-Z_]+)`/g)].map(([, code]) => code!),

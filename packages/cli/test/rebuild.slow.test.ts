@@ -82,7 +82,10 @@ it('refuses while the peer is running', async () => {
 })
 
 it('refuses an unknown peer or channel', async () => {
-  await expect(run({ node: 'peer0.org2' })).rejects.toMatchObject({ code: 'REBUILD_NOT_POSSIBLE', message: /peer0.org1/ })
+  await expect(run({ node: 'peer0.org2' })).rejects.toMatchObject({
+    code: 'REBUILD_NOT_POSSIBLE',
+    message: expect.stringMatching(/peer0.org1/),
+  })
   await expect(run({ channel: 'other' })).rejects.toMatchObject({ code: 'REBUILD_SOURCE_MISSING' })
 })
 

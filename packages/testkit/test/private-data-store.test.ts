@@ -65,6 +65,16 @@ it('reports a damaged frame that later frames show to have been durable', async 
   await expect(open(disk).get(2)).rejects.toMatchObject({ code: 'PRIVATE_STORE_CORRUPT' })
 })
 
+it('rejects a file of another format version', async () => {
+  const disk = newDisk()
+  const store = open(disk)
+  await store.put(1, sets('a'))
+  await store.close()
+  // The version is the big-endian u32 after the 8-byte magic. It becomes 3.
+  disk.flipBit(FILE, 11, 1)
+  await expect(open(disk).get(1)).rejects.toMatchObject({ code: 'PRIVATE_STORE_FORMAT_UNKNOWN' })
+})
+
 it('accepts no write after a failed sync', async () => {
   const disk = newDisk()
   const store = open(disk)

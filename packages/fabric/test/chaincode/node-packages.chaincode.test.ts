@@ -161,4 +161,13 @@ describe('an installed Node.js package', () => {
   ])('is refused at installation if it %s', async (_, manifest, files, reason) => {
     await expect(installNode(strict, manifest, files)).rejects.toThrow(reason)
   })
+
+  it('is refused at installation if it never finishes loading', async () => {
+    await using network = await createNetwork({
+      organizations: ['Org1'],
+      storage: { folder: join(folder, 'looping') },
+      processChaincode: { options: { startTimeout: 1000 } },
+    })
+    await expect(installNode(network, {}, { 'index.js': 'for (;;);' })).rejects.toThrow(/did not register/)
+  })
 })

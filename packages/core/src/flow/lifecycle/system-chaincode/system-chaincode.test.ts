@@ -280,7 +280,10 @@ describe('_lifecycle', () => {
       localMembership: () => fakeMembership(['TheOrg1MSP']),
     })
     for (const name of ['InstallChaincode', 'QueryInstalledChaincodes', 'ApproveChaincodeDefinitionForMyOrg'])
-      expect((await call(peer, name, definition())).response).toMatchObject({ status: 500, message: /ACL check/ })
+      expect((await call(peer, name, definition())).response).toMatchObject({
+        status: 500,
+        message: expect.stringMatching(/ACL check/),
+      })
   })
 
   it('runs the chaincode for an organization that approves after the commit', async () => {
