@@ -17,6 +17,7 @@ export type {
   AnchorPeerAddress,
   ApplicationOrganization,
   ChannelConfig,
+  ListedNode,
   OrdererOrganization,
 } from './channel/config/channel-config.ts'
 export { ChannelError, ConfigUpdateError, PolicyError } from './channel/errors.ts'

@@ -25,6 +25,8 @@ import {
   PolicyType,
   SignaturePolicyEnvelope,
 } from '../model/index.ts'
+import { OrdererList, PeerList } from '../model/messages/node-list.ts'
+import { decoded } from '../model/protobuf/errors.ts'
 import { type Plain, toPlain } from './plain.ts'
 
 /** A channel configuration in readable and editable form. Versions are omitted, because they follow from the changes. */
@@ -38,7 +40,7 @@ export interface GroupDocument {
 /** The message type of each config value, by name. */
 export const CONFIG_VALUE_TYPES: Readonly<Record<string, MessageType<never>>> = {
   ACLs,
-  AnchorPeers,
+  AnchorPeers: PeerList,
   BatchSize,
   BatchTimeout,
   BlockDataHashingStructure,
@@ -46,7 +48,7 @@ export const CONFIG_VALUE_TYPES: Readonly<Record<string, MessageType<never>>> = 
   ChannelRestrictions,
   ConsensusType,
   Consortium,
-  Endpoints: OrdererAddresses,
+  Endpoints: OrdererList,
   HashingAlgorithm,
   KafkaBrokers,
   OrdererAddresses,
@@ -97,6 +99,11 @@ export function valueDocument(name: string, bytes: Uint8Array): Plain {
     const value = ConsensusType.decode(bytes)
     const metadata = CONSENSUS_METADATA_TYPES.get(value.type)
     if (metadata !== undefined) return toPlain({ ...value, metadata: metadata.decode(value.metadata) })
+  }
+  if (name === 'AnchorPeers' || name === 'Endpoints') {
+    // Without a readable list of nodes, the value is shown as Fabric defines it.
+    const list = decoded(() => (name === 'AnchorPeers' ? PeerList : OrdererList).decode(bytes))
+    return toPlain(list?.nodes.length ? list : (name === 'AnchorPeers' ? AnchorPeers : OrdererAddresses).decode(bytes))
   }
   const type = CONFIG_VALUE_TYPES[name]
   return type === undefined ? toPlain(bytes) : toPlain(type.decode(bytes))

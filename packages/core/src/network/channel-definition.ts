@@ -1,3 +1,4 @@
+import type { ListedNode } from '../channel/config/channel-config.ts'
 import { consenterMapping } from '../channel/config/consenters.ts'
 import type { ChannelDefinition } from '../channel/genesis/definition.ts'
 import type { LoadedPlugin } from '../compose/plugins/load-plugin.ts'
@@ -46,6 +47,7 @@ export function channelDefinition(
         name: config.organizations.find((each) => each.name === name)?.group ?? name,
         mspConfig: mspOf(name),
         anchorPeers: channelAddresses(config, name).anchorPeers,
+        nodes: listedNodes(config, name, 'peer', certificatesOf(organizations.get(name)!)),
       })),
       policies: channel.policies,
       acls: channel.acls,
@@ -77,13 +79,41 @@ export function consensusDefinition(
       name: group,
       mspConfig: mspWithTlsRoot(organizations.get(organization)!, tlsRoots.get(organization)),
       endpoints: channelAddresses(config, organization).endpoints,
+      nodes: listedNodes(config, organization, 'orderer', certificatesOf(organizations.get(organization)!)),
     })),
   }
+}
+
+function certificatesOf(identities: OrganizationIdentities): (node: string) => string {
+  return (node) => identities.find(node)?.certificate ?? ''
 }
 
 function mspWithTlsRoot(identities: OrganizationIdentities, root: string | undefined): Uint8Array {
   const definition = identities.mspDefinition()
   return mspConfig(root === undefined ? definition : { ...definition, tlsRoots: [root] })
+}
+
+/**
+ * Returns the peers or orderers of an organization as a channel config lists them. A network in one process has none to list.
+ *
+ * @param certificateOf returns a node's certificate in PEM
+ */
+export function listedNodes(
+  config: NetworkConfig,
+  organization: string,
+  role: 'peer' | 'orderer',
+  certificateOf: (node: string) => string,
+): readonly ListedNode[] {
+  const matches = ({ name }: { readonly name: string }): boolean => name === organization
+  const names = role === 'peer' ? config.organizations.find(matches)?.peers : config.orderers.find(matches)?.nodes
+  return (names ?? []).flatMap((name) => {
+    const address = addressOf(config, name)
+    return address === undefined ? [] : { name, address, certificate: certificateOf(name), service: serviceOf(config, name) }
+  })
+}
+
+function serviceOf({ services }: NetworkConfig, node: string): Address | undefined {
+  return services.find(({ name, address }) => name === node && address.port > 0)?.address
 }
 
 /** Returns the anchor peers and orderer endpoints that a channel config lists for an organization. */
@@ -105,7 +135,6 @@ export function channelAddresses(
  * placeholder.
  */
 function ordererEndpoint(config: NetworkConfig, node: string): string {
-  const served = config.services.find(({ name, address }) => name === node && address.port > 0)?.address
-  const { host, port } = served ?? addressOf(config, node) ?? { host: node, port: DEFAULT_ORDERER_PORT }
+  const { host, port } = serviceOf(config, node) ?? addressOf(config, node) ?? { host: node, port: DEFAULT_ORDERER_PORT }
   return formatAddress({ host: isWildcardAddress(host) ? node : host, port })
 }

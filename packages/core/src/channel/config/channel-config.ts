@@ -10,12 +10,26 @@ export interface AnchorPeerAddress {
   readonly port: number
 }
 
+/** A peer or orderer as its organization lists it in a channel configuration. */
+export interface ListedNode {
+  /** The common name in its certificate. */
+  readonly name: string
+  /** Where other nodes reach it. */
+  readonly address: AnchorPeerAddress
+  /** Its certificate in PEM. The node may have renewed it since. */
+  readonly certificate: string
+  /** Where it serves Fabric's gRPC protocols, if it does. */
+  readonly service?: AnchorPeerAddress | undefined
+}
+
 /** A peer organization in a channel configuration. */
 export interface ApplicationOrganization {
   /** Name of its group in the config tree. */
   readonly name: string
   readonly mspId: string
   readonly anchorPeers: readonly AnchorPeerAddress[]
+  /** Its peers on the channel. Empty if it has not published them. */
+  readonly nodes: readonly ListedNode[]
 }
 
 /** An orderer organization in a channel configuration. */
@@ -25,6 +39,8 @@ export interface OrdererOrganization {
   readonly mspId: string
   /** `host:port` of its ordering nodes. */
   readonly endpoints: readonly string[]
+  /** Its orderers on the channel. Empty if it has not published them. */
+  readonly nodes: readonly ListedNode[]
 }
 
 /** A validated, decoded and immutable channel configuration. Each config block produces a new one. */

@@ -1,5 +1,6 @@
 import type { Consenter } from '../../model/messages/configuration.ts'
 import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
+import type { ListedNode } from '../config/channel-config.ts'
 
 /** A channel policy: text such as `OR('Org1MSP.admin')` or `MAJORITY Admins`, or a signature policy built in code. */
 export type PolicyDefinition = string | SignaturePolicyEnvelope
@@ -19,12 +20,17 @@ export interface OrganizationDefinition {
 
 /** The definition of a peer organization in a channel. */
 export interface ApplicationOrganizationDefinition extends OrganizationDefinition {
+  /** Its peers, which the nodes of other organizations connect to. */
+  readonly nodes?: readonly ListedNode[]
+  /** Default: the first of `nodes`. */
   readonly anchorPeers?: readonly { readonly host: string; readonly port: number }[]
 }
 
 /** The definition of an orderer organization in a channel. */
 export interface OrdererOrganizationDefinition extends OrganizationDefinition {
-  /** `host:port` of its ordering nodes. */
+  /** Its orderers, which the nodes of other organizations connect to. */
+  readonly nodes?: readonly ListedNode[]
+  /** `host:port` of its ordering nodes. Default: those of `nodes`. */
   readonly endpoints?: readonly string[]
 }
 

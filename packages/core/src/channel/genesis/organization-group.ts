@@ -1,7 +1,7 @@
 import type { ConfigGroup } from '../../model/messages/configtx.ts'
-import { OrdererAddresses } from '../../model/messages/configuration.ts'
 import { MSPConfig } from '../../model/messages/msp-config.ts'
-import { AnchorPeers } from '../../model/messages/peer-configuration.ts'
+import { OrdererList, PeerList } from '../../model/messages/node-list.ts'
+import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.ts'
 import { applicationOrganizationPolicies, fabricMspOf, ordererOrganizationPolicies } from './default-policies.ts'
 import type {
   ApplicationOrganizationDefinition,
@@ -13,17 +13,18 @@ import { addPolicies, addValue, newGroup } from './group-builder.ts'
 
 /** Creates the config group of a peer organization. */
 export function applicationOrganizationGroup(path: string, organization: ApplicationOrganizationDefinition): ConfigGroup {
-  const { mspConfig, anchorPeers = [] } = organization
+  const { mspConfig, nodes = [], anchorPeers = anchorPeersOf(nodes) } = organization
   const group = organizationGroup(path, organization, applicationOrganizationPolicies(mspIdOf(organization), mspConfig))
-  if (anchorPeers.length > 0) addValue(group, 'AnchorPeers', AnchorPeers, { anchorPeers })
+  if (anchorPeers.length + nodes.length > 0) addValue(group, 'AnchorPeers', PeerList, { anchorPeers, nodes: nodeEntries(nodes) })
   return group
 }
 
 /** Creates the config group of an orderer organization. */
 export function ordererOrganizationGroup(path: string, organization: OrdererOrganizationDefinition): ConfigGroup {
-  const { endpoints = [] } = organization
+  const { nodes = [], endpoints = endpointsOf(nodes) } = organization
   const group = organizationGroup(path, organization, ordererOrganizationPolicies(mspIdOf(organization)))
-  if (endpoints.length > 0) addValue(group, 'Endpoints', OrdererAddresses, { addresses: endpoints })
+  if (endpoints.length + nodes.length > 0)
+    addValue(group, 'Endpoints', OrdererList, { addresses: endpoints, nodes: nodeEntries(nodes) })
   return group
 }
 

@@ -1,11 +1,14 @@
 import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
-import { Capabilities, OrdererAddresses } from '../../model/messages/configuration.ts'
+import { Capabilities } from '../../model/messages/configuration.ts'
 import { FabricMSPConfig, type FabricOUIdentifier, MSPConfig } from '../../model/messages/msp-config.ts'
+import { OrdererList, PeerList } from '../../model/messages/node-list.ts'
 import { BatchSize, BatchTimeout, ConsensusType, ConsensusTypeState } from '../../model/messages/orderer-configuration.ts'
-import { ACLs, AnchorPeers } from '../../model/messages/peer-configuration.ts'
+import { ACLs } from '../../model/messages/peer-configuration.ts'
 import { utf8Bytes } from '../../model/utf8.ts'
 import { aclResources, isLegacyAclResource } from '../config/acls.ts'
+import type { ListedNode } from '../config/channel-config.ts'
 import { formatDuration } from '../config/duration.ts'
+import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.ts'
 import { trustAnchorOf } from '../config/trust-anchor.ts'
 import { ChannelError } from '../errors.ts'
 import type {
@@ -92,6 +95,28 @@ export function setBatchTimeout(config: Config, timeout: number): Config {
   )
 }
 
+/**
+ * Replaces the peers or orderers that an organization lists, and the anchor peers or endpoints that follow from them. The nodes of all
+ * organizations use the list as soon as they have the config block. The update needs only that organization's administrator.
+ *
+ * @param organization the name of its group
+ * @throws ChannelError CHANNEL_BAD_DEFINITION for an invalid name or address, a repeated name, or more than 64 nodes
+ */
+export function setNodes(
+  config: Config,
+  section: 'application' | 'orderer',
+  organization: string,
+  nodes: readonly ListedNode[],
+): Config {
+  const entries = nodeEntries(nodes)
+  return editConfig(config, (root) => {
+    const group = groupAt(root, `/Channel/${section === 'application' ? 'Application' : 'Orderer'}/${organization}`)
+    if (section === 'application')
+      change(group, 'AnchorPeers', PeerList, () => ({ anchorPeers: anchorPeersOf(nodes), nodes: entries }))
+    else change(group, 'Endpoints', OrdererList, () => ({ addresses: endpointsOf(nodes), nodes: entries }))
+  })
+}
+
 /** Replaces the anchor peers of an organization. Throws CHANNEL_BAD_DEFINITION for an invalid address. */
 export function setAnchorPeers(
   config: Config,
@@ -100,7 +125,8 @@ export function setAnchorPeers(
 ): Config {
   for (const { host, port } of anchorPeers) checkAddress(`${host}:${port}`)
   return editConfig(config, (root) =>
-    change(groupAt(root, `/Channel/Application/${organization}`), 'AnchorPeers', AnchorPeers, () => ({
+    change(groupAt(root, `/Channel/Application/${organization}`), 'AnchorPeers', PeerList, ({ nodes }) => ({
+      nodes,
       anchorPeers: [...anchorPeers],
     })),
   )
@@ -113,7 +139,8 @@ export function setAnchorPeers(
 export function setEndpoints(config: Config, organization: string, endpoints: readonly string[]): Config {
   for (const endpoint of endpoints) checkAddress(endpoint)
   return editConfig(config, (root) =>
-    change(groupAt(root, `/Channel/Orderer/${organization}`), 'Endpoints', OrdererAddresses, () => ({
+    change(groupAt(root, `/Channel/Orderer/${organization}`), 'Endpoints', OrdererList, ({ nodes }) => ({
+      nodes,
       addresses: [...endpoints],
     })),
   )

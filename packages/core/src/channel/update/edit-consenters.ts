@@ -1,5 +1,7 @@
+import { formatAddress } from '../../model/address.ts'
 import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
 import { Capabilities, type Consenter, OrdererAddresses, Orderers } from '../../model/messages/configuration.ts'
+import { OrdererList } from '../../model/messages/node-list.ts'
 import type { GenesisNode } from '../../ports/plugin.ts'
 import { channelGroupOf } from '../config/config-map.ts'
 import { BFT_CAPABILITY, consenterIdentity, consenterKey, consenterMapping, quorumPolicy } from '../config/consenters.ts'
@@ -48,10 +50,8 @@ function enableBftCapability(root: ConfigGroup, mapping: readonly Consenter[]): 
   for (const [name, organization] of groupAt(root, ORDERER).groups) {
     if (addressesOf(organization, 'Endpoints').length > 0) continue
     const mspId = fabricMspOf(organization.values.get('MSP')!.value, name)?.name ?? name
-    const own = mapping
-      .filter((each) => each.mspId === mspId)
-      .map(({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`)
-    change(organization, 'Endpoints', OrdererAddresses, () => ({ addresses: own.length > 0 ? own : global }))
+    const own = mapping.filter((each) => each.mspId === mspId).map(formatAddress)
+    change(organization, 'Endpoints', OrdererList, ({ nodes }) => ({ addresses: own.length > 0 ? own : global, nodes }))
   }
 }
 

@@ -1,0 +1,21 @@
+/** A network address. */
+export interface Address {
+  readonly host: string
+  readonly port: number
+}
+
+/** Formats an address as `host:port`, with an IPv6 host in brackets. */
+export function formatAddress({ host, port }: Address): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`
+}
+
+/** The inverse of {@link formatAddress}. */
+export function parseAddress(text: string): Address {
+  const colon = text.lastIndexOf(':')
+  return { host: text.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(text.slice(colon + 1)) }
+}
+
+/** Whether a host is a wildcard, which a node can listen on but other machines cannot connect to. */
+export function isWildcardAddress(host: string): boolean {
+  return host === '0.0.0.0' || host === '::'
+}
