@@ -13,7 +13,7 @@ export type { LoadedService, NetworkPlugins } from './compose/plugins/network-pl
 export { loadPlugins } from './compose/plugins/network-plugins.ts'
 export { projectType } from './compose/plugins/project-type.ts'
 export { Cancellation } from './concurrency/cancellation.ts'
-export { formatAddress, isWildcardAddress } from './config/address.ts'
+export { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from './config/address.ts'
 export { collectionConfigs, collectionPackage, readCollectionsFile } from './config/collections.ts'
 export { DEFAULTS } from './config/defaults.ts'
 export type {
@@ -22,12 +22,14 @@ export type {
   ChaincodeConfig,
   ChaincodeServerConfig,
   ChannelMembers,
+  Listener,
   NodeAddressConfig,
   OrdererOrganizationConfig,
   OrganizationConfig,
   ServiceConfig,
 } from './config/definition.ts'
 export { editorSchema, type SchemaPlugin } from './config/editor-schema.ts'
+export { serviceHosts } from './config/listeners.ts'
 export type { CollectionRecord } from './flow/commit/collection-history.ts'
 export {
   STATE_CHAINCODE,

@@ -77,6 +77,7 @@ export type {
   ChaincodeMode,
   ChaincodeServerDefinition,
   ChannelDefinition,
+  ListenerDefinition,
   LogLevelName,
   NetworkConfig,
   NetworkDefinition,

@@ -13,6 +13,6 @@ export class ServiceError extends errorFamily('ServiceError', {
   SERVICE_OPEN_TO_ALL: {
     duty: 'fix-config',
     meaning:
-      'Anyone who can reach the address could administer the node. Require client certificates, or use a loopback address.',
+      'Anyone who can reach the address could administer the node. Require client certificates and remove `seed`, or use a loopback address.',
   },
 }) {}

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import type { Network } from '@heddle/core'
-import { isWildcardAddress, type NetworkCertificates } from '@heddle/core/host'
+import { type NetworkCertificates, serviceHosts } from '@heddle/core/host'
 import { newKeyFor, presentedCertificate } from '@heddle/core/plugin'
 import { ServiceError } from './errors.ts'
 import { type FabricServices, type ServeOptions, serveFabric } from './serve.ts'
@@ -33,9 +33,8 @@ export async function serveConfigured(network: Network, options: Omit<ServeOptio
     endpoint: (node) => {
       const service = network.config.services.find(({ name }) => name === node)
       if (service === undefined) return undefined
-      const { host, port } = service.address
       const tls = listeners.get(node)?.tls
-      return { host, port, ...(tls === undefined ? {} : { tls }) }
+      return { ...service.listen, advertised: service.address, ...(tls === undefined ? {} : { tls }) }
     },
   })
   for (const [node, listener] of listeners)
@@ -81,13 +80,13 @@ class ServiceCertificate {
     mspId: string,
     now: () => number = Date.now,
   ): Promise<ServiceCertificate> {
-    const { name, address } = service
+    const { name } = service
     const { organizations, orderers } = network.config
     const organization = [...organizations, ...orderers].find((each) => each.mspId === mspId)!.name
     const authority = await certificates.tlsRoot(organization)
     const clientAuthorities = service.mutualTls ? await authoritiesOf(network, certificates, service) : undefined
     const files = new CertificateFiles(await certificates.tlsFolder(name))
-    const hosts = [...new Set([name, 'localhost', '127.0.0.1', ...(isWildcardAddress(address.host) ? [] : [address.host])])]
+    const hosts = serviceHosts(service)
     const found = new ServiceCertificate(certificates, files, name, hosts, {
       ...(authority === undefined ? {} : { authority }),
       ...(clientAuthorities === undefined ? {} : { clientAuthorities }),

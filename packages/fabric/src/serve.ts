@@ -1,7 +1,8 @@
 import type { Address, Network, Orderer, Peer } from '@heddle/core'
-import { formatAddress, isWildcardAddress, type PublicEndpoint } from '@heddle/core/host'
+import { formatAddress, isLoopbackAddress, isWildcardAddress, type PublicEndpoint } from '@heddle/core/host'
 import type { Logger } from '@heddle/core/plugin'
 import { type DiscoveryOptions, discoveryService, type ServedOrderers } from './discovery/discovery.ts'
+import { ServiceError } from './errors.ts'
 import type { ServerLimits } from './grpc/limits.ts'
 import type { Methods } from './grpc/method.ts'
 import { GrpcServer } from './grpc/server.ts'
@@ -15,10 +16,12 @@ import type { ServerTls } from './tls/listener-tls.ts'
 
 /** The endpoint at which a node serves Fabric clients. */
 export interface Endpoint {
-  /** Default: 127.0.0.1. */
+  /** The address to listen on. Default: 127.0.0.1. */
   readonly host?: string
   /** Default: any free port. */
   readonly port?: number
+  /** The address that discovery and error details give to clients. Port 0 stands for the port in use. Default: `host` and `port`. */
+  readonly advertised?: Address
   /** Default: plain text, which is only suitable for local tests. */
   readonly tls?: ServerTls
   /**
@@ -56,7 +59,7 @@ export class FabricServices {
     return found === undefined ? undefined : formatAddress({ host: found.host, port: found.server.port })
   }
 
-  /** Returns the `host:port` of a node, or undefined if it is not served. */
+  /** Returns the `host:port` on which a node listens, or undefined if it is not served. */
   address(node: string): string | undefined {
     const found = this.servers.get(node)
     return found === undefined ? undefined : formatAddress({ host: found.host, port: found.server.port })
@@ -97,11 +100,15 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
   ): Promise<PublicEndpoint | undefined> => {
     const found = endpoint(node, role)
     if (found === undefined) return undefined
-    const { host = '127.0.0.1', port = 0, tls } = found
+    const { host = '127.0.0.1', port = 0, tls, advertised: given = { host, port } } = found
+    if (network.config.seed !== undefined && !isLoopbackAddress(host)) {
+      const message = `${node} would listen on ${host}, but 'seed' produces keys that anyone can compute; use a loopback address`
+      throw new ServiceError('SERVICE_OPEN_TO_ALL', message, { address: formatAddress({ host, port }) })
+    }
     const methods = methodsOf(tls?.clientAuthorities !== undefined)
     const server = await GrpcServer.listen({ host, port, methods, limits, logger, ...(tls === undefined ? {} : { tls }) })
     servers.set(node, { host, server })
-    const address = advertisedAddress(node, { host, port: server.port })
+    const address = advertisedAddress(node, { host: given.host, port: given.port || server.port })
     advertised.set(node, address)
     const open = { address, ...(tls?.authority === undefined ? {} : { tlsAuthority: tls.authority }) }
     if (role === 'orderer') served.push({ node, mspId, ...open })
@@ -119,7 +126,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
     for (const orderer of network.orderers) {
       const open = await listen(orderer, 'orderer', (bindTls) => ordererMethods(orderer, { now, bindTls, concurrency }))
       if (open === undefined) continue
-      const { tls, admin = network.config.services.find(({ name }) => name === orderer.name)?.admin } =
+      const { tls, admin = network.config.services.find(({ name }) => name === orderer.name)?.admin?.listen } =
         endpoint(orderer.name, 'orderer') ?? {}
       if (admin === undefined) continue
       // Imported lazily, because node:http also loads Node's whole HTTP client, which slows startup.

@@ -113,8 +113,7 @@ function description(
     ({ name, mspId, services }) => `  ${name.padEnd(width)}  ${(services ?? '(no services)').padEnd(21)}  ${mspId}\n`,
   )
   const urls = serviceUrls(network).map(({ peer, service, url }) => `${service.padEnd(10)}  ${url} (${peer})\n`)
-  const operations =
-    network.operationsPort === undefined ? '' : `operations  http://127.0.0.1:${network.operationsPort}/metrics\n`
+  const operations = network.operationsUrl === undefined ? '' : `operations  ${network.operationsUrl}/metrics\n`
   return `${network.name} is up (${milliseconds} ms), channels ${network.channels.join(', ')}\n\n${lines.join('')}\n${urls.join('')}${operations}stop        Ctrl-C\n`
 }
 

@@ -71,7 +71,7 @@ export async function sendToAll(
 function servedOrderers({ orderers, services, folder }: NetworkConfig): BroadcastEndpoint[] {
   return orderers.flatMap(({ name: organization, mspId, nodes }) =>
     nodes.flatMap((node) => {
-      const address = services.find(({ name }) => name === node)?.address
+      const address = services.find(({ name }) => name === node)?.listen
       if (address === undefined || folder === undefined) return []
       const broadcast = async ({ bytes }: EnvelopeView, signal?: AbortSignal) => {
         const authority = await tlsRootOf(folder, 'orderer', organization, node)

@@ -73,7 +73,7 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     const peers = config.organizations.flatMap((each) => each.peers)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--peer ${peer}: expected one of ${peers.join(', ')}`, { peer })
   }
-  const address = config.services.find(({ name }) => name === peer)?.address
+  const address = config.services.find(({ name }) => name === peer)?.listen
   if (folder === undefined || peer === undefined || owner === undefined || address === undefined) {
     const problem =
       options.peer === undefined ? `no peer of ${organization.name} serves clients` : `${options.peer} serves no clients`

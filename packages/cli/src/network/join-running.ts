@@ -28,7 +28,7 @@ export async function joinRunning(
   for (const { name: organization, nodes } of config.orderers)
     for (const { name, admin } of config.services)
       if (admin !== undefined && nodes.includes(name))
-        outcomes.push(await outcomeOf(name, () => joinOrderer(config.folder!, organization, name, admin, genesis)))
+        outcomes.push(await outcomeOf(name, () => joinOrderer(config.folder!, organization, name, admin.listen, genesis)))
   const members = config.channels.find(({ name }) => name === channel)?.organizations ?? []
   return [...outcomes, ...(await joinPeers(config, options, members, genesis))]
 }

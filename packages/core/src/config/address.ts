@@ -1,1 +1,1 @@
-export { formatAddress, isWildcardAddress, parseAddress } from '../model/address.ts'
+export { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '../model/address.ts'

@@ -6,6 +6,7 @@ import { channelRuleProblems } from './channel-rules.ts'
 import { type Problem } from './check-shape.ts'
 import type { Address, ChaincodeConfig, ChaincodeServerConfig, NetworkConfig } from './definition.ts'
 import { unknownMspsIn } from './endorsement-policy.ts'
+import { listenerProblems } from './listeners.ts'
 import { suggestion } from './nearest.ts'
 
 /** Returns the problems with node addresses. */
@@ -17,8 +18,7 @@ function addressProblems(config: NetworkConfig): Problem[] {
   const owners = new Map<string, string>()
   /** @param minPort 0 (any free port) is allowed only for services */
   const claim = (path: Problem['path'], owner: string, minPort: 0 | 1, address: Address, listen = address): void => {
-    for (const port of new Set([address.port, listen.port]))
-      if (port < minPort || port > 65_535) problems.push({ path, message: `has the invalid port ${port}` })
+    if (Math.min(address.port, listen.port) < minPort) problems.push({ path, message: 'has the invalid port 0' })
     const place = formatAddress(address)
     const other = owners.get(place)
     if (other !== undefined && address.port > 0) problems.push({ path, message: `has the same address as ${other}, ${place}` })
@@ -33,7 +33,7 @@ function addressProblems(config: NetworkConfig): Problem[] {
     if (admin === undefined) continue
     if (!orderers.some((each) => each.nodes.includes(name)))
       problems.push({ path: [...path, 'admin'], message: 'is for orderers only' })
-    claim([...path, 'admin'], `the administrators of ${name}`, 0, admin)
+    claim([...path, 'admin'], `the administrators of ${name}`, 0, admin.address)
   }
   for (const { name, address, listen } of authorities) {
     claim([name], name, 1, address, listen)
@@ -163,7 +163,7 @@ export function contradictions(config: NetworkConfig): Problem[] {
       report(['peerServices', name, 'peers'], `names the peer '${peer}', which is not defined${suggestion(peer, peerNames)}`)
   for (const peer of Object.keys(config.stateDbByPeer).filter((each) => !peerNames.includes(each)))
     report(['stateDbByPeer', peer], `is not a peer of the network${suggestion(peer, peerNames)}`)
-  problems.push(...addressProblems(config))
+  problems.push(...addressProblems(config), ...listenerProblems(config))
   if (config.seed !== undefined && config.folder !== undefined)
     report(['seed'], 'produces keys that anyone can compute; use it only with in-memory storage, not with a data folder')
   return problems

@@ -158,20 +158,31 @@ export interface ChaincodeServerDefinition {
 }
 
 /**
- * A node's advertised `host:port`. The object form adds a different listen address, such as `0.0.0.0:7050`, and the
- * port for metrics and health checks when the node runs in its own process.
+ * The `host:port` of a listener. The object form separates the advertised `address`, which clients connect to and certificates
+ * name, from the local address to `listen` on, such as `0.0.0.0:7050`.
  */
-export type NodeDefinition = string | { readonly address: string; readonly listen?: string; readonly operations?: number }
+export type ListenerDefinition = string | { readonly address: string; readonly listen?: string }
 
-/** The address at which a node serves Fabric clients, and whether they must present a TLS certificate. */
+/** The addresses of a node: see {@link ListenerDefinition}. */
+export type NodeDefinition =
+  | string
+  | {
+      readonly address: string
+      readonly listen?: string
+      /** The port or address of metrics and health checks when the node runs in its own process. */
+      readonly operations?: number | ListenerDefinition
+    }
+
+/** The addresses at which a node serves Fabric clients, and whether they must present a TLS certificate. */
 export type ServiceDefinition =
   | string
   | {
       readonly address: string
+      readonly listen?: string
       readonly mutualTls?: boolean
       readonly clientAuthorities?: readonly string[]
-      /** For an orderer: the `host:port` of the channel participation API, which Fabric's osnadmin uses. */
-      readonly admin?: string
+      /** For an orderer: the address of the channel participation API, which Fabric's osnadmin uses. */
+      readonly admin?: ListenerDefinition
     }
 
 /** Selects a service plugin. To restrict it to some peers, write `{ use, options, peers }`, or `{ ...factory(options), peers }`. */
@@ -233,8 +244,8 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   /** Derives identities, keys and all random choices from this string. For tests only, since anyone can reproduce them. */
   readonly seed?: string
   readonly log?: { readonly level?: LogLevelName; readonly subsystems?: Readonly<Record<string, LogLevelName>> }
-  /** The HTTP server for /metrics, /healthz and /readyz. Default: none. */
-  readonly operations?: { readonly port: number; readonly host?: string }
+  /** The HTTP server for /metrics, /healthz and /readyz: where it listens and, if different, its advertised `address`. Default: none. */
+  readonly operations?: string | { readonly port: number; readonly host?: string; readonly address?: string }
   readonly limits?: {
     readonly concurrentEndorsements?: number
     readonly concurrentGatewayCalls?: number
@@ -330,25 +341,30 @@ export interface Address {
   readonly port: number
 }
 
-/** The addresses of a node. */
-export interface NodeAddressConfig {
-  readonly name: string
+/** A resolved {@link ListenerDefinition}. */
+export interface Listener {
+  /** Where clients connect. Port 0 stands for the port that the listener gets. */
   readonly address: Address
+  /** The local address to bind. */
   readonly listen: Address
-  /** The port of /metrics, /healthz and /readyz in a process that runs this node. */
-  readonly operations: number | undefined
+}
+
+/** The addresses of a node. */
+export interface NodeAddressConfig extends Listener {
+  readonly name: string
+  /** The endpoint of /metrics, /healthz and /readyz in a process that runs this node. */
+  readonly operations: Listener | undefined
 }
 
 /** The settings with which a node serves Fabric clients. */
-export interface ServiceConfig {
+export interface ServiceConfig extends Listener {
   readonly name: string
-  readonly address: Address
   /** Whether clients must present a TLS certificate. */
   readonly mutualTls: boolean
   /** Absolute paths of additional CA certificates for client TLS certificates. */
   readonly clientAuthorities: readonly string[]
   /** For an orderer: the address of the channel participation API. */
-  readonly admin: Address | undefined
+  readonly admin: Listener | undefined
 }
 
 /** A service plugin, and the peers that run it. */
@@ -400,7 +416,7 @@ export interface NetworkConfig {
   readonly certificates: { readonly renewBeforeFraction: number }
   readonly seed: string | undefined
   readonly log: { readonly level: LogLevelName; readonly subsystems: Readonly<Record<string, LogLevelName>> }
-  readonly operations: { readonly port: number; readonly host: string } | undefined
+  readonly operations: Listener | undefined
   readonly limits: {
     readonly concurrentEndorsements: number
     readonly concurrentGatewayCalls: number

@@ -205,7 +205,7 @@ describe('certificate authorities and mutual TLS', () => {
         mspId: 'OrdererMSP',
         kind: 'orderer',
         listen: { host: '0.0.0.0' },
-        operations: 9443,
+        operations: { listen: { host: '127.0.0.1', port: 9443 } },
       },
       { name: 'ca.org1', organization: 'Org1', mspId: 'Org1MSP', kind: 'peer', address: { host: 'a.example', port: 7054 } },
     ])

@@ -1,7 +1,6 @@
 import { isAbsolute, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Plugin, PluginKind } from '../ports/plugin.ts'
-import { parseAddress } from './address.ts'
 import { channelPolicyProblems } from './channel-rules.ts'
 import { checkShape, type Problem, pathText, pluginObject } from './check-shape.ts'
 import { readCollectionsFile } from './collections.ts'
@@ -15,10 +14,9 @@ import type {
   ChaincodeServerConfig,
   ChannelDefinition,
   ChannelMembers,
+  Listener,
   NetworkConfig,
   NetworkDefinition,
-  NodeAddressConfig,
-  NodeDefinition,
   OrdererDefinition,
   OrdererOrganizationConfig,
   OrderingChoice,
@@ -32,6 +30,7 @@ import type {
 } from './definition.ts'
 import { chaincodePolicyProblems } from './endorsement-policy.ts'
 import { ConfigError } from './errors.ts'
+import { resolveListener, resolveNode, resolveOperations } from './listeners.ts'
 import { NETWORK_SCHEMA } from './schema.ts'
 
 /** The origin of a definition, which determines some defaults. */
@@ -77,6 +76,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     chaincode(name, each ?? {}, channels, origin),
   )
   const folder = folderOf(definition, origin)
+  const operations = resolveOperations(definition.operations)
   const config: NetworkConfig = {
     name: definition.name ?? DEFAULTS.name.value,
     base: origin.base,
@@ -98,22 +98,19 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     dissemination: reference(definition.dissemination, DEFAULTS['dissemination.use'].value),
     blockStore: reference(definition.blockStore, DEFAULTS['blockStore.use'].value),
     folder,
-    nodes: Object.entries(definition.nodes ?? {}).map(([name, given]) => nodeAddress(name, given)),
+    nodes: Object.entries(definition.nodes ?? {}).map(([name, given]) => resolveNode(name, given, operations)),
     services: Object.entries(definition.services ?? {}).map(([name, given]) => service(name, given, origin)),
     peerServices: Object.entries(definition.peerServices ?? {}).flatMap(([name, given]) =>
       given === undefined ? [] : { name, ...reference(given, ''), peers: (given as { peers?: readonly string[] }).peers },
     ),
-    authorities: authorities(definition),
+    authorities: authorities(definition, operations),
     certificateAuthority: reference(definition.certificateAuthority, DEFAULTS['certificateAuthority.use'].value),
     certificates: {
       renewBeforeFraction: renewBeforeFraction ?? renewShare ?? DEFAULTS['certificates.renewBeforeFraction'].value,
     },
     seed: definition.seed,
     log: { level: definition.log?.level ?? DEFAULTS['log.level'].value, subsystems: definition.log?.subsystems ?? {} },
-    operations:
-      definition.operations === undefined
-        ? undefined
-        : { port: definition.operations.port, host: definition.operations.host ?? DEFAULTS['operations.host'].value },
+    operations,
     limits: {
       concurrentEndorsements: definition.limits?.concurrentEndorsements ?? DEFAULTS['limits.concurrentEndorsements'].value,
       concurrentGatewayCalls: definition.limits?.concurrentGatewayCalls ?? DEFAULTS['limits.concurrentGatewayCalls'].value,
@@ -288,22 +285,22 @@ function absolute(path: string, { base }: ConfigOrigin): string {
 
 function service(name: string, given: ServiceDefinition, origin: ConfigOrigin): ServiceConfig {
   const {
-    address,
     mutualTls,
     clientAuthorities = [],
     admin,
   }: Exclude<ServiceDefinition, string> = typeof given === 'string' ? { address: given } : given
+  const listener = resolveListener(given, name)
   return {
     name,
-    address: parseAddress(address),
+    ...listener,
     mutualTls: mutualTls ?? DEFAULTS['services.mutualTls'].value,
     clientAuthorities: clientAuthorities.map((path) => absolute(path, origin)),
-    admin: admin === undefined ? undefined : parseAddress(admin),
+    admin: admin === undefined ? undefined : resolveListener(admin, listener.address.host),
   }
 }
 
 /** Returns the certificate authorities that have an address, named as in their certificates. */
-function authorities(definition: NetworkDefinition): AuthorityConfig[] {
+function authorities(definition: NetworkDefinition, operations: Listener | undefined): AuthorityConfig[] {
   const kinds = [
     ...ordererDefinitions(definition.orderers).map((each, index) => {
       const { name, mspId } = ordererOrganizations(definition.orderers)[index]!
@@ -315,17 +312,8 @@ function authorities(definition: NetworkDefinition): AuthorityConfig[] {
     }),
   ]
   return kinds.flatMap(({ name, mspId, ca, kind }) =>
-    ca === undefined ? [] : [{ ...nodeAddress(`ca.${name.toLowerCase()}`, ca), organization: name, mspId, kind }],
+    ca === undefined ? [] : [{ ...resolveNode(`ca.${name.toLowerCase()}`, ca, operations), organization: name, mspId, kind }],
   )
-}
-
-function nodeAddress(name: string, given: NodeDefinition): NodeAddressConfig {
-  const {
-    address,
-    listen = address,
-    operations,
-  }: Exclude<NodeDefinition, string> = typeof given === 'string' ? { address: given } : given
-  return { name, address: parseAddress(address), listen: parseAddress(listen), operations }
 }
 
 function throwIfAny(code: 'CONFIG_INVALID' | 'CONFIG_CONTRADICTION', problems: readonly Problem[], origin: ConfigOrigin): void {

@@ -87,4 +87,14 @@ export const ADDRESS: Schema = {
   description: 'host:port; an IPv6 host in brackets.',
 }
 
+/** A listener: one address, or an object with the advertised address, the listen address and `more`. */
+export function listener(description: string, more: Schema['properties'] = {}): Schema {
+  const properties = {
+    address: { ...ADDRESS, description: 'The advertised host:port, to which others connect.' },
+    listen: { ...ADDRESS, description: 'The local host:port to listen on, such as 0.0.0.0:7050. Default: the same as address.' },
+    ...more,
+  }
+  return { description, anyOf: [ADDRESS, { type: 'object', additionalProperties: false, required: ['address'], properties }] }
+}
+
 export const FILE: Schema = { type: 'string', minLength: 1, description: 'Path of a PEM file.' }

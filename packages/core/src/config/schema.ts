@@ -5,6 +5,7 @@ import {
   BYTES,
   COUNT,
   FRACTION,
+  listener,
   MSP_ID,
   NAME,
   NAMES,
@@ -40,25 +41,17 @@ const BATCH: Schema = {
 
 const OPERATIONS_PORT = { type: 'integer', minimum: 0, maximum: 65535 } as const
 
-const AUTHORITY: Schema = {
-  description: "Address of the organization's certificate authority, a node named ca.ORGANIZATION. Default: not served.",
-  anyOf: [
-    ADDRESS,
-    {
-      type: 'object',
-      additionalProperties: false,
-      required: ['address'],
-      properties: {
-        address: { ...ADDRESS, description: 'The host:port to which clients and nodes connect.' },
-        listen: { ...ADDRESS, description: 'Listen address. Default: the same as address.' },
-        operations: {
-          ...OPERATIONS_PORT,
-          description: 'Port of /metrics, /healthz and /readyz in the process that runs it. Default: none.',
-        },
-      },
-    },
-  ],
+const NODE_OPTIONS: Schema['properties'] = {
+  operations: {
+    description: 'Port or address of /metrics, /healthz and /readyz in the process that runs this node. Default: none.',
+    anyOf: [OPERATIONS_PORT, ...listener('').anyOf!],
+  },
 }
+
+const AUTHORITY = listener(
+  "Address of the organization's certificate authority, a node named ca.ORGANIZATION. Default: not served.",
+  NODE_OPTIONS,
+)
 
 const GROUP = withDefault('organizations.group', {
   ...NAME,
@@ -218,34 +211,20 @@ export const NETWORK_SCHEMA: Schema = {
       type: 'object',
       description: "Addresses of Fabric's gRPC services, as host:port by node name. Port 0 picks a free port.",
       propertyNames: NAME,
-      additionalProperties: {
-        anyOf: [
-          ADDRESS,
-          {
-            type: 'object',
-            additionalProperties: false,
-            required: ['address'],
-            properties: {
-              address: { ...ADDRESS, description: 'The host:port on which the node serves clients.' },
-              admin: {
-                ...ADDRESS,
-                description: 'For an orderer: the host:port of the channel participation API (osnadmin).',
-              },
-              mutualTls: withDefault('services.mutualTls', {
-                type: 'boolean',
-                description: 'Clients must present a TLS certificate, and deliver requests are bound to it.',
-              }),
-              clientAuthorities: {
-                type: 'array',
-                items: { type: 'string', minLength: 1 },
-                minItems: 1,
-                description:
-                  "Additional CA certificate files for client TLS certificates, relative to this file. The CAs of the network's organizations are always trusted.",
-              },
-            },
-          },
-        ],
-      },
+      additionalProperties: listener('Where the node serves clients.', {
+        admin: listener('For an orderer: the address of the channel participation API (osnadmin).'),
+        mutualTls: withDefault('services.mutualTls', {
+          type: 'boolean',
+          description: 'Clients must present a TLS certificate, and deliver requests are bound to it.',
+        }),
+        clientAuthorities: {
+          type: 'array',
+          items: { type: 'string', minLength: 1 },
+          minItems: 1,
+          description:
+            "Additional CA certificate files for client TLS certificates, relative to this file. The CAs of the network's organizations are always trusted.",
+        },
+      }),
     },
     peerServices: {
       type: 'object',
@@ -272,24 +251,7 @@ export const NETWORK_SCHEMA: Schema = {
       description:
         'Addresses of all nodes, by name. If set, the network runs over TCP with mutual TLS, in one process or many. Default: one process, without sockets.',
       propertyNames: NAME,
-      additionalProperties: {
-        anyOf: [
-          ADDRESS,
-          {
-            type: 'object',
-            additionalProperties: false,
-            required: ['address'],
-            properties: {
-              address: { ...ADDRESS, description: 'The host:port to which other nodes connect.' },
-              listen: { ...ADDRESS, description: 'Listen address, such as 0.0.0.0:7050. Default: the same as address.' },
-              operations: {
-                ...OPERATIONS_PORT,
-                description: 'Port of /metrics, /healthz and /readyz in the process that runs this node. Default: none.',
-              },
-            },
-          },
-        ],
-      },
+      additionalProperties: listener('Where the node serves other nodes.', NODE_OPTIONS),
     },
     seed: {
       type: 'string',
@@ -306,14 +268,20 @@ export const NETWORK_SCHEMA: Schema = {
       },
     },
     operations: {
-      type: 'object',
-      additionalProperties: false,
-      required: ['port'],
       description: 'HTTP server for /metrics, /healthz and /readyz. Default: none.',
-      properties: {
-        port: OPERATIONS_PORT,
-        host: withDefault('operations.host', { type: 'string', minLength: 1 }),
-      },
+      anyOf: [
+        ADDRESS,
+        {
+          type: 'object',
+          additionalProperties: false,
+          required: ['port'],
+          properties: {
+            port: OPERATIONS_PORT,
+            host: withDefault('operations.host', { type: 'string', minLength: 1 }),
+            address: { ...ADDRESS, description: 'The advertised host:port. Default: host and port.' },
+          },
+        },
+      ],
     },
     limits: {
       type: 'object',

@@ -17,5 +17,10 @@ export function parseAddress(text: string): Address {
 
 /** Whether a host is a wildcard, which a node can listen on but other machines cannot connect to. */
 export function isWildcardAddress(host: string): boolean {
-  return host === '0.0.0.0' || host === '::'
+  return /^[0.:]+$/.test(host)
+}
+
+/** Whether a host is reachable only from this machine. */
+export function isLoopbackAddress(host: string): boolean {
+  return host === 'localhost' || host === '::1' || /^(::ffff:)?127(\.\d+){3}$/.test(host)
 }

@@ -2,7 +2,7 @@ import { isAbsolute } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Overrides } from '../compose/container.ts'
 import { TOKEN_RULES, Tokens } from '../compose/tokens.ts'
-import { DEFAULTS } from '../config/defaults.ts'
+import { formatAddress } from '../config/address.ts'
 import type { NetworkConfig, NetworkDefinition, OptionTypes, UncheckedOptions } from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
 import { loadConfigFile } from '../config/load-file.ts'
@@ -160,9 +160,10 @@ async function startServices(components: NetworkComponents): Promise<Network> {
   health.start()
   if (operations !== undefined) {
     const { serveOperations } = await import('./operations-server.ts')
-    const server = await serveOperations(operations, { ...environment, check: () => health.check() })
+    const server = await serveOperations(operations.listen, { ...environment, check: () => health.check() })
     scope.own('operations endpoint', () => server.close())
-    services.operationsPort = server.port
+    const { host, port } = operations.address
+    services.operations = { port: server.port, url: `http://${formatAddress({ host, port: port || server.port })}` }
   }
   return network
 }
@@ -223,10 +224,7 @@ function operationsOf(
   only: readonly string[] | undefined,
 ): NetworkConfig['operations'] {
   if (only === undefined) return operations
-  const port = [...nodes, ...authorities].find(
-    ({ name, operations: own }) => only.includes(name) && own !== undefined,
-  )?.operations
-  return port === undefined ? undefined : { port, host: operations?.host ?? DEFAULTS['operations.host'].value }
+  return [...nodes, ...authorities].find(({ name, operations: own }) => only.includes(name) && own !== undefined)?.operations
 }
 
 /**

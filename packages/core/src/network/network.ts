@@ -50,7 +50,7 @@ export interface NetworkStatus {
 export interface NetworkServices {
   authorities: ReadonlyMap<string, ServedAuthority>
   renewals?: NetworkCertificates
-  operationsPort?: number
+  operations?: { readonly port: number; readonly url: string }
 }
 
 /**
@@ -212,7 +212,12 @@ export class Network {
 
   /** The port of the operations endpoint (/metrics, /healthz, /readyz); undefined if none is configured. */
   get operationsPort(): number | undefined {
-    return this.services.operationsPort
+    return this.services.operations?.port
+  }
+
+  /** The advertised URL of the operations endpoint, such as `http://127.0.0.1:9443`, if this process serves one. */
+  get operationsUrl(): string | undefined {
+    return this.services.operations?.url
   }
 
   /** The network's logger, for services that run alongside it. */

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { LogLevels } from '../adapters/environment/log-levels.ts'
+import { isLoopbackAddress } from '../config/address.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
@@ -122,7 +123,7 @@ async function handleRequest(request: IncomingMessage, { metrics, logger, clock,
 }
 
 async function setLevels(request: IncomingMessage, logger: Logger & WithLogLevels): Promise<HttpResponse> {
-  if (!isLoopback(request.socket.remoteAddress))
+  if (!isLoopbackAddress(request.socket.remoteAddress ?? ''))
     return json(403, { error: "log levels can be changed only from the node's own machine" })
   try {
     let text = ''
@@ -141,10 +142,6 @@ async function setLevels(request: IncomingMessage, logger: Logger & WithLogLevel
   }
   logger.warn({ spec: logger.levels.spec }, 'log levels changed')
   return { code: 204, type: undefined, body: '' }
-}
-
-function isLoopback(address: string | undefined): boolean {
-  return address === '::1' || /^(::ffff:)?127\./.test(address ?? '')
 }
 
 async function version(): Promise<string> {

@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { NetworkConfig } from '../config/definition.ts'
+import { serviceHosts } from '../config/listeners.ts'
 import type { Block } from '../model/block.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { diskError } from '../ports/disk-errors.ts'
@@ -118,9 +119,10 @@ async function writeTls(
     const services = config.services.filter((each) => nodes.includes(each.name))
     if (services.length === 0) continue
     const { authority, save } = await openTlsAuthority(folder, kind, name, environment)
-    for (const { name: node, address } of services) {
+    for (const service of services) {
+      const node = service.name
       const path = join(folder, 'nodes', node, 'tls')
-      const hosts = [...new Set([node, 'localhost', '127.0.0.1', address.host])]
+      const hosts = serviceHosts(service)
       // A certificate from another CA was installed by the operator and is left alone.
       if ((await readCertificate(join(path, 'server.crt')))?.isIssuedBy(authority.certificate) === false) continue
       // The CA certificate may have been renewed even if the node's certificate is unchanged.

@@ -1,8 +1,8 @@
+import { isLoopbackAddress, parseAddress } from '@heddle/core/host'
 import { ChaincodeError, ChaincodeHandler, type ChaincodeListener, type Clock, type Logger } from '@heddle/core/plugin'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
 import { GrpcServer } from '../grpc/server.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
-import { isLoopback } from '../tls/listener-tls.ts'
 import { type ChaincodeLimits, REGISTRATION_TIMEOUT_MS } from './limits.ts'
 import type { HandlerOwner } from './registered-chaincode.ts'
 
@@ -41,7 +41,7 @@ export class RegistrationListener {
     const created = new RegistrationListener(deps)
     const { host, port } = parseAddress(deps.listener.listen)
     const { tls } = deps.listener
-    if (tls === undefined && !isLoopback(host)) {
+    if (tls === undefined && !isLoopbackAddress(host)) {
       const message = `anyone could register chaincode at ${deps.listener.listen} in plain text; set 'tls' or use a loopback address`
       throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { address: deps.listener.listen })
     }
@@ -134,11 +134,6 @@ export class RegistrationListener {
     }
     return taken
   }
-}
-
-function parseAddress(address: string): { host: string; port: number } {
-  const at = address.lastIndexOf(':')
-  return { host: address.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(address.slice(at + 1)) }
 }
 
 /** Returns the gRPC status for a process that is disconnected. */

@@ -3,9 +3,10 @@ import { createServer as createSecureServer, type Server as SecureServer } from 
 import type { AddressInfo, Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Orderer } from '@heddle/core'
+import { isLoopbackAddress } from '@heddle/core/host'
 import type { Logger } from '@heddle/core/plugin'
 import { ServiceError } from '../errors.ts'
-import { isLoopback, type ServerTls, secureOptions } from '../tls/listener-tls.ts'
+import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { HttpError, type HttpResponse } from './http-response.ts'
 import { participation } from './participation-api.ts'
 
@@ -68,7 +69,7 @@ export class AdminServer {
   static async listen(options: AdminServerOptions): Promise<AdminServer> {
     const { host, port, tls } = options
     const address = `${host}:${port}`
-    if (tls?.clientAuthorities === undefined && (tls !== undefined || !isLoopback(host)))
+    if (tls?.clientAuthorities === undefined && (tls !== undefined || !isLoopbackAddress(host)))
       throw new ServiceError(
         'SERVICE_OPEN_TO_ALL',
         `anyone who can reach ${address} could remove channels; configure TLS with client CAs, or use a loopback address in plain text`,

@@ -32,8 +32,3 @@ export function secureOptions({ key, certificate, clientAuthorities }: ServerTls
 function text(pem: string | Uint8Array): string | Buffer {
   return typeof pem === 'string' ? pem : Buffer.from(pem)
 }
-
-/** Returns whether a host is reachable only from this machine. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host)
-}
