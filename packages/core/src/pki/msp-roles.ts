@@ -1,0 +1,30 @@
+import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
+import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
+import { HeddleError } from '../model/errors.ts'
+import { serializeIdentity } from '../model/messages/identities.ts'
+import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
+import type { EnrollmentRole } from './ca/certification.ts'
+import { type MspDefinition, mspConfig } from './ca/msp-definition.ts'
+
+const ROLES = { admin: MSPRoleType.ADMIN, client: MSPRoleType.CLIENT, peer: MSPRoleType.PEER, orderer: MSPRoleType.ORDERER }
+
+/**
+ * Returns a function that says why an MSP does not accept a certificate (PEM) in a role, or returns undefined if it does. An MSP
+ * without NodeOUs distinguishes only administrators, and accepts any member in the other roles.
+ *
+ * @throws IdentityError if the MSP is invalid
+ */
+export function roleChecker(msp: MspDefinition): (certificate: string, role: EnrollmentRole) => string | undefined {
+  const { mspId, nodeOus } = msp
+  const membership = new X509IdentityProvider(new InlineSignaturePool()).createMembership([mspConfig(msp)])
+  return (certificate, role) => {
+    try {
+      const identity = membership.identity(serializeIdentity(mspId, certificate))
+      const hasRole = (nodeOus === false && role !== 'admin') || membership.satisfies(identity, rolePrincipal(mspId, ROLES[role]))
+      return hasRole ? undefined : `does not have the ${role} role in ${mspId}`
+    } catch (error) {
+      if (!(error instanceof HeddleError)) throw error
+      return `is not valid in ${mspId}: ${error.message}`
+    }
+  }
+}
