@@ -110,6 +110,15 @@ const afterCall: Fault = (call) => {
   return result instanceof Promise ? result.then(lost) : lost()
 }
 
+it('tells the client to retry if a store fails with an unknown outcome during a simulation', async () => {
+  let isDown = false
+  await using network = await start((site, call) => (isDown && site.endsWith('StateIterator.next') ? lost() : call()))
+  isDown = true
+  await expect(add(network)).rejects.toMatchObject({ code: 'ENDORSE_UNAVAILABLE', duty: 'retry' })
+  const evaluation = network.gateway('Org1').contract('counter').evaluate('add', 'a')
+  await expect(evaluation).rejects.toMatchObject({ code: 'EVALUATE_UNAVAILABLE', duty: 'retry' })
+})
+
 describe('a failure at each port call of a transaction in turn', () => {
   const faults: Record<string, Fault> = {
     'an error with duty retry': busy,

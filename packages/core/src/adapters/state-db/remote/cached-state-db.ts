@@ -5,6 +5,7 @@ import type { Environment } from '../../../ports/environment.ts'
 import type { Awaitable } from '../../../ports/lifecycle.ts'
 import type { Height, StateDB, StateIterator, StateSnapshot, StateWrite, VersionedValue } from '../../../ports/state-db.ts'
 import type { ValueCache } from '../level/value-cache.ts'
+import { StateError } from '../memory/errors.ts'
 
 /** An idle peer asks the server for its save point this often, so that it reports an outage before a request meets it. */
 const PROBE_INTERVAL_MS = 5_000
@@ -40,7 +41,7 @@ export class CachedStateDB implements StateDB {
   readonly #batches = new Map<string, ReadBatch>()
   #savePoint: Height | undefined
   #probe: Timer | undefined
-  /** After a failed commit, the cache and the store may differ. */
+  /** The error of all reads after a failed commit, because the cache and the store may then differ. */
   #failure: { readonly error: unknown } | undefined
 
   /** @param scope separates this store's entries from those of others in the same cache */
@@ -104,7 +105,10 @@ export class CachedStateDB implements StateDB {
       try {
         await this.#store.commit(writes, savePoint)
       } catch (error) {
-        this.#failure = { error }
+        // Only the commit's outcome can be unknown. A read that waited for it had no effect.
+        this.#failure = {
+          error: isTransient(error) ? new StateError('STATE_DB_UNAVAILABLE', error.message, {}, { cause: error }) : error,
+        }
         throw error
       }
       for (const { namespace, key, value, metadata, version } of writes)

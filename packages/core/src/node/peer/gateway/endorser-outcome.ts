@@ -1,6 +1,6 @@
 // The outcome of a call to one endorser, and what it means for the choice of the next.
 import type { ErrorDetail } from '../../../client/errors.ts'
-import { HeddleError, messageOf } from '../../../model/errors.ts'
+import { HeddleError, isTransient, messageOf } from '../../../model/errors.ts'
 import type { ProposalResponse } from '../../../model/messages/proposal-response.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { Candidate } from './endorsement-plan.ts'
@@ -36,9 +36,9 @@ export function canFailOver(error: unknown): boolean {
   return isRetryable(error) || (error instanceof HeddleError && CANNOT_RUN.has(error.code))
 }
 
-/** Returns whether the same peer may succeed on a later attempt. */
+/** Returns whether the same peer may succeed on a later attempt. A simulation has no effect, so an unknown outcome does not matter. */
 export function isRetryable(error: unknown): boolean {
-  return error instanceof HeddleError && (error.duty === 'retry' || error.duty === 'tell-operator')
+  return isTransient(error) || (error instanceof HeddleError && error.duty === 'tell-operator')
 }
 
 /**
