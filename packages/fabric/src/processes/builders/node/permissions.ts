@@ -1,4 +1,4 @@
-import { type Dirent, readdirSync, realpathSync } from 'node:fs'
+import { type Dirent, lstatSync, readdirSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join, sep } from 'node:path'
 import type { Project } from '../../builder.ts'
@@ -15,13 +15,14 @@ export function permissionFlags({ folder, isInstalled, options }: Project, manif
   const linked = isInstalled ? [] : manifest.dependencies.flatMap((name) => findDependency(folder, name) ?? [])
   const roots = [folder, realpathSync(folder), ...heddle, ...linked]
   const readable = [...new Set([...roots, ...roots.flatMap(modulesAbove)])]
-  // The package's own search path stays whole. Otherwise, importing an absent package would be denied instead of not found.
-  const searched = [folder, realpathSync(folder), ...linked].flatMap(modulesAbove)
+  // Splitting a folder on the package's search path has a price: importing an absent package is denied instead of not found. The operator's
+  // own project is spared that. A folder that is itself a link cannot be split, because Node must read that link.
+  const whole = [folder, realpathSync(folder), ...linked].flatMap(modulesAbove).filter((path) => !isInstalled || isLink(path))
   return [
     '--permission',
     ...readable
       .filter((path) => !readable.some((other) => path.startsWith(other + sep)))
-      .flatMap((path) => (basename(path) === 'node_modules' && !searched.includes(path) ? splitAtLinks(path) : path))
+      .flatMap((path) => (basename(path) === 'node_modules' && !whole.includes(path) ? splitAtLinks(path) : path))
       .map((path) => `--allow-fs-read=${join(path, '*')}`),
     // SQLite opens files without asking the permission model.
     '--no-experimental-sqlite',
@@ -45,6 +46,10 @@ function splitAtLinks(modules: string): string[] {
   )
   if (!packages.some((entry) => entry.isSymbolicLink())) return [modules]
   return packages.map(({ parentPath, name }) => join(parentPath, name))
+}
+
+function isLink(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true
 }
 
 function entriesOf(folder: string): Dirent[] {
