@@ -33,13 +33,14 @@ export async function runBuild(builder: Builder, project: Project, { account, cl
   const aborted = AbortSignal.any([signal, timeout.signal])
   const environment = buildEnvironment(options, account?.home)
 
-  const run: BuildContext['run'] = async (command, args, { cwd = folder, env } = {}) => {
+  const run: BuildContext['run'] = async (command, args, { cwd = folder, env, onLine } = {}) => {
     aborted.throwIfAborted()
     let output = ''
     const child = new Child({
       ...{ command, args, cwd, user: account?.user, env: { ...environment, ...env } },
       onLine(line, stream) {
         logger.debug({ chaincode: name, line }, 'build output')
+        onLine?.(line)
         if (stream === 'stdout' && output.length < MAX_TOOL_OUTPUT_CHARS) output += `${line}\n`
       },
     })

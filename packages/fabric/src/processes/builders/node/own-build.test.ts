@@ -13,6 +13,7 @@ it.each([
   ['accepts', 'harmless errors', [DEPENDENCY, UNUSED], true],
   ['refuses', 'harmless errors but no new output', [UNUSED], false],
   ['refuses', 'a type error', [TYPE, UNUSED], true],
+  ['refuses', 'a type error before many harmless ones', [TYPE, ...Array(100).fill(UNUSED)], true],
   ['refuses', 'another failure', ['cp: no such file'], true],
 ])('%s a build with %s', async (verdict, _, lines, writes) => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-build-'))
@@ -21,9 +22,10 @@ it.each([
     stderr.mockRestore()
     await rm(folder, { recursive: true })
   })
-  const run = async (): Promise<string> => {
+  const run: BuildContext['run'] = async (_command, _args, options) => {
     if (writes) await writeFile(join(folder, 'index.js'), '')
-    throw new Error(['npm exited with status 2:', ...lines].join('\n'))
+    for (const line of lines) options?.onLine?.(line)
+    throw new Error('npm exited with status 2')
   }
   const manifest = { main: 'index.js', scripts: { build: 'tsc' }, dependencies: [], devDependencies: [] }
   const building = runOwnBuild({ name: 'cc', folder, run } as Partial<BuildContext> as BuildContext, manifest, 'index.js')

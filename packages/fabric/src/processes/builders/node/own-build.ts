@@ -30,14 +30,18 @@ export async function runOwnBuild({ name, folder, run }: BuildContext, { scripts
   if (script === undefined) checkInstalled(folder, ['typescript'])
   const writtenAt = () => statSync(findFile(folder, entry) ?? join(folder, entry), { throwIfNoEntry: false })?.mtimeMs
   const before = writtenAt()
+  let harmless: string | undefined
+  let hasHarmful = false
+  const onLine = (line: string): void => {
+    if (!/error TS\d+:/.test(line)) return
+    if (HARMLESS_ERROR.test(line)) harmless = line
+    else hasHarmful = true
+  }
   try {
-    if (script === undefined) await run(process.execPath, [join(findDependency(folder, 'typescript')!, 'bin', 'tsc')])
-    else await run('npm', ['run', script, '--silent'])
+    if (script === undefined) await run(process.execPath, [join(findDependency(folder, 'typescript')!, 'bin', 'tsc')], { onLine })
+    else await run('npm', ['run', script, '--silent'], { onLine })
   } catch (error) {
-    const errors = (error as Error).message.match(/^.*error TS\d+:.*$/gm) ?? []
-    // The message holds only the end of the output, so its first error may be cut off before the file's path.
-    const complete = errors.length > 10 ? errors.slice(1) : errors
-    if (errors.length === 0 || !complete.every((line) => HARMLESS_ERROR.test(line)) || writtenAt() === before) throw error
-    process.stderr.write(`[${name}] ignoring compiler errors that do not affect the output, such as: ${errors.at(-1)}\n`)
+    if (harmless === undefined || hasHarmful || writtenAt() === before) throw error
+    process.stderr.write(`[${name}] ignoring compiler errors that do not affect the output, such as: ${harmless}\n`)
   }
 }
