@@ -212,7 +212,9 @@ function build() {
   run('node_modules/typescript/bin/tsc', '-b', root)
   for (const folder of pageFolders()) {
     // Vite has no incremental build, so it runs only if a source or a library has changed.
-    const sources = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+    const sources = [folder, join(folder, '../src')]
+      .flatMap((each) => readdirSync(each, { recursive: true, withFileTypes: true }))
+      .filter((entry) => entry.isFile())
     const hash = createHash('sha256').update(readFileSync(join(root, 'package-lock.json')))
     for (const { parentPath, path = parentPath, name } of sources) hash.update(name).update(readFileSync(join(path, name)))
     const [stamp, wanted] = [join(folder, '../dist/ui/.built'), hash.digest('hex')]

@@ -14,7 +14,7 @@ export function missing(options: MissingOptions, output: Output): Promise<void> 
     const report = await client.readPeer('', 'qscc', 'GetMissingPrivateData', channel)
     const gaps = JSON.parse(Buffer.from(report).toString()) as readonly MissingPrivateData[]
     if (options.json === true) return output.json({ peer, channel, missing: gaps })
-    if (gaps.length === 0) return output.print(`${peer} lacks no private data on channel ${channel}`)
+    if (gaps.length === 0) return output.print(`${peer} lacks no private data on channel ${channel}\n`)
     const rows = gaps.map(({ chaincode, collection, transactions, blocks }) => [
       chaincode,
       collection,

@@ -1,8 +1,9 @@
 import process from 'node:process'
-import { HeddleError, loadConfigFile, type VerifyFolderOptions, verifyFolder } from '@heddle/core'
+import { HeddleError, type VerifyFolderOptions, verifyFolder } from '@heddle/core'
 import { verifyPeer } from '@heddle/core/host'
 import { VerificationFailed } from '../errors.ts'
 import { Exit } from '../exit.ts'
+import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
@@ -20,7 +21,7 @@ export async function verify(
   const reading = (
     config === undefined
       ? verifyFolder(folder, options)
-      : loadConfigFile(config).then((network) => verifyPeer(network, folder, options))
+      : loadNetwork(config).then((network) => verifyPeer(network, folder, options))
   ).finally(() => progress.clear())
   if (json === true) {
     const result = await reading.catch((error: unknown) =>
