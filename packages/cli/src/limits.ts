@@ -21,3 +21,6 @@ export const WATCH_DEBOUNCE_MS = 150
  * parent Node forwards the signal again.
  */
 export const SIGNAL_DEBOUNCE_MS = 500
+
+/** How long a node has to answer at its listen address before the CLI uses its advertised address. */
+export const LOCAL_PROBE_TIMEOUT_MS = 2000

@@ -59,7 +59,7 @@ chaincodes: { notes: { module: ./notes.mjs } }
 storage: { folder: ./data }
 nodes:
 ${nodes}services:
-  orderer0.orderer: { address: 127.0.0.1:${ports[3]}, admin: 127.0.0.1:${ports[4]} }
+  orderer0.orderer: { address: 127.0.0.1:${ports[3]}, admin: { address: admin.invalid:443, listen: 0.0.0.0:${ports[4]} } }
   peer0.org1: 127.0.0.1:${ports[5]}
   peer0.org2: 127.0.0.1:${ports[6]}
 `,

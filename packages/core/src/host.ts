@@ -63,5 +63,6 @@ export { type BundleNode, checkBundles, type OrganizationBundle, parseBundle, re
 export type { AuthorityEnvironment, AuthorityOptions, AuthorityRecord } from './pki/ca/certification.ts'
 export type { MspDefinition, NodeOus } from './pki/ca/msp-definition.ts'
 export { type LocalMsp, readMspFolder, replaceMspIdentity, writeMspFolder } from './pki/ca/msp-folder.ts'
+export { type ClientTls, openClientTls } from './pki/client-tls.ts'
 export type { Member } from './pki/identities.ts'
 export { type OrganizationKind, openTlsAuthority, type TlsAuthority } from './pki/tls-authority.ts'

@@ -5,6 +5,7 @@ import { formatAddress } from '@heddle/core/host'
 import { BroadcastResponse } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS } from '../limits.ts'
+import type { UserTls } from './endpoint.ts'
 
 /** A gRPC message starts with a compression flag and a 4-byte length. */
 const PREFIX_BYTES = 5
@@ -16,6 +17,7 @@ export interface OrdererService {
   readonly address: { readonly host: string; readonly port: number }
   /** The root of its TLS certificate. */
   readonly authority: Buffer
+  readonly user?: UserTls
 }
 
 /**
@@ -25,11 +27,11 @@ export interface OrdererService {
  * @throws CommandError COMMAND_UNREACHABLE if the envelope was not sent. After any other error, the outcome is unknown.
  */
 export async function callBroadcast(
-  { node, address, authority }: OrdererService,
+  { node, address, authority, user }: OrdererService,
   envelope: Uint8Array,
   signal?: AbortSignal,
 ): Promise<BroadcastResponse> {
-  const socket = tls.connect({ host: address.host, port: address.port, servername: node, ca: authority, ALPNProtocols: ['h2'] })
+  const socket = tls.connect({ ...address, ...user, servername: node, ca: authority, ALPNProtocols: ['h2'] })
   const timeout = AbortSignal.timeout(BROADCAST_TIMEOUT_MS)
   const options = { signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]) }
   try {

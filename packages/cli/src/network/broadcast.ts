@@ -10,7 +10,8 @@ import { type Config, EnvelopeView } from '@heddle/core/model'
 import { ordererIdentitiesByName } from '../channel/administrators.ts'
 import { CommandError } from '../errors.ts'
 import { callBroadcast } from './broadcast-call.ts'
-import { localAddress, tlsRootOf } from './client.ts'
+import { tlsRootOf } from './client.ts'
+import { administratorTls, reachableAddress } from './endpoint.ts'
 
 const SUCCESS = 200
 
@@ -68,14 +69,17 @@ export async function sendToAll(
   }
 }
 
-function servedOrderers({ orderers, services, folder }: NetworkConfig): BroadcastEndpoint[] {
+function servedOrderers(network: NetworkConfig): BroadcastEndpoint[] {
+  const { orderers, services, folder } = network
   return orderers.flatMap(({ name: organization, mspId, nodes }) =>
     nodes.flatMap((node) => {
-      const address = services.find(({ name }) => name === node)?.listen
-      if (address === undefined || folder === undefined) return []
+      const service = services.find(({ name }) => name === node)
+      if (service === undefined || folder === undefined) return []
       const broadcast = async ({ bytes }: EnvelopeView, signal?: AbortSignal) => {
         const authority = await tlsRootOf(folder, 'orderer', organization, node)
-        const { status, info } = await callBroadcast({ node, address: localAddress(address), authority }, bytes, signal)
+        const user = await administratorTls(network)
+        const address = await reachableAddress(service, { ...user, servername: node, ca: authority })
+        const { status, info } = await callBroadcast({ node, address, authority, user }, bytes, signal)
         // Fabric's response names no block.
         if (status === SUCCESS) return { blockNumber: 0 }
         const isUnknown = info.startsWith('ORDER_OUTCOME_UNKNOWN')

@@ -1,9 +1,9 @@
-import { createPrivateKey } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
-import { type Address, loadConfigFile, validationCodeName } from '@heddle/core'
-import { formatAddress, isWildcardAddress, readTlsRoot } from '@heddle/core/host'
+import { loadConfigFile, validationCodeName } from '@heddle/core'
+import { formatAddress, readTlsRoot } from '@heddle/core/host'
 import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/core/model'
 import {
   CommitError,
@@ -17,6 +17,7 @@ import {
 } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
 import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
+import { reachableAddress, userTls } from './endpoint.ts'
 
 const PROCESS_PROPOSAL = '/protos.Endorser/ProcessProposal'
 
@@ -73,8 +74,8 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     const peers = config.organizations.flatMap((each) => each.peers)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--peer ${peer}: expected one of ${peers.join(', ')}`, { peer })
   }
-  const address = config.services.find(({ name }) => name === peer)?.listen
-  if (folder === undefined || peer === undefined || owner === undefined || address === undefined) {
+  const service = config.services.find(({ name }) => name === peer)
+  if (folder === undefined || peer === undefined || owner === undefined || service === undefined) {
     const problem =
       options.peer === undefined ? `no peer of ${organization.name} serves clients` : `${options.peer} serves no clients`
     throw new CommandError(
@@ -88,7 +89,13 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     userOf(folder, 'peer', organization.name, user),
     tlsRootOf(folder, 'peer', owner.name, peer),
   ])
-  const client = new grpc.Client(formatAddress(localAddress(address)), grpc.credentials.createSsl(authority), {
+  const tls = service.mutualTls ? await userTls(folder, 'peer', organization.name, user) : {}
+  if (service.mutualTls && tls.cert === undefined) {
+    const message = `${peer} requires mutual TLS, but ${user} has no tls/client.crt and tls/client.key beside its msp folder; copy them from the machine that has the CA`
+    throw new CommandError('COMMAND_NO_IDENTITY', message, { peer, user })
+  }
+  const address = await reachableAddress(service, { ...tls, servername: peer, ca: authority })
+  const client = new grpc.Client(formatAddress(address), grpc.credentials.createSsl(authority, tls.key, tls.cert), {
     'grpc.ssl_target_name_override': peer,
     'grpc.max_receive_message_length': -1,
     'grpc.enable_channelz': 0,
@@ -99,6 +106,7 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     identity: { mspId: organization.mspId, credentials: certificate },
     signer,
     hash: hash.sha256,
+    ...(tls.cert === undefined ? {} : { tlsClientCertificateHash: hash.sha256(new X509Certificate(tls.cert).raw) }),
   })
   const call: NetworkClient['call'] = (path, message, timeoutMs) =>
     new Promise((resolve, reject) => {
@@ -155,11 +163,6 @@ export async function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organi
       node,
     },
   )
-}
-
-/** Replaces a wildcard address with the loopback address. */
-export function localAddress({ host, port }: Address): Address {
-  return { host: isWildcardAddress(host) ? '127.0.0.1' : host, port }
 }
 
 function chosen<T>(what: string, wanted: string | undefined, all: readonly T[], nameOf: (each: T) => string): T {

@@ -1,8 +1,9 @@
 import { request as httpsRequest } from 'node:https'
-import { type Address, type NetworkConfig, systemClock, systemRandom } from '@heddle/core'
-import { openTlsAuthority } from '@heddle/core/host'
+import type { NetworkConfig } from '@heddle/core'
+import type { Listener } from '@heddle/core/host'
 import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
-import { type ClientOptions, connectTo, localAddress } from './client.ts'
+import { type ClientOptions, connectTo, tlsRootOf } from './client.ts'
+import { reachableAddress, userTls } from './endpoint.ts'
 
 /** The result of joining a node to a channel. `refused` is the reason if it failed. */
 export interface JoinOutcome {
@@ -10,8 +11,6 @@ export interface JoinOutcome {
   readonly refused?: string
 }
 
-/** The lifetime of the administrator's TLS certificate. The first hour is used up by backdating for clock skew. */
-const ADMIN_CERTIFICATE_LIFETIME_MS = 2 * 3_600_000
 const OK = 200
 
 /**
@@ -28,7 +27,7 @@ export async function joinRunning(
   for (const { name: organization, nodes } of config.orderers)
     for (const { name, admin } of config.services)
       if (admin !== undefined && nodes.includes(name))
-        outcomes.push(await outcomeOf(name, () => joinOrderer(config.folder!, organization, name, admin.listen, genesis)))
+        outcomes.push(await outcomeOf(name, () => joinOrderer(config.folder!, organization, name, admin, genesis)))
   const members = config.channels.find(({ name }) => name === channel)?.organizations ?? []
   return [...outcomes, ...(await joinPeers(config, options, members, genesis))]
 }
@@ -63,24 +62,22 @@ async function joinOrderer(
   folder: string,
   organization: string,
   node: string,
-  address: Address,
+  admin: Listener,
   genesis: Uint8Array,
 ): Promise<void> {
-  const { authority } = await openTlsAuthority(folder, 'orderer', organization, { clock: systemClock, random: systemRandom() })
-  const { certificate, privateKey } = authority.issueTls('administrator', [], { lifetime: ADMIN_CERTIFICATE_LIFETIME_MS })
+  const ca = await tlsRootOf(folder, 'orderer', organization, node)
+  const tls = { ...(await userTls(folder, 'orderer', organization, 'admin')), servername: node, ca }
+  const address = await reachableAddress(admin, tls)
   const form = new FormData()
   form.append('config-block', new Blob([genesis as Uint8Array<ArrayBuffer>]), 'config-block')
   const encoded = new Response(form)
   const body = Buffer.from(await encoded.arrayBuffer())
   const { status, text } = await new Promise<{ status: number; text: string }>((resolve, reject) => {
     const call = httpsRequest({
-      ...localAddress(address),
+      ...address,
+      ...tls,
       method: 'POST',
       path: '/participation/v1/channels',
-      servername: node,
-      ca: authority.certificate,
-      cert: certificate,
-      key: privateKey,
       agent: false,
       signal: AbortSignal.timeout(NODE_REQUEST_TIMEOUT_MS),
       headers: { 'content-type': encoded.headers.get('content-type')!, 'content-length': body.length },

@@ -123,7 +123,10 @@ async function prepare({ config, setups, only, organizations, channels, environm
   if (only === undefined) await setups.save()
   else if (ordererNames(config).some((name) => only.includes(name)))
     await setups.saveOptions().catch((err: unknown) => environment.logger.warn({ err }, 'failed to record the ordering options'))
-  if (only !== undefined || config.folder === undefined || config.nodes.length === 0) return
+  if (only !== undefined || config.folder === undefined) return
+  if (config.services.length > 0)
+    await (await import('../pki/client-tls.ts')).writeAdministratorTls(config.folder, config, environment)
+  if (config.nodes.length === 0) return
   const { writePrepared } = await import('../pki/prepared-folder.ts')
   const founded = [...channels.records.values()].flatMap(({ name, genesis }) => (genesis === undefined ? [] : { name, genesis }))
   await writePrepared(config.folder, config, byName.values(), founded, environment, () => store.save())

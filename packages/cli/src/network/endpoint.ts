@@ -1,0 +1,55 @@
+// How the CLI reaches a node's listener: at which address, and with which TLS certificates.
+
+import { once } from 'node:events'
+import { connect } from 'node:tls'
+import { type Address, type NetworkConfig, systemClock, systemRandom } from '@heddle/core'
+import { formatAddress, isWildcardAddress, type Listener, type OrganizationKind, openClientTls } from '@heddle/core/host'
+import { LOCAL_PROBE_TIMEOUT_MS } from '../limits.ts'
+
+/** A user's TLS client certificate and key, as options of `tls.connect`. Empty if the user has none. */
+export interface UserTls {
+  readonly cert?: Buffer
+  readonly key?: Buffer
+}
+
+/** Returns the certificate that a user presents to listeners that require mutual TLS. */
+export async function userTls(folder: string, kind: OrganizationKind, organization: string, user: string): Promise<UserTls> {
+  const found = await openClientTls(folder, kind, organization, user, { clock: systemClock, random: systemRandom() })
+  return found === undefined ? {} : { cert: Buffer.from(found.certificate), key: Buffer.from(found.key) }
+}
+
+/** Returns the certificate of the first administrator in the data folder that has one. An orderer accepts that of any member. */
+export async function administratorTls({ folder, organizations, orderers }: NetworkConfig): Promise<UserTls> {
+  for (const [kind, all] of [
+    ['peer', organizations],
+    ['orderer', orderers],
+  ] as const)
+    for (const { name } of all) {
+      const found = await userTls(folder!, kind, name, 'admin')
+      if (found.cert !== undefined) return found
+    }
+  return {}
+}
+
+/**
+ * Returns the listen address if the node answers there, and otherwise the advertised address. On the node's own machine, the advertised
+ * address often does not resolve, or belongs to a router that does not send connections back inside.
+ *
+ * @param tls the node's name and TLS root, which tell it from any other program on that port
+ */
+export async function reachableAddress(
+  { address, listen }: Listener,
+  tls: UserTls & { readonly servername: string; readonly ca: Buffer },
+): Promise<Address> {
+  if (formatAddress(address) === formatAddress(listen)) return address
+  const local = { host: isWildcardAddress(listen.host) ? '127.0.0.1' : listen.host, port: listen.port }
+  const socket = connect({ ...local, ...tls })
+  try {
+    await once(socket, 'secureConnect', { signal: AbortSignal.timeout(LOCAL_PROBE_TIMEOUT_MS) })
+    return local
+  } catch {
+    return address
+  } finally {
+    socket.destroy()
+  }
+}
