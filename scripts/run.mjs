@@ -73,6 +73,11 @@ const tasks = {
     steps: () => [['packages/cli/dist/main.js', ['verify', ...args]]],
   },
   docs: { about: 'write the API pages from the docstrings', build: false, steps: () => [['docs/tooling/typedoc.mjs', args]] },
+  'docs:benchmarks': {
+    about: 'write the results in docs/reference/benchmarks.md: npm run docs:benchmarks -- REPORT.json',
+    build: false,
+    steps: () => [['scripts/benchmark-docs.ts', args]],
+  },
   'docs:errors': { about: 'write docs/errors.md from the code', steps: () => [['scripts/error-docs.ts', args]] },
   'docs:limits': {
     about: 'write docs/reference/protocol-limits.md from the code',

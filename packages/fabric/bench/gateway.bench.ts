@@ -4,13 +4,13 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import process from 'node:process'
-import { fileURLToPath } from 'node:url'
 import { CommitStatusResponse, EndorseRequest, EvaluateRequest, SignedProposal } from '@heddle/core/model'
 import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
 import type { GatewayCommand } from './gateway-load.ts'
 import { Http2Client } from './http2-client.ts'
 import type { LoadPlan, LoadResult, Target } from './load-process.ts'
-import { MeasuredProcess, NetworkOfProcesses } from './network-of-processes.ts'
+import { MeasuredProcess } from './measured-process.ts'
+import { NetworkOfProcesses } from './network-of-processes.ts'
 import type { RecordedResponses } from './replay-server.ts'
 import { memberOf, proposalMaker } from './transaction-bytes.ts'
 
@@ -20,54 +20,46 @@ const CALLS = Number(process.env.HEDDLE_BENCH_TRANSACTIONS ?? 6_000)
 /** Network and baseline are measured alternately, so that background load affects both. */
 const ROUNDS = 3
 const RUN_TIMEOUT_MS = 180_000
-const script = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
 
 await runBenchmark('gateway', async (say) => {
   await using network = await NetworkOfProcesses.start({ processes: 'one', ordering: '@heddle/consensus-solo' })
   const { plan, folder } = network
-  const load = new MeasuredProcess('load', [script('./gateway-load.ts')])
-  const answering = new MeasuredProcess('answering', [script('./replay-server.ts')])
-  try {
-    const [peer] = plan.peers
-    const port = await answering.ask({ serve: await recordResponses(plan, folder) }, (answer) =>
-      'port' in answer ? (answer.port as number) : undefined,
-    )
-    await connect(load, 'network', peer!, plan)
-    await connect(load, 'reference', { ...peer!, port }, plan)
-    const servers = { network: network.nodes[0]!, reference: answering }
-    const results: Result[] = []
-    for (const call of ['submit', 'evaluate'] as const) {
-      say(`warming up ${call} with ${WARM_UP} calls`)
-      for (const to of ['network', 'reference'] as const)
-        await run(load, to, { call, count: WARM_UP, concurrency: CONCURRENCY, prefix: 'warm' })
-      for (let round = 0; round < ROUNDS; round++)
-        for (const to of ['reference', 'network'] as const) {
-          say(`measuring ${CALLS / ROUNDS} of ${call}, ${CONCURRENCY} at a time: ${to}`)
-          const processes = [servers[to], load]
-          const before = await Promise.all(processes.map((each) => each.figures()))
-          const result = await run(load, to, { call, count: CALLS / ROUNDS, concurrency: CONCURRENCY, prefix: `key${round}-` })
-          const after = await Promise.all(processes.map((each) => each.figures()))
-          results.push({ call, to, ...result, cpu: after.map(({ cpu }, i) => cpu - before[i]!.cpu) })
-        }
-    }
-    return (['submit', 'evaluate'] as const).flatMap((call) => {
-      const of = (to: Result['to']) => results.filter((each) => each.call === call && each.to === to)
-      const rate = (to: Result['to']): number => CALLS / (of(to).reduce((sum, each) => sum + each.milliseconds, 0) / 1000)
-      const cpu = (to: Result['to'], process: number): number => of(to).reduce((sum, each) => sum + each.cpu[process]!, 0) / CALLS
-      const latencies = of('network').flatMap((each) => each.latencies)
-      const reference = { name: 'the same client against a server that only answers' }
-      return [
-        row(call, 'calls/s', rate('network'), { ...reference, value: rate('reference') }),
-        row(`p50-${call}`, 'ms', percentile(latencies, 0.5)),
-        row(`p99-${call}`, 'ms', percentile(latencies, 0.99)),
-        row(`cpu-server-${call}`, 'us/call', cpu('network', 0), { ...reference, value: cpu('reference', 0) }),
-        row(`cpu-client-${call}`, 'us/call', cpu('network', 1), { ...reference, value: cpu('reference', 1) }),
-      ]
-    })
-  } finally {
-    await load.stop()
-    await answering.stop()
+  await using load = MeasuredProcess.script('load', './gateway-load.ts')
+  await using answering = MeasuredProcess.script('answering', './replay-server.ts')
+  const [peer] = plan.peers
+  const port = await answering.ask({ serve: await recordResponses(plan, folder) }, (answer) =>
+    'port' in answer ? (answer.port as number) : undefined,
+  )
+  await connect(load, 'network', peer!, plan)
+  await connect(load, 'reference', { ...peer!, port }, plan)
+  const servers = { network: network.nodes[0]!, reference: answering }
+  const results: Result[] = []
+  for (const call of ['submit', 'evaluate'] as const) {
+    say(`warming up ${call} with ${WARM_UP} calls`)
+    for (const to of ['network', 'reference'] as const)
+      await run(load, to, { call, count: WARM_UP, concurrency: CONCURRENCY, prefix: 'warm' })
+    for (let round = 0; round < ROUNDS; round++)
+      for (const to of ['reference', 'network'] as const) {
+        say(`measuring ${CALLS / ROUNDS} of ${call}, ${CONCURRENCY} at a time: ${to}`)
+        const timers = [servers[to], load].map((each) => each.startCpuTimer())
+        const result = await run(load, to, { call, count: CALLS / ROUNDS, concurrency: CONCURRENCY, prefix: `key${round}-` })
+        results.push({ call, to, ...result, cpu: timers.map((used) => used().total) })
+      }
   }
+  return (['submit', 'evaluate'] as const).flatMap((call) => {
+    const of = (to: Result['to']) => results.filter((each) => each.call === call && each.to === to)
+    const rate = (to: Result['to']): number => CALLS / (of(to).reduce((sum, each) => sum + each.milliseconds, 0) / 1000)
+    const cpu = (to: Result['to'], process: number): number => of(to).reduce((sum, each) => sum + each.cpu[process]!, 0) / CALLS
+    const latencies = of('network').flatMap((each) => each.latencies)
+    const reference = { name: 'the same client against a server that only answers' }
+    return [
+      row(call, 'calls/s', rate('network'), { ...reference, value: rate('reference') }),
+      row(`p50-${call}`, 'ms', percentile(latencies, 0.5)),
+      row(`p99-${call}`, 'ms', percentile(latencies, 0.99)),
+      row(`cpu-server-${call}`, 'us/call', cpu('network', 0), { ...reference, value: cpu('reference', 0) }),
+      row(`cpu-client-${call}`, 'us/call', cpu('network', 1), { ...reference, value: cpu('reference', 1) }),
+    ]
+  })
 })
 
 interface Result extends LoadResult {

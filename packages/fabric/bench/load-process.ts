@@ -1,11 +1,12 @@
-// The load generator of `bench processes`, which uses only Fabric's gRPC services. Each transaction is endorsed by
-// every peer and sent to ordering, and completes when every peer reports it VALID in a filtered block. The parent
-// process controls it by IPC messages.
+// The load generator of `bench processes`, which uses only Fabric's gRPC services. The parent process controls it by IPC
+// messages.
 import { randomFillSync } from 'node:crypto'
 import process from 'node:process'
 import { Http2Client } from './http2-client.ts'
 import {
   type Endorsed,
+  firstField,
+  gatewayRequest,
   type Member,
   memberOf,
   proposalMaker,
@@ -14,6 +15,7 @@ import {
   readFilteredBlock,
   type SignedProposal,
   seek,
+  signed,
   transaction,
 } from './transaction-bytes.ts'
 
@@ -50,6 +52,17 @@ export interface LoadResult {
   readonly latencies: readonly number[]
 }
 
+export type LoadRequest =
+  | { readonly plan: LoadPlan; readonly throughGateway: boolean }
+  | { readonly order: LoadCommand }
+  | { readonly exclude: number }
+
+/** A way to get a transaction committed. */
+interface Route {
+  /** Calls `done` when the transaction is VALID, and `fail` otherwise. */
+  submit(proposal: SignedProposal, done: () => void): void
+}
+
 type Broadcast = (txId: string, envelope: Uint8Array) => void
 
 const VALUE_BYTES = 256
@@ -57,52 +70,31 @@ const SUCCESS = 200
 const VALID = 0
 const PUT = Buffer.from('put')
 
-class Load {
+/** Fails the current run. */
+let fail: (message: string) => void = () => {}
+
+/** Every peer endorses, the client broadcasts, and every peer reports the transaction in a filtered block. */
+class DirectRoute implements Route {
   private readonly peers: readonly Http2Client[]
   /** One function for each open broadcast stream. */
   private readonly orderers: Broadcast[]
   private readonly sendsToAll: boolean
-  private readonly propose: (...args: readonly Uint8Array[]) => SignedProposal
   private readonly member: Member
   private sent = 0
   private readonly open = new Map<string, { seen: number; done: () => void }>()
-  private failure: (error: Error) => void = () => {}
 
-  constructor(plan: LoadPlan, peers: readonly Http2Client[], orderers: readonly Http2Client[]) {
-    const { channel, chaincode } = plan
+  constructor(plan: LoadPlan, member: Member, peers: readonly Http2Client[], orderers: readonly Http2Client[]) {
     this.peers = peers
-    this.member = memberOf(plan)
-    this.propose = proposalMaker(channel, chaincode, this.member)
+    this.member = member
     this.sendsToAll = plan.sendsToAll
     this.orderers = orderers.map((orderer) => this.openBroadcast(orderer))
     for (const peer of peers) {
       const send = peer.open('/protos.Deliver/DeliverFiltered', {
         message: (bytes) => readFilteredBlock(bytes, (txId, code) => this.committed(txId, code)),
-        ended: (trailers) => this.failure(new Error(`a peer ended the stream of blocks: ${trailers?.toString('latin1')}`)),
+        ended: (trailers) => fail(`a peer ended the stream of blocks: ${trailers?.toString('latin1')}`),
       })
-      send(seek(channel, 0, this.member))
+      send(seek(plan.channel, 0, member))
     }
-  }
-
-  run({ count, concurrency, prefix }: LoadCommand): Promise<LoadResult> {
-    const latencies = new Array<number>(count)
-    const started = performance.now()
-    let next = 0
-    let done = 0
-    return new Promise((resolve, reject) => {
-      this.failure = reject
-      const begin = (): void => {
-        const index = next++
-        const from = performance.now()
-        this.submit(`${prefix}${index}`, () => {
-          const now = performance.now()
-          latencies[index] = now - from
-          if (++done === count) resolve({ milliseconds: now - started, latencies })
-          else if (next < count) begin()
-        })
-      }
-      while (next < Math.min(concurrency, count)) begin()
-    })
   }
 
   /** Stops sending to an orderer that is about to be killed. */
@@ -119,11 +111,10 @@ class Load {
         const { status, info } = readBroadcast(bytes)
         const txId = unanswered.get(answered)
         unanswered.delete(answered++)
-        if (status !== SUCCESS) this.failure(new Error(`the orderer answered ${status} to ${txId}: ${info}`))
+        if (status !== SUCCESS) fail(`the orderer answered ${status} to ${txId}: ${info}`)
       },
       ended: (trailers) => {
-        if (this.orderers.includes(broadcast))
-          this.failure(new Error(`the orderer ended the stream: ${trailers?.toString('latin1')}`))
+        if (this.orderers.includes(broadcast)) fail(`the orderer ended the stream: ${trailers?.toString('latin1')}`)
       },
     })
     const broadcast: Broadcast = (txId, envelope) => {
@@ -133,20 +124,19 @@ class Load {
     return broadcast
   }
 
-  private submit(key: string, done: () => void): void {
+  submit(proposal: SignedProposal, done: () => void): void {
     const { peers, member } = this
-    const proposal = this.propose(PUT, Buffer.from(key), randomFillSync(Buffer.allocUnsafe(VALUE_BYTES)))
     const endorsed = new Array<Endorsed>(peers.length)
     let left = peers.length
     peers.forEach((peer, index) => {
       peer.call('/protos.Endorser/ProcessProposal', proposal.bytes, (answer, trailers) => {
         if (answer === undefined) {
-          this.failure(new Error(`a peer refused to endorse: ${trailers?.toString('latin1')}`))
+          fail(`a peer refused to endorse: ${trailers?.toString('latin1')}`)
           return
         }
         const one = readEndorsement(answer)
         endorsed[index] = one
-        if (one.status !== SUCCESS) this.failure(new Error(`a peer answered ${one.status}: ${one.message}`))
+        if (one.status !== SUCCESS) fail(`a peer answered ${one.status}: ${one.message}`)
         else if (--left === 0) this.order(proposal, endorsed, done, member)
       })
     })
@@ -154,7 +144,7 @@ class Load {
 
   private order(proposal: SignedProposal, endorsed: readonly Endorsed[], done: () => void, { key }: Member): void {
     if (endorsed.some(({ payload }) => !payload.equals(endorsed[0]!.payload))) {
-      this.failure(new Error('the peers disagree'))
+      fail('the peers disagree')
       return
     }
     this.open.set(proposal.txId, { seen: 0, done })
@@ -167,27 +157,95 @@ class Load {
   private committed(txId: string, code: number): void {
     const waiting = this.open.get(txId)
     if (waiting === undefined) return
-    if (code !== VALID) this.failure(new Error(`transaction ${txId} has code ${code}`))
+    if (code !== VALID) fail(`transaction ${txId} has code ${code}`)
     if (++waiting.seen < this.peers.length) return
     this.open.delete(txId)
     waiting.done()
   }
 }
 
+/** The Gateway service of one peer: Endorse, Submit and CommitStatus, as Fabric's client libraries call them. */
+class GatewayRoute implements Route {
+  private readonly peer: Http2Client
+  private readonly channel: string
+  private readonly member: Member
+
+  constructor(plan: LoadPlan, member: Member, peer: Http2Client) {
+    this.peer = peer
+    this.channel = plan.channel
+    this.member = member
+  }
+
+  submit({ txId, bytes }: SignedProposal, done: () => void): void {
+    const { channel } = this
+    const { key, creator } = this.member
+    this.call('/gateway.Gateway/Endorse', gatewayRequest(txId, channel, bytes), (endorsed) => {
+      const payload = firstField(firstField(endorsed) as Buffer) as Buffer
+      this.call('/gateway.Gateway/Submit', gatewayRequest(txId, channel, signed(payload, key)), () =>
+        this.call('/gateway.Gateway/CommitStatus', signed(gatewayRequest(txId, channel, creator), key), (status) => {
+          const code = firstField(status) ?? VALID
+          if (code === VALID) done()
+          else fail(`transaction ${txId} has code ${code}`)
+        }),
+      )
+    })
+  }
+
+  private call(path: string, request: Uint8Array, answered: (answer: Buffer) => void): void {
+    this.peer.call(path, request, (answer, trailers) => {
+      if (answer === undefined) fail(`${path} failed: ${trailers?.toString('latin1')}`)
+      else answered(answer)
+    })
+  }
+}
+
+type Propose = ReturnType<typeof proposalMaker>
+
+function run(route: Route, propose: Propose, { count, concurrency, prefix }: LoadCommand): Promise<LoadResult> {
+  const latencies = new Array<number>(count)
+  const started = performance.now()
+  let next = 0
+  let done = 0
+  return new Promise((resolve, reject) => {
+    fail = (message) => reject(new Error(message))
+    const begin = (): void => {
+      const index = next++
+      const from = performance.now()
+      route.submit(propose(PUT, Buffer.from(`${prefix}${index}`), randomFillSync(Buffer.allocUnsafe(VALUE_BYTES))), () => {
+        const now = performance.now()
+        latencies[index] = now - from
+        if (++done === count) resolve({ milliseconds: now - started, latencies })
+        else if (next < count) begin()
+      })
+    }
+    while (next < Math.min(concurrency, count)) begin()
+  })
+}
+
 const connect = ({ host, port, ca, servername }: Target): Promise<Http2Client> =>
   Http2Client.connect(host, port, { ca, servername })
 
-let load: Load | undefined
-process.on('message', async (request: { readonly plan?: LoadPlan; readonly order?: LoadCommand; readonly exclude?: number }) => {
+async function openRoute(plan: LoadPlan, member: Member, throughGateway: boolean): Promise<Route> {
+  if (throughGateway) return new GatewayRoute(plan, member, await connect(plan.peers[0]!))
+  return new DirectRoute(plan, member, await Promise.all(plan.peers.map(connect)), await Promise.all(plan.orderers.map(connect)))
+}
+
+let route: Route
+let propose: Propose
+process.on('message', async (request: LoadRequest) => {
   try {
-    if (request.plan !== undefined) {
-      const { plan } = request
-      load = new Load(plan, await Promise.all(plan.peers.map(connect)), await Promise.all(plan.orderers.map(connect)))
-      process.send!({ ready: true })
-    } else if (request.exclude !== undefined) {
-      load!.exclude(request.exclude)
-      process.send!({ ready: true })
-    } else if (request.order !== undefined) process.send!({ result: await load!.run(request.order) })
+    if ('order' in request) {
+      process.send!({ result: await run(route, propose, request.order) })
+      return
+    }
+    if ('exclude' in request) (route as DirectRoute).exclude(request.exclude)
+    else {
+      const { plan, throughGateway } = request
+      const member = memberOf(plan)
+      propose = proposalMaker(plan.channel, plan.chaincode, member)
+      route = await openRoute(plan, member, throughGateway)
+    }
+    process.send!({ ready: true })
   } catch (error) {
     process.send!({ error: (error as Error).message })
   }

@@ -1,15 +1,15 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import process from 'node:process'
 import { fileURLToPath } from 'node:url'
-import { loadConfigFile, prepareNetwork, startNetwork } from '@heddle/core'
 import { freePorts } from '@heddle/testkit'
 import { Child } from '../../testkit/src/child.ts'
 import type { LoadPlan, Target } from './load-process.ts'
+import { MeasuredProcess } from './measured-process.ts'
 
-const HEDDLE = fileURLToPath(new URL('../../cli/dist/main.js', import.meta.url))
-const FIGURES = new URL('./figures.ts', import.meta.url).href
+export const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url))
+/** The `heddle` command within a built checkout. */
+export const CLI = 'packages/cli/dist/main.js'
 const HOST = '127.0.0.1'
 const ORGANIZATIONS = ['org1', 'org2']
 
@@ -24,51 +24,16 @@ const CHAINCODE = `export default {
 }
 `
 
-/** A process's resource usage so far: CPU time in microseconds, and memory in bytes. */
-export interface ResourceUsage {
-  readonly cpu: number
-  readonly rss: number
-}
-
-/** A benchmark process that reports its resource usage. */
-export class MeasuredProcess {
-  readonly name: string
-  readonly child: Child
-
-  constructor(name: string, [script, ...args]: readonly [string, ...string[]]) {
-    this.name = name
-    const flags = process.execArgv.filter((each) => each !== '--expose-gc')
-    // To record a profile, pass --cpu-prof --cpu-prof-dir=FOLDER.
-    const more = process.env.HEDDLE_BENCH_NODE_OPTIONS?.split(' ').filter((each) => each !== '') ?? []
-    this.child = Child.node(name, script, args, {
-      execArgv: [...flags, ...more, '--import', FIGURES],
-      ipc: 'json',
-      stderr: 'inherit',
-    })
-  }
-
-  figures(): Promise<ResourceUsage> {
-    return this.ask('cpu', (answer) => ('cpu' in answer ? (answer as unknown as ResourceUsage) : undefined))
-  }
-
-  /** Sends a message, and waits for the first reply that `pick` accepts. */
-  async ask<T>(question: unknown, pick: (answer: object) => T | undefined, timeoutMs?: number): Promise<T> {
-    const answer = await this.child.request(question, (each: object) => 'error' in each || pick(each) !== undefined, timeoutMs)
-    if ('error' in answer) throw new Error(`${this.name}: ${answer.error}`)
-    return pick(answer)!
-  }
-
-  async stop(): Promise<void> {
-    await this.child.stop('SIGTERM', 10_000)
-  }
-}
-
 /** How the benchmark's nodes run: each in its own `heddle node start` process, or all in one `heddle up`. */
 export interface ProcessLayout {
   readonly processes: 'each' | 'one'
   readonly ordering: `@heddle/consensus-${'raft' | 'solo' | 'bft'}`
   /** Default: 1. Each of several orderers also serves metrics, from which `leader` is read. */
   readonly orderers?: number
+  /** Whether the peers get their blocks by gossip. Default: each peer pulls them from the orderers. */
+  readonly gossip?: boolean
+  /** The built checkout whose commands and packages run the network. Default: this one. */
+  readonly checkout?: string
 }
 
 /** Two organizations with a peer each, and their orderers, with Fabric's services over TLS. */
@@ -85,7 +50,8 @@ export class NetworkOfProcesses {
     this.plan = plan
   }
 
-  static async start({ processes, ordering, orderers = 1 }: ProcessLayout): Promise<NetworkOfProcesses> {
+  static async start(layout: ProcessLayout): Promise<NetworkOfProcesses> {
+    const { processes, ordering, orderers = 1, gossip = false, checkout = THIS_CHECKOUT } = layout
     const folder = await mkdtemp(join(tmpdir(), 'heddle-bench-'))
     const ordererNames = Array.from({ length: orderers }, (_, i) => `orderer${i}.orderer`)
     const names = [...ordererNames, ...ORGANIZATIONS.map((organization) => `peer0.${organization}`)]
@@ -94,13 +60,15 @@ export class NetworkOfProcesses {
     const metricsPorts = ports.slice(2 * names.length)
     const file = join(folder, 'network.json')
     await writeFile(join(folder, 'chaincode.mjs'), CHAINCODE)
+    // Plugins are resolved from the folder of the configuration file.
+    await symlink(join(checkout, 'node_modules'), join(folder, 'node_modules'), 'junction')
     await writeFile(
       file,
       JSON.stringify({
         organizations: ['Org1', 'Org2'],
-        ordering: fileURLToPath(import.meta.resolve(ordering)),
+        ordering,
+        dissemination: gossip ? '@heddle/gossip' : undefined,
         chaincodes: { kv: { module: './chaincode.mjs', endorsement: "AND('Org1MSP.peer','Org2MSP.peer')", version: '1' } },
-        chaincodeRuntime: 'inline',
         storage: { folder: './data' },
         orderers,
         nodes: Object.fromEntries(
@@ -110,18 +78,16 @@ export class NetworkOfProcesses {
         log: { level: 'error' },
       }),
     )
-    const config = await loadConfigFile(file)
-    await prepareNetwork(config)
+    const cli = join(checkout, CLI)
+    const common = ['--json', '--config', file]
+    const run = (...args: string[]) => Child.node(`heddle ${args.join(' ')}`, cli, [...args, ...common]).output()
     const nodes: MeasuredProcess[] = []
     try {
-      if (processes === 'one') nodes.push(new MeasuredProcess('network', [HEDDLE, 'up', '--json', '--config', file]))
-      else
-        for (const name of names)
-          nodes.push(new MeasuredProcess(name, [HEDDLE, 'node', 'start', '--json', '--config', file, '--node', name]))
+      await run('node', 'prepare')
+      if (processes === 'one') nodes.push(MeasuredProcess.heddle('network', cli, ['up', ...common]))
+      else for (const name of names) nodes.push(MeasuredProcess.heddle(name, cli, ['node', 'start', '--node', name, ...common]))
       await Promise.all(nodes.map(ready))
-      await using network = await startNetwork(config, { only: [] })
-      if (processes === 'each') await network.deploy()
-      const { mspId, certificate, privateKey } = network.organization('Org1').identity('client')
+      if (processes === 'each') await run('chaincode', 'deploy')
       const target = async (role: string, organization: string, name: string): Promise<Target> => ({
         host: HOST,
         port: servicePort(name),
@@ -137,13 +103,11 @@ export class NetworkOfProcesses {
         peers: await Promise.all(ORGANIZATIONS.map((organization) => target('peer', organization, `peer0.${organization}`))),
         orderers: await Promise.all(ordererNames.map((name) => target('orderer', 'orderer', name))),
         sendsToAll: ordering === '@heddle/consensus-bft',
-        mspId,
-        certificate,
-        privateKey,
+        ...(await clientIdentity(folder)),
       }
       return new NetworkOfProcesses(folder, nodes, plan, metricsPorts)
     } catch (error) {
-      await Promise.all(nodes.map((node) => node.stop()))
+      await Promise.all(nodes.map((node) => node[Symbol.asyncDispose]()))
       await rm(folder, { recursive: true, force: true })
       throw error
     }
@@ -159,9 +123,16 @@ export class NetworkOfProcesses {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.nodes.map((node) => node.stop()))
+    await Promise.all(this.nodes.map((node) => node[Symbol.asyncDispose]()))
     await rm(this.folder, { recursive: true, force: true })
   }
+}
+
+/** Reads the identity of Org1's client, which `heddle node prepare` has written. */
+async function clientIdentity(folder: string) {
+  const msp = join(folder, 'data/organizations/peerOrganizations/org1/users/Client@org1/msp')
+  const onlyFile = async (name: string) => readFile(join(msp, name, (await readdir(join(msp, name)))[0]!), 'utf8')
+  return { mspId: 'Org1MSP', certificate: await onlyFile('signcerts'), privateKey: await onlyFile('keystore') }
 }
 
 /** Waits for the line that `heddle node start --json` prints when the node is ready. */

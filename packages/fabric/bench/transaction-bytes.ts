@@ -61,6 +61,25 @@ export function signLow(data: Uint8Array, key: KeyObject): Buffer {
   return Buffer.concat([Buffer.from([0x30, first.length + 2 + bytes.length]), first, Buffer.from([0x02, bytes.length]), bytes])
 }
 
+/** Encodes a message and its signature: an Envelope, a SignedProposal or a SignedCommitStatusRequest. */
+export function signed(message: Uint8Array, key: KeyObject): Buffer {
+  return Buffer.concat([field(1, message), field(2, signLow(message, key))])
+}
+
+/** Encodes the gateway's EndorseRequest, SubmitRequest or CommitStatusRequest, which differ only in their third field. */
+export function gatewayRequest(txId: string, channel: string, content: Uint8Array): Buffer {
+  return Buffer.concat([field(1, text(txId)), field(2, text(channel)), field(3, content)])
+}
+
+/** Returns field 1 of a message, or undefined if it has the default value. */
+export function firstField(bytes: Buffer): Buffer | number | undefined {
+  let first: Buffer | number | undefined
+  fields(bytes, (tag, value) => {
+    if (tag === 1) first = value
+  })
+  return first
+}
+
 /** Returns a function that builds one client's proposals for one chaincode. */
 export function proposalMaker(channel: string, chaincode: string, { creator, key }: Member) {
   const chaincodeId = field(2, field(2, text(chaincode)))
@@ -77,7 +96,7 @@ export function proposalMaker(channel: string, chaincode: string, { creator, key
     const input = field(3, ...args.map((arg) => field(1, arg)))
     const payload = field(1, field(1, number(1, 2), chaincodeId, input))
     const proposal = Buffer.concat([field(1, header), field(2, payload)])
-    const bytes = Buffer.concat([field(1, proposal), field(2, signLow(proposal, key))])
+    const bytes = signed(proposal, key)
     return { txId, bytes, header, signatureHeader, payload }
   }
 }
@@ -91,7 +110,7 @@ export function transaction(proposal: SignedProposal, endorsed: readonly Endorse
     field(1, proposal.header),
     field(2, field(1, field(1, proposal.signatureHeader), actionPayload)),
   ])
-  return Buffer.concat([field(1, payload), field(2, signLow(payload, key))])
+  return signed(payload, key)
 }
 
 /** Builds the envelope of an open-ended seek that starts at a block. */
@@ -103,7 +122,7 @@ export function seek(channel: string, from: number, { creator, key }: Member): B
   const stop = position(Buffer.concat([number(1, Number.MAX_SAFE_INTEGER)]))
   const header = field(1, channelHeader, field(2, field(1, creator), field(2, nonce)))
   const payload = Buffer.concat([header, field(2, field(1, start), field(2, stop))])
-  return Buffer.concat([field(1, payload), field(2, signLow(payload, key))])
+  return signed(payload, key)
 }
 
 /** The fields of a ProposalResponse that a client needs. */

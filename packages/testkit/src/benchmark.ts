@@ -4,6 +4,7 @@ export { type CryptoCeiling, measureCryptoCeiling } from './benchmark/crypto-cei
 export {
   type BenchmarkReport,
   type BenchmarkRow,
+  medianRow,
   type PerTransaction,
   percentile,
   row,

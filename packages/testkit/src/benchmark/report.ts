@@ -21,6 +21,10 @@ export interface BenchmarkRow {
   /** `value / referenceValue`. */
   readonly ratio: number | null
   readonly perTransaction: PerTransaction | null
+  /** If `value` is the median of several rounds: the value of each round. */
+  readonly samples?: readonly number[]
+  /** The same for `referenceValue`. */
+  readonly referenceSamples?: readonly number[]
 }
 
 /** The object that `--json` prints. */
@@ -63,6 +67,28 @@ export function row(
   }
 }
 
+/** Creates a row from the medians of several rounds, and keeps the samples. */
+export function medianRow(
+  metric: string,
+  unit: string,
+  samples: readonly number[],
+  reference?: { readonly name: string; readonly samples: readonly number[] },
+): BenchmarkRow {
+  return {
+    ...row(metric, unit, median(samples), reference && { name: reference.name, value: median(reference.samples) }),
+    samples: samples.map(rounded),
+    ...(reference && { referenceSamples: reference.samples.map(rounded) }),
+  }
+}
+
+function median(samples: readonly number[]): number {
+  const sorted = Float64Array.from(samples).sort()
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2
+}
+
+const spread = (samples: readonly number[] = []): string =>
+  samples.length < 2 ? '' : ` (${Math.min(...samples)} to ${Math.max(...samples)})`
+
 /** Rounds to four significant digits. A shared machine is not more precise than that. */
 const rounded = (value: number): number => Number(value.toPrecision(4))
 
@@ -91,8 +117,8 @@ export async function runBenchmark(
   }
   const lines = rows.map((each) => [
     each.metric,
-    `${each.value} ${each.unit}`,
-    each.reference === null ? '' : `${each.referenceValue} ${each.unit} ${each.reference}`,
+    `${each.value} ${each.unit}${spread(each.samples)}`,
+    each.reference === null ? '' : `${each.referenceValue} ${each.unit}${spread(each.referenceSamples)} ${each.reference}`,
     each.ratio === null ? '' : `× ${each.ratio}`,
   ])
   const widths = [0, 1, 2, 3].map((column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)))
