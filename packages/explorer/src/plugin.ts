@@ -9,5 +9,7 @@ export const explorer: PluginFactory<'service', ServerOptions> = definePlugin({
   capabilities: {},
   options: SERVER_OPTIONS,
   create: (context: PluginContext, options: ServerOptions) =>
-    httpService(context, (peer, report) => serveExplorer({ peer }, { ...options, base: context.base, report })),
+    httpService(context, (peer, report) =>
+      serveExplorer({ peer }, { ...options, base: context.base, seeded: context.seeded, report }),
+    ),
 })

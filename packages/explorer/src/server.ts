@@ -31,6 +31,8 @@ export type ExplorerSource =
 export interface ExplorerOptions extends ServerOptions {
   /** The URL against which relative paths are resolved. Default: the working directory. */
   readonly base?: string | undefined
+  /** See `PluginContext.seeded`. */
+  readonly seeded?: boolean | undefined
   /** Receives unexpected errors. Default: `console.error`. */
   readonly report?: (error: unknown) => void
 }
@@ -72,6 +74,7 @@ export async function serveExplorer(source: ExplorerSource, options: ExplorerOpt
     return await startServer(options, {
       defaultPort: DEFAULT_PORT,
       base,
+      seeded: options.seeded,
       report,
       async addRoutes(app) {
         app.addHook('onClose', async () => activity.stop())

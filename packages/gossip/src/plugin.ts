@@ -1,4 +1,5 @@
 import { definePlugin } from '@heddle/core/plugin'
+import { GossipError } from './errors.ts'
 import { GossipDissemination } from './gossip-dissemination.ts'
 import { type GossipOptions, resolveOptions } from './options.ts'
 import { optionsSchema } from './options-schema.ts'
@@ -15,8 +16,13 @@ export const gossip = definePlugin<'dissemination', GossipOptions>({
   provides: 'dissemination',
   capabilities: {},
   options: optionsSchema,
-  create({ node, environment, peers, local }, given) {
+  create({ node, environment, peers, local, seeded }, given) {
     const options = resolveOptions(given, node, peers)
+    const exposed = options.listen?.find((address) => !/^\/(memory|ip4\/127(\.\d+){3}|ip6\/::1)\//.test(address))
+    if (seeded === true && exposed !== undefined) {
+      const message = `listen has ${exposed}, but 'seed' produces keys that anyone can compute; use a loopback address`
+      throw new GossipError('GOSSIP_BAD_OPTIONS', message, { option: 'listen', address: exposed })
+    }
     return new GossipDissemination({
       node,
       environment,

@@ -10,11 +10,12 @@ afterEach(async () => {
   network = undefined
 })
 
-async function start(options: GossipOptions): Promise<void> {
+async function start(options: GossipOptions, more = {}): Promise<void> {
   network = await createNetwork({
     organizations: [{ name: 'Org1', peers: 1 }],
     base: import.meta.url,
     dissemination: { use: gossip, options },
+    ...more,
     log: { level: 'silent' },
   })
 }
@@ -29,6 +30,11 @@ it.each([
     message: expect.stringContaining(address),
     data: { option, address },
   })
+})
+
+it('listens only on loopback if the keys come from a seed', async () => {
+  await expect(start({ listen: ['/ip4/0.0.0.0/tcp/0'] }, { seed: 'x' })).rejects.toThrow('anyone can compute')
+  await start({}, { seed: 'x' })
 })
 
 it('reports a port that is in use in one line', async () => {

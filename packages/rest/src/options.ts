@@ -7,11 +7,13 @@ export interface ServerOptions {
   readonly host?: string
   /** 0 picks any free port. By default, the server takes the first free port from its default port on. */
   readonly port?: number
+  /** The advertised `host:port`, if clients connect elsewhere than `host` and `port`. It appears in the server's URL. */
+  readonly address?: string
   /** The paths of a PEM key and certificate chain. */
   readonly tls?: { readonly key: string; readonly certificate: string }
   /** Declares that a proxy in front of the server terminates TLS. It needs `tokens`, even on loopback. */
   readonly proxy?: boolean
-  /** The host names under which clients reach the server, besides `localhost`, `host` and IP addresses. */
+  /** The host names under which clients reach the server, besides `localhost`, `host`, `address` and IP addresses. */
   readonly hosts?: readonly string[]
   /** The origins of other sites whose pages may call the server, such as `https://app.example.com`. */
   readonly origins?: readonly string[]
@@ -44,6 +46,11 @@ export const SERVER_OPTIONS = closed({
     minimum: 0,
     maximum: 65535,
     description: 'The port. Default: the first free one from the default port of the service on.',
+  },
+  address: {
+    type: 'string',
+    pattern: '^[^\\s/]+:[0-9]{1,5}$',
+    description: 'The advertised host:port, to which clients connect. Default: host and port.',
   },
   tls: {
     ...closed({ key: STRING, certificate: STRING }, ['key', 'certificate']),

@@ -23,6 +23,7 @@ export const rest: PluginFactory<'service', ServerOptions> = definePlugin({
       return startServer(options, {
         defaultPort: DEFAULT_PORT,
         base: context.base,
+        seeded: context.seeded,
         report,
         addRoutes: async (app) => app.register(async (scope) => void (await addRoutes(scope, authenticate, report))),
       })

@@ -3,7 +3,7 @@ import { type AddressInfo, isIP } from 'node:net'
 import cors from '@fastify/cors'
 import helmet from '@fastify/helmet'
 import type { PeerHost } from '@heddle/core'
-import { formatAddress } from '@heddle/core/host'
+import { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/core/host'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { RestError } from './errors.ts'
 import { MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
@@ -13,7 +13,7 @@ import { type Authenticator, badOption, bearerTokens, callerFor, pathOf } from '
 
 /** A listening server. */
 export interface HttpServer extends AsyncDisposable {
-  /** Such as `http://127.0.0.1:7080`. */
+  /** The advertised URL, such as `http://127.0.0.1:7080`. */
   readonly url: string
   /** Closes all connections. */
   stop(): Promise<void>
@@ -25,6 +25,8 @@ export interface ServerSetup {
   readonly defaultPort: number
   /** The URL against which the paths in the options are resolved. */
   readonly base?: string | undefined
+  /** See `PluginContext.seeded`. */
+  readonly seeded?: boolean | undefined
   /** Receives unexpected errors. */
   readonly report: (error: unknown) => void
   readonly addRoutes: (app: FastifyInstance) => Promise<unknown>
@@ -53,10 +55,10 @@ const CONTENT_SECURITY_POLICY = {
  */
 export async function startServer(
   options: ServerOptions,
-  { defaultPort, base, report, addRoutes }: ServerSetup,
+  { defaultPort, base, seeded = false, report, addRoutes }: ServerSetup,
 ): Promise<HttpServer> {
   const { host = DEFAULT_HOST, tls, origins = [], maxBodyBytes = MAX_BODY_BYTES } = options
-  checkExposure(options)
+  checkExposure(options, seeded)
   const fail = (error: unknown, _request: unknown, reply: Parameters<typeof sendProblem>[1]) => sendProblem(error, reply, report)
   const settings = {
     bodyLimit: maxBodyBytes,
@@ -92,9 +94,10 @@ export async function startServer(
       )
     }
   }
-  const address = formatAddress({ host, port: (app.server.address() as AddressInfo).port })
+  const address = options.address ?? formatAddress({ host, port: (app.server.address() as AddressInfo).port })
   const stop = () => app.close()
-  return { url: `${tls === undefined ? 'http' : 'https'}://${address}`, stop, [Symbol.asyncDispose]: stop }
+  const isSecure = tls !== undefined || (options.proxy === true && options.address !== undefined)
+  return { url: `${isSecure ? 'https' : 'http'}://${address}`, stop, [Symbol.asyncDispose]: stop }
 }
 
 /** Returns the authenticator that the options describe, or undefined if they have neither `tokens` nor `anonymous`. */
@@ -109,10 +112,12 @@ export async function authenticatorOf(
   return caller && (() => caller)
 }
 
-function checkExposure({ host = DEFAULT_HOST, tokens, tls, proxy = false }: ServerOptions): void {
-  const isLoopback = host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'))
-  if (isLoopback && !proxy) return
+function checkExposure({ host = DEFAULT_HOST, address, tokens, tls, proxy = false }: ServerOptions, seeded: boolean): void {
+  if (address !== undefined && isWildcardAddress(parseAddress(address).host))
+    throw new RestError('REST_BAD_OPTIONS', `no client can connect to the address ${address}; put a wildcard in host`)
+  if (isLoopbackAddress(host) && !proxy) return
   const where = proxy ? 'behind a proxy' : `on ${host}`
+  if (seeded) throw new RestError('REST_BAD_OPTIONS', `a server ${where} cannot use 'seed', whose keys anyone can compute`)
   if (tokens === undefined)
     throw new RestError('REST_BAD_OPTIONS', `a server ${where} is reachable from other machines and needs tokens`)
   if (tls === undefined && !proxy)
@@ -135,9 +140,12 @@ async function withTls(settings: object, tls: NonNullable<ServerOptions['tls']>,
  * A page of another site can send requests to this machine, and read the answers if its own name resolves here (DNS rebinding). The first
  * shows in Origin and the second in Host. An IP address cannot be rebound.
  */
-function checkSite({ hostname, headers }: FastifyRequest, { host, hosts = [], origins = [] }: ServerOptions): void {
+function checkSite({ hostname, headers }: FastifyRequest, { host, address, hosts = [], origins = [] }: ServerOptions): void {
   const name = hostname.replace(/^\[|\]$/g, '').toLowerCase()
-  if (isIP(name) === 0 && ![host, 'localhost', ...hosts].some((each) => each?.toLowerCase() === name))
+  if (
+    isIP(name) === 0 &&
+    ![host, address && parseAddress(address).host, 'localhost', ...hosts].some((each) => each?.toLowerCase() === name)
+  )
     throw new RestError('REST_BAD_ORIGIN', `the server does not answer for the host ${name.slice(0, 250)}; add it to hosts`)
   const { origin } = headers
   if (origin !== undefined && !origins.includes(origin) && URL.parse(origin)?.host !== headers.host)

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { createNetwork, type Network } from '@heddle/core'
 import { TlsFolder } from '@heddle/fabric'
 import { rest, restApi, type ServerOptions } from '@heddle/rest'
-import { conformance } from '@heddle/testkit'
+import { conformance, freePorts } from '@heddle/testkit'
 import Fastify from 'fastify'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { call, counter, definition, tokenOf, tokens } from './network.fixture.ts'
@@ -35,11 +35,22 @@ it.each<[ServerOptions, string]>([
   [{ tokens, anonymous: 'client' }, 'either tokens or anonymous'],
   [{ tokens: [{ identity: 'client', env: 'HEDDLE_UNSET_TOKEN' }] }, 'HEDDLE_UNSET_TOKEN is not set'],
   [{ tokens: [{ identity: 'client', env: 'HEDDLE_SHORT_TOKEN' }] }, 'at least 16 characters'],
+  [{ anonymous: 'client', address: '0.0.0.0:80' }, 'no client can connect'],
   [{ anonymous: 'nobody' }, 'Org1/client'],
   [{ tokens, tls: { key: 'absent', certificate: 'absent' } }, 'tls: ENOENT'],
 ])('refuses to start with %j', async (options, message) => {
   vi.stubEnv('HEDDLE_SHORT_TOKEN', 'short')
   await expect(createNetwork(definition(options))).rejects.toThrow(message)
+})
+
+it('answers at its advertised address, and keeps a seeded network on loopback', async () => {
+  const [port] = await freePorts(1)
+  const behindProxy = definition({ port: port!, address: 'ledger.example:443', proxy: true, tokens })
+  await expect(createNetwork({ ...behindProxy, seed: 'x' })).rejects.toThrow("cannot use 'seed'")
+  await using network = await createNetwork(behindProxy)
+  expect(urlOf(network)).toBe('https://ledger.example:443')
+  const headers = { host: 'ledger.example', authorization: `Bearer ${tokenOf('client')}` }
+  expect((await head(`http://127.0.0.1:${port}/openapi.json`, headers)).statusCode).toBe(200)
 })
 
 it('checks Host and Origin, sets a content security policy, and bounds bodies', async () => {

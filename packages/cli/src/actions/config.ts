@@ -14,7 +14,7 @@ const SLOTS = [
   'certificateAuthority',
 ] as const satisfies readonly PluginKind[]
 
-const SECRET = /^(password|passphrase|secret|token)$/i
+const SECRET = /^(password|passphrase|secret|token|pin|seed)$/i
 const URL_PASSWORD = /^([a-z]+:\/\/[^:/]*:).*@/
 
 /** Returns the plugin slots in use. The CA plugin need not be installed if no CA service is configured. */

@@ -14,7 +14,7 @@ export interface ProfileInputs {
 export async function writeConnectionProfile(folder: string, inputs: ProfileInputs): Promise<void> {
   const profile = profileOf(inputs)
   const path = join(folder, `connection-${inputs.organization.ca.folder}`)
-  await mkdir(folder, { recursive: true })
+  await mkdir(folder, { recursive: true, mode: 0o700 })
   await Promise.all([
     writeFile(`${path}.json`, `${JSON.stringify(profile, null, 4)}\n`),
     writeFile(`${path}.yaml`, `---\n${yamlOf(profile, '')}`),

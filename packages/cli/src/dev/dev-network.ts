@@ -158,7 +158,7 @@ async function publish(
     const tlsAuthority = join(folder, 'tls-cert.pem')
     authorities.push({ node: name, role: 'ca', mspId, address: `${HOST}:${served.address.port}`, tlsAuthority })
     const { certificate } = network.organization(domain).authority
-    await mkdir(folder, { recursive: true })
+    await mkdir(folder, { recursive: true, mode: 0o700 })
     await Promise.all([
       writeFile(tlsAuthority, served.tlsRoot),
       // The test network has one root for both purposes, so scripts use this file to verify both the service and its

@@ -23,7 +23,7 @@ export async function inspectPorts(given: string | true, organizations: number):
 
 /** Returns the environment variables that make the chaincode's processes open their ports. */
 export async function inspectEnvironment(setup: InspectSetup): Promise<Record<string, string>> {
-  await mkdir(dirname(setup.releaseFile), { recursive: true })
+  await mkdir(dirname(setup.releaseFile), { recursive: true, mode: 0o700 })
   await writeFile(setup.releaseFile, '')
   const preload = new URL(import.meta.url.endsWith('.ts') ? './inspect-preload.ts' : './inspect-preload.js', import.meta.url)
   return { HEDDLE_INSPECT: JSON.stringify(setup), NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import=${preload.href}` }

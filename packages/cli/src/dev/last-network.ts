@@ -18,7 +18,7 @@ const LEFTOVERS: Readonly<Record<string, RegExp>> = {
  * @throws DiskError DISK_LOCKED if that network is still running
  */
 export async function removeLastNetwork(folder: string): Promise<void> {
-  await mkdir(folder, { recursive: true })
+  await mkdir(folder, { recursive: true, mode: 0o700 })
   const lock = await takeLock(folder)
   try {
     await Promise.all(

@@ -49,7 +49,15 @@ export const NODE_PROVIDERS: readonly Provider[] = [
     create: (node, base, disk, transport) => ({ ...base, disk, transport, metrics: withLabels(base.metrics, { node }) }),
   }),
   useFactory(PluginContext, [Config, Resources, Context.Node, Member, Environment, Tokens.SignaturePool, RetrierToken], {
-    create: ({ base, organizations }, { local }, { name, role, mspId }, { identity }, environment, signatures, retrier) => ({
+    create: (
+      { base, organizations, seed },
+      { local },
+      { name, role, mspId },
+      { identity },
+      environment,
+      signatures,
+      retrier,
+    ) => ({
       node: name,
       role,
       mspId,
@@ -62,6 +70,7 @@ export const NODE_PROVIDERS: readonly Provider[] = [
         : signatures,
       [RETRIER]: retrier,
       local,
+      seeded: seed !== undefined,
       ...(base === undefined ? {} : { base }),
     }),
   }),

@@ -4,7 +4,9 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { NetworkConfig, NetworkDefinition } from './definition.ts'
 import { ConfigError } from './errors.ts'
-import { resolveConfig } from './resolve-config.ts'
+import { resolveConfig, throwIfAny } from './resolve-config.ts'
+import { NETWORK_SCHEMA } from './schema.ts'
+import { expandVariables } from './variables.ts'
 
 /** The maximum size of a configuration file, far above any real one. */
 const MAX_FILE_BYTES = 4 * 1024 * 1024
@@ -13,7 +15,8 @@ const MAX_FILE_BYTES = 4 * 1024 * 1024
 const REPLACEMENT_CHARACTER = '\ufffd'
 
 /**
- * Loads network.yaml or network.json. Paths and plugin names are relative to its folder. Problems include line and column.
+ * Loads network.yaml or network.json. Paths and plugin names are relative to its folder, and `${NAME}` in a value stands for an environment
+ * variable. Problems include line and column.
  *
  * @throws ConfigError
  */
@@ -22,7 +25,7 @@ export async function loadConfigFile(path: string): Promise<NetworkConfig> {
   return resolveConfig(definition, { base: pathToFileURL(resolve(path)).href, from: 'file', locate })
 }
 
-/** Parses a config file without validating it. `locate` returns the file position of a config path. */
+/** Parses a config file and expands its variables, without validating it. `locate` returns the file position of a config path. */
 export async function readConfigFile(
   path: string,
 ): Promise<{ definition: NetworkDefinition; locate: (path: readonly (string | number)[]) => string }> {
@@ -90,5 +93,7 @@ export async function readConfigFile(
   }
   if (definition === null || typeof definition !== 'object' || Array.isArray(definition))
     throw new ConfigError('CONFIG_SYNTAX', `${path}: expected a map of options`, { path })
-  return { definition, locate }
+  const { value, problems } = expandVariables(definition, NETWORK_SCHEMA)
+  throwIfAny('CONFIG_INVALID', problems, { from: 'file', locate })
+  return { definition: value, locate }
 }

@@ -316,7 +316,12 @@ function authorities(definition: NetworkDefinition, operations: Listener | undef
   )
 }
 
-function throwIfAny(code: 'CONFIG_INVALID' | 'CONFIG_CONTRADICTION', problems: readonly Problem[], origin: ConfigOrigin): void {
+/** @throws ConfigError with the position of each problem */
+export function throwIfAny(
+  code: 'CONFIG_INVALID' | 'CONFIG_CONTRADICTION',
+  problems: readonly Problem[],
+  origin: ConfigOrigin,
+): void {
   if (problems.length === 0) return
   const lines = problems.map(({ path, message }) => {
     const place = origin.locate?.(path)

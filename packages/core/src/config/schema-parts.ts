@@ -50,6 +50,9 @@ export const MSP_ID: Schema = { type: 'string', pattern: '^[A-Za-z0-9._-]+$', ma
 
 const PLUGIN_OBJECT: Schema = { code: true }
 
+/** The plugin's own schema checks its options. */
+export const PLUGIN_OPTIONS: Schema = { type: 'object', additionalProperties: {} }
+
 export function plugin(path: DefaultPath, description: string): Schema {
   return withDefault(path, pluginChoice(description))
 }
@@ -71,7 +74,7 @@ export function pluginChoice(description: string, more: Schema['properties'] = {
       { type: 'string', minLength: 1 },
       {
         type: 'object',
-        properties: { use, options: { type: 'object', additionalProperties: {} }, ...more },
+        properties: { use, options: PLUGIN_OPTIONS, ...more },
         required,
         additionalProperties: false,
       },

@@ -2,7 +2,7 @@ import type { ListedNode } from '../channel/config/channel-config.ts'
 import { consenterMapping } from '../channel/config/consenters.ts'
 import type { ChannelDefinition } from '../channel/genesis/definition.ts'
 import type { LoadedPlugin } from '../compose/plugins/load-plugin.ts'
-import { withDefaults } from '../compose/plugins/plugin-options.ts'
+import { effectiveOptions } from '../compose/plugins/plugin-options.ts'
 import { formatAddress, isWildcardAddress } from '../config/address.ts'
 import type { Address, BatchDefinition, ChannelMembers, NetworkConfig } from '../config/definition.ts'
 import { addressOf, peerAddress } from '../config/node-address.ts'
@@ -73,7 +73,7 @@ export function consensusDefinition(
     type: capabilities.consensusType ?? name,
     ...(plugin.genesisMetadata === undefined
       ? {}
-      : { metadata: plugin.genesisMetadata(nodes, withDefaults(plugin.options, config.ordering.options) as never) }),
+      : { metadata: plugin.genesisMetadata(nodes, effectiveOptions(plugin, config.ordering.options) as never) }),
     ...(capabilities.faultModel === 'byzantine' ? { consenters: consenterMapping(nodes) } : {}),
     organizations: config.orderers.map(({ name: organization, group }) => ({
       name: group,

@@ -10,7 +10,7 @@ export interface OpenOptions {
    * removes the zeros; a crash may leave them.
    */
   readonly reserve?: boolean
-  /** Makes the file readable only by its owner, if the disk has permissions. Use it for private keys. */
+  /** Makes an existing file readable only by its owner, as new files are, if the disk has permissions. Use it for private keys. */
   readonly secret?: boolean
 }
 

@@ -42,6 +42,8 @@ export interface PluginContext {
    * created the network.
    */
   readonly base?: string
+  /** Whether the network's keys come from a `seed`. Anyone can compute them, so a plugin must then listen on loopback only. */
+  readonly seeded?: boolean
   /** Absent for a standalone node and for a network-wide plugin. */
   readonly local?: LocalNodes
 }

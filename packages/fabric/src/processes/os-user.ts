@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
-import { lchown, readdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { chmod, lchown, mkdir, readdir, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import process from 'node:process'
 import { promisify } from 'node:util'
 
@@ -31,4 +31,13 @@ export async function transferTo({ uid, gid }: OsUser, folder: string): Promise<
   const entries = await readdir(folder, { recursive: true })
   for (const entry of entries.reverse()) await lchown(join(folder, entry), uid, gid)
   await lchown(folder, uid, gid)
+}
+
+/** Creates a folder and lets other users pass through to it, from `top` down. They still cannot list the folders on the way. */
+export async function openPath(top: string, folder: string): Promise<void> {
+  await mkdir(folder, { recursive: true })
+  for (let path = folder; path.length >= top.length; path = dirname(path)) {
+    await chmod(path, ((await stat(path)).mode & 0o7770) | 0o001)
+    if (path === top) return
+  }
 }

@@ -12,7 +12,7 @@ import {
 } from '@heddle/core/plugin'
 import { type Build, BuildStore, SharedBuilds } from './build-store.ts'
 import type { ProcessOptions } from './options.ts'
-import { type OsUser, resolveUser } from './os-user.ts'
+import { type OsUser, openPath, resolveUser } from './os-user.ts'
 import { Supervisor } from './supervisor.ts'
 
 export type ProcessRuntimeContext = Pick<PluginContext, 'node' | 'mspId' | 'base' | 'local'> & {
@@ -45,6 +45,8 @@ export class ProcessRuntime implements ChaincodeRuntime {
       try {
         if (root === undefined) throw new Error("a peer without a data folder also needs the option 'folder'")
         this.user = await resolveUser(options.user)
+        // The default folder is below DATA/nodes/PEER, where everything else stays closed to the user.
+        if (options.folder === undefined) await openPath(resolve(context.environment.disk.realPath('')!, '../..'), root)
       } catch (cause) {
         const message = `processChaincode.options.user: ${(cause as Error).message}`
         throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { user: options.user }, { cause })

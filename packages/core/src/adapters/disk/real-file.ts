@@ -57,7 +57,7 @@ export class RealFile implements DiskFile {
       if (secret) await changeMode(fd, 0o600).catch(() => {})
     } catch (error) {
       if (!create || (error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-      fd = await openFile(path, 'wx+', secret ? 0o600 : 0o666)
+      fd = await openFile(path, 'wx+', 0o600)
     }
     return new RealFile(path, fd, (await statFile(fd)).size, reserves)
   }

@@ -37,7 +37,11 @@ export class NodeDisks {
   private async diskAt(parent: string, name: string): Promise<Disk> {
     if (this.folder !== undefined) {
       const { fileDisk } = await import('../../adapters/disk/file-disk.ts')
-      return fileDisk(join(this.folder, parent, name))
+      const { closeToOthers } = await import('../../adapters/disk/private-folder.ts')
+      const path = join(this.folder, parent, name)
+      // A folder that was copied, or written by an older release, may be world-readable.
+      await closeToOthers(path)
+      return fileDisk(path)
     }
     const node = `${parent}/${name}`
     let disk = this.memory.get(node)

@@ -13,7 +13,7 @@ import {
 import { BUILTIN_PLUGINS } from './builtin-plugins.ts'
 import { findPlugin } from './find-plugin.ts'
 import { attributeFaults, type HostedContext, RETRIER } from './plugin-faults.ts'
-import { checkOptions, withDefaults } from './plugin-options.ts'
+import { checkOptions, effectiveOptions } from './plugin-options.ts'
 import { pluginStep } from './plugin-step.ts'
 
 /** A plugin whose metadata and options were checked. */
@@ -43,7 +43,7 @@ export async function loadPlugin<K extends PluginKind>(
   const isBuiltin = typeof use === 'string' && Object.hasOwn(BUILTIN_PLUGINS, use)
   const label = typeof use === 'string' ? `'${use}'` : `the ${kind} plugin`
   const plugin = checkMetadata(kind, value, label)
-  const options = withDefaults(plugin.options, reference.options)
+  const options = effectiveOptions(plugin, reference.options)
   await checkOptions(plugin, options, reference.options)
   return {
     name: plugin.name,

@@ -1,5 +1,7 @@
 import type { ErrorObject } from 'ajv'
+import { pathText } from '../../config/check-shape.ts'
 import { suggestion } from '../../config/nearest.ts'
+import { applicableSchemas, expandVariables, isPlainObject } from '../../config/variables.ts'
 import { PluginError } from '../../ports/network-errors.ts'
 import type { OptionsSchema, Plugin, PluginKind } from '../../ports/plugin.ts'
 
@@ -43,9 +45,21 @@ export async function checkOptions(plugin: Plugin<PluginKind, never>, options: O
       { cause },
     )
   }
-  if (errors.length === 0) return
-  const problems = errors.map(describe)
-  throw new PluginError('PLUGIN_BAD_OPTIONS', `options of plugin ${plugin.name}: ${problems.join('; ')}`, {
+  if (errors.length > 0) throw badOptions(plugin, errors.map(describe))
+}
+
+/** Returns the options as a plugin gets them: with variables expanded and defaults applied. @throws PluginError PLUGIN_BAD_OPTIONS */
+export function effectiveOptions(plugin: Plugin<PluginKind, never>, given: Options): Options {
+  const { value, problems } = expandVariables(given, plugin.options)
+  if (problems.length === 0) return withDefaults(plugin.options, value)
+  throw badOptions(
+    plugin,
+    problems.map(({ path, message }) => `${pathText(['options', ...path])} ${message}`),
+  )
+}
+
+function badOptions(plugin: Plugin<PluginKind, never>, problems: readonly string[]): PluginError {
+  return new PluginError('PLUGIN_BAD_OPTIONS', `options of plugin ${plugin.name}: ${problems.join('; ')}`, {
     plugin: plugin.name,
     problems,
   })
@@ -56,23 +70,8 @@ export async function checkOptions(plugin: Plugin<PluginKind, never>, options: O
  * `additionalProperties`, `items`, `allOf` and local `$ref`s. The argument is not modified, and class instances in it are not copied.
  */
 export function withDefaults(root: OptionsSchema | undefined, options: Options): Options {
-  /** Returns a schema and those that it includes. */
-  const expand = (schema: unknown, found = new Set<Options>()): Set<Options> => {
-    if (!isPlainObject(schema) || found.has(schema)) return found
-    found.add(schema)
-    const { $ref, allOf } = schema
-    if (typeof $ref === 'string' && $ref.startsWith('#'))
-      expand(
-        $ref
-          .split('/')
-          .slice(1)
-          .reduce<unknown>((parent, name) => (parent as Options | undefined)?.[name], root),
-        found,
-      )
-    if (Array.isArray(allOf)) for (const part of allOf) expand(part, found)
-    return found
-  }
-  const fill = (value: unknown, schema: unknown): unknown => [...expand(schema)].reduce(fillFrom, value)
+  const fill = (value: unknown, schema: unknown): unknown =>
+    [...applicableSchemas(schema, root, ['allOf'])].reduce(fillFrom, value)
   const fillFrom = (value: unknown, schema: Options): unknown => {
     if (value === undefined) return schema.default === undefined ? undefined : fillFrom(structuredClone(schema.default), schema)
     if (Array.isArray(value) && schema.items !== undefined) return value.map((item) => fill(item, schema.items))
@@ -87,10 +86,6 @@ export function withDefaults(root: OptionsSchema | undefined, options: Options):
     return changes.length === 0 ? value : { ...value, ...Object.fromEntries(changes) }
   }
   return fill(options, root) as Options
-}
-
-function isPlainObject(value: unknown): value is Options {
-  return typeof value === 'object' && value !== null && [Object.prototype, null].includes(Object.getPrototypeOf(value))
 }
 
 function describe(error: ErrorObject): string {

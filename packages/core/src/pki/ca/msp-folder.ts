@@ -42,7 +42,7 @@ export async function writeMspFolder(
   for (const [name, subfolder] of Object.entries(FOLDERS)) {
     const files = definition[name as keyof typeof FOLDERS] ?? []
     if (files.length === 0 && name !== 'roots') continue
-    await mkdir(join(folder, subfolder), { recursive: true })
+    await mkdir(join(folder, subfolder), { recursive: true, mode: 0o700 })
     for (const [i, pem] of files.entries()) await writeFile(join(folder, subfolder, fileName(name, definition.mspId, i)), pem)
   }
   const nodeOus = definition.nodeOus ?? DEFAULT_NODE_OUS
@@ -91,7 +91,7 @@ export async function writeMspFolder(
     await mkdir(join(folder, 'keystore'), { recursive: true, mode: 0o700 })
     await writeFile(join(folder, 'keystore', `${Buffer.from(keyId(bits)).toString('hex')}_sk`), own.privateKey, { mode: 0o600 })
   }
-  await mkdir(join(folder, 'signcerts'), { recursive: true })
+  await mkdir(join(folder, 'signcerts'), { recursive: true, mode: 0o700 })
   await writeFile(join(folder, 'signcerts', 'cert.pem'), own.certificate)
 }
 
@@ -186,7 +186,7 @@ export async function replaceMspIdentity(
   const keystore = join(folder, 'keystore')
   const signcerts = join(folder, 'signcerts')
   await mkdir(keystore, { recursive: true, mode: 0o700 })
-  await mkdir(signcerts, { recursive: true })
+  await mkdir(signcerts, { recursive: true, mode: 0o700 })
   // The key is written first, because it is harmless without its certificate.
   if (own.privateKey !== '') await writeFileAtomic(join(keystore, key), own.privateKey, 0o600)
   await writeFileAtomic(join(signcerts, 'cert.pem'), own.certificate)
