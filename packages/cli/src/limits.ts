@@ -24,3 +24,6 @@ export const SIGNAL_DEBOUNCE_MS = 500
 
 /** How long a node has to answer at its listen address before the CLI uses its advertised address. */
 export const LOCAL_PROBE_TIMEOUT_MS = 2000
+
+/** The largest block file that is read, which is Fabric's largest message. */
+export const MAX_BLOCK_FILE_BYTES = 100 * 1024 * 1024

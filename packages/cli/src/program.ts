@@ -11,6 +11,7 @@ import { configCommand } from './commands/config.ts'
 import { devCommand } from './commands/dev.ts'
 import { exploreCommands } from './commands/explore.ts'
 import { initCommand } from './commands/init.ts'
+import { orgCommand } from './commands/org.ts'
 import { pluginCommand } from './commands/plugin.ts'
 import { privateDataCommand } from './commands/private-data.ts'
 import { snapshotCommand } from './commands/snapshot.ts'
@@ -41,6 +42,7 @@ export function commandLine(output: Output): Command {
   blocksCommand(program, output)
   stateCommand(program, output)
   exploreCommands(program, output)
+  orgCommand(program, output)
   channelCommand(program, output)
   chaincodeCommand(program, output)
   privateDataCommand(program, output)

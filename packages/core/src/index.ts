@@ -111,6 +111,15 @@ export { serializeIdentity } from './model/messages/identities.ts'
 export { TxValidationCode, validationCodeName } from './model/validation-code.ts'
 export { NetworkChannel, type UpdateOptions, type UpdateResult } from './network/channel-handle.ts'
 export {
+  type CertificateSummary,
+  type ConfigBlockSummary,
+  inspectConfigBlock,
+  type MemberSummary,
+} from './network/consortium/config-block.ts'
+export { exportBundle } from './network/consortium/export-bundle.ts'
+export { type FoundChannelOptions, foundChannel } from './network/consortium/found-channel.ts'
+export { type JoinChannelOptions, type JoinedChannel, joinChannel } from './network/consortium/join-channel.ts'
+export {
   type CodeOptions,
   createNetwork,
   createNetworkFromFile,
@@ -140,10 +149,12 @@ export type { ChannelNode, LocalUser, PeerHost } from './node/peer/service-plugi
 export type { ServiceProgress, ServiceStatus } from './node/peer/service-plugins/service.ts'
 export type { ChannelSnapshots } from './node/peer/snapshots/channel-snapshots.ts'
 export type { JoinBySnapshotOptions, LedgerSnapshot, SnapshotProgress } from './node/peer/snapshots/ledger-snapshot.ts'
+export { type BundleNode, type OrganizationBundle, parseBundle, readBundle } from './pki/bundle.ts'
 export { CertificateAuthority } from './pki/ca/certificate-authority.ts'
 export type { SubjectName } from './pki/ca/certificate-encoding.ts'
 export type { Enrollment, EnrollmentOptions, EnrollmentRole, IssuedCertificate, Registration } from './pki/ca/certification.ts'
 export { CaError } from './pki/ca/errors.ts'
+export type { MspDefinition, NodeOus } from './pki/ca/msp-definition.ts'
 export { mspConfig } from './pki/ca/msp-definition.ts'
 export { ConsortiumError } from './pki/errors.ts'
 export type { MemberOptions } from './pki/identities.ts'

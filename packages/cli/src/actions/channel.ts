@@ -156,6 +156,10 @@ async function configBlock(client: NetworkClient, from: number, update: Uint8Arr
 export async function create(name: string, options: CreateOptions, output: Output): Promise<void> {
   const { config: file, organizations } = options
   const before = await loadConfigFile(file)
+  if (before.consortium) {
+    const message = `${file} lists one organization; use \`heddle channel found\` with the bundles of the members, then \`heddle channel join\``
+    throw new CommandError('COMMAND_BAD_ARGUMENT', message, { channel: name })
+  }
   if (before.channels.some((each) => each.name === name))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `${file} already has a channel ${name}`, { channel: name })
   const bytes = await readFile(file)

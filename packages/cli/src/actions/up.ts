@@ -1,6 +1,8 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import process from 'node:process'
 import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/core'
-import { formatAddress, openSnapshotFolder } from '@heddle/core/host'
+import { formatAddress, openSnapshotFolder, organizationPath } from '@heddle/core/host'
 import { serveConfigured } from '@heddle/fabric'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
@@ -25,18 +27,23 @@ export async function prepare({ config: file, json }: UpOptions, output: Output)
   else output.print(`prepared ${config.folder}\n${nodes.map((name) => `  ${name}\n`).join('')}`)
 }
 
-/** Runs all nodes, or one, until interrupted. */
-export async function up(options: UpOptions, only: string | undefined, output: Output): Promise<void> {
+/**
+ * Runs nodes until interrupted.
+ *
+ * @param selection their names, `local` for those whose keys are on this machine, or undefined for the whole network
+ */
+export async function up(options: UpOptions, selection: readonly string[] | 'local' | undefined, output: Output): Promise<void> {
   const { config: file, json } = options
   const started = performance.now()
   setUpEngine()
-  const config = await withSnapshots(await loadNetwork(file), only, options.snapshot ?? [])
-  output.log(only === undefined ? `starting ${config.name}` : `starting ${only} of ${config.name}`)
+  const loaded = await loadNetwork(file)
+  const only = selection === 'local' ? localNodes(loaded, output) : selection && [...new Set(selection)]
+  const config = await withSnapshots(loaded, only ?? [], options.snapshot ?? [])
+  output.log(only === undefined ? `starting ${config.name}` : `starting ${only.join(', ')} of ${config.name}`)
   const stopped = signaled()
-  const starting = startNetwork(
-    config,
-    only === undefined ? { allowMigration: options.migrate === true } : { only: [only] },
-  ).catch((error: unknown) => explainUnknownNode(error, only))
+  const starting = startNetwork(config, only === undefined ? { allowMigration: options.migrate === true } : { only }).catch(
+    (error: unknown) => explainUnknownNode(error, only),
+  )
   // Startup may wait a minute for other systems, such as Kafka brokers. Exiting is safe, because the data on disk is
   // crash-consistent.
   if (await Promise.race([starting.then(() => false), stopped.then(() => true)])) {
@@ -75,30 +82,55 @@ export async function up(options: UpOptions, only: string | undefined, output: O
   output.log('stopping')
 }
 
-/** Adds snapshots to the configuration, as if `channels.NAME.snapshots` named them for the peer. */
+/** Returns the nodes and certificate authorities whose keys are in the data folder. */
+function localNodes({ folder = '', nodes, authorities }: NetworkConfig, output: Output): readonly string[] {
+  const folders = [
+    ...nodes.map(({ name }) => [name, join(folder, 'nodes', name, 'msp')] as const),
+    ...authorities.map(
+      ({ name, kind, organization }) => [name, join(organizationPath(folder, kind, organization), 'ca')] as const,
+    ),
+  ]
+  const local = folders.flatMap(([name, path]) => (existsSync(path) ? name : []))
+  if (local.length === 0) {
+    const message = "the data folder has the keys of no node; nodes need addresses under 'nodes', or else use `heddle up`"
+    throw new NetworkError('NETWORK_NOT_PREPARED', message, { folder })
+  }
+  const others = folders.flatMap(([name]) => (local.includes(name) ? [] : name))
+  if (others.length > 0) output.log(`not starting ${others.join(', ')}: no keys in ${folder}`)
+  return local
+}
+
+/** Adds snapshots to the configuration, as if `channels.NAME.snapshots` named them for the peers among `nodes`. */
 async function withSnapshots(
   config: NetworkConfig,
-  peer: string | undefined,
+  nodes: readonly string[],
   folders: readonly string[],
 ): Promise<NetworkConfig> {
-  if (peer === undefined || folders.length === 0) return config
+  if (folders.length === 0) return config
   const channels = [...config.channels]
-  const organization = config.organizations.find(({ peers }) => peers.includes(peer))?.name ?? ''
   for (const folder of folders) {
     const { channel } = (await openSnapshotFolder(folder)).info
-    const at = channels.findIndex(({ name, organizations }) => name === channel && organizations.includes(organization))
-    if (at < 0) {
-      const message = `--snapshot ${folder}: ${peer} is not a configured peer of channel ${channel}; use \`heddle snapshot join\` for other channels`
+    const at = channels.findIndex(({ name }) => name === channel)
+    const peers = config.organizations
+      .flatMap((each) => (channels[at]?.organizations.includes(each.name) ? each.peers : []))
+      .filter((peer) => nodes.includes(peer))
+    if (peers.length === 0) {
+      const message = `--snapshot ${folder}: ${nodes.join(', ')} is not a configured peer of channel ${channel}; use \`heddle snapshot join\` for other channels`
       throw new CommandError('COMMAND_BAD_ARGUMENT', message, { channel })
     }
-    channels[at] = { ...channels[at]!, snapshots: { ...channels[at]!.snapshots, [peer]: folder } }
+    channels[at] = {
+      ...channels[at]!,
+      snapshots: { ...channels[at]!.snapshots, ...Object.fromEntries(peers.map((peer) => [peer, folder])) },
+    }
   }
   return { ...config, channels }
 }
 
 /** The network knows more nodes than the file: during a migration, also the orderers that the file retires. */
-function explainUnknownNode(error: unknown, node: string | undefined): never {
-  if (!(error instanceof NetworkError) || error.code !== 'NETWORK_UNKNOWN_NAME' || error.data.name !== node) throw error
+function explainUnknownNode(error: unknown, only: readonly string[] | undefined): never {
+  if (!(error instanceof NetworkError) || error.code !== 'NETWORK_UNKNOWN_NAME') throw error
+  const node = only?.find((name) => name === error.data.name)
+  if (node === undefined) throw error
   const names = error.data.names as readonly string[]
   throw new CommandError('COMMAND_BAD_ARGUMENT', `--node ${node}: expected one of ${names.join(', ')}`, { node })
 }
@@ -114,7 +146,7 @@ function description(
   )
   const urls = serviceUrls(network).map(({ peer, service, url }) => `${service.padEnd(10)}  ${url} (${peer})\n`)
   const operations = network.operationsUrl === undefined ? '' : `operations  ${network.operationsUrl}/metrics\n`
-  return `${network.name} is up (${milliseconds} ms), channels ${network.channels.join(', ')}\n\n${lines.join('')}\n${urls.join('')}${operations}stop        Ctrl-C\n`
+  return `${network.name} is up (${milliseconds} ms), channels ${network.channels.join(', ') || '(none yet)'}\n\n${lines.join('')}\n${urls.join('')}${operations}stop        Ctrl-C\n`
 }
 
 /** Returns the addresses that service plugins report in their status, such as that of the explorer. */

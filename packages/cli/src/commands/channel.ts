@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { CreateOptions, UpdateOptions } from '../actions/channel.ts'
+import type { FoundOptions, JoinOptions } from '../actions/founding.ts'
 import type { MigrateCommandOptions } from '../actions/migrate.ts'
 import type { ClientOptions } from '../network/client.ts'
 import type { Output } from '../output.ts'
@@ -7,17 +8,28 @@ import { CONFIG, collect, example, withClient } from './options.ts'
 
 /** `heddle channel ...` */
 export function channelCommand(program: Command, output: Output): void {
-  const channel = program.command('channel').description('list, inspect, update, migrate and create channels')
+  const channel = program.command('channel').description('found, join, create, list, inspect, update and migrate channels')
   withClient(channel.command('list'))
     .description('list the channels of a running peer with their heights and last block hashes')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle channel list --peer peer0.org2 --organization Org2'))
     .action(async (options: ClientOptions & { json?: true }) => (await import('../actions/channel.ts')).list(options, output))
   withClient(channel.command('inspect'))
-    .description('print the current configuration as YAML that `channel update` accepts')
+    .description('print the current configuration as YAML that `channel update` accepts, or describe a block file')
+    .option(
+      '--block <file>',
+      'show the members, root fingerprints, orderers and policies in a genesis or config block; needs no network',
+    )
     .option('--json', 'print one JSON object')
-    .addHelpText('after', example('heddle channel inspect --channel main > main.yaml'))
-    .action(async (options: ClientOptions & { json?: true }) => (await import('../actions/channel.ts')).inspect(options, output))
+    .addHelpText(
+      'after',
+      example('heddle channel inspect --channel main > main.yaml', 'heddle channel inspect --block main.block'),
+    )
+    .action(async (options: ClientOptions & { block?: string; json?: true }) =>
+      options.block === undefined
+        ? (await import('../actions/channel.ts')).inspect(options, output)
+        : (await import('../actions/founding.ts')).inspectBlock(options.block, options, output),
+    )
   withClient(channel.command('update'))
     .description('update the configuration: show the changes, confirm, sign, submit and wait for the block')
     .option('--file <file>', 'edited output of `channel inspect`, YAML or JSON; - for standard input')
@@ -81,6 +93,31 @@ ${example(
 )}`,
     )
     .action(async (options: MigrateCommandOptions) => (await import('../actions/migrate.ts')).migrate(options, output))
+  channel
+    .command('found')
+    .description("create a channel's genesis block from the public bundles of its members; needs no key and no network.yaml")
+    .argument('<name>', 'lowercase letters, digits, dots and dashes, starting with a letter')
+    .argument('<bundles...>', 'files written by `heddle org export`')
+    .option('--ordering <plugin>', 'raft, bft, kafka, solo or another ordering plugin (default: raft)')
+    .option('--settings <file>', "YAML or JSON with the channel's batch, policies, acls and ordering, as in network.yaml")
+    .option('-o, --output <file>', 'file to create (default: NAME.block)')
+    .option('--json', 'print one JSON object')
+    .addHelpText('after', example('heddle channel found main buyer.json seller.json notary.json -o main.block'))
+    .action(async (name: string, bundles: string[], options: FoundOptions) =>
+      (await import('../actions/founding.ts')).found(name, bundles, options, output),
+    )
+  channel
+    .command('join')
+    .description('check that a genesis block lists this organization unchanged, store it, and join the nodes that are running')
+    .argument('<genesis>', 'file with the genesis block')
+    .argument('[config-block]', 'for an organization or orderer that was admitted later: a config block that lists it')
+    .option(...CONFIG)
+    .option('--hash <hex>', 'refuse the last given block unless it has this hash')
+    .option('--json', 'print one JSON object')
+    .addHelpText('after', example('heddle channel join main.block', 'heddle channel join main.block admitted.block'))
+    .action(async (genesis: string, later: string | undefined, options: JoinOptions) =>
+      (await import('../actions/founding.ts')).join(genesis, later, options, output),
+    )
   channel
     .command('create')
     .description('add a channel to network.yaml, create its genesis block, and join nodes that run in separate processes')

@@ -18,17 +18,19 @@ export function upCommands(program: Command, output: Output): void {
   const node = program.command('node').description('run nodes in separate processes')
   node
     .command('start')
-    .description('run one node, until Ctrl-C')
+    .description('run the nodes whose keys are in the data folder, or the named ones, until Ctrl-C')
     .option(...CONFIG)
-    .requiredOption('--node <name>', 'node name, such as peer0.org1')
+    .option('--node <names...>', 'nodes to run, such as peer0.org1; may be repeated (default: all whose keys are here)')
     .option(
       '--snapshot <folder>',
       'snapshot that a peer starts a channel from if it has no ledger of it yet (repeatable)',
       collect,
     )
     .option('--json', 'print one JSON object per line')
-    .addHelpText('after', example('heddle node start -c network.yaml --node peer0.org1'))
-    .action(async (options: UpOptions & { node: string }) => (await import('../actions/up.ts')).up(options, options.node, output))
+    .addHelpText('after', example('heddle node start', 'heddle node start -c network.yaml --node peer0.org1'))
+    .action(async (options: UpOptions & { node?: string[] }) =>
+      (await import('../actions/up.ts')).up(options, options.node ?? 'local', output),
+    )
   node
     .command('rebuild')
     .description("rebuild a stopped peer's state in its configured state database, to repair it or to change the database")

@@ -3,7 +3,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { loadConfigFile, validationCodeName } from '@heddle/core'
-import { formatAddress, readTlsRoot } from '@heddle/core/host'
+import { formatAddress, organizationPath, readTlsRoot } from '@heddle/core/host'
 import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/core/model'
 import {
   CommitError,
@@ -195,7 +195,7 @@ export function certificateOf(folder: string, kind: 'peer' | 'orderer', organiza
 }
 
 function organizationFolder(folder: string, kind: 'peer' | 'orderer', organization: string): string {
-  return join(folder, 'organizations', `${kind}Organizations`, organization.toLowerCase())
+  return organizationPath(folder, kind, organization)
 }
 
 async function readFirstFile(folder: string, user: string): Promise<Buffer> {

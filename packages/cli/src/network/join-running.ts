@@ -9,9 +9,14 @@ import { reachableAddress, userTls } from './endpoint.ts'
 export interface JoinOutcome {
   readonly node: string
   readonly refused?: string
+  /** Set if it failed because the node could not be reached. */
+  readonly isStopped?: boolean
 }
 
 const OK = 200
+const UNREACHABLE_CODES: ReadonlySet<string> = new Set(
+  'COMMAND_UNREACHABLE ECONNREFUSED ENOTFOUND EAI_AGAIN EHOSTUNREACH ENETUNREACH ETIMEDOUT ABORT_ERR'.split(' '),
+)
 
 /**
  * Joins a network's running nodes to a channel, like Fabric's `osnadmin` and `peer channel join`: first the orderers
@@ -54,7 +59,8 @@ async function outcomeOf(node: string, join: () => Promise<void>): Promise<JoinO
     await join()
     return { node }
   } catch (error) {
-    return { node, refused: (error as Error).message }
+    const { message, code = '' } = error as NodeJS.ErrnoException
+    return { node, refused: message, ...(UNREACHABLE_CODES.has(code) ? { isStopped: true } : {}) }
   }
 }
 
@@ -92,7 +98,9 @@ async function joinOrderer(
     })
     call.end(body)
   })
-  if (status !== 201) throw new Error(`responded with ${status}: ${text.trim()}`)
+  // Fabric's status for a channel that the orderer already serves.
+  const isJoined = status === 405
+  if (status !== 201 && !isJoined) throw new Error(`responded with ${status}: ${text.trim()}`)
 }
 
 async function joinPeer(options: ClientOptions, genesis: Uint8Array): Promise<void> {

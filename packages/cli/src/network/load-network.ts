@@ -43,7 +43,11 @@ export async function loadNetwork(file: string, { withCaPlugin = false } = {}): 
 }
 
 /** Replaces a reference to a bundled plugin that the project has not installed. */
-async function orBundled(kind: PluginKind, reference: PluginReference, base: string | undefined): Promise<PluginReference> {
+export async function orBundled(
+  kind: PluginKind,
+  reference: PluginReference,
+  base: string | undefined,
+): Promise<PluginReference> {
   const { use, options } = reference
   const [name = ''] = typeof use === 'string' ? pluginSpecifiers(kind, use) : []
   if (!Object.hasOwn(PROVIDED, name)) return reference

@@ -4,7 +4,7 @@ import { isElementName } from '../channel/config/names.ts'
 import { formatAddress } from './address.ts'
 import { channelRuleProblems } from './channel-rules.ts'
 import { type Problem } from './check-shape.ts'
-import type { Address, ChaincodeConfig, ChaincodeServerConfig, NetworkConfig } from './definition.ts'
+import type { Address, ChaincodeConfig, ChaincodeServerConfig, NetworkConfig, OrganizationConfig } from './definition.ts'
 import { unknownMspsIn } from './endorsement-policy.ts'
 import { listenerProblems } from './listeners.ts'
 import { suggestion } from './nearest.ts'
@@ -37,6 +37,8 @@ function addressProblems(config: NetworkConfig): Problem[] {
   }
   for (const { name, address, listen } of authorities) {
     claim([name], name, 1, address, listen)
+    if (authorities.find((each) => each.name === name)?.address !== address)
+      problems.push({ path: [name], message: "is set under both 'organizations' and 'orderers'; set it once" })
     if (names.includes(name)) problems.push({ path: [name], message: 'is also the name of a node; rename the node' })
   }
   if (nodes.length === 0) return problems
@@ -83,7 +85,10 @@ export function organizationProblems({ organizations, orderers }: Organizations)
     for (const name of new Set(list.filter((each, index) => list.indexOf(each) !== index)))
       problems.push({ path: [path], message: `has the ${what} '${name}' twice` })
   }
-  const all = [...organizations, ...orderers]
+  // An organization that runs both peers and orderers is listed twice.
+  const isSame = (a: Pick<OrganizationConfig, 'name' | 'mspId' | 'group'>, b: typeof a): boolean =>
+    a.name === b.name && a.mspId === b.mspId && a.group === b.group
+  const all = [...organizations, ...orderers.filter((each) => !organizations.some((other) => isSame(each, other)))]
   for (const { name, group } of all)
     if (!isElementName(group))
       problems.push({
@@ -119,9 +124,11 @@ export function contradictions(config: NetworkConfig): Problem[] {
   const report = (path: (string | number)[], message: string) => problems.push({ path, message })
   const names = config.organizations.map((each) => each.name)
   const channelNames = config.channels.map((each) => each.name)
+  // The policies of a consortium name organizations that only the ledger knows.
+  const unknownMsps: typeof unknownMspsIn = config.consortium ? () => [] : unknownMspsIn
 
   problems.push(...organizationProblems(config))
-  if (channelNames.length === 0) report(['channels'], 'needs at least one channel')
+  if (channelNames.length === 0 && !config.consortium) report(['channels'], 'needs at least one channel')
   for (const channel of config.channels) {
     const path = ['channels', channel.name]
     channel.organizations.forEach((name, index) => {
@@ -143,10 +150,10 @@ export function contradictions(config: NetworkConfig): Problem[] {
       if (!channelNames.includes(name))
         report([...path, 'channels', index], `names the channel '${name}', which is not defined${suggestion(name, channelNames)}`)
     })
-    for (const { mspId, known } of unknownMspsIn(each.endorsement, [...config.organizations, ...config.orderers]))
+    for (const { mspId, known } of unknownMsps(each.endorsement, [...config.organizations, ...config.orderers]))
       report([...path, 'endorsement'], `names the MSP '${mspId}', which is not defined${suggestion(mspId, known)}`)
     each.collections.forEach(({ policy, endorsementPolicy }, index) => {
-      for (const { mspId, known } of unknownMspsIn(`${policy} ${endorsementPolicy?.signaturePolicy}`, config.organizations))
+      for (const { mspId, known } of unknownMsps(`${policy} ${endorsementPolicy?.signaturePolicy}`, config.organizations))
         report([...path, 'collections', index], `names the MSP '${mspId}', which is not defined${suggestion(mspId, known)}`)
     })
     each.organizations?.forEach((name, index) => {

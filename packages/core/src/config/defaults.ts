@@ -7,6 +7,7 @@ export interface Default {
 /** Every default of the network configuration, by path. `heddle config defaults` prints this table. */
 export const DEFAULTS = {
   name: { value: 'heddle', reason: 'Appears in logs and metrics only.' },
+  consortium: { value: false, reason: 'One file with all organizations is the simplest setup for development.' },
   'organizations.mspId': { value: 'NAME + "MSP"', reason: "Follows Fabric's samples, whose tools and docs assume this naming." },
   'organizations.group': {
     value: 'NAME',

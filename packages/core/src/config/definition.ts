@@ -54,6 +54,7 @@ export interface OrganizationDefinition {
 
 /** The ordering nodes of one organization. */
 export interface OrdererDefinition {
+  /** If this is also a name under `organizations`, that organization runs both peers and orderers. */
   readonly organization?: string
   readonly mspId?: string
   /** See {@link OrganizationDefinition.group}. */
@@ -203,6 +204,11 @@ export type LogLevelName = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fata
 /** A network as written in code or in network.yaml. See `DEFAULTS` for omitted values. */
 export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   readonly name?: string
+  /**
+   * Describes one organization of a consortium instead of a whole network. Its channels are those that it has joined with `joinChannel`, and
+   * their configs name the other members. `organizations` may then be empty, and there are no default orderers.
+   */
+  readonly consortium?: boolean
   readonly organizations: readonly (string | OrganizationDefinition)[]
   readonly orderers?: number | OrdererDefinition | readonly OrdererDefinition[]
   readonly channels?: Readonly<Record<string, ChannelDefinition>>
@@ -388,6 +394,8 @@ export interface NetworkConfig {
   readonly name: string
   /** The URL against which relative paths and plugin names are resolved. */
   readonly base: string | undefined
+  /** Whether it lists only one organization. `channels` then has those that were joined when it was resolved. */
+  readonly consortium: boolean
   readonly organizations: readonly OrganizationConfig[]
   readonly orderers: readonly OrdererOrganizationConfig[]
   readonly channels: readonly ChannelMembers[]

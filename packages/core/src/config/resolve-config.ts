@@ -4,6 +4,7 @@ import type { Plugin, PluginKind } from '../ports/plugin.ts'
 import { channelPolicyProblems } from './channel-rules.ts'
 import { checkShape, type Problem, pathText, pluginObject } from './check-shape.ts'
 import { readCollectionsFile } from './collections.ts'
+import { consortiumProblems, joinedChannelNames } from './consortium.ts'
 import { contradictions, type Organizations, organizationProblems, sourceProblems } from './contradictions.ts'
 import { DEFAULTS } from './defaults.ts'
 import type {
@@ -55,37 +56,46 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     const message = 'is a deprecated alias of renewBeforeFraction, which is also set; remove it'
     throwIfAny('CONFIG_CONTRADICTION', [{ path: ['certificates', 'renewShare'], message }], origin)
   }
+  const { consortium = DEFAULTS.consortium.value } = definition
+  if (definition.organizations.length === 0 && !consortium)
+    throwIfAny('CONFIG_INVALID', [{ path: ['organizations'], message: 'needs at least 1 element' }], origin)
+  const folder = folderOf(definition, origin)
   const organizations = definition.organizations.map(organization)
-  const orderers = ordererOrganizations(definition.orderers)
-  const channels = Object.entries<ChannelDefinition>(definition.channels ?? DEFAULTS.channels.value).map(
-    ([name, channel]): ChannelMembers => {
-      const { organizations: members, batch, policies, acls, snapshots = {}, fork } = channel ?? {}
-      return {
-        name,
-        organizations: members ?? organizations.map((each) => each.name),
-        batch: batchOf(batch),
-        explicitBatch: batch ?? {},
-        policies: policies ?? {},
-        acls: acls ?? {},
-        fork: fork === undefined ? undefined : absolute(fork, origin),
-        snapshots: Object.fromEntries(Object.entries(snapshots).map(([peer, path]) => [peer, absolute(path, origin)])),
-      }
-    },
-  )
+  const orderers = consortium && definition.orderers === undefined ? [] : ordererOrganizations(definition.orderers, organizations)
+  const given = consortium
+    ? Object.fromEntries(joinedChannelNames(folder).map((name) => [name, definition.channels?.[name] ?? {}]))
+    : (definition.channels ?? DEFAULTS.channels.value)
+  const channels = Object.entries<ChannelDefinition>(given).map(([name, channel]): ChannelMembers => {
+    const { organizations: members, batch, policies, acls, snapshots = {}, fork } = channel ?? {}
+    return {
+      name,
+      organizations: members ?? organizations.map((each) => each.name),
+      batch: batchOf(batch),
+      explicitBatch: batch ?? {},
+      policies: policies ?? {},
+      acls: acls ?? {},
+      fork: fork === undefined ? undefined : absolute(fork, origin),
+      snapshots: Object.fromEntries(Object.entries(snapshots).map(([peer, path]) => [peer, absolute(path, origin)])),
+    }
+  })
   const chaincodes = Object.entries(definition.chaincodes ?? {}).map(([name, each]) =>
     chaincode(name, each ?? {}, channels, origin),
   )
-  const folder = folderOf(definition, origin)
+  // A member of a consortium may configure a chaincode for a channel that it has not joined yet.
+  if (consortium)
+    for (const [index, each] of chaincodes.entries())
+      chaincodes[index] = { ...each, channels: each.channels.filter((name) => Object.hasOwn(given, name)) }
   const operations = resolveOperations(definition.operations)
   const config: NetworkConfig = {
     name: definition.name ?? DEFAULTS.name.value,
     base: origin.base,
+    consortium,
     organizations,
     orderers,
     channels,
     chaincodes,
     ordering: reference(definition.ordering, DEFAULTS['ordering.use'].value),
-    previousOrdering: definition.previousOrdering && orderingChoice(definition.previousOrdering),
+    previousOrdering: definition.previousOrdering && orderingChoice(definition.previousOrdering, organizations),
     stateDb: reference(definition.stateDb, folder === undefined ? 'memory' : 'level'),
     stateDbByPeer: Object.fromEntries(
       Object.entries(definition.stateDbByPeer ?? {}).map(([peer, each]) => [peer, reference(each, '')]),
@@ -129,6 +139,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     [...channels.flatMap(channelPolicyProblems), ...chaincodes.flatMap(chaincodePolicyProblems)],
     origin,
   )
+  if (consortium) throwIfAny('CONFIG_CONTRADICTION', consortiumProblems(definition, config), origin)
   throwIfAny('CONFIG_CONTRADICTION', contradictions(config), origin)
   return frozen(config)
 }
@@ -157,21 +168,26 @@ function ordererDefinitions(given: NetworkDefinition['orderers']): readonly Orde
   return typeof given === 'object' ? [given as OrdererDefinition] : [{ nodes: given ?? DEFAULTS.orderers.value }]
 }
 
-function ordererOrganizations(given: NetworkDefinition['orderers']): OrdererOrganizationConfig[] {
+/** @param peers the application organizations, from which one that also runs orderers takes its MSP ID and group */
+function ordererOrganizations(
+  given: NetworkDefinition['orderers'],
+  peers: readonly OrganizationConfig[],
+): OrdererOrganizationConfig[] {
   return ordererDefinitions(given).map(
     ({
       organization: name = DEFAULTS['orderers.organization'].value,
       mspId,
-      group = name,
+      group,
       subjects,
       nodes = DEFAULTS['orderers.nodes'].value,
     }) => {
       const domain = name.toLowerCase()
       const names = typeof nodes === 'number' ? Array.from({ length: nodes }, (_, i) => `orderer${i}`) : nodes
+      const same = peers.find((each) => each.name === name)
       return {
         name,
-        mspId: mspId ?? `${name}MSP`,
-        group,
+        mspId: mspId ?? same?.mspId ?? `${name}MSP`,
+        group: group ?? same?.group ?? name,
         ...(subjects === undefined ? {} : { subjects }),
         nodes: names.map((node) => `${node}.${domain}`),
       }
@@ -229,20 +245,26 @@ export function resolveOrganization(given: string | OrganizationDefinition, othe
   const known = others.organizations.find(({ name }) => name === resolved.name)
   if (known !== undefined) return known
   const all = { ...others, organizations: [...others.organizations, resolved] }
-  throwIfAny('CONFIG_CONTRADICTION', organizationProblems(all), { from: 'code' })
+  const problems = organizationProblems(all)
+  if (others.orderers.some(({ name }) => name === resolved.name))
+    problems.push({ path: ['organizations'], message: `has the name '${resolved.name}' twice` })
+  throwIfAny('CONFIG_CONTRADICTION', problems, { from: 'code' })
   return resolved
 }
 
 /** Validates and resolves the target of a migration. @throws ConfigError CONFIG_INVALID, CONFIG_CONTRADICTION */
 export function resolveOrdering(given: OrderingDefinition, organizations: readonly OrganizationConfig[]): OrderingChoice {
   throwIfAny('CONFIG_INVALID', checkShape(NETWORK_SCHEMA.properties!.previousOrdering!, given), { from: 'code' })
-  const choice = orderingChoice(given)
+  const choice = orderingChoice(given, organizations)
   throwIfAny('CONFIG_CONTRADICTION', organizationProblems({ organizations, orderers: choice.orderers }), { from: 'code' })
   return choice
 }
 
-function orderingChoice({ ordering, orderers }: OrderingDefinition): OrderingChoice {
-  return { ordering: reference(ordering, ''), orderers: ordererOrganizations(orderers) }
+function orderingChoice(
+  { ordering, orderers }: OrderingDefinition,
+  organizations: readonly OrganizationConfig[],
+): OrderingChoice {
+  return { ordering: reference(ordering, ''), orderers: ordererOrganizations(orderers, organizations) }
 }
 
 /** Validates and resolves a chaincode that is deployed to a running network. */
@@ -303,7 +325,7 @@ function service(name: string, given: ServiceDefinition, origin: ConfigOrigin): 
 function authorities(definition: NetworkDefinition, operations: Listener | undefined): AuthorityConfig[] {
   const kinds = [
     ...ordererDefinitions(definition.orderers).map((each, index) => {
-      const { name, mspId } = ordererOrganizations(definition.orderers)[index]!
+      const { name, mspId } = ordererOrganizations(definition.orderers, definition.organizations.map(organization))[index]!
       return { name, mspId, ca: each.ca, kind: 'orderer' as const }
     }),
     ...definition.organizations.map((each) => {

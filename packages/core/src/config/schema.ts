@@ -146,9 +146,12 @@ export const NETWORK_SCHEMA: Schema = {
   required: ['organizations'],
   properties: {
     name: withDefault('name', NAME),
+    consortium: withDefault('consortium', {
+      type: 'boolean',
+      description: 'This file lists one organization only. Its channels are those that `heddle channel join` has stored.',
+    }),
     organizations: {
       type: 'array',
-      minItems: 1,
       description: 'Organizations that run peers and clients: a name, or an object.',
       items: { anyOf: [NAME, ORGANIZATION] },
     },

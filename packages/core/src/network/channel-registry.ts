@@ -1,5 +1,6 @@
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { compareConfig } from '../channel/config/compare-config.ts'
+import { channelConfigFromBlock } from '../channel/config/load-config.ts'
 import { genesisBlock, genesisConfig } from '../channel/genesis/genesis-block.ts'
 import { estimateUpdateBytes } from '../channel/update/check-lock-out.ts'
 import type { LoadedPlugin } from '../compose/plugins/load-plugin.ts'
@@ -10,6 +11,7 @@ import { ConfigError } from '../config/errors.ts'
 import type { Block } from '../model/block.ts'
 import { Config } from '../model/messages/configtx.ts'
 import type { ChannelRecord } from '../node/channel-record.ts'
+import type { OrganizationIdentities } from '../pki/identities.ts'
 import type { Clock } from '../ports/clock.ts'
 import { channelDefinition } from './channel-definition.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
@@ -42,6 +44,10 @@ export class ChannelRegistry {
     const { config } = this
     for (const channel of config.channels) {
       const { name, organizations } = channel
+      if (config.consortium) {
+        this.records.set(name, await this.readJoined(channel))
+        continue
+      }
       const genesis = await this.organizations.store.genesis(name, () => this.createGenesis(channel))
       const peers = config.organizations.filter((each) => organizations.includes(each.name)).flatMap((each) => each.peers)
       this.records.set(name, {
@@ -68,6 +74,8 @@ export class ChannelRegistry {
    * @param isMigrating ignores the differences that a migration removes
    */
   compareWithLedger(channel: ChannelMembers, ledger: ChannelConfig, isMigrating: boolean): ConfigError | undefined {
+    // The configuration of a consortium member says nothing about its channels.
+    if (this.config.consortium) return undefined
     const definition = channelDefinition(
       this.configured,
       channel,
@@ -82,17 +90,57 @@ export class ChannelRegistry {
   }
 
   private async createGenesis(channel: ChannelMembers): Promise<Block> {
-    const { configured: config, ordering, organizations } = this
-    const roots = await organizations.tlsRoots(config)
-    const definition = channelDefinition(config, channel, channel.batch, ordering, organizations.byName, roots)
-    const { absoluteMaxBytes } = channel.batch
-    const needed = estimateUpdateBytes({ configBytes: Config.encode(genesisConfig(definition)) })
-    if (absoluteMaxBytes < needed) {
-      const path = `channels.${channel.name}.batch.absoluteMaxBytes`
-      const message = `is ${absoluteMaxBytes}: the channel could never be changed, since an update of its configuration may take ${needed} bytes`
-      throw new ConfigError('CONFIG_CONTRADICTION', `${path} ${message}`, { problems: [{ path, message }] })
-    }
-    return genesisBlock(definition, { timestamp: this.clock.now() })
+    const { configured: config, ordering, organizations, clock } = this
+    return createGenesis(config, channel, ordering, organizations.byName, await organizations.tlsRoots(config), clock)
+  }
+
+  /** Reads the blocks of a channel that the organization of a consortium has joined. */
+  private async readJoined({ name }: ChannelMembers): Promise<ChannelRecord> {
+    const { config, organizations } = this
+    const [{ readJoinBlock }, { readPublicGenesis }] = await Promise.all([
+      import('../pki/stored-genesis.ts'),
+      import('../pki/prepared-folder.ts'),
+    ])
+    const genesis = await readPublicGenesis(config.folder!, name)
+    const joinBlock = (await readJoinBlock(config.folder!, name)) ?? genesis
+    const { peers, orderers } = nodesIn(config, channelConfigFromBlock(joinBlock, organizations.provider))
+    return { name, genesis, peers: new Set(peers), orderers: new Set(orderers) }
+  }
+}
+
+/** Creates the genesis block of a configured channel. The parameters are those of `channelDefinition`. @throws ConfigError */
+export function createGenesis(
+  config: NetworkConfig,
+  channel: ChannelMembers,
+  ordering: LoadedPlugin<'ordering'>,
+  organizations: ReadonlyMap<string, OrganizationIdentities>,
+  tlsRoots: ReadonlyMap<string, string>,
+  clock: Clock,
+): Block {
+  const definition = channelDefinition(config, channel, channel.batch, ordering, organizations, tlsRoots)
+  const { absoluteMaxBytes } = channel.batch
+  const needed = estimateUpdateBytes({ configBytes: Config.encode(genesisConfig(definition)) })
+  if (absoluteMaxBytes < needed) {
+    const path = `channels.${channel.name}.batch.absoluteMaxBytes`
+    const message = `is ${absoluteMaxBytes}: the channel could never be changed, since an update of its configuration may take ${needed} bytes`
+    throw new ConfigError('CONFIG_CONTRADICTION', `${path} ${message}`, { problems: [{ path, message }] })
+  }
+  return genesisBlock(definition, { timestamp: clock.now() })
+}
+
+/**
+ * Returns the nodes of a consortium member that serve a channel: its peers if it is an application organization there, and those of its
+ * orderers that the channel lists.
+ */
+export function nodesIn(
+  config: NetworkConfig,
+  { organizations: { application, orderer } }: ChannelConfig,
+): { readonly peers: readonly string[]; readonly orderers: readonly string[] } {
+  const listed = (mspId: string) =>
+    orderer.filter((each) => each.mspId === mspId).flatMap(({ nodes }) => nodes.map(({ name }) => name))
+  return {
+    peers: config.organizations.flatMap(({ mspId, peers }) => (application.some((each) => each.mspId === mspId) ? peers : [])),
+    orderers: config.orderers.flatMap(({ mspId, nodes }) => nodes.filter((node) => listed(mspId).includes(node))),
   }
 }
 

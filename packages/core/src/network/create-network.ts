@@ -96,7 +96,7 @@ export async function createNetwork<
 }
 
 /** @throws ConfigError CONFIG_INVALID */
-function baseUrl(base: string | URL | undefined): string | undefined {
+export function baseUrl(base: string | URL | undefined): string | undefined {
   if (base === undefined) return undefined
   const text = String(base)
   if (isAbsolute(text)) return pathToFileURL(text).href
@@ -220,10 +220,11 @@ function checkCodeOptions(options: CodeOptions): void {
  * for the network's port.
  */
 function operationsOf(
-  { operations, nodes, authorities }: NetworkConfig,
+  { operations, nodes, authorities, consortium }: NetworkConfig,
   only: readonly string[] | undefined,
 ): NetworkConfig['operations'] {
   if (only === undefined) return operations
+  if (consortium && operations !== undefined && nodes.every(({ name }) => only.includes(name))) return operations
   return [...nodes, ...authorities].find(({ name, operations: own }) => only.includes(name) && own !== undefined)?.operations
 }
 
@@ -242,7 +243,7 @@ export async function prepareNetwork(
   options: Omit<CodeOptions, 'only' | 'allowMigration'> = {},
 ): Promise<void> {
   checkRuntime()
-  if (config.folder === undefined || config.nodes.length === 0) {
+  if (config.folder === undefined || (config.nodes.length === 0 && !config.consortium)) {
     const message = "a network of several processes needs a data folder (storage) and addresses of its nodes ('nodes')"
     throw new NetworkError('NETWORK_NOT_PREPARED', message, {})
   }

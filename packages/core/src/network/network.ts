@@ -2,6 +2,7 @@ import type { Gateway } from '../client/gateway.ts'
 import type { ClientIdentity, GatewayOptions, UserIdentity } from '../client/options.ts'
 import { Tokens } from '../compose/tokens.ts'
 import type { NetworkConfig } from '../config/definition.ts'
+import type { Block } from '../model/block.ts'
 import type { BroadcastEndpoint } from '../node/directory.ts'
 import { RemoteOrderer } from '../node/rpc/orderer-over-transport.ts'
 import type { AuthorityEndpoint } from '../ports/certificate-authority.ts'
@@ -11,6 +12,7 @@ import type { Logger } from '../ports/logger.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { ServedAuthority } from './authority-services.ts'
 import { NetworkChannel } from './channel-handle.ts'
+import type { JoinChannelOptions, JoinedChannel } from './consortium/join-channel.ts'
 import type { DeployedChaincode } from './deployment/network-chaincodes.ts'
 import type { NetworkCertificates } from './network-certificates.ts'
 import { Orderer, type OrdererStatus, Peer, type PeerStatus } from './node-handles.ts'
@@ -116,6 +118,21 @@ export class Network {
   /** The names of all channels. */
   get channels(): readonly string[] {
     return [...this.components.channels.records.keys()]
+  }
+
+  /**
+   * Does what `joinChannel` does, and also makes the running nodes of this process serve the channel. Stopped nodes join when the
+   * network is started again.
+   */
+  async joinChannel(genesis: Block, options: JoinChannelOptions = {}): Promise<JoinedChannel> {
+    const { config, nodes } = this.components
+    const joined = await (await import('./consortium/join-channel.ts')).joinChannel(config, genesis, options)
+    for (const orderer of this.orderers)
+      if (orderer.running && joined.orderers.includes(orderer.name) && !orderer.channels.includes(joined.channel))
+        await orderer.join(genesis)
+    for (const peer of joined.peers.flatMap((name) => nodes.peers.get(name) ?? []))
+      if (peer.node !== undefined && peer.channel(joined.channel) === undefined) await peer.administration!.join(genesis)
+    return joined
   }
 
   /** The peers of this process, including stopped ones. */

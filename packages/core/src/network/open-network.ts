@@ -9,7 +9,9 @@ import { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
 import { Scope } from '../compose/scope.ts'
 import { Tokens } from '../compose/tokens.ts'
 import { keepAlive } from '../concurrency/keep-alive.ts'
+import { joinedChannelNames } from '../config/consortium.ts'
 import type { NetworkConfig } from '../config/definition.ts'
+import { ConfigError } from '../config/errors.ts'
 import { consenterLookup } from '../node/consenter-nodes.ts'
 import { LocalDirectory } from '../node/rpc/local-directory.ts'
 import { openIdentities, openPreparedIdentities } from '../pki/identity-store.ts'
@@ -54,17 +56,20 @@ export async function openNetwork<T>(
   }
 }
 
-async function assemble(scope: Scope, overrides: Overrides, only: readonly string[] | undefined) {
+async function assemble(scope: Scope, overrides: Overrides, selected: readonly string[] | undefined) {
   const configured = scope.get(Context.Config)
   const plugins = scope.get(Context.Plugins)
   const setups = await OrderingSetups.open(configured, plugins.ordering)
   const config = setups.withAllOrderers()
   scope.set(Context.Setups, setups).set(Context.Config, config)
-  if (only !== undefined) checkOnly(config, only)
+  if (selected !== undefined) checkOnly(config, selected)
+  // A process that was not limited to some nodes creates and stores identities. In a consortium it still runs only part of the network.
+  const ownsFolder = selected === undefined
+  const only = selected ?? (config.consortium ? [...config.nodes, ...config.authorities].map(({ name }) => name) : undefined)
   const provider = scope.get(Tokens.IdentityProvider)
   const environment = scope.get(NetworkEnvironmentToken)
   const { clock } = environment
-  if (config.folder !== undefined && only === undefined) {
+  if (config.folder !== undefined && ownsFolder) {
     // Two processes would overwrite each other's identities.
     const { fileDisk } = await import('../adapters/disk/file-disk.ts')
     const lock = await fileDisk(config.folder).lock('')
@@ -72,9 +77,9 @@ async function assemble(scope: Scope, overrides: Overrides, only: readonly strin
   }
   // An override may replace the Signer of a node.
   const externalKeys = provider.signWith !== undefined || overrides.node !== undefined ? provider : undefined
-  const store = await (only === undefined
+  const store = await (ownsFolder
     ? openIdentities(config, { ...environment, externalKeys }, readServiceRegistry)
-    : openPreparedIdentities(config, { ...environment, externalKeys }, only, readServiceRegistry))
+    : openPreparedIdentities(config, { ...environment, externalKeys }, selected, readServiceRegistry))
   const wire =
     config.nodes.length === 0
       ? undefined
@@ -111,22 +116,23 @@ async function assemble(scope: Scope, overrides: Overrides, only: readonly strin
   }
   const launcher = new NodeLauncher({ ...shared, nodeDeps, chaincodes })
   const snapshots = new Snapshots({ ...shared, disks, chaincodes })
-  return { ...shared, plugins, disks, gateways, chaincodes, launcher, snapshots }
+  return { ...shared, ownsFolder, plugins, disks, gateways, chaincodes, launcher, snapshots }
 }
 
 /** Stores identities and genesis blocks, and with a data folder also what the processes of single nodes need. */
-async function prepare({ config, setups, only, organizations, channels, environment }: NetworkComponents): Promise<void> {
+async function prepare(network: NetworkComponents): Promise<void> {
+  const { config, setups, only, ownsFolder, organizations, channels, environment } = network
   const { store, byName } = organizations
   // Identities first: a genesis block is worthless if the keys of its authorities are lost.
-  if (only === undefined) await store.save()
+  if (ownsFolder) await store.save()
   await channels.open()
   if (only === undefined) await setups.save()
   else if (ordererNames(config).some((name) => only.includes(name)))
     await setups.saveOptions().catch((err: unknown) => environment.logger.warn({ err }, 'failed to record the ordering options'))
-  if (only !== undefined || config.folder === undefined) return
+  if (!ownsFolder || config.folder === undefined) return
   if (config.services.length > 0)
     await (await import('../pki/client-tls.ts')).writeAdministratorTls(config.folder, config, environment)
-  if (config.nodes.length === 0) return
+  if (config.nodes.length === 0 && !config.consortium) return
   const { writePrepared } = await import('../pki/prepared-folder.ts')
   const founded = [...channels.records.values()].flatMap(({ name, genesis }) => (genesis === undefined ? [] : { name, genesis }))
   await writePrepared(config.folder, config, byName.values(), founded, environment, () => store.save())
@@ -135,6 +141,9 @@ async function prepare({ config, setups, only, organizations, channels, environm
 /** Starts the orderers, then the peers, and deploys the configured chaincodes. */
 export async function startNodes(network: NetworkComponents, allowMigration: boolean): Promise<void> {
   const { config, only, scope, clock, nodes, launcher, gateways, chaincodes } = network
+  const missed = config.consortium && joinedChannelNames(config.folder).find((name) => !network.channels.records.has(name))
+  if (missed)
+    throw new ConfigError('CONFIG_INVALID', `channel ${missed} was joined after the configuration was loaded; load it again`)
   // A faulty gateway override should fail the start, not the first client.
   for (const { mspId } of config.organizations) gateways.ofOrganization(mspId)
   scope.own('orderers', () => stopAll(nodes.orderers.values()))

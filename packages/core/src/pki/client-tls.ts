@@ -7,7 +7,8 @@ import type { NetworkConfig } from '../config/definition.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import type { Environment } from '../ports/environment.ts'
 import { readCertificate } from './existing-material.ts'
-import { hasTlsAuthority, type OrganizationKind, openTlsAuthority, organizationPath } from './tls-authority.ts'
+import { type OrganizationKind, organizationPath } from './organization-path.ts'
+import { hasTlsAuthority, openTlsAuthority } from './tls-authority.ts'
 
 /** A TLS client certificate and its key, in PEM. */
 export interface ClientTls {

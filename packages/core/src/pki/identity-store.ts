@@ -65,6 +65,7 @@ export async function openPreparedIdentities(
     ...config.organizations.map(({ name, mspId }) => ({ name, mspId, kind: 'peer' as const })),
   ]
   for (const { name, mspId, kind } of kinds) {
+    if (organizations.has(name)) continue
     const definition = known.find((each) => each.name === name && each.definition.mspId === mspId)?.definition
     if (definition === undefined) {
       const message = `the prepared folder ${folder} has no organization ${name} (${mspId}); prepare the network again`
@@ -192,7 +193,7 @@ export async function openIdentities(
 
   const add = async (organization: OrganizationConfig): Promise<OrganizationIdentities> => {
     const { peers, clients } = organization
-    const identities = await openOrganization('peer', organization, peers)
+    const identities = organizations.get(organization.name) ?? (await openOrganization('peer', organization, peers))
     for (const peer of peers) await identities.node(peer, 'peer', environment.externalKeys)
     identities.member('admin', { role: 'admin' })
     for (const client of clients) identities.member(client)
@@ -201,7 +202,12 @@ export async function openIdentities(
 
   const addOrderers = async (organization: OrdererOrganizationConfig): Promise<void> => {
     const { name, nodes } = organization
-    const identities = organizations.get(name) ?? (await openOrganization('orderer', organization, nodes))
+    const withPeers = config.organizations.find((each) => each.name === name)
+    const identities =
+      organizations.get(name) ??
+      (await (withPeers === undefined
+        ? openOrganization('orderer', organization, nodes)
+        : openOrganization('peer', { ...organization, ...withPeers }, [...nodes, ...withPeers.peers])))
     for (const node of nodes) await identities.node(node, 'orderer', environment.externalKeys)
     identities.member('admin', { role: 'admin' })
   }

@@ -17,6 +17,7 @@ import { type LocalMsp, readMspFolder, replaceMspIdentity, writeMspFolder } from
 import { presentedCertificate } from './ca/presented-certificate.ts'
 import { checkMspOwner, findMspMaterial, listFolder, readCertificate } from './existing-material.ts'
 import { type KeyEnvironment, type Member, OrganizationIdentities } from './identities.ts'
+import { type OrganizationKind, organizationPath } from './organization-path.ts'
 
 /** The CRL of the organization's CA service. It is stored where readers of the MSP folder find it. */
 const SERVICE_CRL_FILE = join('msp', 'crls', 'service.pem')
@@ -39,9 +40,9 @@ export class OrganizationFolder {
   private readonly written = new Set<string>()
   private readonly saveMutex = new Mutex()
 
-  constructor(folder: string, kind: 'peer' | 'orderer', name: string) {
+  constructor(folder: string, kind: OrganizationKind, name: string) {
     this.dataFolder = folder
-    this.path = join(folder, 'organizations', `${kind}Organizations`, name.toLowerCase())
+    this.path = organizationPath(folder, kind, name)
   }
 
   /**

@@ -2,16 +2,15 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openLedgerFolder } from '../adapters/block-store/offline/ledger-folder.ts'
 import { ledgerFolder } from '../adapters/disk/ledger-folder.ts'
-import { writeFileAtomic } from '../adapters/disk/write-file.ts'
+import { createFileAtomic, writeFileAtomic } from '../adapters/disk/write-file.ts'
 import { mspIdsIn } from '../channel/config/msp-ids.ts'
+import { PUBLIC_CHANNELS } from '../config/consortium.ts'
 import { Block } from '../model/block.ts'
 import { ConfigEnvelope } from '../model/messages/configtx.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 
 const CHANNELS = 'channels'
-/** The copies that are distributed to nodes in separate processes. */
-const PUBLIC_CHANNELS = join('public', CHANNELS)
 const NODES = 'nodes'
 
 /**
@@ -28,8 +27,42 @@ export async function loadGenesis(folder: string, channel: string, create: () =>
   return block
 }
 
+/** Returns the genesis block that a data folder has of a channel, in a file or in a node's ledger. */
+export async function findGenesis(folder: string, channel: string): Promise<Block | undefined> {
+  return (await readGenesis(join(folder, CHANNELS, `${channel}.block`))) ?? recoverGenesis(folder, channel)
+}
+
+/**
+ * Records that the organization of a data folder has joined a channel. A stored genesis block is never replaced.
+ *
+ * @param joinBlock the config block that admitted the organization, if it is not a founder
+ * @returns the stored genesis block, which is another one if a concurrent call came first
+ */
+export async function storeJoined(folder: string, channel: string, genesis: Block, joinBlock: Block | undefined): Promise<Block> {
+  const path = join(folder, PUBLIC_CHANNELS, `${channel}.block`)
+  // Written first, because the genesis block marks the channel as joined.
+  if (joinBlock !== undefined) await writeFileAtomic(joinBlockPath(folder, channel), joinBlock.encode())
+  return (await createFileAtomic(path, genesis.encode())) ? genesis : (await readGenesis(path))!
+}
+
+/** Returns the config block with which the organization of a data folder joined a channel after its founding, if it did. */
+export function readJoinBlock(folder: string, channel: string): Promise<Block | undefined> {
+  return readBlock(joinBlockPath(folder, channel))
+}
+
+/** The suffix is short enough for the longest channel name to fit in a file name. */
+function joinBlockPath(folder: string, channel: string): string {
+  return join(folder, PUBLIC_CHANNELS, `${channel}.join`)
+}
+
 /** Returns undefined if the file does not exist. @throws NetworkError NETWORK_DATA_CORRUPT, DiskError */
 export async function readGenesis(path: string): Promise<Block | undefined> {
+  const block = await readBlock(path)
+  if (block === undefined || block.number === 0) return block
+  throw new NetworkError('NETWORK_DATA_CORRUPT', `${path} is not a genesis block`, { path })
+}
+
+async function readBlock(path: string): Promise<Block | undefined> {
   let bytes: Uint8Array
   try {
     bytes = await readFile(path)
@@ -39,11 +72,11 @@ export async function readGenesis(path: string): Promise<Block | undefined> {
   }
   try {
     const block = Block.decode(new Uint8Array(bytes))
-    if (block.number === 0 && block.hasDataHash()) return block
+    if (block.hasDataHash()) return block
   } catch (cause) {
     throw new NetworkError('NETWORK_DATA_CORRUPT', `${path} is not a block`, { path }, { cause })
   }
-  throw new NetworkError('NETWORK_DATA_CORRUPT', `${path} is not a genesis block`, { path })
+  throw new NetworkError('NETWORK_DATA_CORRUPT', `${path} is a damaged block`, { path })
 }
 
 /** Returns the MSP IDs in the genesis blocks of all channels in a data folder. */
@@ -55,8 +88,7 @@ export async function foundingMspIds(folder: string): Promise<ReadonlySet<string
     for (const name of await namesIn(join(folder, NODES, node, ledgerFolder('')))) channels.add(name)
   const founders = new Set<string>()
   for (const channel of channels) {
-    const file = join(folder, CHANNELS, `${channel}.block`)
-    const genesis = (await readGenesis(file)) ?? (await recoverGenesis(folder, channel))
+    const genesis = await findGenesis(folder, channel)
     const config = genesis && ConfigEnvelope.decode(genesis.envelope(0).data).config
     for (const mspId of config === undefined ? [] : mspIdsIn(config)) founders.add(mspId)
   }

@@ -7,6 +7,7 @@ import { CertificateAuthority } from './ca/certificate-authority.ts'
 import type { AuthorityRecord } from './ca/certification.ts'
 import { listFolder } from './existing-material.ts'
 import { readJson } from './organization-folder.ts'
+import { type OrganizationKind, organizationPath } from './organization-path.ts'
 
 /** The format version of `tlsca/authority.json`. */
 const FORMAT = 1
@@ -20,14 +21,6 @@ export interface TlsAuthority {
   save(): Promise<void>
   /** Renews the CA certificate with the same key and persists it. */
   renew(): Promise<void>
-}
-
-/** Selects `peerOrganizations` or `ordererOrganizations` in a data folder. */
-export type OrganizationKind = 'peer' | 'orderer'
-
-/** Returns an organization's folder in the layout of Fabric's test network. */
-export function organizationPath(folder: string, kind: OrganizationKind, organization: string): string {
-  return join(folder, 'organizations', `${kind}Organizations`, organization.toLowerCase())
 }
 
 /**

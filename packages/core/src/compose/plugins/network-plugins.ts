@@ -48,7 +48,8 @@ export async function loadPlugins(
     load('dissemination', config.dissemination),
     load('blockStore', config.blockStore),
   ])
-  checkOrderers(config, ordering)
+  // The other orderers of a consortium belong to other organizations.
+  if (!config.consortium) checkOrderers(config, ordering)
   checkBlockStore(config, blockStore)
   const services = await Promise.all(
     config.peerServices.map(async ({ name, peers, ...reference }) => ({ name, peers, plugin: await load('service', reference) })),

@@ -1,0 +1,157 @@
+import { access, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import process from 'node:process'
+import { exportBundle, loadConfigFile, type OrganizationBundle, parseBundle, prepareNetwork } from '@heddle/core'
+import { createFileAtomic, isLoopbackAddress, isWildcardAddress, summarizeCertificate, writeFileAtomic } from '@heddle/core/host'
+import { parse } from 'yaml'
+import { CommandError } from '../errors.ts'
+import { type OrganizationAnswers, organizationText } from '../init/organization-text.ts'
+import { loadNetwork } from '../network/load-network.ts'
+import { type Output, table } from '../output.ts'
+
+export interface OrgInitOptions {
+  readonly config: string
+  readonly host?: string
+  readonly listen?: string
+  readonly port?: string
+  readonly peers?: string
+  readonly orderers?: string
+  readonly ordering?: string
+  readonly brokers?: string
+  readonly mspId?: string
+  readonly msp?: string
+  readonly identity?: string
+  readonly json?: true
+}
+
+export interface ExportOptions {
+  readonly config: string
+  readonly organization?: string
+  readonly output?: string
+  readonly json?: true
+}
+
+/** Writes the network.yaml of one organization and prepares its data folder. */
+export async function init(name: string, options: OrgInitOptions, output: Output): Promise<void> {
+  const { config: file } = options
+  const exists = () =>
+    new CommandError(
+      'COMMAND_BAD_ARGUMENT',
+      `${file} already exists; edit it and run \`heddle node prepare\`, or use another folder`,
+      {
+        path: file,
+      },
+    )
+  if (
+    await access(file).then(
+      () => true,
+      () => false,
+    )
+  )
+    throw exists()
+  const text = organizationText(await answersOf(name, options))
+  await mkdir(dirname(file), { recursive: true })
+  // The file is put in place last, so that the command can be repeated after a failure.
+  const temporary = join(dirname(file), `.${process.pid}.${basename(file)}`)
+  let bundle: OrganizationBundle
+  try {
+    await writeFile(temporary, text)
+    const config = await loadNetwork(temporary)
+    await prepareNetwork(config)
+    bundle = await exportBundle(config)
+  } finally {
+    await rm(temporary, { force: true })
+  }
+  if (!(await createFileAtomic(file, text))) throw exists()
+  if (options.json === true) return output.json({ event: 'initialized', path: file, ...summaryOf(bundle) })
+  output.print(`wrote ${file}\n${description(bundle)}next   heddle org export -o ${name.toLowerCase()}.json\n`)
+}
+
+async function answersOf(name: string, options: OrgInitOptions): Promise<OrganizationAnswers> {
+  const bad = (message: string) => new CommandError('COMMAND_BAD_ARGUMENT', message)
+  const integer = (option: 'port' | 'peers' | 'orderers', fallback: number, min: number, max: number): number => {
+    const text = options[option] ?? String(fallback)
+    if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text)
+    throw bad(`--${option} ${text}: expected an integer from ${min} to ${max}`)
+  }
+  const numbered = (role: 'peer' | 'orderer', fallback: number) =>
+    Array.from({ length: integer(`${role}s`, fallback, 0, 100) }, (_, index) => `${role}${index}`)
+  const { host = '127.0.0.1', listen = isLoopbackAddress(host) ? host : host.includes(':') ? '::' : '0.0.0.0' } = options
+  if (isWildcardAddress(host)) throw bad(`--host ${host}: other organizations cannot connect to it; use --listen for a wildcard`)
+  const { mspId, ordering = 'raft', brokers } = options
+  if (brokers !== undefined && ordering !== 'kafka') throw bad('--brokers requires --ordering kafka')
+  const members = { peers: numbered('peer', 1), orderers: numbered('orderer', 0), clients: undefined }
+  if (options.ordering !== undefined && members.orderers.length === 0) throw bad('--ordering requires --orderers')
+  return {
+    name,
+    mspId,
+    host,
+    listen,
+    port: integer('port', 7050, 1, 65_535),
+    ...members,
+    ordering: brokers === undefined ? ordering : { use: ordering, options: { brokers: brokers.split(',') } },
+    identity: options.identity === undefined ? undefined : await readIdentitySection(options.identity),
+  }
+}
+
+async function readIdentitySection(file: string): Promise<unknown> {
+  const text = await readFile(file, 'utf8')
+  try {
+    const section = parse(text) as { readonly identity?: unknown }
+    return section.identity ?? section
+  } catch (cause) {
+    throw new CommandError(
+      'COMMAND_BAD_ARGUMENT',
+      `--identity ${file}: expected YAML or JSON with 'use' and 'options'`,
+      {},
+      { cause },
+    )
+  }
+}
+
+/** Writes an organization's public bundle. */
+export async function exportOrganization(options: ExportOptions, output: Output): Promise<void> {
+  const bundle = await exportBundle(await loadConfigFile(options.config), options.organization)
+  const text = `${JSON.stringify(bundle, undefined, 2)}\n`
+  const { output: file } = options
+  if (file === undefined) return options.json === true ? output.json(bundle) : output.print(text)
+  if (!(await createFileAtomic(file, text))) {
+    if (!isEarlierExport(await readFile(file, 'utf8'), bundle))
+      throw new CommandError(
+        'COMMAND_BAD_ARGUMENT',
+        `${file} exists and is not a bundle of ${bundle.name}; choose another name`,
+        { file },
+      )
+    await writeFileAtomic(file, text)
+  }
+  if (options.json === true) return output.json({ event: 'exported', file, ...summaryOf(bundle) })
+  output.print(
+    `wrote ${file}\n${description(bundle)}next   send it to the other members, and confirm the root's fingerprint with them\n`,
+  )
+}
+
+function isEarlierExport(text: string, { msp }: OrganizationBundle): boolean {
+  try {
+    return parseBundle(text).msp.mspId === msp.mspId
+  } catch {
+    return false
+  }
+}
+
+function summaryOf({ name, msp, nodes }: OrganizationBundle) {
+  return {
+    organization: name,
+    mspId: msp.mspId,
+    roots: msp.roots.map(summarizeCertificate),
+    nodes: nodes.map(({ certificate: _, ...node }) => node),
+  }
+}
+
+function description(bundle: OrganizationBundle): string {
+  const { organization, mspId, roots, nodes } = summaryOf(bundle)
+  return [
+    `${organization} (${mspId})\n`,
+    ...roots.map(({ fingerprint }) => `  root  ${fingerprint}\n`),
+    table(nodes.map(({ name, address, service }) => [`  ${name}`, address, service === undefined ? '' : `clients ${service}`])),
+  ].join('')
+}

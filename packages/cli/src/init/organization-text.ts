@@ -1,0 +1,64 @@
+import { formatAddress } from '@heddle/core/host'
+import { Document, type Scalar, visit, type YAMLMap } from 'yaml'
+
+/** What `heddle org init` writes. Nodes are given without the organization's suffix, as `peer0`. */
+export interface OrganizationAnswers {
+  readonly name: string
+  readonly mspId: string | undefined
+  readonly host: string
+  readonly listen: string
+  readonly port: number
+  readonly peers: readonly string[]
+  readonly orderers: readonly string[]
+  /** Undefined for the default client. */
+  readonly clients: readonly string[] | undefined
+  readonly ordering: unknown
+  readonly identity: unknown
+}
+
+const COMMENTS: Readonly<Record<string, string>> = {
+  consortium: 'This file lists one organization. The other members come from the channels that `heddle channel join` stores.',
+  nodes: 'Where nodes reach each other. After a change, run `heddle node prepare` and `heddle channel update --addresses`.',
+  services: "Where clients reach the nodes. An orderer's admin listener joins it to channels while it runs.",
+}
+
+/** Returns the commented network.yaml of one organization. */
+export function organizationText(answers: OrganizationAnswers): string {
+  const { name, mspId, host, listen, peers, orderers, clients, ordering, identity } = answers
+  let { port } = answers
+  const next = (on = listen) => {
+    const at = port++
+    const address = formatAddress({ host, port: at })
+    return on === host ? { address } : { address, listen: formatAddress({ host: on, port: at }) }
+  }
+  const short = <T extends { address: string }>(listener: T) => (Object.keys(listener).length === 1 ? listener.address : listener)
+  const nodes: Record<string, unknown> = {}
+  const services: Record<string, unknown> = {}
+  for (const [index, label] of [...orderers, ...peers].entries()) {
+    const node = `${label}.${name.toLowerCase()}`
+    nodes[node] = short(next())
+    services[node] = short({ ...next(), ...(index < orderers.length ? { admin: short(next()) } : {}) })
+  }
+  const hasOrderers = orderers.length > 0
+  const isOrdererOnly = hasOrderers && peers.length === 0
+  const document = new Document({
+    name: name.toLowerCase(),
+    consortium: true,
+    organizations: isOrdererOnly ? [] : [{ name, mspId, peers: peers.length === 0 ? 0 : peers, clients }],
+    orderers: hasOrderers ? { organization: name, mspId, nodes: orderers } : undefined,
+    ordering: hasOrderers ? ordering : undefined,
+    identity,
+    nodes,
+    services,
+  })
+  visit(document, {
+    Seq(_, list) {
+      list.flow = list.items.every((item) => 'value' in (item as object))
+    },
+  })
+  for (const { key } of (document.contents as YAMLMap<Scalar<string>>).items) {
+    const comment = COMMENTS[key.value]
+    if (comment !== undefined) Object.assign(key, { commentBefore: ` ${comment}`, spaceBefore: true })
+  }
+  return document.toString({ lineWidth: 0, flowCollectionPadding: false })
+}

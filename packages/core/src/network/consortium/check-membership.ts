@@ -1,0 +1,120 @@
+// Anyone can found a channel, so an organization checks what a block says about it before it joins.
+
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { consenterKey } from '../../channel/config/consenters.ts'
+import { trustAnchorOf } from '../../channel/config/trust-anchor.ts'
+import { fabricMspOf } from '../../channel/genesis/default-policies.ts'
+import { unsatisfiableReasons } from '../../channel/policy/satisfiability.ts'
+import { formatAddress } from '../../config/address.ts'
+import { serializeIdentity } from '../../model/messages/identities.ts'
+import type { FabricMSPConfig } from '../../model/messages/msp-config.ts'
+import type { OrganizationBundle } from '../../pki/bundle.ts'
+import { mspConfig } from '../../pki/ca/msp-definition.ts'
+import { presentedCertificate } from '../../pki/ca/presented-certificate.ts'
+import { ConsortiumError } from '../../pki/errors.ts'
+import { type MemberGroup, memberGroups, modPoliciesOf, summarizeCertificate } from './config-block.ts'
+
+/**
+ * Checks that a channel config lists an organization with its own CAs, roles and nodes, and that only the organization can change them.
+ *
+ * @returns the differences that are no reason to refuse, as sentences
+ * @throws ConsortiumError CONSORTIUM_FOREIGN_BLOCK, CONSORTIUM_CHANGED_ROOT, CONSORTIUM_CHANGED_MEMBER
+ */
+export function checkMembership(config: ChannelConfig, own: OrganizationBundle): readonly string[] {
+  const { channel } = config
+  const { mspId } = own.msp
+  const all = memberGroups(config)
+  const groups = all.filter((each) => each.mspId === mspId)
+  if (groups.length === 0) {
+    const members = [...new Set(all.map((each) => each.mspId))].join(', ')
+    const message = `${own.name} (${mspId}) is not a member of channel ${channel} in this block, whose members are ${members}; if it was admitted later, also give the config block that admits it`
+    throw new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel, mspId })
+  }
+  const ownMsp = fabricMspOf(mspConfig(own.msp), own.name)!
+  for (const group of groups) {
+    const [changedMsp, changedMember] = [
+      mspChange(group.msp, ownMsp),
+      policyChange(config, group) ?? nodeChange(config, group, own),
+    ]
+    const message = `the block gives ${own.name} ${changedMsp ?? changedMember}`
+    if (changedMsp !== undefined) throw new ConsortiumError('CONSORTIUM_CHANGED_ROOT', message, { channel, path: group.path })
+    if (changedMember !== undefined)
+      throw new ConsortiumError('CONSORTIUM_CHANGED_MEMBER', message, { channel, path: group.path })
+  }
+  const listed = new Set(groups.flatMap(({ nodes }) => nodes.map(({ name }) => name)))
+  const hasCrls = ownMsp.revocationList.every((crl) =>
+    groups[0]!.msp!.revocationList.some((each) => Buffer.compare(each, crl) === 0),
+  )
+  return [
+    ...own.nodes.filter(({ name }) => !listed.has(name)).map(({ name }) => `the block does not list ${name}`),
+    ...(hasCrls ? [] : [`the block lacks the latest CRL of ${own.name}; add it with a config update`]),
+  ]
+}
+
+/** A renewed CA certificate counts as the same, because it has the same subject and key. */
+function mspChange(given: FabricMSPConfig | undefined, own: FabricMSPConfig): string | undefined {
+  if (given === undefined) return 'an MSP that is not X.509'
+  const lists = {
+    rootCerts: 'root certificate',
+    intermediateCerts: 'intermediate certificate',
+    admins: 'administrator',
+    tlsRootCerts: 'TLS root certificate',
+    tlsIntermediateCerts: 'TLS intermediate certificate',
+  }
+  const missingIn = (others: readonly Uint8Array[], all: readonly Uint8Array[]): string | undefined => {
+    const known = new Set(others.map(trustAnchorOf))
+    const found = all.find((each) => !known.has(trustAnchorOf(each)))
+    return found && Object.values(summarizeCertificate(found)).join(', SHA-256 ')
+  }
+  for (const [field, what] of Object.entries(lists) as [keyof typeof lists, string][]) {
+    const [added, removed] = [missingIn(own[field], given[field]), missingIn(given[field], own[field])]
+    if (added !== undefined) return `a ${what} that is not its own (${added})`
+    if (removed !== undefined) return `an MSP without its ${what} (${removed})`
+  }
+  return rolesOf(given) === rolesOf(own)
+    ? undefined
+    : `other organizational units (${rolesOf(given)}) than its own (${rolesOf(own)})`
+}
+
+/** Describes the organizational units that make a member and determine its role. */
+function rolesOf({ fabricNodeOus: ous, organizationalUnitIdentifiers, rootCerts, intermediateCerts }: FabricMSPConfig): string {
+  const roles = ous?.enable ? [ous.clientOuIdentifier, ous.peerOuIdentifier, ous.adminOuIdentifier, ous.ordererOuIdentifier] : []
+  // With a single CA, it makes no difference whether a unit names it.
+  const hasSeveralCas = rootCerts.length + intermediateCerts.length > 1
+  const describe = (unit: (typeof roles)[number]): string =>
+    `${unit?.organizationalUnitIdentifier ?? '-'}${hasSeveralCas && unit?.certificate.length ? ` of ${trustAnchorOf(unit.certificate)}` : ''}`
+  return `roles: ${roles.map(describe).join(', ')}; required: ${organizationalUnitIdentifiers.map(describe).join(', ')}`
+}
+
+function policyChange({ policies, membership }: ChannelConfig, { path, group, mspId }: MemberGroup): string | undefined {
+  const others = membership.mspIds.filter((each) => each !== mspId)
+  for (const name of new Set(['Admins', ...group.policies.keys()])) {
+    const shape = policies.policy(`${path}/${name}`)?.shape
+    const isOwn = shape !== undefined && unsatisfiableReasons(shape, [mspId]) === undefined && unsatisfiableReasons(shape, others)
+    if (!isOwn) return `a policy ${path}/${name} that does not depend on its own members alone`
+  }
+  const [element, modPolicy] = modPoliciesOf(path, group).find(([, policy]) => policy !== 'Admins') ?? []
+  return element && `a ${element} that is changed under the policy '${modPolicy}', not by its own administrators`
+}
+
+function nodeChange(
+  { ordering }: ChannelConfig,
+  { section, nodes, mspId }: MemberGroup,
+  own: OrganizationBundle,
+): string | undefined {
+  const role = section === 'application' ? 'peer' : 'orderer'
+  const keyOf = (certificate: string): string => consenterKey(serializeIdentity(mspId, certificate))
+  for (const { name, address, service, certificate } of nodes) {
+    const node = own.nodes.find((each) => each.name === name && each.role === role)
+    if (node === undefined) return `the ${role} ${name}, which it does not have`
+    if (formatAddress(address) !== node.address) return `the address ${formatAddress(address)} for ${name}, not ${node.address}`
+    if (service !== undefined && formatAddress(service) !== node.service)
+      return `the service address ${formatAddress(service)} for ${name}, not ${node.service ?? 'none'}`
+    // A peer gets a new key with each renewal. Consensus identifies an orderer by its key.
+    const identify = role === 'peer' ? (pem: string) => presentedCertificate(pem).commonName : keyOf
+    if (identify(certificate) !== identify(node.certificate)) return `a certificate for ${name} that is not that node's`
+  }
+  const keys = own.nodes.filter((node) => node.role === 'orderer').map(({ certificate }) => keyOf(certificate))
+  const foreign = ordering.consenters.find((each) => each.mspId === mspId && !keys.includes(consenterKey(each.identity)))
+  return foreign && `a consenter at ${formatAddress(foreign)} that is not one of its orderers`
+}

@@ -1,0 +1,89 @@
+import { ChannelError } from '../../channel/errors.ts'
+import type { NetworkConfig } from '../../config/definition.ts'
+import type { Block } from '../../model/block.ts'
+import { ConsortiumError } from '../../pki/errors.ts'
+import { findGenesis, readJoinBlock, storeJoined } from '../../pki/stored-genesis.ts'
+import { NetworkError } from '../../ports/network-errors.ts'
+import { nodesIn } from '../channel-registry.ts'
+import { checkMembership } from './check-membership.ts'
+import { readConfigBlock } from './config-block.ts'
+import { exportBundle } from './export-bundle.ts'
+
+/** The options of {@link joinChannel}. */
+export interface JoinChannelOptions {
+  /**
+   * For an organization or orderer that was admitted after the channel was founded: a later config block that lists it. Its nodes find
+   * the other members through this block until their ledgers reach it.
+   */
+  readonly configBlock?: Block | undefined
+  /** The expected hash of the last block that is given, in hex, as another member has confirmed it. */
+  readonly hash?: string | undefined
+}
+
+/** The result of {@link joinChannel}. */
+export interface JoinedChannel {
+  readonly channel: string
+  /** The hash of the genesis block in hex. */
+  readonly hash: string
+  /** False if the organization had already joined with this genesis block. */
+  readonly isNew: boolean
+  /** The organization's nodes that serve the channel. */
+  readonly peers: readonly string[]
+  readonly orderers: readonly string[]
+  /** Differences between the block and the organization that call for a config update, such as a node that it does not list. */
+  readonly warnings: readonly string[]
+}
+
+/**
+ * Checks that a genesis block lists the organization of a `consortium` configuration with its own CAs, policies and nodes, and stores it
+ * in the data folder. The nodes serve the channel once they are started with a configuration that was loaded afterward. For running nodes,
+ * see `Network.joinChannel`. Joining again with the same block changes nothing.
+ *
+ * @throws ConsortiumError or ChannelError, in which case nothing was stored; NetworkError NETWORK_NOT_PREPARED, NETWORK_BAD_ARGUMENT
+ */
+export async function joinChannel(
+  config: NetworkConfig,
+  genesis: Block,
+  options: JoinChannelOptions = {},
+): Promise<JoinedChannel> {
+  const { folder } = config
+  if (!config.consortium || folder === undefined) {
+    const message =
+      "only the configuration of a single organization can join a channel; it has 'consortium: true', as `heddle org init` writes it"
+    throw new NetworkError('NETWORK_BAD_ARGUMENT', message)
+  }
+  const { configBlock } = options
+  const { channel } = readConfigBlock(genesis)
+  const foreign = (message: string) => new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
+  if (genesis.number !== 0)
+    throw new ChannelError('CHANNEL_NOT_A_CONFIG_BLOCK', `block ${genesis.number} is not a genesis block; give that one first`, {
+      channel,
+    })
+  const given = configBlock ?? genesis
+  const givenConfig = readConfigBlock(given)
+  if (givenConfig.channel !== channel)
+    throw foreign(`the blocks belong to different channels, ${channel} and ${givenConfig.channel}`)
+  if (given.number === 0 && hashOf(given) !== hashOf(genesis))
+    throw foreign(`these are two different genesis blocks of ${channel}`)
+  if (options.hash !== undefined && options.hash.toLowerCase() !== hashOf(given))
+    throw foreign(`block ${given.number} has the hash ${hashOf(given)}, not ${options.hash}`)
+  const checkSame = (stored: Block | undefined): void => {
+    if (stored === undefined || hashOf(stored) === hashOf(genesis)) return
+    throw foreign(
+      `the organization has joined channel ${channel} with the genesis block ${hashOf(stored)}, but this one is ${hashOf(genesis)}; a new channel needs another name`,
+    )
+  }
+  const known = await findGenesis(folder, channel)
+  checkSame(known)
+  const stored = known && ((await readJoinBlock(folder, channel)) ?? known)
+  // A block that was accepted once is not checked again, because nodes and certificates may have changed since.
+  const isAccepted = stored !== undefined && stored.number >= given.number
+  const warnings = isAccepted ? [] : checkMembership(givenConfig, await exportBundle(config))
+  checkSame(await storeJoined(folder, channel, genesis, isAccepted || given.number === 0 ? undefined : given))
+  const nodes = nodesIn(config, isAccepted ? readConfigBlock(stored) : givenConfig)
+  return { channel, hash: hashOf(genesis), isNew: known === undefined, ...nodes, warnings }
+}
+
+function hashOf(block: Block): string {
+  return Buffer.from(block.hash()).toString('hex')
+}
