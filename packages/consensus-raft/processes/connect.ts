@@ -14,7 +14,7 @@ export function connect(plan: ClusterPlan, self: string, credentials: Credential
     base,
     nodes: (name) => {
       const mspId = mspIds.get(name)
-      return mspId === undefined ? undefined : { mspId, role: 'orderer' }
+      return mspId === undefined ? [] : [{ name, mspId, role: 'orderer' }]
     },
   })
   const identity = serializeIdentity(credentials.mspId, credentials.certificate)
@@ -23,7 +23,7 @@ export function connect(plan: ClusterPlan, self: string, credentials: Credential
     identity,
     credentials: { certificates: credentials.certificate, privateKey: credentials.privateKey },
     ...(port === undefined ? {} : { listen: { host: '127.0.0.1', port } }),
-    addressOf: (name) => addresses.get(name),
+    addressesOf: (name) => [addresses.get(name) ?? []].flat(),
     admission,
     clock: systemClock,
     random: systemRandom(),

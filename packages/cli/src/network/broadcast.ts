@@ -2,7 +2,7 @@ import { HeddleError, type NetworkConfig, systemClock } from '@heddle/core'
 import {
   type BroadcastEndpoint,
   type ConsenterNodes,
-  consenterLookup,
+  consenterNodes,
   QuorumBroadcaster,
   readOrderingConfig,
 } from '@heddle/core/host'
@@ -25,7 +25,11 @@ const SUCCESS = 200
 export async function broadcast(network: NetworkConfig, envelope: Uint8Array, current: Config): Promise<void> {
   const view = new EnvelopeView(envelope)
   const identities = await ordererIdentitiesByName(network)
-  const consenters = consenterLookup(network, (node) => identities.get(node))(readOrderingConfig(view.channelId, current))
+  const consenters = consenterNodes(
+    readOrderingConfig(view.channelId, current),
+    network.orderers.flatMap(({ nodes }) => nodes),
+    (node) => identities.get(node),
+  )
   const orderers = servedOrderers(network).filter(({ node }) => consenters?.names.has(node) ?? true)
   if (orderers.length === 0)
     throw new CommandError('COMMAND_NO_SERVICE', "no orderer serves clients: give one an address under 'services'")

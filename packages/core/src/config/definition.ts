@@ -86,6 +86,10 @@ export interface BatchDefinition {
 export interface ChannelDefinition {
   /** Names of member organizations. Default: all. */
   readonly organizations?: readonly string[]
+  /** The peers that join it. The name of an organization stands for all of its peers. Default: all peers of the members. */
+  readonly peers?: readonly string[]
+  /** The orderers that serve it. The name of an organization stands for all of its orderers. Default: all. */
+  readonly orderers?: readonly string[]
   readonly batch?: BatchDefinition
   /** Policies of the Application group by name: `MAJORITY Endorsement`, or `AND('Org1MSP.peer', ...)`. */
   readonly policies?: Readonly<Record<string, string>>
@@ -304,6 +308,10 @@ export interface BatchConfig {
 export interface ChannelMembers {
   readonly name: string
   readonly organizations: readonly string[]
+  /** Names of peers and organizations. Undefined for all peers of the members. */
+  readonly peers?: readonly string[] | undefined
+  /** Names of orderers and organizations. Undefined for all orderers. */
+  readonly orderers?: readonly string[] | undefined
   readonly batch: BatchConfig
   /** The batch limits that were set explicitly. Only these are compared with the ledger. */
   readonly explicitBatch: BatchDefinition

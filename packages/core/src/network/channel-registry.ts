@@ -15,12 +15,16 @@ import type { OrganizationIdentities } from '../pki/identities.ts'
 import type { Clock } from '../ports/clock.ts'
 import { channelDefinition } from './channel-definition.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
+import { nodesOnChannel } from '../config/channel-nodes.ts'
+import type { NetworkDirectory } from '../node/network-directory.ts'
+import { openDirectory } from './open-directory.ts'
 
 const CONSENSUS_TYPE = '/Channel/Orderer/ConsensusType'
 
 /** The channels of a network: their genesis blocks, member organizations and nodes. */
 export class ChannelRegistry {
   readonly records = new Map<string, ChannelRecord>()
+  readonly directory: NetworkDirectory
   /** The configured channels, with the organizations that were added since. */
   readonly members: ChannelMembers[]
   /** By channel: each config update is computed from the result of the previous one. */
@@ -37,6 +41,7 @@ export class ChannelRegistry {
     private readonly clock: Clock,
   ) {
     this.members = [...config.channels]
+    this.directory = openDirectory(config, organizations.byName, this.records)
   }
 
   /** Reads the genesis block of each configured channel, or creates it. */
@@ -49,13 +54,15 @@ export class ChannelRegistry {
         continue
       }
       const genesis = await this.organizations.store.genesis(name, () => this.createGenesis(channel))
-      const peers = config.organizations.filter((each) => organizations.includes(each.name)).flatMap((each) => each.peers)
+      const chosen = nodesOnChannel(config, name)
+      const peers = chosen.organizations.filter((each) => organizations.includes(each.name)).flatMap((each) => each.peers)
       this.records.set(name, {
         name,
         genesis,
         peers: new Set(peers),
-        orderers: new Set(config.orderers.flatMap(({ nodes }) => nodes)),
+        orderers: new Set(chosen.orderers.flatMap(({ nodes }) => nodes)),
       })
+      if (config.nodes.length > 0) this.directory.follow(channelConfigFromBlock(genesis, this.organizations.provider))
     }
   }
 

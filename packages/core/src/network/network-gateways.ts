@@ -1,5 +1,6 @@
 import type { GatewayConnection } from '../client/connection.ts'
 import { connectWithLimits, type Gateway } from '../client/gateway.ts'
+import type { UserIdentity } from '../client/options.ts'
 import { type ClientIdentity, checkGateway, type GatewayOptions } from '../client/options.ts'
 import { createStepSemaphores, type StepSemaphores } from '../client/semaphore.ts'
 import type { Overrides } from '../compose/container.ts'
@@ -8,14 +9,18 @@ import { GATEWAY_PROVIDERS } from '../compose/peer.ts'
 import { openSync, Scope } from '../compose/scope.ts'
 import { Tokens } from '../compose/tokens.ts'
 import type { NetworkConfig } from '../config/definition.ts'
+import { addressOf } from '../config/node-address.ts'
 import type { ConsenterLookup } from '../node/consenter-nodes.ts'
 import type { BroadcastEndpoint, ChannelDirectory, EndorserEndpoint } from '../node/directory.ts'
 import { NodeError } from '../node/errors.ts'
+import type { NetworkDirectory } from '../node/network-directory.ts'
 import { ChannelDirectoryToken, GatewayPeersToken } from '../node/peer/gateway/gateway-service.ts'
 import { RetryingGateway } from '../node/peer/gateway/retrying-gateway.ts'
 import { QuorumBroadcaster } from '../node/quorum-broadcaster.ts'
+import { ClientDirectory } from '../node/rpc/client-directory.ts'
 import { ClientTransports } from '../node/rpc/client-transports.ts'
-import { RemoteNodes, remoteGateway } from '../node/rpc/remote-nodes.ts'
+import { RemoteGateway } from '../node/rpc/remote-gateway.ts'
+import { RemoteNodes } from '../node/rpc/remote-nodes.ts'
 import type { TcpWire } from '../node/rpc/tcp-wire.ts'
 import type { Member } from '../pki/identities.ts'
 import type { Environment } from '../ports/environment.ts'
@@ -35,6 +40,7 @@ export interface NetworkGatewaysDeps {
   readonly wire: TcpWire | undefined
   readonly nodes: NodeRegistry
   readonly channels: ChannelRegistry
+  readonly directory: NetworkDirectory
   readonly organizations: OrganizationRegistry
   readonly generation: Generation
   readonly consentersOf: ConsenterLookup
@@ -50,6 +56,7 @@ export class NetworkGateways {
   private readonly admins = new Map<string, { readonly member: Member; readonly gateway: Gateway }>()
   /** By channel. */
   private readonly quorums = new Map<string, QuorumBroadcaster>()
+  private readonly clientDirectory: ClientDirectory
   private readonly stopped = new AbortController()
   /** Shared by all clients of this process, because they use the same peers. */
   private readonly semaphores: StepSemaphores
@@ -57,17 +64,20 @@ export class NetworkGateways {
   constructor(private readonly deps: NetworkGatewaysDeps) {
     this.semaphores = createStepSemaphores(deps.config.limits.concurrentEndorsements)
     this.clients = new ClientTransports(deps.wire, deps.scope, deps.environment)
+    this.clientDirectory = new ClientDirectory({
+      ...deps.environment,
+      directory: deps.directory,
+      provider: deps.organizations.provider,
+    })
   }
 
   /** Returns a client's gateway, which prefers the peers of the client's organization. */
   connect(identity: ClientIdentity, options: GatewayOptions): Gateway {
     checkGateway(identity, options)
-    const { nodes, channels, wire, environment, only } = this.deps
+    const { nodes, environment, only } = this.deps
     const { clock = environment.clock, random = environment.random } = options
     const connection =
-      only !== undefined && nodes.peers.size === 0
-        ? remoteGateway(identity, this.clients, { nodes: wire!.nodes, channels: channels.records, clock: environment.clock })
-        : this.ofOrganization(identity.mspId)
+      only !== undefined && nodes.peers.size === 0 ? this.remoteGateway(identity) : this.ofOrganization(identity.mspId)
     const settings = { ...options, clock, random, ended: this.stopped.signal }
     return connectWithLimits(this.retrying(connection, options.timeouts?.submit), identity, settings, this.semaphores)
   }
@@ -113,20 +123,35 @@ export class NetworkGateways {
     )
   }
 
-  /** Returns the nodes of other processes; undefined if this process runs all nodes. */
+  /** Returns the nodes of other processes; undefined if the network has only one. */
   remoteNodes(via: () => Transport): RemoteNodes | undefined {
-    const { wire, only, channels, organizations, environment } = this.deps
-    if (wire === undefined || only === undefined) return undefined
-    const isLocal = (name: string): boolean => only.includes(name)
-    return new RemoteNodes(
-      { nodes: wire.nodes, isLocal, channels: channels.records, organizations: organizations.byName, clock: environment.clock },
-      via,
-    )
+    const { wire, directory, environment } = this.deps
+    return wire && new RemoteNodes({ directory, isLocal: (name) => this.isLocal(name), clock: environment.clock }, via)
+  }
+
+  /** Returns whether a node belongs to this process. */
+  isLocal(node: string): boolean {
+    const { only, config } = this.deps
+    return only?.includes(node) ?? addressOf(config, node) !== undefined
   }
 
   /** Fails the calls that are waiting, and all later ones. */
   stop(): void {
     this.stopped.abort()
+  }
+
+  /** Returns a connection to the gateway service of remote peers, which prefers the peers of the client's organization. */
+  private remoteGateway(identity: ClientIdentity): RemoteGateway {
+    const { channels, environment } = this.deps
+    const transport = async () => this.clients.of(identity as UserIdentity)
+    return new RemoteGateway({
+      mspId: identity.mspId,
+      transport,
+      channels: () => [...channels.records.keys()],
+      peers: (channel) => this.clientDirectory.peers(channel, identity.mspId, transport),
+      refresh: (channel) => this.clientDirectory.refresh(channel, identity.mspId, transport),
+      clock: environment.clock,
+    })
   }
 
   private openService(mspId: string, peer: RunningPeer | undefined): GatewayConnection {
@@ -168,13 +193,13 @@ export class NetworkGateways {
   }
 
   private broadcasters(channel: string, remote: RemoteNodes | undefined): readonly BroadcastEndpoint[] {
-    return [...this.deps.nodes.broadcasters(channel), ...(remote?.broadcasters(channel) ?? [])]
+    return [...this.deps.nodes.broadcasters(channel), ...(remote?.preferredOrderers(channel) ?? [])]
   }
 
   private quorumEndpoint(channel: string, remote: RemoteNodes | undefined): BroadcastEndpoint | undefined {
     const { nodes, consentersOf, environment } = this.deps
     const config = nodes.latestConfig(channel) ?? nodes.haltedPeers(channel)[0]?.config
-    const consenters = config && consentersOf(config.ordering)
+    const consenters = config && consentersOf(channel, config.ordering)
     if (config === undefined || consenters === undefined) return undefined
     const quorum = this.quorums.get(channel) ?? new QuorumBroadcaster(environment.clock)
     this.quorums.set(channel, quorum)

@@ -80,13 +80,13 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const store = await (ownsFolder
     ? openIdentities(config, { ...environment, externalKeys }, readServiceRegistry)
     : openPreparedIdentities(config, { ...environment, externalKeys }, selected, readServiceRegistry))
+  const organizations = new OrganizationRegistry(config, store, provider, environment)
+  const channels = new ChannelRegistry(config, configured, plugins.ordering, organizations, clock)
+  const { directory } = channels
   const wire =
     config.nodes.length === 0
       ? undefined
-      : new (await import('../node/rpc/tcp-wire.ts')).TcpWire(config, provider, store.organizations)
-
-  const organizations = new OrganizationRegistry(config, store, provider, environment)
-  const channels = new ChannelRegistry(config, configured, plugins.ordering, organizations, clock)
+      : new (await import('../node/rpc/tcp-wire.ts')).TcpWire(config, provider, store.organizations, directory)
   const nodes = new NodeRegistry()
   const disks = new NodeDisks(config.folder)
   const generation = new Generation()
@@ -96,11 +96,8 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   )
   scope.set(Context.Resources, { disks, wire, local })
 
-  const shared = { config, setups, only, scope, environment, clock, organizations, channels, nodes, generation }
-  const consentersOf = consenterLookup(config, (node) => {
-    const organization = config.orderers.find((each) => each.nodes.includes(node))
-    return organization && organizations.byName.get(organization.name)?.find(node)?.identity
-  })
+  const shared = { config, setups, only, scope, environment, clock, organizations, channels, directory, nodes, generation }
+  const consentersOf = consenterLookup(directory)
   const gateways = new NetworkGateways({ ...shared, wire, consentersOf, override: overrides.gateway })
   const chaincodes = new NetworkChaincodes({ ...shared, gateways })
   const nodeDeps: PeerDeps = {
@@ -108,6 +105,8 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
     overrides,
     organizations: organizations.byName,
     channels: channels.records,
+    directory,
+    isLocal: (node) => gateways.isLocal(node),
     listeners: new LocalDirectory(),
     localOrderers: (channel) => nodes.deliverers(channel),
     consentersOf,

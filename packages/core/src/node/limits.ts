@@ -62,3 +62,6 @@ export const SNAPSHOT_LOG_INTERVAL_MS = 10_000
 
 /** How long `cscc` waits for a join by snapshot, so that it can report an early failure, before the join continues in the background. */
 export const JOIN_BY_SNAPSHOT_WAIT_MS = 2_000
+
+/** How many earlier addresses of a node are still tried. */
+export const MAX_FORMER_ADDRESSES = 2

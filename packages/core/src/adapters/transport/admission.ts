@@ -27,6 +27,11 @@ export interface Admission {
    * not serve.
    */
   admits(peer: Admitted, channel: string): boolean
+  /**
+   * Returns whether a request on a channel may be sent to the remote side. It may not if only another channel accepts its certificate,
+   * where an MSP of the same name may have other roots.
+   */
+  mayCall(peer: Admitted, channel: string): boolean
   /** Calls the listener whenever a decision may have changed. Returns a function that unsubscribes it. */
   onChange(listener: () => void): () => void
 }

@@ -16,7 +16,7 @@ export interface DialerDeps {
   readonly self: string
   readonly to: string
   readonly lane: Lane
-  readonly addressOf: (name: string) => Endpoint | undefined
+  readonly addressesOf: (name: string) => readonly Endpoint[]
   readonly credentials: () => Credentials
   readonly admission: Admission
   readonly clock: Clock
@@ -51,6 +51,8 @@ export class Dialer {
   #wasSeen = false
   /** Whether the last connection or connection attempt timed out without a response. */
   #isUnresponsive = false
+  /** The address at which the node was found last. */
+  #found: Endpoint | undefined
 
   constructor(deps: DialerDeps) {
     this.#deps = deps
@@ -174,19 +176,39 @@ export class Dialer {
     for (;;) {
       this.#wasSeen = false
       try {
-        return await this.#attempt()
+        return await this.#tryAddresses()
       } catch (error) {
         if (!this.#wasSeen || this.#stopped) throw error
       }
     }
   }
 
-  #attempt(): Promise<Link> {
-    const { to, self, lane, addressOf, credentials, admission, clock, limits } = this.#deps
+  /** Tries each address at which the node may be. Fails with the error of the most likely one, unless the node itself refused. */
+  async #tryAddresses(): Promise<Link> {
+    const { to, self, addressesOf } = this.#deps
+    const isFound = ({ host, port }: Endpoint): number => Number(host === this.#found?.host && port === this.#found.port)
+    let failure: TransportError | undefined
+    for (const address of addressesOf(to).toSorted((a, b) => isFound(b) - isFound(a))) {
+      try {
+        const link = await this.#attempt(address)
+        this.#found = address
+        return link
+      } catch (error) {
+        if (this.#wasSeen || this.#stopped) throw error
+        if (isFound(address) === 1) this.#found = undefined
+        if (failure === undefined || (error as TransportError).code === 'TRANSPORT_REFUSED') failure = error as TransportError
+      }
+    }
+    throw (
+      failure ??
+      new TransportError('TRANSPORT_UNREACHABLE', `${self} cannot reach ${to}: no address is known`, { from: self, to })
+    )
+  }
+
+  #attempt(address: Endpoint): Promise<Link> {
+    const { to, self, lane, credentials, admission, clock, limits } = this.#deps
     const unreachable = (why: string, cause?: unknown): TransportError =>
       new TransportError('TRANSPORT_UNREACHABLE', `${self} cannot reach ${to}: ${why}`, { from: self, to }, { cause })
-    const address = addressOf(to)
-    if (address === undefined) return Promise.reject(unreachable('no address is known'))
     if (this.#stopped) return Promise.reject(new TransportError('TRANSPORT_CLOSED', `${self} is stopped`, { node: self }))
     return new Promise((resolve, reject) => {
       const socket = tls.connect({

@@ -87,12 +87,9 @@ export function handshake(deps: HandshakeDeps): void {
       end(error as TransportError, byeReasonOf(error.data.reason))
       return
     }
-    if (theirs.to !== self) {
-      // If the remote node addresses this one by a client name, its configuration does not list this node.
-      const message =
-        dialed !== undefined && theirs.to.endsWith(`/${self}`)
-          ? `${peer.name} runs with a configuration that has no node ${self}: restart it with the current one`
-          : `${peer.name} tried to reach ${theirs.to.slice(0, 100)}, but this is ${self}`
+    // The accepting side may not know this node yet. It then treats it as a client, and closes the connection once it knows better.
+    if (dialed === undefined && theirs.to.split('@')[0] !== self) {
+      const message = `${peer.name} tried to reach ${theirs.to.slice(0, 100)}, but this is ${self}`
       end(new TransportError('TRANSPORT_PEER_REFUSED', message, { reason: 'WRONG_NAME', node: peer.name }), 'WRONG_NAME')
       return
     }

@@ -9,21 +9,23 @@ import { type Certificate, parseCertificate } from '../identity/certificate.ts'
 import type { Admission, Admitted } from './admission.ts'
 import { memberCertificate } from './delegation.ts'
 
-/** A node as listed in the network config. */
+/** A node that a certificate may identify. */
 export interface KnownNode {
+  readonly name: string
   readonly mspId: string
   readonly role: 'peer' | 'orderer'
 }
 
 export interface MspAdmissionDeps {
   readonly clock: Clock
-  /** Looks up a node of the network by name. */
-  readonly nodes: (name: string) => KnownNode | undefined
+  /** Returns the nodes whose certificates have a common name, in order of precedence. */
+  readonly nodes: (commonName: string) => readonly KnownNode[]
   /** The membership used before any channel is known, and for organizations that are in none of this node's channels. */
   readonly base: Membership
 }
 
-const ROLES = { peer: MSPRoleType.PEER, orderer: MSPRoleType.ORDERER }
+const ROLES = { peer: MSPRoleType.PEER, orderer: MSPRoleType.ORDERER, client: MSPRoleType.CLIENT, admin: MSPRoleType.ADMIN }
+type Role = keyof typeof ROLES
 
 /**
  * Admits members of the network's organizations, whose certificates the MSPs accept under the current channel configs.
@@ -41,9 +43,10 @@ export class MspAdmission implements Admission {
     this.#deps = deps
   }
 
-  /** Adds a channel or updates its membership. */
-  setChannel(channel: string, membership: Membership): void {
-    this.#channels.set(channel, membership)
+  /** Adds a channel, updates its membership, or without one removes it. All connections are checked again. */
+  setChannel(channel: string, membership: Membership | undefined): void {
+    if (membership === undefined) this.#channels.delete(channel)
+    else this.#channels.set(channel, membership)
     for (const listener of [...this.#listeners]) listener()
   }
 
@@ -56,14 +59,17 @@ export class MspAdmission implements Admission {
     const certificate = parse(der)
     const { commonName } = certificate.subject
     const known = this.#deps.nodes(commonName)
-    const { mspId, identity } = this.#member(certificate, known?.mspId)
+    const { mspId, identity } = this.#member(
+      certificate,
+      known.map((node) => node.mspId),
+    )
     if (identity.expiresAt <= this.#deps.clock.now())
       throw refused('EXPIRED', `the certificate of ${commonName.slice(0, 100)} (${mspId}) has expired`, { mspId })
-    const isNode = known !== undefined && known.mspId === mspId && this.#hasRole(identity, known.role)
+    const node = known.find((each) => each.mspId === mspId && this.#mayHaveRole(identity, each.role))
     return {
-      name: isNode ? commonName : `${mspId}/${commonName}`,
+      name: node?.name ?? `${mspId}/${commonName}`,
       mspId,
-      isNode,
+      isNode: node !== undefined,
       identity: identity.bytes,
       expiresAt: identity.expiresAt,
       certificate: certificate.raw,
@@ -77,15 +83,20 @@ export class MspAdmission implements Admission {
     return isMember(membership, peer.identity)
   }
 
+  mayCall(peer: Admitted, channel: string): boolean {
+    // An organization that this node does not know on the channel yet may have the blocks that add it.
+    return this.#channels.get(channel)?.mspIds.includes(peer.mspId) !== true || this.admits(peer, channel)
+  }
+
   /**
-   * Returns the MSP that accepts a certificate. It tries the MSP of the named node first, then those that accepted it
+   * Returns the MSP that accepts a certificate. It tries the MSPs of the named nodes first, then those that accepted it
    * when the network started. The order matters because an organization may later add another organization's CA to its
    * own, and would then claim that organization's members.
    */
-  #member(certificate: Certificate, preferred: string | undefined): { mspId: string; identity: Identity } {
+  #member(certificate: Certificate, preferred: readonly string[]): { mspId: string; identity: Identity } {
     const pem = encodePem('CERTIFICATE', certificate.raw)
     const { base } = this.#deps
-    const mspIds = new Set(preferred === undefined ? [] : [preferred])
+    const mspIds = new Set(preferred)
     for (const mspId of base.mspIds) if (isMember(base, serializeIdentity(mspId, pem))) mspIds.add(mspId)
     for (const membership of this.#channels.values()) for (const mspId of membership.mspIds) mspIds.add(mspId)
     for (const mspId of base.mspIds) mspIds.add(mspId)
@@ -112,7 +123,12 @@ export class MspAdmission implements Admission {
     )
   }
 
-  #hasRole(identity: Identity, role: KnownNode['role']): boolean {
+  /** In an MSP without node OUs, the certificates of nodes have no role. */
+  #mayHaveRole(identity: Identity, role: Role): boolean {
+    return this.#hasRole(identity, role) || !(Object.keys(ROLES) as Role[]).some((each) => this.#hasRole(identity, each))
+  }
+
+  #hasRole(identity: Identity, role: Role): boolean {
     const key = `${role} ${identity.mspId}`
     let principal = this.#roles.get(key)
     if (principal === undefined) {

@@ -30,8 +30,8 @@ export interface TcpTransportOptions {
   readonly credentials: Credentials
   /** The listen address. If absent, this transport only makes outbound calls. */
   readonly listen?: Endpoint
-  /** Returns a node's address. It is called for each connection attempt. */
-  readonly addressOf: (name: string) => Endpoint | undefined
+  /** Returns the addresses at which a node may be, the most likely first. It is called for each connection attempt. */
+  readonly addressesOf: (name: string) => readonly Endpoint[]
   readonly admission: Admission
   readonly clock: Clock
   readonly random: Random
@@ -68,6 +68,8 @@ export class TcpTransport implements Transport {
   readonly #stopWatching: () => void
   readonly #clients = new ConnectionQuota<Link>()
   readonly #rejections: RejectionLog
+  /** The channels on which each outbound connection may carry requests. */
+  #callable = new WeakMap<Link, Set<string>>()
   #credentials: Credentials
   #listener: Listener | undefined
   #endpoint: Endpoint | undefined
@@ -145,16 +147,22 @@ export class TcpTransport implements Transport {
 
   /** Authenticates all connections again, and closes those whose certificate has expired or is no longer accepted. */
   recheck(): void {
+    this.#callable = new WeakMap()
     for (const link of this.#links) this.#reauthenticate(link)
-    for (const { messages, streams } of this.#dialers.values())
+    for (const [to, { messages, streams }] of this.#dialers) {
       for (const { link } of [messages, streams]) if (link !== undefined) this.#reauthenticate(link)
+      if (this.#options.addressesOf(to).length > 0) continue
+      this.#dialers.delete(to)
+      for (const dialer of [messages, streams])
+        dialer.stop(new TransportError('TRANSPORT_CLOSED', `${to} was removed`, { node: to }))
+    }
   }
 
   send(route: Route, message: Uint8Array): void {
     this.#checkSize(message)
     if (this.#state !== 'started') return
     if (route.to === this.self) this.#local.send(route, message)
-    else if (this.#options.addressOf(route.to) !== undefined)
+    else if (this.#dialers.has(route.to) || this.#options.addressesOf(route.to).length > 0)
       this.#dialersOf(route.to).messages.send(this.#routeName(route), message)
   }
 
@@ -166,6 +174,7 @@ export class TcpTransport implements Transport {
     if (route.to === this.self) return this.#local.request(route, message, signal)
     const link = await this.#linkFor('messages', route, message, signal, onUnresponsive)
     assertNotAborted(route, signal)
+    this.#assertCallable(link, route)
     return link.request(this.#routeName(route), message, signal, () => aborted(route, signal), onUnresponsive)
   }
 
@@ -180,6 +189,7 @@ export class TcpTransport implements Transport {
     }
     const link = await this.#linkFor('streams', route, message, signal, onUnresponsive)
     assertNotAborted(route, signal)
+    this.#assertCallable(link, route)
     const { reader, cancel } = link.stream(this.#routeName(route), message, onUnresponsive)
     const onAbort = (): void => cancel(aborted(route, signal))
     signal?.addEventListener('abort', onAbort, { once: true })
@@ -224,10 +234,22 @@ export class TcpTransport implements Transport {
     })
   }
 
+  #assertCallable(link: Link, { to, channel }: Route): void {
+    const channels = this.#callable.get(link) ?? new Set()
+    if (channels.has(channel)) return
+    if (!this.#options.admission.mayCall(link.peer, channel))
+      throw new TransportError('TRANSPORT_PEER_REFUSED', `${to} is not a member of channel ${channel}`, {
+        channel,
+        reason: 'NO_MEMBER',
+        node: to,
+      })
+    this.#callable.set(link, channels.add(channel))
+  }
+
   #dialersOf(to: string): { readonly messages: Dialer; readonly streams: Dialer } {
     let known = this.#dialers.get(to)
     if (known === undefined) {
-      if (this.#options.addressOf(to) === undefined)
+      if (this.#options.addressesOf(to).length === 0)
         throw new TransportError('TRANSPORT_UNREACHABLE', `${this.self} has no address for ${to}`, { from: this.self, to })
       known = { messages: this.#dialer(to, 'messages'), streams: this.#dialer(to, 'streams') }
       this.#dialers.set(to, known)
@@ -236,12 +258,12 @@ export class TcpTransport implements Transport {
   }
 
   #dialer(to: string, lane: Lane): Dialer {
-    const { self, addressOf, admission, clock, random, logger } = this.#options
+    const { self, addressesOf, admission, clock, random, logger } = this.#options
     return new Dialer({
       self,
       to,
       lane,
-      addressOf,
+      addressesOf,
       credentials: () => this.#credentials,
       admission,
       clock,

@@ -12,11 +12,11 @@ export interface AnchorPeerAddress {
 
 /** A peer or orderer as its organization lists it in a channel configuration. */
 export interface ListedNode {
-  /** The common name in its certificate. */
+  /** Its name in logs, errors and status reports. */
   readonly name: string
   /** Where other nodes reach it. */
   readonly address: AnchorPeerAddress
-  /** Its certificate in PEM. The node may have renewed it since. */
+  /** Its certificate in PEM. Any valid certificate of its MSP with the same common name and role identifies the node. */
   readonly certificate: string
   /** Where it serves Fabric's gRPC protocols, if it does. */
   readonly service?: AnchorPeerAddress | undefined

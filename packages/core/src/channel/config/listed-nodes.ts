@@ -53,15 +53,19 @@ export function endpointsOf(nodes: readonly ListedNode[]): string[] {
   })
 }
 
+export function isNodeName(name: unknown): boolean {
+  return typeof name === 'string' && NODE_NAME.test(name)
+}
+
 function problemOf({ name, address, certificate, service }: NodeEntry): string | undefined {
-  if (typeof name !== 'string' || !NODE_NAME.test(name)) return "needs a name of letters, digits, '.', '-' and '_'"
+  if (!isNodeName(name)) return "needs a name of letters, digits, '.', '-' and '_'"
   if (!isAddress(address) || (service !== undefined && !isAddress(service))) return 'has an invalid address'
   if (typeof certificate !== 'string' || certificate.length > MAX_CERTIFICATE_CHARS)
     return `needs a PEM certificate of at most ${MAX_CERTIFICATE_CHARS} characters`
   return undefined
 }
 
-function isAddress(address: AnchorPeerAddress | undefined): boolean {
+export function isAddress(address: AnchorPeerAddress | undefined): boolean {
   return (
     address !== undefined &&
     HOST.test(address.host) &&

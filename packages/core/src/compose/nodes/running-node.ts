@@ -2,12 +2,16 @@ import { awaitAll } from '../../concurrency/await-all.ts'
 import { keepAlive } from '../../concurrency/keep-alive.ts'
 import { RetrierToken } from '../../concurrency/retrier.ts'
 import { ConfigError } from '../../config/errors.ts'
+import { addressOf } from '../../config/node-address.ts'
 import { HeddleError } from '../../model/errors.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { NodeError } from '../../node/errors.ts'
+import type { NetworkDirectory } from '../../node/network-directory.ts'
 import { NodeLifecycle } from '../../node/node-lifecycle.ts'
+import type { ConfigChain } from '../../node/rpc/config-history.ts'
 import { delegateTls, signerOf } from '../../pki/external-key.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
+import type { NodeDirectory } from '../../ports/dissemination.ts'
 import type { Transport } from '../../ports/transport.ts'
 import type { Container, NodeScope, Overrides } from '../container.ts'
 import { Context } from '../context.ts'
@@ -24,6 +28,11 @@ export interface NodeDeps {
   readonly organizations: ReadonlyMap<string, OrganizationIdentities>
   /** The channels known in this process. A node adds those that it joins at run time. */
   readonly channels: Map<string, ChannelRecord>
+  readonly directory: NetworkDirectory
+  /** Where the dissemination plugins of this process, and of the peers in others, listen. */
+  readonly listeners: NodeDirectory
+  /** Returns whether a node belongs to this process. */
+  isLocal(node: string): boolean
 }
 
 /** A peer or orderer of this process. It outlives restarts: each start opens a new node scope. */
@@ -150,6 +159,24 @@ export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends
       this.addServices(container, scope, 'channel')
       return this.deps.overrides.channel?.(container, { channel, node: this.info })
     })
+  }
+
+  /** Exchanges addresses and config blocks with the channel's nodes in other processes, until the channel's scope stops. */
+  protected async syncDirectory(scope: Scope, chain: ConfigChain): Promise<void> {
+    const address = addressOf(scope.get(Context.Config), this.name)
+    if (address === undefined) return
+    const { DirectorySync } = await import('../../node/rpc/directory-sync.ts')
+    scope.assertOpen()
+    const sync = new DirectorySync({
+      ...this.deps,
+      channel: scope.get(Tokens.ChannelName),
+      environment: scope.get(Tokens.Environment),
+      provider: scope.get(Tokens.IdentityProvider),
+      address,
+      chain,
+    })
+    scope.own('directory sync', () => sync.stop())
+    sync.start()
   }
 
   protected async shutDown(): Promise<void> {

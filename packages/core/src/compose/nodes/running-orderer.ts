@@ -1,4 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import { OrderingOptionsToken } from '../../flow/order/chain-support.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import { TAKEOVER_CHECK_TIMEOUT_MS } from '../../flow/order/limits.ts'
@@ -13,7 +14,7 @@ import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-t
 import type { Member } from '../../pki/identities.ts'
 import { Context } from '../context.ts'
 import { ORDERER_CHANNEL_PROVIDERS, ORDERER_PROVIDERS } from '../orderer.ts'
-import { ordererNames } from '../plugins/ordering-setup.ts'
+import { type OrderingSetup, ordererNames } from '../plugins/ordering-setup.ts'
 import { pluginStep } from '../plugins/plugin-step.ts'
 import type { Scope } from '../scope.ts'
 import { Tokens } from '../tokens.ts'
@@ -36,6 +37,7 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
       runs: (consensusType) => setups.includes(consensusType, name),
       orderers: () => ordererNames(setups),
       channels: deps.channels,
+      directory: deps.directory,
       running: () => this.current && this.components,
       identityOf: (node) => this.identityOf(node),
       open: (channel) => this.openChannel(channel),
@@ -124,21 +126,22 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
   private async serveChannel(scope: Scope, record: ChannelRecord, components: OrdererComponents): Promise<void> {
     const { name: channel } = record
     const setups = this.deps.scope.get(Context.Setups)
-    const { organizations } = this.deps.scope.get(Context.Config)
-    const { wire } = this.deps.scope.get(Context.Resources)
+    const { directory } = this.deps
     const onConfig = (config: ChannelConfig): void => {
       this.channels.onConfig(components, config)
-      wire?.configured(this.name, channel, config.membership)
+      directory.follow(config, this.name)
     }
     scope.set(OrderingOptionsToken, {
-      members: () => [...record.orderers],
+      // An orderer that was removed keeps following the chain until it is stopped.
+      members: () => [...new Set([...directory.orderers(channel).map(({ name }) => name), this.name])],
       peers: (config) =>
-        organizations
-          .filter(({ mspId }) => config === undefined || config.organizations.application.some((each) => each.mspId === mspId))
-          .flatMap(({ peers }) => peers),
+        directory
+          .peers(channel)
+          .filter(({ mspId }) => config?.organizations.application.some((each) => each.mspId === mspId) ?? true)
+          .map(({ name }) => name),
       // An orderer in another process may follow the chain without this process knowing.
       acceptsMessagesFrom: (node) => ordererNames(setups).includes(node),
-      identityOf: (member) => this.identityOf(member),
+      identityOf: (member) => directory.identityOf(member, channel) ?? this.identityOf(member),
       migration: this.migrationSupport(scope, channel),
       onConfig,
     })
@@ -152,6 +155,7 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
     serveBroadcast(transport, host, () => this.member.identity)
     scope.own('broadcast', () => withdrawBroadcast(transport, channel))
     scope.own('takeover', this.localTakeover(scope, host).serve(transport))
+    await this.syncDirectory(scope, { config: () => host.config, height: () => host.height, block: (at) => host.block(at) })
   }
 
   private migrationSupport(scope: Scope, channel: string): MigrationSupport {
@@ -160,7 +164,8 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
     const { transport, clock } = scope.get(Tokens.Environment)
     return {
       runs: (type) => consenters.runs(type),
-      isOrderer: (node, type) => setups.includes(type, node),
+      // Which plugin an orderer runs is known only if the configuration has that orderer.
+      isOrderer: (node, type) => setups.includes(type, node) || !ordererNames(setups).includes(node),
       isNewcomer: (type) =>
         setups.all.length > 1 &&
         setups.all.every(({ consensusType: other }) => other === type || !setups.includes(other, this.name)),
@@ -173,10 +178,19 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
         }
         const endpointOf = (node: string): TakeoverEndpoint =>
           (node === this.name ? this.takeover(channel) : undefined) ?? remoteTakeover(transport, node, channel)
-        const endpoints = new Map(ordererNames(setup).map((node) => [node, endpointOf(node)]))
+        const endpoints = new Map(this.takingOver(setup, next).map((node) => [node, endpointOf(node)]))
         await checkTakeover(next, endpoints, { clock, timeoutMs: TAKEOVER_CHECK_TIMEOUT_MS, preflight: false })
       },
     }
+  }
+
+  /** Returns the orderers that run a plugin once a config is in effect: its consenters, or else the channel's configured ones. */
+  private takingOver(setup: OrderingSetup, next: ChannelConfig): readonly string[] {
+    const configured = ordererNames(
+      nodesOnChannel({ ...this.deps.scope.get(Context.Config), orderers: setup.orderers }, next.channel),
+    )
+    const consenters = this.deps.directory.consenters(next)
+    return consenters.length > 0 ? consenters : configured
   }
 
   private localTakeover(scope: Scope, host: OrderingHost): LocalTakeover {
@@ -186,10 +200,11 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
       identity: () => this.member.identity,
       provider: scope.get(Tokens.IdentityProvider),
       clock: scope.get(Tokens.Environment).clock,
-      async plugin(type) {
+      plugin: async (next) => {
+        const type = next.ordering.consensusType
         const consenter = await scope.get(ConsenterSetToken).open(type)
         const setup = setups.get(type)!
-        return { consenter, members: ordererNames(setup), isByzantine: setup.faultModel === 'byzantine' }
+        return { consenter, members: this.takingOver(setup, next), isByzantine: setup.faultModel === 'byzantine' }
       },
     })
   }

@@ -1,11 +1,10 @@
-import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
-import type { NetworkConfig } from '../../config/definition.ts'
 import { peerAddress } from '../../config/node-address.ts'
 import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '../../flow/order/furthest-peer.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
+import type { Address } from '../../model/address.ts'
 import type { Block } from '../../model/block.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
@@ -17,7 +16,6 @@ import { type PeerAdministration, PeerAdministrationToken } from '../../node/pee
 import { LedgerOriginToken } from '../../node/peer/open-ledger.ts'
 import { type PeerChannel, PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { type PeerNode, PeerNodeToken } from '../../node/peer/peer-node.ts'
-import type { PeerName } from '../../node/peer/private-data/remote-peers.ts'
 import type { PeerHost } from '../../node/peer/service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../../node/peer/snapshots/ledger-snapshot.ts'
 import type { PublicEndpoint } from '../../node/peer-state.ts'
@@ -25,7 +23,7 @@ import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-tr
 import { serveGateway, withdrawGateway } from '../../node/rpc/gateway-over-transport.ts'
 import type { RemoteNodes } from '../../node/rpc/remote-nodes.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
-import type { DeliverEndpoint, NodeDirectory } from '../../ports/dissemination.ts'
+import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import type { IdentityProvider, Membership } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import type { Transport } from '../../ports/transport.ts'
@@ -49,8 +47,6 @@ import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
 export interface PeerDeps extends NodeDeps {
-  /** Where the dissemination plugins of this process listen. */
-  readonly listeners: NodeDirectory
   /** Returns the running orderers of a channel in this process. */
   localOrderers(channel: string): readonly DeliverEndpoint[]
   readonly consentersOf: ConsenterLookup
@@ -196,15 +192,20 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     const config = scope.get(Context.Config)
     const transport = scope.get(Tokens.Transport)
     const remote = deps.remoteNodes(() => transport)
-    const peerAddresses = config.organizations.flatMap(({ peers }) => peers).map((peer) => peerAddress(config, peer))
+    const { directory } = deps
+    const peerAddresses = (): readonly Address[] => [
+      ...config.organizations.flatMap(({ peers }) => peers).map((peer) => peerAddress(config, peer)),
+      ...directory.peers(name).flatMap((peer) => directory.addressesOf(peer.name)),
+    ]
     scope.set(PendingBlocksToken, config.limits.pendingBlocks).set(BlockSourcesToken, {
-      orderers: () => [...deps.localOrderers(name), ...(remote?.deliverers(name) ?? [])],
+      orderers: () => [...deps.localOrderers(name), ...(remote?.preferredOrderers(name) ?? [])],
       consentersOf: deps.consentersOf,
       directory: deps.listeners,
-      isNodeAddress: ({ host, port }) => peerAddresses.some((each) => each.host === host && each.port === port),
+      isNodeAddress: ({ host, port }) => peerAddresses().some((each) => each.host === host && each.port === port),
     })
     const { privateDataTimeout: timeoutMs, transientStoreBytes } = config.limits
-    scope.set(PrivateDataOptionsToken, { timeoutMs, transientStoreBytes, peers: this.knownPeers(config, name) })
+    const peers = () => directory.peers(name).map(({ name: node, mspId }) => ({ node, mspId }))
+    scope.set(PrivateDataOptionsToken, { timeoutMs, transientStoreBytes, peers })
     await this.openChannelScope(scope, name, PEER_CHANNEL_PROVIDERS)
     const channel = scope.get(PeerChannelToken)
     const { committer, ledger, snapshots } = channel
@@ -216,9 +217,8 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     await snapshots.start()
     committer.onCommit((_, { updates }) => preloader?.onStateUpdate(channel, updates))
     // The transport must know the members before the channel serves any request.
-    const { wire } = scope.get(Context.Resources)
-    wire?.configured(this.name, name, committer.config.membership)
-    committer.onConfig(({ membership }) => wire?.configured(this.name, name, membership))
+    directory.follow(committer.config, this.name)
+    committer.onConfig((next) => directory.follow(next, this.name))
     scope.assertOpen()
     channel.privateData.start()
     await disseminationStep(scope, () => node.join(channel))
@@ -232,18 +232,11 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       withdrawEndorser(transport, name)
       withdrawGateway(transport, name)
     })
-  }
-
-  /** Returns a function that lists the configured peers, which may join a channel at any time, and those added to the channel since. */
-  private knownPeers(config: NetworkConfig, channel: string): () => readonly PeerName[] {
-    const { channels, organizations } = this.deps
-    const configured = config.organizations.flatMap(({ mspId, peers }) => peers.map((node) => ({ node, mspId })))
-    const names = new Set(configured.map(({ node }) => node))
-    const added = (node: string): PeerName[] =>
-      names.has(node)
-        ? []
-        : [...organizations.values()].filter((each) => each.find(node) !== undefined).map(({ mspId }) => ({ node, mspId }))
-    return () => configured.concat([...(channels.get(channel)?.peers ?? [])].flatMap(added))
+    await this.syncDirectory(scope, {
+      config: () => committer.config,
+      height: () => ledger.height,
+      block: (at) => ledger.block(at),
+    })
   }
 
   /**
@@ -268,6 +261,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       } catch (error) {
         // Otherwise every later start of the peer would fail on it.
         this.deps.channels.get(channel)?.peers.delete(this.name)
+        this.deps.directory.unfollow(channel, this.name)
         await joined.delete(channel)
         throw error
       }
@@ -286,9 +280,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       if (!isKnown && record.peers.size === 0 && record.genesis === undefined) this.deps.channels.delete(channel)
       throw error
     }
-    const joined = this.channel(channel)
-    if (joined === undefined) throw notRunning('peer', this.name)
-    record.members = membersOf(scope, record, joined.config)
+    if (this.channel(channel) === undefined) throw notRunning('peer', this.name)
   }
 
   private recordOf(scope: Scope, name: string): ChannelRecord {
@@ -309,15 +301,9 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     const config = channelConfigFromBlock(genesis, scope.get(Tokens.IdentityProvider))
     const record = this.recordOf(scope, name)
     record.genesis ??= genesis
-    record.members = membersOf(scope, record, config)
+    this.deps.directory.follow(config)
     return name
   }
-}
-
-/** Returns the peers of a channel's record and of its member organizations. */
-function membersOf(scope: Scope, record: ChannelRecord, { organizations: { application } }: ChannelConfig): ReadonlySet<string> {
-  const members = scope.get(Context.Config).organizations.filter(({ mspId }) => application.some((each) => each.mspId === mspId))
-  return new Set([...record.peers, ...members.flatMap(({ peers }) => peers)])
 }
 
 function disseminationStep(scope: Scope, step: () => Promise<void>): Promise<void> {

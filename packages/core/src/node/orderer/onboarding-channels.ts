@@ -4,8 +4,8 @@ import { HeddleError } from '../../model/errors.ts'
 import type { OrdererComponents, ParticipationInfo } from './participation.ts'
 
 export interface OnboardingChannelsDeps {
-  /** The names of the network's other orderers. */
-  readonly others: readonly string[]
+  /** Returns the names of the other orderers that may have a channel. */
+  readonly others: (channel: string) => readonly string[]
   /** Called when all blocks up to the join block are durable. It activates the channel, unless the signal has aborted. */
   readonly onComplete: (channel: string, genesis: Block, signal: AbortSignal) => Promise<void>
   /** Called when the join block is rejected. It removes the channel's data, unless the signal has aborted. */
@@ -57,7 +57,7 @@ export class OnboardingChannels {
       channel,
       joinBlock,
       blocks: { open: (name) => blocks.open(name), remove: async (name) => blocks.remove?.(name) },
-      others: this.deps.others,
+      others: this.deps.others(channel),
       environment,
       provider: components.provider,
       signer: components.signer,

@@ -1,4 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { consenterKey } from '../../channel/config/consenters.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
@@ -7,9 +8,11 @@ import type { Block } from '../../model/block.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import type { OrderingConfig } from '../../ports/ordering-service.ts'
+import { type LedgerNode, nodesOf } from '../channel-nodes.ts'
 import type { ChannelRecord } from '../channel-record.ts'
 import { notRunning, unknownChannel } from '../errors.ts'
 import { JoinedChannels } from '../joined-channels.ts'
+import type { NetworkDirectory } from '../network-directory.ts'
 import { OnboardingChannels } from './onboarding-channels.ts'
 import type { OrdererComponents, ParticipationInfo } from './participation.ts'
 
@@ -20,9 +23,10 @@ export interface OrdererChannelsDeps {
   consensusTypes(): readonly string[]
   /** Returns whether this orderer is meant to run the plugin for a consensus type. */
   runs(consensusType: string): boolean
-  /** Returns the names of all orderers of the network. */
+  /** Returns the names of the configured orderers. */
   orderers(): readonly string[]
   readonly channels: Map<string, ChannelRecord>
+  readonly directory: NetworkDirectory
   /** Undefined while the node is stopped. */
   running(): OrdererComponents | undefined
   identityOf(node: string): Uint8Array | undefined
@@ -43,7 +47,7 @@ export class OrdererChannels {
   constructor(deps: OrdererChannelsDeps) {
     this.deps = deps
     this.onboarding = new OnboardingChannels({
-      others: this.deps.orderers().filter((node) => node !== deps.name),
+      others: (channel) => this.others(channel),
       onComplete: (channel, genesis, signal) =>
         this.unlessAborted(signal, async (components) => {
           await this.activate(components, channel, genesis)
@@ -82,7 +86,7 @@ export class OrdererChannels {
       if (activated.has(channel)) await joined.endOnboarding(channel)
       else {
         names.delete(channel)
-        this.onboarding.start(components, joinBlock, this.relation(components, this.configOf(joinBlock, components).ordering))
+        this.onboard(components, joinBlock)
       }
     }
     return [...names].filter((channel) => !left.has(channel) && channels.get(channel)?.orderers.has(name) === true)
@@ -124,7 +128,7 @@ export class OrdererChannels {
     return this.mutex.run(async () => {
       const components = this.running()
       const { node } = components
-      const { channel, ordering } = this.check(block, components)
+      const { channel } = this.check(block, components)
       if (node.channel(channel) !== undefined || this.onboarding.info(channel)?.status === 'onboarding')
         throw new NetworkError('NETWORK_CHANNEL_KNOWN', `orderer ${this.deps.name} has joined channel ${channel} already`, {
           channel,
@@ -139,7 +143,7 @@ export class OrdererChannels {
         await joined.unmarkLeft(channel)
         // If the node was stopped in the meantime, its next start resumes onboarding.
         components.assertOpen()
-        this.onboarding.start(components, block, this.relation(components, ordering))
+        this.onboard(components, block)
       }
       return this.info(channel)
     })
@@ -169,6 +173,19 @@ export class OrdererChannels {
   onConfig(components: OrdererComponents, config: ChannelConfig): void {
     const record = this.deps.channels.get(config.channel)
     for (const node of this.consenters(components, config)) record?.orderers.add(node)
+  }
+
+  /** Starts to fetch the blocks up to a join block, from the orderers that it names. */
+  private onboard(components: OrdererComponents, joinBlock: Block): void {
+    const config = this.configOf(joinBlock, components)
+    this.deps.directory.follow(config, this.deps.name)
+    this.onboarding.start(components, joinBlock, this.relation(components, config.ordering))
+  }
+
+  private others(channel: string): readonly string[] {
+    const { directory, name } = this.deps
+    const all = new Set([...this.deps.orderers(), ...directory.orderers(channel).map((node) => node.name)])
+    return [...all].filter((node) => node !== name)
   }
 
   /** Opens a channel for the first time. A failure is rolled back, or the node would repeat it at every start. */
@@ -235,7 +252,9 @@ export class OrdererChannels {
     if (!known.includes(type)) throw unsuited(`its consensus is ${type}, the orderer's ${known.join(' or ')}`)
     if (this.deps.runs(type)) components.consenter.validateMetadata(undefined, ordering)
     if (block.number === 0) return config
-    if (this.deps.orderers().length === 1)
+    const isOther = ({ role, identity }: LedgerNode): boolean =>
+      role === 'orderer' && consenterKey(identity) !== consenterKey(components.signer.identity)
+    if (this.deps.orderers().length === 1 && !nodesOf(config).some(isOther))
       throw unsuited(`there is no other orderer from which to fetch the blocks before block ${block.number}`)
     if (components.blockStores.remove === undefined)
       throw unsuited('its block store cannot remove blocks that fail verification; join with the genesis block')
@@ -255,6 +274,7 @@ export class OrdererChannels {
     record.genesis = genesis
     record.orderers.add(name)
     channels.set(channel, record)
+    this.deps.directory.follow(config)
     return channel
   }
 
@@ -295,6 +315,7 @@ export class OrdererChannels {
       await blocks.remove(channel)
     }
     await joined.delete(channel)
+    this.deps.directory.unfollow(channel, this.deps.name)
     // A configured channel keeps the marker, or the next start would reopen it.
     if (!this.isConfigured(channel)) await joined.unmarkLeft(channel)
   }

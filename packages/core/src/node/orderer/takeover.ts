@@ -54,8 +54,8 @@ export interface LocalTakeoverDeps {
   readonly identity: () => Uint8Array
   readonly provider: IdentityProvider
   readonly clock: Clock
-  /** Returns the started plugin for a consensus type, and the orderers that run it. */
-  readonly plugin: (consensusType: string) => Promise<{ consenter: Consenter; members: readonly string[]; isByzantine: boolean }>
+  /** Returns the started plugin for the consensus type of a config, and the orderers that run it. */
+  readonly plugin: (next: ChannelConfig) => Promise<{ consenter: Consenter; members: readonly string[]; isByzantine: boolean }>
 }
 
 /** The takeover endpoint of an orderer in this process. */
@@ -79,7 +79,7 @@ export class LocalTakeover implements TakeoverEndpoint {
     if (halted !== undefined) throw refused(`it has halted: ${halted.message}`)
     const next = channelConfigFrom(channel, Config.decode(encoded), provider)
     const { ordering } = next
-    const { consenter, members, isByzantine } = await plugin(ordering.consensusType)
+    const { consenter, members, isByzantine } = await plugin(next)
     consenter.validateMetadata(undefined, ordering)
     const identity = this.deps.identity()
     if (!consenter.isConsenter(ordering, identity)) throw refused('the configuration does not list it as a consenter')

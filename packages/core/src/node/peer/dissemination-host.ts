@@ -70,7 +70,7 @@ export class DisseminationHost implements PeerChannelHost {
 
   /** The orderers whose claims count under the current config; undefined unless the channel uses BFT ordering. */
   get consenters(): ConsenterNodes | undefined {
-    return this.sources.consentersOf?.(this.committer.config.ordering)
+    return this.sources.consentersOf?.(this.channel, this.committer.config.ordering)
   }
 
   verifyHeader(header: Block): Promise<VerificationResult> {

@@ -18,3 +18,21 @@ export const MAX_LIST_ITEMS = 1000
 
 /** How long an unreachable or unresponsive node is avoided. It matches the transport's reconnect backoff. */
 export const AVOID_NODE_MS = 1000
+
+/** How often a node compares its config sequence with each other node of a channel. With many nodes, it asks one in this time for each. */
+export const DIRECTORY_REFRESH_MS = 15_000
+export const DIRECTORY_REFRESH_PER_NODE_MS = 1_000
+
+/** The delay after a node has not responded to such a request. It doubles up to the refresh interval. */
+export const DIRECTORY_INITIAL_BACKOFF_MS = 250
+
+/** The timeout of one such request, and how many are in flight to the nodes of one organization. */
+export const DIRECTORY_REQUEST_TIMEOUT_MS = 15_000
+export const MAX_DIRECTORY_REQUESTS_PER_ORGANIZATION = 4
+
+/** How long a client that finds no peer waits for a node's config, and before it asks again. */
+export const CLIENT_REFRESH_TIMEOUT_MS = 2_000
+
+/** The number and length of the addresses that a peer can announce for its dissemination plugin. */
+export const MAX_ANNOUNCED_ADDRESSES = 8
+export const MAX_ANNOUNCED_ADDRESS_CHARS = 400

@@ -57,6 +57,8 @@ export interface RemoteGatewayDeps {
   readonly channels: () => readonly string[]
   /** Returns a channel's peers in order of preference, with those of the client's organization first. */
   readonly peers: (channel: string) => readonly GatewayPeer[]
+  /** Called when no peer is available, since they may have moved. Resolves with whether it has found a newer channel config. */
+  readonly refresh?: (channel: string) => Promise<boolean>
   readonly clock: Clock
 }
 
@@ -79,20 +81,32 @@ export class RemoteGateway implements GatewayConnection {
   async evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse> {
     const { transactionId } = call
     const request = encodeProposal(GatewayCall.EVALUATE, call)
-    const answer = await this.request(call.channel, this.trustedPeers(call, 'evaluate'), request, signal, (details, cause) => {
-      const message = `no peer is available to evaluate ${call.chaincode}${reasonOf(details)}`
-      return new EvaluateError('EVALUATE_UNAVAILABLE', message, { transactionId, details }, { cause })
-    })
+    const answer = await this.request(
+      call.channel,
+      () => this.trustedPeers(call, 'evaluate'),
+      request,
+      signal,
+      (details, cause) => {
+        const message = `no peer is available to evaluate ${call.chaincode}${reasonOf(details)}`
+        return new EvaluateError('EVALUATE_UNAVAILABLE', message, { transactionId, details }, { cause })
+      },
+    )
     return { status: countField(answer, 'status'), message: textField(answer, 'message'), payload: bytesPart(answer, 0) }
   }
 
   async endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
     const { transactionId } = call
     const request = encodeProposal(GatewayCall.ENDORSE, call)
-    const answer = await this.request(call.channel, this.trustedPeers(call, 'endorse'), request, signal, (details, cause) => {
-      const message = `no peer of ${call.channel} is available${reasonOf(details)}`
-      return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details }, { cause })
-    })
+    const answer = await this.request(
+      call.channel,
+      () => this.trustedPeers(call, 'endorse'),
+      request,
+      signal,
+      (details, cause) => {
+        const message = `no peer of ${call.channel} is available${reasonOf(details)}`
+        return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details }, { cause })
+      },
+    )
     return {
       payload: bytesPart(answer, 0),
       response: {
@@ -121,15 +135,21 @@ export class RemoteGateway implements GatewayConnection {
             { transactionId, details },
             { cause },
           )
-    await this.request(channel, this.peers(channel), request, signal, failed, true)
+    await this.request(channel, () => this.peers(channel), request, signal, failed, true)
   }
 
   async commitStatus({ channel, transactionId }: StatusCall, cancellation: Cancellation | undefined): Promise<CommitOutcome> {
     const request = encodeGatewayMessage(GatewayCall.COMMIT_STATUS, { transactionId })
-    const answer = await this.request(channel, this.peers(channel), request, cancellation?.signal, (_details, cause) => {
-      const message = `no peer of channel ${channel} can report the status of transaction ${transactionId}`
-      return new CommitStatusError('COMMIT_STATUS_UNAVAILABLE', message, { transactionId }, { cause })
-    })
+    const answer = await this.request(
+      channel,
+      () => this.peers(channel),
+      request,
+      cancellation?.signal,
+      (_details, cause) => {
+        const message = `no peer of channel ${channel} can report the status of transaction ${transactionId}`
+        return new CommitStatusError('COMMIT_STATUS_UNAVAILABLE', message, { transactionId }, { cause })
+      },
+    )
     const outcome = { code: countField(answer, 'code'), blockNumber: countField(answer, 'blockNumber') }
     const { conflict } = answer.fields as Pick<CommitOutcome, 'conflict'>
     return conflict === undefined ? outcome : { ...outcome, conflict }
@@ -200,20 +220,21 @@ export class RemoteGateway implements GatewayConnection {
   /** Sends a request and returns the first response, failing over if a peer is down or unresponsive. */
   private async request(
     channel: string,
-    peers: readonly GatewayPeer[],
+    peers: () => readonly GatewayPeer[],
     request: Uint8Array,
     signal: AbortSignal | undefined,
     unavailable: (details: readonly ErrorDetail[], cause: unknown, isUnknown: boolean) => HeddleError,
     isSubmission = false,
   ): Promise<GatewayMessage> {
     this.checkChannel(channel)
+    const nodes = peers()
     const transport = await this.deps.transport()
     const details: ErrorDetail[] = []
     let cause: unknown
     let isUnknown = false
     let rejection: HeddleError | undefined
     const answer = await firstResponse<GatewayPeer, GatewayMessage>({
-      nodes: peers,
+      nodes,
       request: async ({ node }, onUnresponsive) => {
         const reachability = this.reachabilityOf(node)
         const pending = transport.request({ to: node, service: GATEWAY, channel }, request, signal, () => {
@@ -237,6 +258,8 @@ export class RemoteGateway implements GatewayConnection {
     if (!isUnknown && rejection !== undefined) throw rejection
     // A peer's own report about the nodes behind it is more informative than a wrapper error.
     if (!isUnknown && isUnavailable(cause)) throw cause
+    if (!isUnknown && (await this.deps.refresh?.(channel)) === true)
+      return this.request(channel, peers, request, signal, unavailable, isSubmission)
     throw unavailable(details, cause, isUnknown)
   }
 
@@ -255,6 +278,10 @@ export class RemoteGateway implements GatewayConnection {
     const failed = new Set<string>()
     while (!signal.aborted) {
       const peer = this.peers(channel).find(({ node, mspId }) => !failed.has(node) && mspId === (onlyMspId ?? mspId))
+      if (peer === undefined && (await this.deps.refresh?.(channel)) === true) {
+        failed.clear()
+        continue
+      }
       if (peer === undefined) {
         const data = { channel, nextBlock: position() }
         throw new EventsError(

@@ -1,102 +1,78 @@
-import type { ClientIdentity, UserIdentity } from '../../client/options.ts'
-import type { OrganizationIdentities } from '../../pki/identities.ts'
+import { Buffer } from 'node:buffer'
 import type { Clock } from '../../ports/clock.ts'
 import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import type { Transport } from '../../ports/transport.ts'
-import type { ChannelRecord } from '../channel-record.ts'
 import type { BroadcastEndpoint, EndorserEndpoint } from '../directory.ts'
-import type { ClientTransports } from './client-transports.ts'
+import type { DirectoryNode, NetworkDirectory } from '../network-directory.ts'
 import { RemoteEndorser } from './endorser-over-transport.ts'
 import { RemoteOrderer } from './orderer-over-transport.ts'
-import { RemoteGateway } from './remote-gateway.ts'
-import type { ConfiguredNode } from './tcp-wire.ts'
-
-/** Returns a connection to the gateway service of remote peers, which prefers the peers of the client's organization. */
-export function remoteGateway(
-  identity: ClientIdentity,
-  clients: ClientTransports,
-  deps: Pick<RemoteNodesDeps, 'nodes' | 'channels' | 'clock'>,
-): RemoteGateway {
-  const { nodes, channels, clock } = deps
-  return new RemoteGateway({
-    mspId: identity.mspId,
-    transport: async () => clients.of(identity as UserIdentity),
-    channels: () => [...channels.keys()],
-    peers: (channel) => {
-      const all = [...(channels.get(channel)?.peers ?? [])].flatMap((name) => nodes.get(name) ?? [])
-      const isOwn = ({ mspId }: ConfiguredNode): boolean => mspId === identity.mspId
-      const sorted = [...all.filter(isOwn), ...all.filter((node) => !isOwn(node))]
-      return sorted.map(({ name, mspId }) => ({ node: name, mspId }))
-    },
-    clock,
-  })
-}
 
 export interface RemoteNodesDeps {
-  readonly nodes: ReadonlyMap<string, ConfiguredNode>
+  readonly directory: NetworkDirectory
   /** Returns whether a node runs in this process, where it is called directly. */
   readonly isLocal: (name: string) => boolean
-  readonly channels: ReadonlyMap<string, ChannelRecord>
-  readonly organizations: ReadonlyMap<string, OrganizationIdentities>
   readonly clock: Clock
+}
+
+/** The endpoints on one channel. Each lives as long as its node's entry in the directory. */
+interface Endpoints {
+  readonly orderers: WeakMap<DirectoryNode, RemoteOrderer>
+  readonly endorsers: WeakMap<DirectoryNode, { readonly config: unknown; readonly endorser: RemoteEndorser }>
 }
 
 /** The endpoints of nodes in other processes, reached over the transport of a local node or client. */
 export class RemoteNodes {
-  private readonly deps: RemoteNodesDeps
-  private readonly via: () => Transport
-  private readonly endpoints = new Map<string, RemoteOrderer | RemoteEndorser>()
+  private readonly byChannel = new Map<string, Endpoints>()
 
-  constructor(deps: RemoteNodesDeps, via: () => Transport) {
-    this.deps = deps
-    this.via = via
-  }
+  constructor(
+    private readonly deps: RemoteNodesDeps,
+    private readonly via: () => Transport,
+  ) {}
 
   endorsers(channel: string): readonly EndorserEndpoint[] {
-    const record = this.deps.channels.get(channel)
-    return this.names(record?.members ?? record?.peers).map((node) => this.endorser(node, channel))
+    return this.remote(this.deps.directory.peers(channel)).map((node) => this.endorser(node, channel))
   }
 
-  broadcasters(channel: string): readonly BroadcastEndpoint[] {
-    return this.orderers(channel)
-  }
-
-  deliverers(channel: string): readonly DeliverEndpoint[] {
-    return this.orderers(channel)
+  /** Returns the orderers to send transactions to and to get blocks from. */
+  preferredOrderers(channel: string): readonly (BroadcastEndpoint & DeliverEndpoint)[] {
+    return this.remote(this.deps.directory.preferredOrderers(channel)).map((node) => this.orderer(node, channel))
   }
 
   orderers(channel: string): readonly RemoteOrderer[] {
-    return this.names(this.deps.channels.get(channel)?.orderers).map((node) => this.orderer(node, channel))
+    return this.remote(this.deps.directory.orderers(channel)).map((node) => this.orderer(node, channel))
   }
 
-  private names(names: Iterable<string> = []): ConfiguredNode[] {
-    const { nodes, isLocal } = this.deps
-    return [...names].filter((name) => !isLocal(name)).flatMap((name) => nodes.get(name) ?? [])
+  private remote(nodes: readonly DirectoryNode[]): DirectoryNode[] {
+    return nodes.filter(({ name }) => !this.deps.isLocal(name))
   }
 
-  private orderer({ name, mspId }: ConfiguredNode, channel: string): RemoteOrderer {
-    const { clock } = this.deps
-    return this.cached(
-      `orderer ${name} ${channel}`,
-      () => new RemoteOrderer({ node: name, mspId, channel, via: this.via, clock }),
-    )
+  private orderer(node: DirectoryNode, channel: string): RemoteOrderer {
+    const { orderers } = this.endpoints(channel)
+    if (!orderers.has(node))
+      orderers.set(
+        node,
+        new RemoteOrderer({ node: node.name, mspId: node.mspId, channel, via: this.via, clock: this.deps.clock }),
+      )
+    return orderers.get(node)!
   }
 
-  private endorser({ name, mspId }: ConfiguredNode, channel: string): RemoteEndorser {
-    const { clock, organizations } = this.deps
-    return this.cached(`peer ${name} ${channel}`, () => {
-      const member = [...organizations.values()].find((each) => each.mspId === mspId)?.find(name)
-      const identity = member?.identity ?? new Uint8Array(0)
-      return new RemoteEndorser({ node: name, mspId, identity, channel, via: this.via, clock })
-    })
+  private endorser(node: DirectoryNode, channel: string): RemoteEndorser {
+    const { directory, clock } = this.deps
+    const { endorsers } = this.endpoints(channel)
+    const config = directory.config(channel)
+    const known = endorsers.get(node)
+    if (known !== undefined && known.config === config) return known.endorser
+    const identity = directory.identityOf(node.name, channel) ?? new Uint8Array(0)
+    const endorser =
+      known !== undefined && Buffer.compare(known.endorser.identity, identity) === 0
+        ? known.endorser
+        : new RemoteEndorser({ node: node.name, mspId: node.mspId, identity, channel, via: this.via, clock })
+    endorsers.set(node, { config, endorser })
+    return endorser
   }
 
-  private cached<T extends RemoteOrderer | RemoteEndorser>(key: string, create: () => T): T {
-    let endpoints = this.endpoints.get(key)
-    if (endpoints === undefined) {
-      endpoints = create()
-      this.endpoints.set(key, endpoints)
-    }
-    return endpoints as T
+  private endpoints(channel: string): Endpoints {
+    if (!this.byChannel.has(channel)) this.byChannel.set(channel, { orderers: new WeakMap(), endorsers: new WeakMap() })
+    return this.byChannel.get(channel)!
   }
 }

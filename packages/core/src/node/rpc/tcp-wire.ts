@@ -9,6 +9,7 @@ import type { Logger } from '../../ports/logger.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import type { Random } from '../../ports/random.ts'
+import type { NetworkDirectory } from '../network-directory.ts'
 
 /** The services that a transport needs from its node's environment. */
 export interface WireEnvironment {
@@ -18,40 +19,26 @@ export interface WireEnvironment {
   readonly logger: Logger
 }
 
-/** A node as listed in the network config. */
-export interface ConfiguredNode {
-  readonly name: string
-  readonly mspId: string
-  readonly role: 'peer' | 'orderer'
-}
-
 function credentialsOf({ tls, certificate, privateKey }: Member): Credentials {
   return tls ?? { certificates: certificate, privateKey }
 }
 
-/** Connects the nodes of a network over TCP. It knows their addresses and decides which connections are admitted. */
+/** Connects the nodes of a network over TCP. The directory determines their addresses and which connections are admitted. */
 export class TcpWire {
-  private readonly config: NetworkConfig
-  private readonly provider: IdentityProvider
-  private readonly organizations: ReadonlyMap<string, OrganizationIdentities>
-  private readonly byName = new Map<string, ConfiguredNode>()
-  private readonly admissions = new Map<string, MspAdmission>()
+  /** By the name of a local node, or by the certificate of a client. */
+  private readonly admissions = new Map<string, (channel: string) => void>()
   private readonly transports = new Map<string, TcpTransport>()
   private base: { readonly size: number; readonly membership: Membership } | undefined
 
-  constructor(config: NetworkConfig, provider: IdentityProvider, organizations: ReadonlyMap<string, OrganizationIdentities>) {
-    this.config = config
-    this.provider = provider
-    this.organizations = organizations
-    for (const { mspId, nodes } of config.orderers)
-      for (const name of nodes) this.byName.set(name, { name, mspId, role: 'orderer' })
-    for (const { mspId, peers } of config.organizations)
-      for (const name of peers) this.byName.set(name, { name, mspId, role: 'peer' })
-  }
-
-  /** The nodes of the network by name. */
-  get nodes(): ReadonlyMap<string, ConfiguredNode> {
-    return this.byName
+  constructor(
+    private readonly config: NetworkConfig,
+    private readonly provider: IdentityProvider,
+    private readonly organizations: ReadonlyMap<string, OrganizationIdentities>,
+    private readonly directory: NetworkDirectory,
+  ) {
+    directory.onChange((channel) => {
+      for (const update of this.admissions.values()) update(channel)
+    })
   }
 
   /** Creates the transport of a local node. @throws NetworkError NETWORK_UNKNOWN_NAME */
@@ -60,8 +47,8 @@ export class TcpWire {
     const entry = this.config.nodes.find((each) => each.name === name)
     if (entry === undefined)
       throw new NetworkError('NETWORK_UNKNOWN_NAME', `the configuration has no address for ${name}`, { name })
-    const admission = this.admission(environment.clock)
-    this.admissions.set(name, admission)
+    // The config of another channel may be out of date, and accept a certificate that the node's own channels have revoked.
+    const admission = this.admission(name, environment.clock, (channel) => this.directory.isOnChannel(name, channel))
     const transport = this.transport(name, member, environment, admission, { listen: entry.listen })
     this.transports.set(name, transport)
     return transport
@@ -69,7 +56,8 @@ export class TcpWire {
 
   /** Creates a client's transport, which makes calls but does not listen. */
   client(member: Member, environment: WireEnvironment): TcpTransport {
-    return this.transport(`${member.mspId}/${member.name}`, member, environment, this.admission(environment.clock), {})
+    const admission = this.admission(member.certificate, environment.clock, () => true)
+    return this.transport(`${member.mspId}/${member.name}`, member, environment, admission, {})
   }
 
   /** Uses a new certificate for a local node's new connections. Established connections continue. */
@@ -82,20 +70,21 @@ export class TcpWire {
     await this.transports.get(node)?.start()
   }
 
-  /** Applies a channel's current membership to a local node's connections. */
-  configured(node: string, channel: string, membership: Membership): void {
-    this.admissions.get(node)?.setChannel(channel, membership)
-  }
-
-  private admission(clock: Clock): MspAdmission {
+  private admission(owner: string, clock: Clock, isOnChannel: (channel: string) => boolean): MspAdmission {
+    const { directory } = this
     const wire = this
-    return new MspAdmission({
+    const admission = new MspAdmission({
       clock,
       get base() {
         return wire.baseMembership()
       },
-      nodes: (name) => this.byName.get(name),
+      nodes: (commonName) => directory.withCommonName(commonName),
     })
+    const update = (channel: string): void =>
+      admission.setChannel(channel, isOnChannel(channel) ? directory.config(channel)?.membership : undefined)
+    for (const channel of directory.channels) update(channel)
+    this.admissions.set(owner, update)
+    return admission
   }
 
   private transport(
@@ -109,14 +98,14 @@ export class TcpWire {
       self,
       identity: member.identity,
       credentials: credentialsOf(member),
-      addressOf: (name) => this.config.nodes.find((each) => each.name === name)?.address,
+      addressesOf: (name) => this.directory.addressesOf(name),
       admission,
       ...environment,
       ...rest,
     })
   }
 
-  /** Returns the organizations' initial membership. A channel's config takes precedence once a node serves that channel. */
+  /** Returns the membership of the organizations in the data folder. A channel's config takes precedence. */
   private baseMembership(): Membership {
     const { size } = this.organizations
     if (this.base?.size !== size) {

@@ -29,7 +29,7 @@ export class TestNetwork {
   readonly provider = new X509IdentityProvider(new InlineSignaturePool())
   readonly authorities = new Map<string, CertificateAuthority>()
   readonly intermediates = new Map<string, CertificateAuthority>()
-  readonly nodes = new Map<string, KnownNode & { address?: { host: string; port: number } }>()
+  readonly nodes = new Map<string, Omit<KnownNode, 'name'> & { address?: { host: string; port: number } }>()
   readonly started: TcpTransport[] = []
 
   constructor(mspIds: readonly string[] = ['Org1MSP']) {
@@ -76,7 +76,11 @@ export class TestNetwork {
   }
 
   admission(clock = systemClock): MspAdmission {
-    return new MspAdmission({ clock, base: this.membership(), nodes: (name) => this.nodes.get(name) })
+    return new MspAdmission({
+      clock,
+      base: this.membership(),
+      nodes: (name) => (this.nodes.has(name) ? [{ ...this.nodes.get(name)!, name }] : []),
+    })
   }
 
   /** Starts a node on a free port and makes it known to the other nodes. */
@@ -97,7 +101,7 @@ export class TestNetwork {
       self,
       identity: who.identity,
       credentials: who.credentials,
-      addressOf: (name) => this.nodes.get(name)?.address,
+      addressesOf: (name) => [this.nodes.get(name)?.address ?? []].flat(),
       admission: this.admission(),
       clock: systemClock,
       random: systemRandom(),

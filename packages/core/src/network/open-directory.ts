@@ -1,0 +1,38 @@
+import { nodesOnChannel } from '../config/channel-nodes.ts'
+import type { NetworkConfig } from '../config/definition.ts'
+import { addressOf } from '../config/node-address.ts'
+import type { ChannelRecord } from '../node/channel-record.ts'
+import { type ConfiguredNode, type DirectoryNode, NetworkDirectory } from '../node/network-directory.ts'
+import type { OrganizationIdentities } from '../pki/identities.ts'
+
+/** Returns the directory of a process, which starts with the nodes in its configuration and its data folder. */
+export function openDirectory(
+  config: NetworkConfig,
+  organizations: ReadonlyMap<string, OrganizationIdentities>,
+  records: ReadonlyMap<string, ChannelRecord>,
+): NetworkDirectory {
+  const isDistributed = config.nodes.length > 0
+  const nodesIn = ({ orderers, organizations: members }: NetworkConfig): DirectoryNode[] => [
+    ...orderers.flatMap(({ mspId, nodes }) => nodes.map((name) => ({ name, mspId, role: 'orderer' as const }))),
+    ...members.flatMap(({ mspId, peers }) => peers.map((name) => ({ name, mspId, role: 'peer' as const }))),
+  ]
+  // The directory asks for the nodes of a channel on every call of a gateway.
+  const byChannel = new Map<string, readonly DirectoryNode[]>()
+  const configured = (channel?: string): readonly DirectoryNode[] => {
+    if (channel === undefined) return nodesIn(config)
+    if (!byChannel.has(channel)) byChannel.set(channel, nodesIn(nodesOnChannel(config, channel)))
+    return byChannel.get(channel)!
+  }
+  const describe = (name: string): ConfiguredNode | undefined => {
+    const address = addressOf(config, name)
+    // The data folder keeps the certificate of a node that was removed from the configuration.
+    if (isDistributed && address === undefined) return undefined
+    for (const identities of organizations.values()) {
+      const { role, mspId, certificate } = identities.find(name) ?? {}
+      if (role === 'peer' || role === 'orderer') return { name, mspId: mspId!, role, certificate, address }
+    }
+    const node = nodesIn(config).find((each) => each.name === name)
+    return node && { ...node, certificate: undefined, address }
+  }
+  return new NetworkDirectory({ isDistributed, configured, describe, records })
+}

@@ -1,0 +1,118 @@
+import { Buffer } from 'node:buffer'
+import type { ChannelConfig, ListedNode } from '../channel/config/channel-config.ts'
+import { consenterIdentity } from '../channel/config/consenters.ts'
+import { isNodeName } from '../channel/config/listed-nodes.ts'
+import { memberOf } from '../channel/policy/signed-data.ts'
+import type { Address } from '../model/address.ts'
+import { HeddleError } from '../model/errors.ts'
+import { EtcdRaftConfigMetadata } from '../model/messages/etcdraft.ts'
+import { SerializedIdentity, serializeIdentity } from '../model/messages/identities.ts'
+import { decoded } from '../model/protobuf/errors.ts'
+import { presentedCertificate } from '../pki/ca/presented-certificate.ts'
+
+/** A peer or orderer as a channel config describes it. */
+export interface LedgerNode {
+  /** The name that its organization lists, followed by `@MSPID` if it ends in the name of another organization. */
+  readonly name: string
+  readonly mspId: string
+  readonly role: 'peer' | 'orderer'
+  /** The common name in its certificate. Together with the MSP and the role, it identifies the node. */
+  readonly commonName: string
+  /** Its SerializedIdentity. For a consenter, this is the one that the consensus knows. */
+  readonly identity: Uint8Array
+  /** Where other nodes reach it. */
+  readonly address: Address
+  /** Where it serves Fabric's gRPC protocols, if its organization says so. */
+  readonly service?: Address | undefined
+  /** Whether it is among the consenters of a Raft or BFT channel. */
+  readonly isConsenter: boolean
+}
+
+interface Organization {
+  readonly name: string
+  readonly mspId: string
+  readonly nodes: readonly ListedNode[]
+}
+
+/** Returns the nodes that the organizations of a channel list, and the consenters that they do not list. */
+export function nodesOf(config: ChannelConfig): readonly LedgerNode[] {
+  const { application, orderer } = config.organizations
+  const all = [...application, ...orderer]
+  const nodes = new Map<string, LedgerNode>()
+  const add = (node: LedgerNode): void => {
+    // Node names end in their organization's name, so no organization gets a name that looks like another's.
+    const owners = all.filter((each) => endsWithName(node.name, each))
+    const isForeign = owners.length > 0 && !owners.some(({ mspId }) => mspId === node.mspId)
+    if (!nodes.has(nodeKey(node))) nodes.set(nodeKey(node), isForeign ? { ...node, name: qualifiedName(node) } : node)
+  }
+  const addListed = (role: LedgerNode['role'], { mspId, nodes: listed }: Organization): void => {
+    for (const { certificate, ...node } of listed) {
+      const commonName = commonNameOf(certificate) ?? node.name
+      add({ ...node, mspId, role, commonName, identity: serializeIdentity(mspId, certificate), isConsenter: false })
+    }
+  }
+  for (const organization of application) addListed('peer', organization)
+  for (const organization of orderer) addListed('orderer', organization)
+  for (const consenter of consentersIn(config)) {
+    const listed = nodes.get(nodeKey(consenter))
+    if (listed !== undefined) nodes.set(nodeKey(listed), { ...listed, identity: consenter.identity, isConsenter: true })
+    else add(consenter)
+  }
+  return [...nodes.values()]
+}
+
+/** Returns what identifies a node across channels and renewals of its certificate. */
+export function nodeKey({ role, mspId, commonName }: Pick<LedgerNode, 'role' | 'mspId' | 'commonName'>): string {
+  return JSON.stringify([role, mspId, commonName])
+}
+
+/** Returns the name of a node whose own name belongs to another node. */
+export function qualifiedName({ name, mspId }: Pick<LedgerNode, 'name' | 'mspId'>): string {
+  // Only the names of clients have a slash.
+  return `${name}@${encodeURIComponent(mspId)}`
+}
+
+/** Returns the common name in a PEM certificate, or undefined if it is not one. */
+export function commonNameOf(certificate: string): string | undefined {
+  try {
+    return presentedCertificate(certificate).commonName
+  } catch (error) {
+    if (error instanceof HeddleError) return undefined
+    throw error
+  }
+}
+
+function consentersIn(config: ChannelConfig): LedgerNode[] {
+  const { consensusType, consensusMetadata } = config.ordering
+  const raft = consensusType === 'etcdraft' ? decoded(() => EtcdRaftConfigMetadata.decode(consensusMetadata)) : undefined
+  const entries = [
+    ...(raft?.consenters ?? []).map((each) => ({ ...each, identity: raftIdentity(config, each.clientTlsCert) })),
+    ...(config.ordering.quorum > 0 ? config.consenters : []).map((each) => ({ ...each, identity: consenterIdentity(each) })),
+  ]
+  return entries.flatMap(({ identity, host, port }) => {
+    if (identity === undefined) return []
+    const { mspid: mspId, idBytes } = SerializedIdentity.decode(identity)
+    const commonName = commonNameOf(Buffer.from(idBytes).toString())
+    if (commonName === undefined) return []
+    const name = isNodeName(commonName) ? commonName : 'orderer'
+    return { name, mspId, role: 'orderer' as const, commonName, identity, address: { host, port }, isConsenter: true }
+  })
+}
+
+/** Raft's metadata names no MSP, so a consenter belongs to the orderer organization that accepts its certificate. */
+function raftIdentity({ organizations, membership }: ChannelConfig, bytes: Uint8Array): Uint8Array | undefined {
+  const certificate = Buffer.from(bytes).toString()
+  const commonName = commonNameOf(certificate) ?? ''
+  const accepting = organizations.orderer.filter(({ mspId }) => memberOf(membership, serializeIdentity(mspId, certificate)))
+  // An organization can add another's root to its own MSP. The certificate may also have been revoked after a renewal.
+  const candidates = accepting.length > 0 ? accepting : organizations.orderer
+  const owner =
+    candidates.find((each) => endsWithName(commonName, each)) ??
+    candidates.find(({ nodes }) => nodes.some((node) => commonNameOf(node.certificate) === commonName)) ??
+    accepting[0]
+  return owner && serializeIdentity(owner.mspId, certificate)
+}
+
+function endsWithName(node: string, { name }: Organization): boolean {
+  return node.toLowerCase().endsWith(`.${name.toLowerCase()}`)
+}

@@ -1,0 +1,297 @@
+import { Buffer } from 'node:buffer'
+import type { ChannelConfig } from '../channel/config/channel-config.ts'
+import { memberOf } from '../channel/policy/signed-data.ts'
+import { type Address, formatAddress } from '../model/address.ts'
+import { serializeIdentity } from '../model/messages/identities.ts'
+import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName } from './channel-nodes.ts'
+import type { ChannelRecord } from './channel-record.ts'
+import { MAX_FORMER_ADDRESSES } from './limits.ts'
+
+type Role = LedgerNode['role']
+
+/** A node that the configuration of this process names, or that was added to it at run time. */
+export interface ConfiguredNode {
+  readonly name: string
+  readonly mspId: string
+  readonly role: Role
+  /** PEM. Undefined if the data folder does not have it. */
+  readonly certificate: string | undefined
+  readonly address: Address | undefined
+}
+
+/** A peer or orderer, in this process or in another. */
+export interface DirectoryNode {
+  /** Unique in this process. If two organizations use one name, one of the nodes has `@MSPID` appended. */
+  readonly name: string
+  readonly mspId: string
+  readonly role: Role
+}
+
+export interface NetworkDirectoryDeps {
+  /** Whether nodes can be in other processes. If not, the directory ignores the nodes that channel configs name. */
+  readonly isDistributed: boolean
+  /** Returns the configured nodes, or only those that the configuration allows on a channel. */
+  readonly configured: (channel?: string) => readonly Pick<ConfiguredNode, 'name' | 'mspId' | 'role'>[]
+  readonly describe: (name: string) => ConfiguredNode | undefined
+  readonly records: ReadonlyMap<string, ChannelRecord>
+}
+
+interface Entry extends DirectoryNode {
+  readonly commonName: string
+  readonly configured: ConfiguredNode | undefined
+  /** What each channel says about the node. */
+  readonly listings: Map<string, LedgerNode>
+  /** The addresses that channels listed earlier, the latest first. */
+  former: readonly Address[]
+  /** The address that the node itself has stated. */
+  announced: Address | undefined
+}
+
+interface ChannelView {
+  /** The latest config of each local node by its name, and of any other source under the empty name. */
+  readonly sources: Map<string, ChannelConfig>
+  current: ChannelConfig | undefined
+  nodes: readonly Entry[]
+  /** The configured nodes that a config has named. Those that the current config does not name were removed. */
+  readonly everListed: Set<string>
+}
+
+/**
+ * The nodes of each channel, with their organizations, identities and addresses. It follows the newest config of each channel that this
+ * process has seen. The network's configuration adds the nodes that no config has listed, as on channels without lists.
+ */
+export class NetworkDirectory {
+  private readonly views = new Map<string, ChannelView>()
+  private readonly byName = new Map<string, Entry>()
+  private readonly byKey = new Map<string, Entry>()
+  private readonly listeners = new Set<(channel: string) => void>()
+
+  constructor(private readonly deps: NetworkDirectoryDeps) {}
+
+  /**
+   * Takes note of a channel config. The one with the highest sequence counts, so a node that replays its ledger does not return to old
+   * addresses and members. The caller must have verified the config, or have it from an administrator.
+   *
+   * @param node the local node whose ledger has the config, if any
+   */
+  follow(config: ChannelConfig, node = ''): void {
+    if (!this.deps.isDistributed) return
+    const { channel } = config
+    const view = this.views.get(channel) ?? { sources: new Map(), current: undefined, nodes: [], everListed: new Set() }
+    this.views.set(channel, view)
+    if (node === '' && config.sequence <= (view.sources.get('')?.sequence ?? -1)) return
+    const isNewSource = !view.sources.has(node)
+    view.sources.set(node, config)
+    if (this.update(channel, view) || isNewSource) this.changed(channel)
+  }
+
+  /** Forgets what a local node has contributed, when it leaves a channel or its join block is rejected. */
+  unfollow(channel: string, node: string): void {
+    const view = this.views.get(channel)
+    if (view?.sources.delete(node) !== true) return
+    // It may have been verified against that node's config.
+    if (view.sources.get('')?.sequence !== 0) view.sources.delete('')
+    this.update(channel, view)
+    this.changed(channel)
+  }
+
+  /** Returns the newest config of a channel. Undefined in a network that has only one process. */
+  config(channel: string): ChannelConfig | undefined {
+    return this.views.get(channel)?.current
+  }
+
+  /** The channels of which there is a config. */
+  get channels(): readonly string[] {
+    return [...this.views.keys()]
+  }
+
+  /** Returns whether a local node is on a channel, or is joining it. */
+  isOnChannel(node: string, channel: string): boolean {
+    const record = this.deps.records.get(channel)
+    return (
+      this.views.get(channel)?.sources.has(node) === true ||
+      record?.peers.has(node) === true ||
+      record?.orderers.has(node) === true
+    )
+  }
+
+  peers(channel: string): readonly DirectoryNode[] {
+    const config = this.config(channel)
+    const isMember = ({ mspId }: DirectoryNode): boolean => config!.organizations.application.some((each) => each.mspId === mspId)
+    // A peer in another process may have joined without this process knowing.
+    const possible =
+      config === undefined ? [] : this.deps.configured(channel).filter((each) => each.role === 'peer' && isMember(each))
+    return this.nodes(channel, 'peer', [...(this.deps.records.get(channel)?.peers ?? []), ...possible.map(({ name }) => name)])
+  }
+
+  /** Returns the orderers of a channel, including those that only follow its chain. */
+  orderers(channel: string): readonly DirectoryNode[] {
+    return this.nodes(channel, 'orderer', this.deps.records.get(channel)?.orderers ?? [])
+  }
+
+  /**
+   * Returns the orderers to send transactions to and to get blocks from. If the channel has consenters, the followers of other
+   * organizations are left out: one organization could otherwise list enough dead ones to delay every failover.
+   */
+  preferredOrderers(channel: string): readonly DirectoryNode[] {
+    const all = this.orderers(channel) as readonly Entry[]
+    const isConsenter = ({ listings }: Entry): boolean => listings.get(channel)?.isConsenter === true
+    return all.some(isConsenter) ? all.filter((each) => isConsenter(each) || each.configured !== undefined) : all
+  }
+
+  /** Returns the names of the consenters in a config, which need not be in effect yet. Unknown ones have their listed names. */
+  consenters(config: ChannelConfig): readonly string[] {
+    this.addConfigured()
+    return nodesOf(config).flatMap((node) => (node.isConsenter ? (this.byKey.get(nodeKey(node)) ?? node).name : []))
+  }
+
+  get(name: string): DirectoryNode | undefined {
+    return this.entry(name)
+  }
+
+  /** Returns the nodes that a certificate with this common name could identify, in order of precedence. */
+  withCommonName(commonName: string): readonly DirectoryNode[] {
+    this.addConfigured()
+    const found = [...this.byName.values()].filter((each) => each.commonName === commonName)
+    return found.sort((a, b) => Number(b.name === commonName) - Number(a.name === commonName))
+  }
+
+  /** Returns a node's SerializedIdentity on a channel. Of the listed and the configured one, a valid one is preferred. */
+  identityOf(name: string, channel: string): Uint8Array | undefined {
+    const entry = this.entry(name)
+    const listing = entry?.listings.get(channel)
+    const certificate = this.deps.describe(name)?.certificate
+    if (entry === undefined || certificate === undefined || listing?.isConsenter === true) return listing?.identity
+    const configured = serializeIdentity(entry.mspId, certificate)
+    if (listing === undefined || Buffer.compare(listing.identity, configured) === 0) return configured
+    return memberOf(this.config(channel)!.membership, configured) === undefined ? listing.identity : configured
+  }
+
+  /**
+   * Returns the addresses at which a node may be, the most likely first. Trying a wrong one is harmless, because the certificate
+   * identifies the node. Former addresses remain, since an organization may publish a move before it makes it.
+   */
+  addressesOf(name: string): readonly Address[] {
+    const entry = this.entry(name)
+    if (entry === undefined) return []
+    const { announced, former } = entry
+    const listed = [...entry.listings.values()].map(({ address }) => address)
+    const configured = entry.configured?.address
+    // A configured address that no channel has listed is newer than the ledger, or is a route such as a tunnel.
+    const isListed = (address: Address): boolean =>
+      [...listed, ...former].some((each) => formatAddress(each) === formatAddress(address))
+    const override = configured === undefined || isListed(configured) ? undefined : configured
+    return distinct([override, announced, ...listed, configured, ...former])
+  }
+
+  /** Returns where a node serves Fabric's gRPC protocols, according to a channel config. */
+  serviceOf(name: string): Address | undefined {
+    return [...(this.entry(name)?.listings.values() ?? [])].find(({ service }) => service !== undefined)?.service
+  }
+
+  /** Records the address that an authenticated node has stated as its own. */
+  announce(name: string, address: Address): void {
+    const entry = this.entry(name)
+    if (entry !== undefined) entry.announced = address
+  }
+
+  /** Calls the listener when the config of a channel, or the set of local nodes on it, has changed. Returns a function that unsubscribes. */
+  onChange(listener: (channel: string) => void): () => void {
+    this.listeners.add(listener)
+    return () => this.listeners.delete(listener)
+  }
+
+  private nodes(channel: string, role: Role, configured: Iterable<string>): readonly DirectoryNode[] {
+    const view = this.views.get(channel)
+    const found = new Set<Entry>()
+    for (const name of configured) {
+      const entry = this.entry(name)
+      if (entry !== undefined && (entry.listings.has(channel) || view?.everListed.has(name) !== true)) found.add(entry)
+    }
+    for (const entry of view?.nodes ?? []) if (entry.role === role) found.add(entry)
+    return [...found]
+  }
+
+  /** Returns whether the newest config has changed. */
+  private update(channel: string, view: ChannelView): boolean {
+    let newest: ChannelConfig | undefined
+    for (const [source, config] of view.sources)
+      if (config.sequence > (newest?.sequence ?? -1) || (source !== '' && config.sequence === newest?.sequence)) newest = config
+    const { current, nodes: before } = view
+    if (newest !== undefined && current !== undefined && Buffer.compare(newest.configBytes, current.configBytes) === 0)
+      return false
+    this.addConfigured()
+    const listed = newest === undefined ? [] : nodesOf(newest)
+    const keys = new Set(listed.map(nodeKey))
+    for (const entry of before) if (!keys.has(nodeKey(entry))) this.unlist(entry, channel)
+    view.current = newest
+    view.nodes = listed.map((node) => this.list(node, channel))
+    // A consenter that is removed from the consensus may go on as a follower, unless its organization lists its nodes.
+    const lists = new Set(newest?.organizations.orderer.flatMap(({ mspId, nodes }) => (nodes.length > 0 ? mspId : [])))
+    for (const { name, mspId, role, configured } of view.nodes)
+      if (configured !== undefined && (role === 'peer' || lists.has(mspId))) view.everListed.add(name)
+    return true
+  }
+
+  private list(node: LedgerNode, channel: string): Entry {
+    const entry = this.byKey.get(nodeKey(node)) ?? this.add({ ...node, name: this.freeName(node) }, undefined)
+    const previous = entry.listings.get(channel)?.address
+    if (previous !== undefined && formatAddress(previous) !== formatAddress(node.address)) {
+      entry.former = distinct([entry.announced, previous, ...entry.former]).slice(0, MAX_FORMER_ADDRESSES)
+      entry.announced = undefined
+    }
+    entry.listings.set(channel, node)
+    return entry
+  }
+
+  private unlist(entry: Entry, channel: string): void {
+    entry.listings.delete(channel)
+    if (entry.listings.size > 0 || entry.configured !== undefined) return
+    this.byName.delete(entry.name)
+    this.byKey.delete(nodeKey(entry))
+  }
+
+  private freeName(node: LedgerNode): string {
+    let name = node.name
+    while (this.byName.has(name)) name = qualifiedName({ ...node, name })
+    return name
+  }
+
+  private entry(name: string): Entry | undefined {
+    const known = this.byName.get(name)
+    // A node that was added at run time may have been dropped since, and its name given to another organization.
+    if (known !== undefined && this.deps.isDistributed) return known
+    const configured = this.deps.describe(name)
+    if (configured === undefined) return undefined
+    if (known?.mspId === configured.mspId) return known
+    const { certificate } = configured
+    const commonName = this.deps.isDistributed && certificate !== undefined ? commonNameOf(certificate) : undefined
+    return this.add({ ...configured, commonName: commonName ?? name }, configured)
+  }
+
+  /** Configured nodes get their names before any listed node. */
+  private addConfigured(): void {
+    for (const { name } of this.deps.configured()) this.entry(name)
+  }
+
+  private add(
+    { name, mspId, role, commonName }: DirectoryNode & { readonly commonName: string },
+    configured: ConfiguredNode | undefined,
+  ): Entry {
+    const entry: Entry = { name, mspId, role, commonName, configured, listings: new Map(), former: [], announced: undefined }
+    this.byName.set(name, entry)
+    this.byKey.set(nodeKey(entry), entry)
+    return entry
+  }
+
+  private changed(channel: string): void {
+    for (const listener of [...this.listeners]) listener(channel)
+  }
+}
+
+function distinct(addresses: readonly (Address | undefined)[]): Address[] {
+  const byText = new Map<string, Address>()
+  for (const address of addresses)
+    if (address !== undefined && !byText.has(formatAddress(address))) byText.set(formatAddress(address), address)
+  return [...byText.values()]
+}

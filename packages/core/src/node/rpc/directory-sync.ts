@@ -1,0 +1,202 @@
+import { isAddress } from '../../channel/config/listed-nodes.ts'
+import { backoffDelay, withJitter } from '../../concurrency/backoff.ts'
+import { sleep } from '../../concurrency/sleep.ts'
+import { OrderError } from '../../flow/order/errors.ts'
+import { memberOf } from '../../flow/order/member-of.ts'
+import type { Address } from '../../model/address.ts'
+import type { NodeDirectory } from '../../ports/dissemination.ts'
+import type { Environment } from '../../ports/environment.ts'
+import type { IdentityProvider } from '../../ports/identity.ts'
+import type { RemoteNode } from '../../ports/transport.ts'
+import type { DirectoryNode, NetworkDirectory } from '../network-directory.ts'
+import { type ConfigChain, ConfigHistory, DIRECTORY, DirectoryRequest, DirectoryResponse, pullConfigs } from './config-history.ts'
+import {
+  DIRECTORY_INITIAL_BACKOFF_MS,
+  DIRECTORY_REFRESH_MS,
+  DIRECTORY_REFRESH_PER_NODE_MS,
+  DIRECTORY_REQUEST_TIMEOUT_MS,
+  MAX_ANNOUNCED_ADDRESS_CHARS,
+  MAX_ANNOUNCED_ADDRESSES,
+  MAX_DIRECTORY_REQUESTS_PER_ORGANIZATION,
+} from './limits.ts'
+
+const READERS = '/Channel/Readers'
+
+export interface DirectorySyncDeps {
+  readonly channel: string
+  readonly chain: ConfigChain
+  /** The advertised address of this node. */
+  readonly address: Address
+  readonly directory: NetworkDirectory
+  readonly listeners: NodeDirectory
+  readonly isLocal: (node: string) => boolean
+  readonly environment: Environment
+  readonly provider: IdentityProvider
+}
+
+interface Contact {
+  /** The monotonic time of the next request. */
+  dueAt: number
+  failures: number
+  isInFlight: boolean
+}
+
+/**
+ * Keeps a node and the other nodes of a channel in touch when the ledger alone cannot. Each regularly tells the others where it is, so
+ * a node that was down finds those that moved. It asks them for newer config blocks, so it also finds those that were added.
+ *
+ * A node can announce only its own addresses, and only if the directory already has the node.
+ */
+export class DirectorySync {
+  private readonly history: ConfigHistory
+  private readonly contacts = new Map<DirectoryNode, Contact>()
+  private readonly stopped = new AbortController()
+  private readonly cleanups: (() => void)[] = []
+  private wakeUp = new AbortController()
+  private loop: Promise<void> | undefined
+
+  constructor(private readonly deps: DirectorySyncDeps) {
+    this.history = new ConfigHistory(deps.chain)
+  }
+
+  start(): void {
+    const { channel, directory, listeners, environment } = this.deps
+    environment.transport.onRequest(DIRECTORY, channel, (from, request) => this.answer(from, request))
+    let own = this.ownListeners().join()
+    this.cleanups.push(
+      directory.onChange((changed) => {
+        // Another node may have refused this one under the previous config.
+        if (changed === channel) this.contactSoon(({ failures }) => failures > 0)
+      }),
+      listeners.onChange(() => {
+        const before = own
+        own = this.ownListeners().join()
+        if (own !== before) this.contactSoon(() => true)
+      }),
+    )
+    this.loop = this.run()
+  }
+
+  async stop(): Promise<void> {
+    this.stopped.abort()
+    this.wakeUp.abort()
+    for (const cleanup of this.cleanups) cleanup()
+    this.deps.environment.transport.withdraw(DIRECTORY, this.deps.channel)
+    await this.loop
+  }
+
+  private async answer(from: RemoteNode, bytes: Uint8Array): Promise<Uint8Array> {
+    const { channel, chain, directory, environment } = this.deps
+    const config = directory.config(channel) ?? chain.config()
+    const reader = memberOf(config, from.identity, 'reader', environment.clock.now())
+    if (config.policies.policy(READERS)?.evaluate([reader]) !== true)
+      throw new OrderError('ORDER_FORBIDDEN', `the reader (${reader.mspId}) does not satisfy ${READERS}`, { policy: READERS })
+    const { sequence, address, listeners } = DirectoryRequest.decode(bytes)
+    const node = this.others().find(({ name }) => name === from.name)
+    if (node !== undefined) {
+      if (isAddress(address)) directory.announce(node.name, { ...address! })
+      this.publish(node, listeners)
+      // It is back, and may have moved.
+      const contact = this.contacts.get(node)
+      if (contact !== undefined && contact.failures > 1) {
+        contact.failures = 1
+        this.contactSoon((each) => each === contact)
+      }
+    }
+    const block = await this.history.find(Number(sequence) + 1)
+    return DirectoryResponse.encode({
+      block: block?.encode() ?? new Uint8Array(0),
+      listeners: node === undefined ? [] : this.ownListeners(),
+    })
+  }
+
+  private async run(): Promise<void> {
+    const { clock } = this.deps.environment
+    const requests = new Set<Promise<void>>()
+    while (!this.stopped.signal.aborted) {
+      this.wakeUp = new AbortController()
+      this.updateContacts()
+      const now = clock.monotonic()
+      let next = now + DIRECTORY_REFRESH_MS
+      // The limit is for each organization, so that one with many dead nodes does not delay contact with the others.
+      for (const contacts of Map.groupBy(this.contacts, ([{ mspId }]) => mspId).values()) {
+        const idle = contacts.filter(([, { isInFlight }]) => !isInFlight).sort(([, a], [, b]) => a.dueAt - b.dueAt)
+        const room = MAX_DIRECTORY_REQUESTS_PER_ORGANIZATION - (contacts.length - idle.length)
+        for (const [node, contact] of idle.slice(0, Math.max(0, room))) {
+          if (contact.dueAt > now) next = Math.min(next, contact.dueAt)
+          else {
+            const request = this.contact(node, contact).finally(() => requests.delete(request))
+            requests.add(request)
+          }
+        }
+      }
+      await sleep(clock, next - now, this.wakeUp.signal)
+    }
+    await Promise.all(requests)
+  }
+
+  private async contact(node: DirectoryNode, contact: Contact): Promise<void> {
+    const { channel, address, environment } = this.deps
+    const { clock, random, logger, transport } = environment
+    const interval = Math.max(DIRECTORY_REFRESH_MS, this.contacts.size * DIRECTORY_REFRESH_PER_NODE_MS)
+    const request = new AbortController()
+    const abort = (): void => request.abort()
+    const timer = clock.setTimer(DIRECTORY_REQUEST_TIMEOUT_MS, abort)
+    this.stopped.signal.addEventListener('abort', abort)
+    contact.isInFlight = true
+    // If the contact becomes due again during the request, that earlier time stays.
+    contact.dueAt = Number.POSITIVE_INFINITY
+    let delay = interval
+    try {
+      const announcement = { address, listeners: this.ownListeners() }
+      this.publish(node, await pullConfigs({ ...this.deps, transport }, { to: node.name, channel }, announcement, request.signal))
+      contact.failures = 0
+    } catch (err) {
+      delay = backoffDelay(contact.failures++, DIRECTORY_INITIAL_BACKOFF_MS, interval)
+      logger.debug({ err, channel, to: node.name }, 'failed to exchange addresses with node')
+    } finally {
+      timer.cancel()
+      this.stopped.signal.removeEventListener('abort', abort)
+    }
+    contact.isInFlight = false
+    contact.dueAt = Math.min(contact.dueAt, clock.monotonic() + withJitter(delay, random))
+    this.wakeUp.abort()
+  }
+
+  private updateContacts(): void {
+    const { directory, listeners } = this.deps
+    const others = new Set(this.others())
+    for (const node of this.contacts.keys()) {
+      if (others.has(node)) continue
+      this.contacts.delete(node)
+      if (!directory.channels.some((channel) => directory.peers(channel).includes(node))) listeners.withdraw(node.name)
+    }
+    for (const node of others) if (!this.contacts.has(node)) this.contacts.set(node, { dueAt: 0, failures: 0, isInFlight: false })
+  }
+
+  private contactSoon(isChosen: (contact: Contact) => boolean): void {
+    for (const contact of this.contacts.values()) if (isChosen(contact)) contact.dueAt = 0
+    this.wakeUp.abort()
+  }
+
+  private others(): readonly DirectoryNode[] {
+    const { directory, channel, isLocal } = this.deps
+    return [...directory.orderers(channel), ...directory.peers(channel)].filter(({ name }) => !isLocal(name))
+  }
+
+  private ownListeners(): string[] {
+    return this.listenersOf(this.deps.environment.transport.self).slice(0, MAX_ANNOUNCED_ADDRESSES)
+  }
+
+  private listenersOf(node: string): readonly string[] {
+    return this.deps.listeners.entries().find((entry) => entry.node === node)?.addresses ?? []
+  }
+
+  /** Tells this process's dissemination plugins where another peer's plugin listens. */
+  private publish({ name, mspId, role }: DirectoryNode, announced: readonly string[]): void {
+    const addresses = announced.slice(0, MAX_ANNOUNCED_ADDRESSES).filter(({ length }) => length <= MAX_ANNOUNCED_ADDRESS_CHARS)
+    if (role !== 'peer' || addresses.join() === this.listenersOf(name).join()) return
+    if (addresses.length === 0) this.deps.listeners.withdraw(name)
+    else this.deps.listeners.publish({ node: name, mspId, addresses })
+  }
+}
