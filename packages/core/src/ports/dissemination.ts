@@ -48,7 +48,7 @@ export interface DirectoryEntry {
   readonly addresses: readonly string[]
 }
 
-/** Lets the plugins of different peers find each other. The peers of a channel exchange their entries over authenticated connections. */
+/** Lets the nodes of a network that share a process find each other. It is empty when each node has its own process. */
 export interface NodeDirectory {
   /** Replaces the node's previous entry. */
   publish(entry: DirectoryEntry): void

@@ -198,11 +198,12 @@ describe('the TCP transport rejects', () => {
     expect(metrics.value(REFUSED, { node: 'a', side: 'outgoing', reason: 'WRONG_NAME' })).toBe(1)
   })
 
-  it('a node that was added after the remote node started, and explains why', async () => {
-    await server()
+  it('the name of a node that it does not know yet, and treats that node as a client', async () => {
+    const { heard } = await server()
     const a = await network.node('a')
     network.nodes.delete('a')
-    await expect(a.request(route, bytes('x'))).rejects.toThrow(/b runs with a configuration that has no node a: restart it/)
+    await a.request(route, bytes('x'))
+    expect(heard).toEqual(['Org1MSP/a'])
   })
 
   it("a client that responds in a node's name", async () => {

@@ -11,7 +11,6 @@ import { NodeLifecycle } from '../../node/node-lifecycle.ts'
 import type { ConfigChain } from '../../node/rpc/config-history.ts'
 import { delegateTls, signerOf } from '../../pki/external-key.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
-import type { NodeDirectory } from '../../ports/dissemination.ts'
 import type { Transport } from '../../ports/transport.ts'
 import type { Container, NodeScope, Overrides } from '../container.ts'
 import { Context } from '../context.ts'
@@ -29,8 +28,6 @@ export interface NodeDeps {
   /** The channels known in this process. A node adds those that it joins at run time. */
   readonly channels: Map<string, ChannelRecord>
   readonly directory: NetworkDirectory
-  /** Where the dissemination plugins of this process, and of the peers in others, listen. */
-  readonly listeners: NodeDirectory
   /** Returns whether a node belongs to this process. */
   isLocal(node: string): boolean
 }

@@ -23,7 +23,7 @@ import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-tr
 import { serveGateway, withdrawGateway } from '../../node/rpc/gateway-over-transport.ts'
 import type { RemoteNodes } from '../../node/rpc/remote-nodes.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
-import type { DeliverEndpoint } from '../../ports/dissemination.ts'
+import type { DeliverEndpoint, NodeDirectory } from '../../ports/dissemination.ts'
 import type { IdentityProvider, Membership } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import type { Transport } from '../../ports/transport.ts'
@@ -47,6 +47,8 @@ import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
 export interface PeerDeps extends NodeDeps {
+  /** Where the dissemination plugins of this process listen. */
+  readonly listeners: NodeDirectory
   /** Returns the running orderers of a channel in this process. */
   localOrderers(channel: string): readonly DeliverEndpoint[]
   readonly consentersOf: ConsenterLookup

@@ -60,7 +60,7 @@ export class ClientDirectory {
     const ask = async (asked: readonly DirectoryNode[]): Promise<void> => {
       const timeout = new AbortController()
       const timer = clock.setTimer(CLIENT_REFRESH_TIMEOUT_MS, () => timeout.abort())
-      const pulls = asked.map(({ name }) => pullConfigs({ ...this.deps, transport }, { to: name, channel }, {}, timeout.signal))
+      const pulls = asked.map(({ name }) => pullConfigs({ ...this.deps, transport }, { to: name, channel }, timeout.signal))
       // The first node to respond may be behind.
       await Promise.allSettled(pulls).finally(() => timer.cancel())
       await Promise.any(pulls)

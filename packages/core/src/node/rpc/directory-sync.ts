@@ -4,19 +4,16 @@ import { sleep } from '../../concurrency/sleep.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import { memberOf } from '../../flow/order/member-of.ts'
 import type { Address } from '../../model/address.ts'
-import type { NodeDirectory } from '../../ports/dissemination.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { RemoteNode } from '../../ports/transport.ts'
 import type { DirectoryNode, NetworkDirectory } from '../network-directory.ts'
-import { type ConfigChain, ConfigHistory, DIRECTORY, DirectoryRequest, DirectoryResponse, pullConfigs } from './config-history.ts'
+import { type ConfigChain, ConfigHistory, DIRECTORY, DirectoryRequest, pullConfigs } from './config-history.ts'
 import {
   DIRECTORY_INITIAL_BACKOFF_MS,
   DIRECTORY_REFRESH_MS,
   DIRECTORY_REFRESH_PER_NODE_MS,
   DIRECTORY_REQUEST_TIMEOUT_MS,
-  MAX_ANNOUNCED_ADDRESS_CHARS,
-  MAX_ANNOUNCED_ADDRESSES,
   MAX_DIRECTORY_REQUESTS_PER_ORGANIZATION,
 } from './limits.ts'
 
@@ -28,7 +25,6 @@ export interface DirectorySyncDeps {
   /** The advertised address of this node. */
   readonly address: Address
   readonly directory: NetworkDirectory
-  readonly listeners: NodeDirectory
   readonly isLocal: (node: string) => boolean
   readonly environment: Environment
   readonly provider: IdentityProvider
@@ -45,13 +41,13 @@ interface Contact {
  * Keeps a node and the other nodes of a channel in touch when the ledger alone cannot. Each regularly tells the others where it is, so
  * a node that was down finds those that moved. It asks them for newer config blocks, so it also finds those that were added.
  *
- * A node can announce only its own addresses, and only if the directory already has the node.
+ * A node can announce only its own address, and only if the directory already has the node.
  */
 export class DirectorySync {
   private readonly history: ConfigHistory
   private readonly contacts = new Map<DirectoryNode, Contact>()
   private readonly stopped = new AbortController()
-  private readonly cleanups: (() => void)[] = []
+  private unsubscribe: (() => void) | undefined
   private wakeUp = new AbortController()
   private loop: Promise<void> | undefined
 
@@ -60,27 +56,19 @@ export class DirectorySync {
   }
 
   start(): void {
-    const { channel, directory, listeners, environment } = this.deps
+    const { channel, directory, environment } = this.deps
     environment.transport.onRequest(DIRECTORY, channel, (from, request) => this.answer(from, request))
-    let own = this.ownListeners().join()
-    this.cleanups.push(
-      directory.onChange((changed) => {
-        // Another node may have refused this one under the previous config.
-        if (changed === channel) this.contactSoon(({ failures }) => failures > 0)
-      }),
-      listeners.onChange(() => {
-        const before = own
-        own = this.ownListeners().join()
-        if (own !== before) this.contactSoon(() => true)
-      }),
-    )
+    this.unsubscribe = directory.onChange((changed) => {
+      // Another node may have refused this one under the previous config.
+      if (changed === channel) this.contactSoon(({ failures }) => failures > 0)
+    })
     this.loop = this.run()
   }
 
   async stop(): Promise<void> {
     this.stopped.abort()
     this.wakeUp.abort()
-    for (const cleanup of this.cleanups) cleanup()
+    this.unsubscribe?.()
     this.deps.environment.transport.withdraw(DIRECTORY, this.deps.channel)
     await this.loop
   }
@@ -91,11 +79,10 @@ export class DirectorySync {
     const reader = memberOf(config, from.identity, 'reader', environment.clock.now())
     if (config.policies.policy(READERS)?.evaluate([reader]) !== true)
       throw new OrderError('ORDER_FORBIDDEN', `the reader (${reader.mspId}) does not satisfy ${READERS}`, { policy: READERS })
-    const { sequence, address, listeners } = DirectoryRequest.decode(bytes)
+    const { sequence, address } = DirectoryRequest.decode(bytes)
     const node = this.others().find(({ name }) => name === from.name)
     if (node !== undefined) {
       if (isAddress(address)) directory.announce(node.name, { ...address! })
-      this.publish(node, listeners)
       // It is back, and may have moved.
       const contact = this.contacts.get(node)
       if (contact !== undefined && contact.failures > 1) {
@@ -104,10 +91,7 @@ export class DirectorySync {
       }
     }
     const block = await this.history.find(Number(sequence) + 1)
-    return DirectoryResponse.encode({
-      block: block?.encode() ?? new Uint8Array(0),
-      listeners: node === undefined ? [] : this.ownListeners(),
-    })
+    return block?.encode() ?? new Uint8Array(0)
   }
 
   private async run(): Promise<void> {
@@ -148,8 +132,7 @@ export class DirectorySync {
     contact.dueAt = Number.POSITIVE_INFINITY
     let delay = interval
     try {
-      const announcement = { address, listeners: this.ownListeners() }
-      this.publish(node, await pullConfigs({ ...this.deps, transport }, { to: node.name, channel }, announcement, request.signal))
+      await pullConfigs({ ...this.deps, transport }, { to: node.name, channel }, request.signal, address)
       contact.failures = 0
     } catch (err) {
       delay = backoffDelay(contact.failures++, DIRECTORY_INITIAL_BACKOFF_MS, interval)
@@ -164,13 +147,8 @@ export class DirectorySync {
   }
 
   private updateContacts(): void {
-    const { directory, listeners } = this.deps
     const others = new Set(this.others())
-    for (const node of this.contacts.keys()) {
-      if (others.has(node)) continue
-      this.contacts.delete(node)
-      if (!directory.channels.some((channel) => directory.peers(channel).includes(node))) listeners.withdraw(node.name)
-    }
+    for (const node of this.contacts.keys()) if (!others.has(node)) this.contacts.delete(node)
     for (const node of others) if (!this.contacts.has(node)) this.contacts.set(node, { dueAt: 0, failures: 0, isInFlight: false })
   }
 
@@ -182,21 +160,5 @@ export class DirectorySync {
   private others(): readonly DirectoryNode[] {
     const { directory, channel, isLocal } = this.deps
     return [...directory.orderers(channel), ...directory.peers(channel)].filter(({ name }) => !isLocal(name))
-  }
-
-  private ownListeners(): string[] {
-    return this.listenersOf(this.deps.environment.transport.self).slice(0, MAX_ANNOUNCED_ADDRESSES)
-  }
-
-  private listenersOf(node: string): readonly string[] {
-    return this.deps.listeners.entries().find((entry) => entry.node === node)?.addresses ?? []
-  }
-
-  /** Tells this process's dissemination plugins where another peer's plugin listens. */
-  private publish({ name, mspId, role }: DirectoryNode, announced: readonly string[]): void {
-    const addresses = announced.slice(0, MAX_ANNOUNCED_ADDRESSES).filter(({ length }) => length <= MAX_ANNOUNCED_ADDRESS_CHARS)
-    if (role !== 'peer' || addresses.join() === this.listenersOf(name).join()) return
-    if (addresses.length === 0) this.deps.listeners.withdraw(name)
-    else this.deps.listeners.publish({ node: name, mspId, addresses })
   }
 }

@@ -32,7 +32,3 @@ export const MAX_DIRECTORY_REQUESTS_PER_ORGANIZATION = 4
 
 /** How long a client that finds no peer waits for a node's config, and before it asks again. */
 export const CLIENT_REFRESH_TIMEOUT_MS = 2_000
-
-/** The number and length of the addresses that a peer can announce for its dissemination plugin. */
-export const MAX_ANNOUNCED_ADDRESSES = 8
-export const MAX_ANNOUNCED_ADDRESS_CHARS = 400

@@ -1,6 +1,6 @@
 import type { DirectoryEntry, NodeDirectory } from '../../ports/dissemination.ts'
 
-/** The addresses at which the dissemination plugins of a network's peers listen. `DirectorySync` adds those of other processes. */
+/** The addresses at which one network's nodes in this process listen. */
 export class LocalDirectory implements NodeDirectory {
   private readonly published = new Map<string, DirectoryEntry>()
   private readonly listeners = new Set<() => void>()
