@@ -9,18 +9,35 @@ export { computeConfigUpdate } from './channel/update/compute-update.ts'
 export { configUpdateEnvelope, type HeaderSeed, signConfigUpdate } from './channel/update/sign-update.ts'
 export type { CommitOutcome, EventsCall, PreparedTransaction, ProposalCall, StatusCall, SubmitCall } from './client/connection.ts'
 export { pluginSpecifiers, resolveModule } from './compose/plugins/find-plugin.ts'
-export { type LoadedService, type NetworkPlugins, loadPlugins } from './compose/plugins/network-plugins.ts'
+export { type LoadedService, loadPlugins, type NetworkPlugins } from './compose/plugins/network-plugins.ts'
 export { projectType } from './compose/plugins/project-type.ts'
 export { Cancellation } from './concurrency/cancellation.ts'
 export { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from './config/address.ts'
+export { nodesOnChannel } from './config/channel-nodes.ts'
 export { collectionConfigs, collectionPackage, readCollectionsFile } from './config/collections.ts'
 export { DEFAULTS } from './config/defaults.ts'
-export type { AuthorityConfig, BatchConfig, ChaincodeConfig, ChaincodeServerConfig, ChannelMembers, Listener, NodeAddressConfig, OrdererOrganizationConfig, OrganizationConfig, ServiceConfig } from './config/definition.ts'
+export type {
+  AuthorityConfig,
+  BatchConfig,
+  ChaincodeConfig,
+  ChaincodeServerConfig,
+  ChannelMembers,
+  Listener,
+  NodeAddressConfig,
+  OrdererOrganizationConfig,
+  OrganizationConfig,
+  ServiceConfig,
+} from './config/definition.ts'
 export { editorSchema, type SchemaPlugin } from './config/editor-schema.ts'
 export { serviceHosts } from './config/listeners.ts'
 export { readConfigFile } from './config/load-file.ts'
 export type { CollectionRecord } from './flow/commit/collection-history.ts'
-export { STATE_CHAINCODE, type StateRecord, type StateRequest, type StateResponse } from './flow/lifecycle/system-chaincode/state-chaincode.ts'
+export {
+  STATE_CHAINCODE,
+  type StateRecord,
+  type StateRequest,
+  type StateResponse,
+} from './flow/lifecycle/system-chaincode/state-chaincode.ts'
 export { isForkedNamespace } from './flow/snapshot/fork.ts'
 export type { StateEntry } from './flow/snapshot/format.ts'
 export type { SnapshotReader, SnapshotSource } from './flow/snapshot/snapshot-reader.ts'
@@ -35,6 +52,7 @@ export type { RebuildProgress, RebuiltChannel } from './network/rebuild/rebuild-
 export { type RebuildOptions, type RebuildReport, rebuildState } from './network/rebuild/rebuild-state.ts'
 export { openStoredCas, readTlsRoot, type StoredCa } from './network/stored-ca.ts'
 export { verifyPeer } from './network/verify-peer.ts'
+export { type LedgerNode, nodesOf } from './node/channel-nodes.ts'
 export { type ConsenterNodes, consenterNodes } from './node/consenter-nodes.ts'
 export type { BroadcastEndpoint } from './node/directory.ts'
 export type { OrdererServices } from './node/orderer/orderer-services.ts'
@@ -52,5 +70,3 @@ export { type ClientTls, openClientTls } from './pki/client-tls.ts'
 export type { Member } from './pki/identities.ts'
 export { type OrganizationKind, organizationPath } from './pki/organization-path.ts'
 export { openTlsAuthority, type TlsAuthority } from './pki/tls-authority.ts'
-export { nodesOnChannel } from './config/channel-nodes.ts'
-export { type LedgerNode, nodesOf } from './node/channel-nodes.ts'
