@@ -2,7 +2,10 @@ import { errorFamily } from '@heddle/core/plugin'
 
 /** The REST gateway rejected a request, or could not start. */
 export class RestError extends errorFamily('RestError', {
-  REST_BAD_REQUEST: { duty: 'fix-input', meaning: 'The HTTP request is malformed or too large. The message names the field.' },
+  REST_BAD_REQUEST: {
+    duty: 'fix-input',
+    meaning: 'The HTTP request is malformed, too large or incomplete. The message names the field.',
+  },
   REST_UNAUTHENTICATED: { duty: 'fix-input', meaning: 'The request has no bearer token, or an unknown one.' },
   REST_FORBIDDEN: {
     duty: 'fix-input',

@@ -1,7 +1,9 @@
 import { STATUS_CODES } from 'node:http'
+import type { Duplex } from 'node:stream'
 import { type Duty, type ErrorDetail, HeddleError } from '@heddle/core'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { RestError } from './errors.ts'
+import { REQUEST_TIMEOUT_MS } from './limits.ts'
 
 /** An error response in the format of RFC 9457, with Heddle's code and duty. */
 export interface Problem {
@@ -67,6 +69,21 @@ function messageOf({ message, validation = [], validationContext }: FastifyError
   const allowed = validation[0]?.params.allowedValues
   if (typeof name !== 'string' || !Array.isArray(allowed)) return message
   return `the ${validationContext} has the unknown name ${JSON.stringify(name.slice(0, 250))}; it may have ${allowed.join(', ')}`
+}
+
+/** The errors of Node's HTTP server that have a status of their own. */
+const CLIENT_ERRORS: ReadonlyMap<string | undefined, readonly [status: number, detail: string]> = new Map([
+  ['ERR_HTTP_REQUEST_TIMEOUT', [408, `the request did not arrive within ${REQUEST_TIMEOUT_MS / 1000} s`]],
+  ['HPE_HEADER_OVERFLOW', [431, 'the headers are too large']],
+])
+
+/** Answers a request that Node could not read, and closes its connection. There is no reply object for such a request. */
+export function refuseConnection(error: NodeJS.ErrnoException, socket: Duplex): void {
+  const [status, detail] = CLIENT_ERRORS.get(error.code) ?? [400, 'the request is not valid HTTP']
+  const body = JSON.stringify(problemOf(new RestError('REST_BAD_REQUEST', detail), status))
+  const headers = `content-type: application/problem+json\r\ncontent-length: ${Buffer.byteLength(body)}\r\nconnection: close`
+  if (socket.writable) socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${headers}\r\n\r\n${body}`)
+  socket.destroy()
 }
 
 /** Answers with a problem. The message of an unexpected error goes only to `report`. */

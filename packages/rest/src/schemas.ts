@@ -164,11 +164,18 @@ export const PROBLEM = object(
   ['status', 'detail', 'code', 'duty'],
 )
 
-/** Returns the schema of a route. Every route can fail with a problem. */
-export function route(summary: string, params: Readonly<Record<string, Schema>>, response: Schema, more: Schema = {}) {
+/** Returns the schema of a route. Client generators name their methods after `operationId`. Every route can fail with a problem. */
+export function route(
+  operationId: string,
+  summary: string,
+  params: Readonly<Record<string, Schema>>,
+  response: Schema,
+  more: Schema = {},
+) {
   const problem = { description: 'An error.', content: { 'application/problem+json': { schema: PROBLEM } } }
   return {
     schema: {
+      operationId,
       summary,
       params: object(params, Object.keys(params)),
       ...more,

@@ -8,7 +8,7 @@ import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { RestError } from './errors.ts'
 import { MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
 import type { ServerOptions } from './options.ts'
-import { sendProblem } from './problem.ts'
+import { refuseConnection, sendProblem } from './problem.ts'
 import { type Authenticator, badOption, bearerTokens, callerFor, pathOf } from './tokens.ts'
 
 /** A listening server. */
@@ -65,6 +65,7 @@ export async function startServer(
     requestTimeout: REQUEST_TIMEOUT_MS,
     forceCloseConnections: true,
     frameworkErrors: fail,
+    clientErrorHandler: refuseConnection,
   }
   const app = (tls === undefined ? Fastify(settings) : await withTls(settings, tls, base)) as FastifyInstance
   app.server.maxConnections = MAX_CONNECTIONS

@@ -64,7 +64,7 @@ export async function bearerTokens(
 /** @throws RestError REST_BAD_OPTIONS */
 export async function callerFor(peer: PeerHost, option: IdentityOption, base: string | undefined): Promise<Caller> {
   if (typeof option !== 'string') {
-    const identity = await readIdentity(pathOf(option.msp, base), option.mspId ?? peer.mspId).catch((cause) =>
+    const identity = await readIdentity(peer, pathOf(option.msp, base), option.mspId ?? peer.mspId).catch((cause) =>
       Promise.reject(badOption(`the MSP folder ${option.msp}`, cause)),
     )
     return new MemberCaller(peer, identity)
@@ -90,10 +90,14 @@ export function badOption(what: string, cause: unknown): RestError {
   return new RestError('REST_BAD_OPTIONS', `${what}: ${(cause as Error).message}`, {}, { cause })
 }
 
-async function readIdentity(folder: string, mspId: string): Promise<ClientIdentity> {
+async function readIdentity(peer: PeerHost, folder: string, mspId: string): Promise<ClientIdentity> {
   const { certificate, privateKey } = await readMspFolder(folder, mspId)
   if (certificate === undefined || privateKey === undefined)
     throw new Error('it needs a certificate in signcerts and its key in keystore')
+  // Only the channels can judge a certificate of an unknown organization, and a revoked one must not keep the peer from starting.
+  const accepted = peer.mspIdsOf(certificate)
+  if (accepted.length > 0 && !accepted.includes(mspId))
+    throw new Error(`its certificate belongs to ${accepted.join(' and ')}, not to ${mspId}; set mspId: ${accepted[0]}`)
   const pem = createPrivateKey({ key: Buffer.from(privateKey), format: 'der', type: 'pkcs8' }).export({
     format: 'pem',
     type: 'pkcs8',

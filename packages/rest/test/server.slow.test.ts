@@ -1,14 +1,18 @@
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
 import { request as secureRequest } from 'node:https'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { createNetwork, type Network } from '@heddle/core'
 import { TlsFolder } from '@heddle/fabric'
 import { rest, restApi, type ServerOptions } from '@heddle/rest'
 import { conformance, freePorts } from '@heddle/testkit'
 import Fastify from 'fastify'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { refuseConnection } from '../src/problem.ts'
 import { call, counter, definition, tokenOf, tokens } from './network.fixture.ts'
 
 const urlOf = (network: Network, peer = 'peer0.org1') => network.peer(peer).status().services[0]!.details.url as string
@@ -69,6 +73,41 @@ it('checks Host and Origin, sets a content security policy, and bounds bodies', 
   })
   const large = await call(`${url}/channels/main/chaincodes/counter/submit/put`, { body: { args: ['a', 'x'.repeat(1024)] } })
   expect(large).toMatchObject({ status: 413, body: { code: 'REST_BAD_REQUEST' } })
+})
+
+it('answers with a problem if a request is not HTTP, has oversized headers, or times out', async () => {
+  const problem = (status: number) =>
+    RegExp(`^HTTP/1.1 ${status} .*content-type: application/problem\\+json.*"status":${status}.*REST_BAD_REQUEST`, 's')
+  await using network = await createNetwork(definition())
+  const answer = (request: string) => {
+    const socket = connect(Number(new URL(urlOf(network)).port), '127.0.0.1')
+    socket.write(request)
+    return text(socket)
+  }
+  expect(await answer('not HTTP\r\n\r\n')).toMatch(problem(400))
+  expect(await answer(`GET /channels HTTP/1.1\r\nx: ${'x'.repeat(17_000)}\r\n\r\n`)).toMatch(problem(431))
+  // Node raises this error after the request timeout, which is too long to wait for.
+  const slow = new PassThrough()
+  const write = vi.spyOn(slow, 'write')
+  refuseConnection(Object.assign(new Error(), { code: 'ERR_HTTP_REQUEST_TIMEOUT' }), slow)
+  expect(write.mock.calls[0]![0]).toMatch(problem(408))
+})
+
+it('refuses to start if an MSP folder belongs to another organization than its mspId', async () => {
+  const [own, foreign] = [temporaryFolder(), temporaryFolder()]
+  for (const folder of [own, foreign]) await (await createNetwork({ ...definition(), storage: { folder } })).stop()
+  const start = async (folder: string, mspId?: string) => {
+    const msp = join(folder, 'organizations/peerOrganizations/org2/users/Client@org2/msp')
+    const identity = mspId === undefined ? { msp } : { msp, mspId }
+    const options = { tokens: [{ sha256: tokens[0]!.sha256, identity }] }
+    await using network = await createNetwork({ ...definition(options), storage: { folder: own } })
+    return (await call(`${urlOf(network)}/channels/main`)).status
+  }
+  await expect(start(own)).rejects.toThrow('belongs to Org2MSP, not to Org1MSP; set mspId: Org2MSP')
+  await expect(start(own, 'Org2')).rejects.toThrow('belongs to Org2MSP, not to Org2;')
+  expect(await start(own, 'Org2MSP')).toBe(200)
+  // An unknown organization may join a channel later.
+  expect(await start(foreign, 'Org3MSP')).toBe(403)
 })
 
 it('serves any address over TLS, with a token from a file and an identity from an MSP folder', async () => {
@@ -178,6 +217,9 @@ it("adds a contract's functions to the OpenAPI document", async () => {
     'assets/submit/Create',
     'assets/submit/Admin%3AReset',
   ])
+  const ids = Object.values<object>(paths).flatMap((path) => Object.values(path).map(({ operationId }) => operationId))
+  expect(ids).toEqual(expect.arrayContaining(['submit', 'listBlocks', 'main/assets/Admin:Reset']))
+  expect(new Set(ids.filter(Boolean)).size).toBe(ids.length)
   const reference = { $ref: '#/components/schemas/main.assets.Asset' }
   expect(paths[concrete[1]!].post.requestBody.content['application/json'].schema.properties.args.prefixItems).toEqual([
     { title: 'asset', ...reference },

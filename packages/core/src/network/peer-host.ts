@@ -2,6 +2,7 @@ import { memberOf } from '../channel/policy/signed-data.ts'
 import type { RunningPeer } from '../compose/nodes/running-peer.ts'
 import { Deadlines, within } from '../concurrency/deadlines.ts'
 import { HeddleError } from '../model/errors.ts'
+import { serializeIdentity } from '../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
 import type { EndorserEndpoint } from '../node/directory.ts'
 import { NodeError } from '../node/errors.ts'
@@ -48,8 +49,17 @@ export function peerHost(deps: PeerHostDeps, peer: RunningPeer): PeerHost {
       if (identity === undefined || identity.expiresAt <= environment.clock.now()) return false
       return membership!.satisfies(identity, rolePrincipal(mspId, MSPRoleType.ADMIN))
     },
+    mspIdsOf: (certificate) => mspIdsOf(organizations, certificate),
     nodes: (channel) => channelNodes(deps, peer, channel),
   }
+}
+
+function mspIdsOf({ byName, provider }: OrganizationRegistry, certificate: string): readonly string[] {
+  return [...byName.values()].flatMap((organization) => {
+    const { mspId } = organization
+    const membership = provider.createMembership([organization.mspConfig()])
+    return memberOf(membership, serializeIdentity(mspId, certificate)) === undefined ? [] : mspId
+  })
 }
 
 function localUsers(organizations: OrganizationRegistry): readonly LocalUser[] {

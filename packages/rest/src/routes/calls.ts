@@ -53,7 +53,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
   app.post<CallRoute>(
     `${PATH}/evaluate/:function`,
-    { ...route('Run a query', FUNCTION, object({ result: RESULT }), { body: callBody() }), preValidation },
+    { ...route('evaluate', 'Run a query', FUNCTION, object({ result: RESULT }), { body: callBody() }), preValidation },
     async (request) => {
       const call = callOf(request)
       const contract = callerOf(request).gateway().channel(call.channel).contract(call.chaincode)
@@ -64,7 +64,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
   app.post<CallRoute & { Querystring: { wait: boolean }; Headers: { 'idempotency-key'?: string } }>(
     `${PATH}/submit/:function`,
     {
-      ...route('Submit a transaction', FUNCTION, SUBMITTED, {
+      ...route('submit', 'Submit a transaction', FUNCTION, SUBMITTED, {
         body: callBody(),
         response: { 202: { description: 'Ordered, but not known to be committed.', ...SUBMITTED } },
         querystring: strict({
@@ -97,7 +97,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
   app.get<{ Params: { channel: string; id: string }; Querystring: { wait: boolean } }>(
     '/channels/:channel/transactions/:id/status',
-    route('Get the commit status of a transaction', TRANSACTION, COMMIT_STATUS, {
+    route('getCommitStatus', 'Get the commit status of a transaction', TRANSACTION, COMMIT_STATUS, {
       querystring: strict({
         wait: { type: 'boolean', default: true, description: 'Wait up to 60 s for the commit. If false, the answer may be 404.' },
       }),
@@ -113,7 +113,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
   app.get<{ Params: { channel: string; chaincode: string } }>(
     `${PATH}/functions`,
-    route("List the functions in a contract's metadata; empty if it has none", CHAINCODE, list(FUNCTION_VIEW)),
+    route('listFunctions', "List the functions in a contract's metadata; empty if it has none", CHAINCODE, list(FUNCTION_VIEW)),
     async (request) => {
       const { channel, chaincode } = request.params
       return (await contractMetadata(callerOf(request).gateway(), channel, chaincode))?.functions ?? []

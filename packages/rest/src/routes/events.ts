@@ -31,14 +31,14 @@ const POSITION = {
 export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (error: unknown) => void): void {
   const streams = new EventStreams(report)
   app.addHook('preClose', async () => streams.close())
-  const options = (summary: string, params: typeof CHANNEL) => ({
-    ...route(summary, params, STREAM, POSITION),
+  const options = (operationId: string, summary: string, params: typeof CHANNEL) => ({
+    ...route(operationId, summary, params, STREAM, POSITION),
     exposeHeadRoute: false,
   })
 
   app.get<EventRoute<unknown>>(
     '/channels/:channel/events',
-    options('Stream a summary of each block', CHANNEL),
+    options('streamBlocks', 'Stream a summary of each block', CHANNEL),
     (request, reply) => {
       const caller = callerOf(request)
       const { channel } = request.params
@@ -54,7 +54,7 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
 
   app.get<EventRoute<{ chaincode: string }>>(
     '/channels/:channel/chaincodes/:chaincode/events',
-    options("Stream the events of a chaincode's valid transactions", CHAINCODE),
+    options('streamChaincodeEvents', "Stream the events of a chaincode's valid transactions", CHAINCODE),
     (request, reply) => {
       const caller = callerOf(request)
       const { channel, chaincode } = request.params

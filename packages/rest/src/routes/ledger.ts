@@ -36,24 +36,30 @@ interface InChannel {
 
 /** Channels, blocks and transactions. Each route has the ACL of the corresponding function of `qscc`. */
 export function ledgerRoutes(app: FastifyInstance, callerOf: CallerOf): void {
-  app.get('/channels', route('List the channels that the caller may read', {}, list(CHANNEL_VIEW)), async (request) => {
-    const caller = callerOf(request)
-    return caller.channels().map((channel) => channelView(caller.inspect(channel, 'qscc/GetChainInfo').ledger))
-  })
+  app.get(
+    '/channels',
+    route('listChannels', 'List the channels that the caller may read', {}, list(CHANNEL_VIEW)),
+    async (request) => {
+      const caller = callerOf(request)
+      return caller.channels().map((channel) => channelView(caller.inspect(channel, 'qscc/GetChainInfo').ledger))
+    },
+  )
 
-  app.get<{ Params: InChannel }>('/channels/:channel', route('Get a channel', CHANNEL, CHANNEL_VIEW), async (request) =>
-    channelView(callerOf(request).inspect(request.params.channel, 'qscc/GetChainInfo').ledger),
+  app.get<{ Params: InChannel }>(
+    '/channels/:channel',
+    route('getChannel', 'Get a channel', CHANNEL, CHANNEL_VIEW),
+    async (request) => channelView(callerOf(request).inspect(request.params.channel, 'qscc/GetChainInfo').ledger),
   )
 
   app.get<{ Params: InChannel }>(
     '/channels/:channel/chaincodes',
-    route('List the chaincodes', CHANNEL, list(CHAINCODE_VIEW)),
+    route('listChaincodes', 'List the chaincodes', CHANNEL, list(CHAINCODE_VIEW)),
     async (request) => callerOf(request).inspect(request.params.channel, 'qscc/GetBlockByNumber').chaincodes(),
   )
 
   app.get<{ Params: InChannel; Querystring: { before?: number; limit: number } }>(
     '/channels/:channel/blocks',
-    route('List blocks, newest first', CHANNEL, list(BLOCK_SUMMARY), {
+    route('listBlocks', 'List blocks, newest first', CHANNEL, list(BLOCK_SUMMARY), {
       querystring: strict({
         before: count('Start below this block number. Default: the height.'),
         limit: count('The number of blocks.', { minimum: 1, maximum: MAX_PAGE_BLOCKS, default: 20 }),
@@ -68,6 +74,7 @@ export function ledgerRoutes(app: FastifyInstance, callerOf: CallerOf): void {
   app.get<{ Params: InChannel & { block: string }; Querystring: { offset: number } }>(
     '/channels/:channel/blocks/:block',
     route(
+      'getBlock',
       'Get a block',
       { ...CHANNEL, block: text('The number, or the hash in hex.', { pattern: '^([0-9]{1,15}|[0-9a-fA-F]{64})$' }) },
       BLOCK_VIEW,
@@ -90,6 +97,7 @@ export function ledgerRoutes(app: FastifyInstance, callerOf: CallerOf): void {
   app.get<{ Params: InChannel & { block: number; index: number } }>(
     '/channels/:channel/blocks/:block/transactions/:index',
     route(
+      'getTransactionByPosition',
       'Get a transaction by position',
       { ...CHANNEL, block: count('The block number.'), index: count('From 0.') },
       TRANSACTION_VIEW,
@@ -106,7 +114,7 @@ export function ledgerRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
   app.get<{ Params: InChannel & { id: string } }>(
     '/channels/:channel/transactions/:id',
-    route('Get a transaction, with the reason if it is invalid', TRANSACTION, TRANSACTION_VIEW),
+    route('getTransaction', 'Get a transaction, with the reason if it is invalid', TRANSACTION, TRANSACTION_VIEW),
     async (request) => {
       const caller = callerOf(request)
       const { channel, id } = request.params

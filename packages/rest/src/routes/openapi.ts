@@ -71,6 +71,8 @@ function addContract(document: Document, prefix: string, channel: string, chainc
         : { type: 'array', prefixItems, minItems: prefixItems.length, maxItems: prefixItems.length }
     const post = {
       ...general,
+      // Channel and chaincode names cannot contain a slash, so the ID is unique.
+      operationId: `${channel}/${chaincode}/${name}`,
       summary: name,
       tags: [`${chaincode} on ${channel}`],
       parameters: general.parameters.filter((each) => each.in !== 'path'),

@@ -72,7 +72,7 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
   app.get<StateRoute<Paging & { prefix?: string }>>(
     `${PATH}/state`,
-    route('List keys and values in key order', CHAINCODE, STATE_PAGE, {
+    route('listState', 'List keys and values in key order', CHAINCODE, STATE_PAGE, {
       querystring: strict({ prefix: text('The start of the keys.'), ...PAGING, ...COLLECTION }),
     }),
     async (request) => {
@@ -83,7 +83,7 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
   app.post<StateRoute<Paging> & { Body: object }>(
     `${PATH}/state/query`,
-    route('Run a rich query', CHAINCODE, STATE_PAGE, {
+    route('queryState', 'Run a rich query', CHAINCODE, STATE_PAGE, {
       querystring: strict({ ...PAGING, ...COLLECTION }),
       body: { type: 'object', required: ['selector'], description: "A query in CouchDB's syntax." },
     }),
@@ -101,7 +101,7 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
   app.get<StateRoute<{ key: string; maxBytes?: number }>>(
     `${PATH}/state/value`,
-    route('Get the value of a key', CHAINCODE, ENTRY, {
+    route('getState', 'Get the value of a key', CHAINCODE, ENTRY, {
       querystring: strict({ ...KEY, maxBytes: count('Cut the value to this size. Default: the whole value.'), ...COLLECTION }, [
         'key',
       ]),
@@ -116,7 +116,7 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
   app.get<StateRoute<Paging & { key: string }>>(
     `${PATH}/state/history`,
-    route('List the changes of a public key, newest first', CHAINCODE, HISTORY_PAGE, {
+    route('getHistory', 'List the changes of a public key, newest first', CHAINCODE, HISTORY_PAGE, {
       querystring: strict({ ...KEY, ...PAGING }, ['key']),
     }),
     async (request): Promise<HistoryPageView> => {

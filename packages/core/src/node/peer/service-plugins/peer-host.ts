@@ -42,6 +42,8 @@ export interface PeerHost {
   users(): readonly LocalUser[]
   /** Returns whether a serialized identity is a valid, unexpired administrator of the peer's organization. */
   isAdministrator(identity: Uint8Array): boolean
+  /** Returns the MSP IDs that accept a PEM certificate, among the organizations in this process's configuration. A channel may have others. */
+  mspIdsOf(certificate: string): readonly string[]
   /** Asks the peers and orderers of a channel for their heights. It waits at most two seconds for a node in another process. */
   nodes(channel: string): Promise<readonly ChannelNode[]>
 }
