@@ -115,7 +115,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
     return open
   }
   const { concurrentDeliverStreams: concurrency } = network.config.limits
-  const addressOf = (node: string): string => advertised.get(node) ?? configuredAddress(network, node)
+  const addressOf = (node: string): string => advertised.get(node) ?? remoteAddress(network, node)
   const orderers = () => ordererEndpoints(network, served)
   try {
     for (const peer of network.peers) {
@@ -173,8 +173,8 @@ function ordererEndpoints({ config }: Network, here: readonly ServedEndpoint[]):
 }
 
 /** Returns the `host:port` of a node that is not served here. A node that listens nowhere has only its name. */
-function configuredAddress({ config }: Network, node: string): string {
-  const address = [...config.services, ...config.nodes].find(({ name }) => name === node)?.address
+function remoteAddress(network: Network, node: string): string {
+  const address = network.nodeAddress(node)
   return address === undefined ? node : advertisedAddress(node, address)
 }
 

@@ -22,8 +22,6 @@ export interface GossipNodeDeps {
   readonly node: string
   readonly environment: Environment
   readonly options: ResolvedOptions
-  /** Returns the names of this organization's peers in other processes. Absent if they cannot be contacted. */
-  readonly remotePeers?: () => readonly string[]
   /** Starts a network with the key that is derived from the seed. */
   readonly network: (seed: Uint8Array) => Promise<GossipNetwork>
 }
@@ -92,13 +90,13 @@ export class GossipNode implements ChannelNode {
       environment,
       random: this.random.fork('introductions'),
       logger: this.logger,
-      remotePeers: deps.remotePeers,
       channels: this.channels,
       own: () => this.hello.signed,
       learn: (signed) => void this.learn([signed]),
       mspId: host.mspId,
       sessions: this.sessions,
-      targetNeighbors: options.neighbors.own,
+      // Blocks cross organizations only if one peer pulls for the whole channel.
+      targetNeighbors: { own: options.neighbors.own, others: options.scope === 'channel' ? options.neighbors.others : 0 },
       diagnostics: () => ({ addresses: this.network.addresses(), refused: this.refused }),
     })
     this.server = new PullServer({

@@ -16,7 +16,7 @@ export const gossip = definePlugin<'dissemination', GossipOptions>({
   provides: 'dissemination',
   capabilities: {},
   options: optionsSchema,
-  create({ node, environment, peers, local, seeded }, given) {
+  create({ node, environment, peers, seeded }, given) {
     const options = resolveOptions(given, node, peers)
     const exposed = options.listen?.find((address) => !/^\/(memory|ip4\/127(\.\d+){3}|ip6\/::1)\//.test(address))
     if (seeded === true && exposed !== undefined) {
@@ -27,9 +27,6 @@ export const gossip = definePlugin<'dissemination', GossipOptions>({
       node,
       environment,
       options,
-      ...(peers === undefined
-        ? {}
-        : { remotePeers: () => peers.filter((peer) => peer !== node && local?.nodes.includes(peer) !== true) }),
       network: async (seed) => {
         // libp2p is large, so it is loaded only when a node starts.
         const { Libp2pNetwork } = await import('./libp2p/libp2p-network.ts')

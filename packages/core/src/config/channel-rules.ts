@@ -5,6 +5,7 @@ import { APPLICATION_POLICIES, CHANNEL_POLICIES, ORDERER_POLICIES } from '../cha
 import { isImplicitMetaText, parseImplicitMetaPolicy } from '../channel/policy/implicit-meta.ts'
 import { parseSignaturePolicy } from '../channel/policy/policy-text.ts'
 import { unsatisfiableReasons } from '../channel/policy/satisfiability.ts'
+import { nodesOnChannel } from './channel-nodes.ts'
 import type { Problem } from './check-shape.ts'
 import type { ChannelMembers, NetworkConfig } from './definition.ts'
 import { distance, suggestion } from './nearest.ts'
@@ -35,11 +36,34 @@ export function channelPolicyProblems({ name: channel, policies }: ChannelMember
  */
 export function channelRuleProblems(channel: ChannelMembers, config: RuleContext): Problem[] {
   const members = config.organizations.filter(({ name }) => channel.organizations.includes(name))
+  const chosen = nodesOnChannel({ organizations: members, orderers: config.orderers, channels: [channel] }, channel.name)
   return [
-    ...policyRuleProblems(channel, members, config),
-    ...aclProblems(channel, members, config),
-    ...snapshotProblems(channel, members),
+    ...selectionProblems(
+      channel,
+      'peers',
+      members.flatMap(({ name, peers }) => [name, ...peers]),
+    ),
+    ...selectionProblems(
+      channel,
+      'orderers',
+      config.orderers.flatMap(({ name, nodes }) => [name, ...nodes]),
+    ),
+    ...policyRuleProblems(channel, members, { ...config, orderers: chosen.orderers }),
+    ...aclProblems(channel, members, { ...config, orderers: chosen.orderers }),
+    ...snapshotProblems(channel, chosen.organizations),
   ]
+}
+
+function selectionProblems(channel: ChannelMembers, key: 'peers' | 'orderers', known: readonly string[]): Problem[] {
+  const what = key === 'peers' ? 'a member of the channel nor one of its peers' : 'an orderer nor an orderer organization'
+  return (channel[key] ?? []).flatMap((name, index) =>
+    known.includes(name)
+      ? []
+      : {
+          path: ['channels', channel.name, key, index],
+          message: `names '${name}', which is neither ${what}${suggestion(name, known)}`,
+        },
+  )
 }
 
 function snapshotProblems({ name, snapshots }: ChannelMembers, members: Members): Problem[] {

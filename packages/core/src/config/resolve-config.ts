@@ -66,10 +66,12 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     ? Object.fromEntries(joinedChannelNames(folder).map((name) => [name, definition.channels?.[name] ?? {}]))
     : (definition.channels ?? DEFAULTS.channels.value)
   const channels = Object.entries<ChannelDefinition>(given).map(([name, channel]): ChannelMembers => {
-    const { organizations: members, batch, policies, acls, snapshots = {}, fork } = channel ?? {}
+    const { organizations: members, peers, orderers: serving, batch, policies, acls, snapshots = {}, fork } = channel ?? {}
     return {
       name,
       organizations: members ?? organizations.map((each) => each.name),
+      ...(peers && { peers }),
+      ...(serving && { orderers: serving }),
       batch: batchOf(batch),
       explicitBatch: batch ?? {},
       policies: policies ?? {},

@@ -117,6 +117,18 @@ const CHANNEL: Schema = {
   additionalProperties: false,
   properties: {
     organizations: withDefault('channels.organizations', { ...NAMES, description: 'Names of the member organizations.' }),
+    peers: {
+      type: 'array',
+      minItems: 1,
+      items: { type: 'string', minLength: 1 },
+      description: 'The peers that join it, by the name of a peer or of an organization. Default: all peers of its members.',
+    },
+    orderers: {
+      type: 'array',
+      minItems: 1,
+      items: { type: 'string', minLength: 1 },
+      description: 'The orderers that serve it, by the name of an orderer or of an organization. Default: all.',
+    },
     batch: BATCH,
     policies: {
       type: 'object',

@@ -4,6 +4,7 @@ import type { ChannelDefinition } from '../channel/genesis/definition.ts'
 import type { LoadedPlugin } from '../compose/plugins/load-plugin.ts'
 import { effectiveOptions } from '../compose/plugins/plugin-options.ts'
 import { formatAddress, isWildcardAddress } from '../config/address.ts'
+import { nodesOnChannel } from '../config/channel-nodes.ts'
 import type { Address, BatchDefinition, ChannelMembers, NetworkConfig } from '../config/definition.ts'
 import { addressOf, peerAddress } from '../config/node-address.ts'
 import { mspConfig } from '../pki/ca/msp-definition.ts'
@@ -22,13 +23,14 @@ export type ConsensusDefinition = Pick<ChannelDefinition['ordering'], 'type' | '
  * authenticate orderers.
  */
 export function channelDefinition(
-  config: NetworkConfig,
+  network: NetworkConfig,
   channel: ChannelMembers,
   batch: BatchDefinition,
   ordering: LoadedPlugin<'ordering'>,
   organizations: ReadonlyMap<string, OrganizationIdentities>,
   tlsRoots: ReadonlyMap<string, string> = new Map(),
 ): ChannelDefinition {
+  const config = nodesOnChannel(network, channel.name)
   const mspOf = (name: string) => mspWithTlsRoot(organizations.get(name)!, tlsRoots.get(name))
   return {
     channel: channel.name,

@@ -365,8 +365,7 @@ export class NetworkChannel {
   private async broadcast(envelope: EnvelopeView): Promise<number> {
     let lastError: unknown
     let uncertainError: unknown
-    const consenters = this.deps.gateways.consenters(this.name)
-    for (const orderer of consenters === undefined ? this.deps.nodes.broadcasters(this.name) : [consenters]) {
+    for (const orderer of this.deps.gateways.orderers(this.name)) {
       try {
         return (await this.withTimeout(CONFIG_UPDATE_TIMEOUT_MS, (signal) => orderer.broadcast(envelope, signal))).blockNumber
       } catch (error) {

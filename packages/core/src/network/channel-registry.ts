@@ -4,6 +4,7 @@ import { channelConfigFromBlock } from '../channel/config/load-config.ts'
 import { genesisBlock, genesisConfig } from '../channel/genesis/genesis-block.ts'
 import { estimateUpdateBytes } from '../channel/update/check-lock-out.ts'
 import type { LoadedPlugin } from '../compose/plugins/load-plugin.ts'
+import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { KeyedMutex } from '../concurrency/keyed-mutex.ts'
 import { Mutex } from '../concurrency/mutex.ts'
 import { nodesOnChannel } from '../config/channel-nodes.ts'
@@ -15,6 +16,7 @@ import type { ChannelRecord } from '../node/channel-record.ts'
 import type { NetworkDirectory } from '../node/network-directory.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
 import type { Clock } from '../ports/clock.ts'
+import type { Logger } from '../ports/logger.ts'
 import { channelDefinition } from './channel-definition.ts'
 import { openDirectory } from './open-directory.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
@@ -39,14 +41,17 @@ export class ChannelRegistry {
     private readonly ordering: LoadedPlugin<'ordering'>,
     private readonly organizations: OrganizationRegistry,
     private readonly clock: Clock,
+    logger: Logger,
   ) {
     this.members = [...config.channels]
-    this.directory = openDirectory(config, organizations.byName, this.records)
+    this.directory = openDirectory(config, organizations.byName, this.records, logger)
   }
 
   /** Reads the genesis block of each configured channel, or creates it. */
   async open(): Promise<void> {
     const { config } = this
+    // The configuration no longer says which channels these orderers serve.
+    const retiring = ordererNames(config).filter((name) => !ordererNames(this.configured).includes(name))
     for (const channel of config.channels) {
       const { name, organizations } = channel
       if (config.consortium) {
@@ -60,7 +65,7 @@ export class ChannelRegistry {
         name,
         genesis,
         peers: new Set(peers),
-        orderers: new Set(chosen.orderers.flatMap(({ nodes }) => nodes)),
+        orderers: new Set([...ordererNames(chosen), ...retiring]),
       })
       if (config.nodes.length > 0) this.directory.follow(channelConfigFromBlock(genesis, this.organizations.provider))
     }
@@ -110,7 +115,10 @@ export class ChannelRegistry {
     ])
     const genesis = await readPublicGenesis(config.folder!, name)
     const joinBlock = (await readJoinBlock(config.folder!, name)) ?? genesis
-    const { peers, orderers } = nodesIn(config, channelConfigFromBlock(joinBlock, organizations.provider))
+    const joined = channelConfigFromBlock(joinBlock, organizations.provider)
+    if (joinBlock !== genesis) this.directory.follow(channelConfigFromBlock(genesis, organizations.provider))
+    this.directory.follow(joined)
+    const { peers, orderers } = nodesIn(config, joined)
     return { name, genesis, peers: new Set(peers), orderers: new Set(orderers) }
   }
 }
@@ -140,9 +148,10 @@ export function createGenesis(
  * orderers that the channel lists.
  */
 export function nodesIn(
-  config: NetworkConfig,
-  { organizations: { application, orderer } }: ChannelConfig,
+  network: NetworkConfig,
+  { channel, organizations: { application, orderer } }: ChannelConfig,
 ): { readonly peers: readonly string[]; readonly orderers: readonly string[] } {
+  const config = nodesOnChannel(network, channel)
   const listed = (mspId: string) =>
     orderer.filter((each) => each.mspId === mspId).flatMap(({ nodes }) => nodes.map(({ name }) => name))
   return {

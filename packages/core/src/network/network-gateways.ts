@@ -115,12 +115,9 @@ export class NetworkGateways {
     return this.directory().endorsers(channel)
   }
 
-  /** Returns one endpoint that stands for all consenters of a channel, or undefined unless its current config uses BFT ordering. */
-  consenters(channel: string): BroadcastEndpoint | undefined {
-    return this.quorumEndpoint(
-      channel,
-      this.remoteNodes(() => this.anyTransport()),
-    )
+  /** Returns the orderers of a channel in all processes. On a BFT channel, one endpoint stands for all consenters. */
+  orderers(channel: string): readonly BroadcastEndpoint[] {
+    return this.directory().orderers(channel)
   }
 
   /** Returns the nodes of other processes; undefined if the network has only one. */

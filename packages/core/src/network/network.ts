@@ -2,6 +2,7 @@ import type { Gateway } from '../client/gateway.ts'
 import type { ClientIdentity, GatewayOptions, UserIdentity } from '../client/options.ts'
 import { Tokens } from '../compose/tokens.ts'
 import type { NetworkConfig } from '../config/definition.ts'
+import type { Address } from '../model/address.ts'
 import type { Block } from '../model/block.ts'
 import type { BroadcastEndpoint } from '../node/directory.ts'
 import { RemoteOrderer } from '../node/rpc/orderer-over-transport.ts'
@@ -160,6 +161,17 @@ export class Network {
   }
 
   /**
+   * Returns the address at which a node of any organization serves Fabric's gRPC protocols, or else the one at which other nodes reach
+   * it. Undefined if neither a channel nor the configuration has one.
+   */
+  nodeAddress(name: string): Address | undefined {
+    const { config, directory } = this.components
+    return (
+      directory.serviceOf(name) ?? config.services.find((each) => each.name === name)?.address ?? directory.addressesOf(name)[0]
+    )
+  }
+
+  /**
    * Approves and commits the definitions of the configured chaincodes. A definition that is already committed stays as
    * it is and is returned with `isNew: false`.
    *
@@ -185,16 +197,13 @@ export class Network {
     channel: string,
     identityOrOrganization: UserIdentity,
   ): Promise<BroadcastEndpoint & DeliverEndpoint> {
-    const { config, gateways, environment } = this.components
-    const organization = config.orderers.find(({ nodes }) => nodes.includes(name))
-    if (organization === undefined)
-      throw unknownName(
-        'orderer',
-        name,
-        config.orderers.flatMap(({ nodes }) => nodes),
-      )
+    const { config, directory, gateways, environment } = this.components
+    const { role, mspId = '' } = directory.get(name) ?? {}
+    if (role !== 'orderer')
+      throw unknownName('orderer', name, [
+        ...new Set([...config.orderers.flatMap(({ nodes }) => nodes), ...directory.orderers(channel).map((each) => each.name)]),
+      ])
     const transport = await gateways.clients.of(identityOrOrganization)
-    const { mspId } = organization
     return new RemoteOrderer({ node: name, mspId, channel, via: () => transport, clock: environment.clock })
   }
 

@@ -100,12 +100,16 @@ export class NodeLauncher {
     this.onNodesStarted?.(peers)
   }
 
-  /** Starts a new peer on all channels of its organization. @throws ConfigError CONFIG_CONTRADICTION, NetworkError */
+  /** Starts a new peer on those channels of its organization that do not name their peers one by one. @throws ConfigError CONFIG_CONTRADICTION, NetworkError */
   async addPeer(organization: string, name: string, options: AddPeerOptions = {}): Promise<void> {
     const { nodes, channels, organizations, generation } = this.deps
     const identities = organizations.get(organization)
     const started = generation.current
-    const own = channels.members.filter((channel) => channel.organizations.includes(organization)).map((channel) => channel.name)
+    const own = channels.members
+      .filter(
+        ({ organizations: members, peers = [organization] }) => members.includes(organization) && peers.includes(organization),
+      )
+      .map((channel) => channel.name)
     const snapshot = options.snapshot === undefined ? undefined : await LedgerSnapshot.open(options.snapshot)
     if (snapshot !== undefined && !own.includes(snapshot.info.channel)) {
       const message = `the snapshot ${snapshot.source.place} belongs to channel ${snapshot.info.channel}, which ${organization} is not on`

@@ -4,12 +4,14 @@ import { addressOf } from '../config/node-address.ts'
 import type { ChannelRecord } from '../node/channel-record.ts'
 import { type ConfiguredNode, type DirectoryNode, NetworkDirectory } from '../node/network-directory.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
+import type { Logger } from '../ports/logger.ts'
 
 /** Returns the directory of a process, which starts with the nodes in its configuration and its data folder. */
 export function openDirectory(
   config: NetworkConfig,
   organizations: ReadonlyMap<string, OrganizationIdentities>,
   records: ReadonlyMap<string, ChannelRecord>,
+  logger: Logger,
 ): NetworkDirectory {
   const isDistributed = config.nodes.length > 0
   const nodesIn = ({ orderers, organizations: members }: NetworkConfig): DirectoryNode[] => [
@@ -34,5 +36,5 @@ export function openDirectory(
     const node = nodesIn(config).find((each) => each.name === name)
     return node && { ...node, certificate: undefined, address }
   }
-  return new NetworkDirectory({ isDistributed, configured, describe, records })
+  return new NetworkDirectory({ isDistributed, configured, describe, records, logger })
 }

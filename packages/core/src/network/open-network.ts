@@ -81,7 +81,7 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
     ? openIdentities(config, { ...environment, externalKeys }, readServiceRegistry)
     : openPreparedIdentities(config, { ...environment, externalKeys }, selected, readServiceRegistry))
   const organizations = new OrganizationRegistry(config, store, provider, environment)
-  const channels = new ChannelRegistry(config, configured, plugins.ordering, organizations, clock)
+  const channels = new ChannelRegistry(config, configured, plugins.ordering, organizations, clock, environment.logger)
   const { directory } = channels
   const wire =
     config.nodes.length === 0

@@ -1,8 +1,10 @@
 import { Buffer } from 'node:buffer'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
+import { listProblems } from '../channel/config/listed-nodes.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
 import { type Address, formatAddress } from '../model/address.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
+import type { Logger } from '../ports/logger.ts'
 import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName } from './channel-nodes.ts'
 import type { ChannelRecord } from './channel-record.ts'
 import { MAX_FORMER_ADDRESSES } from './limits.ts'
@@ -34,6 +36,7 @@ export interface NetworkDirectoryDeps {
   readonly configured: (channel?: string) => readonly Pick<ConfiguredNode, 'name' | 'mspId' | 'role'>[]
   readonly describe: (name: string) => ConfiguredNode | undefined
   readonly records: ReadonlyMap<string, ChannelRecord>
+  readonly logger: Logger
 }
 
 interface Entry extends DirectoryNode {
@@ -222,6 +225,8 @@ export class NetworkDirectory {
       return false
     this.addConfigured()
     const listed = newest === undefined ? [] : nodesOf(newest)
+    for (const problem of newest === undefined ? [] : listProblems(newest.config))
+      this.deps.logger.warn({ channel, ...problem }, 'ignoring part of the nodes that an organization lists')
     const keys = new Set(listed.map(nodeKey))
     for (const entry of before) if (!keys.has(nodeKey(entry))) this.unlist(entry, channel)
     view.current = newest

@@ -135,6 +135,11 @@ export interface PeerLocator {
    */
   anchorPeers(): readonly AnchorPeerEndpoint[]
   readonly directory: NodeDirectory
+  /**
+   * Returns the channel's current peers in other processes, which the environment's transport reaches by name. Absent if the network
+   * has only one process.
+   */
+  readonly remotePeers?: (() => readonly { readonly name: string; readonly mspId: string }[]) | undefined
 }
 
 /** Everything that a dissemination plugin can use of one channel on a peer. */

@@ -9,7 +9,7 @@ const signed = (text: string): Signed => ({ statement: Buffer.from(text), signat
 const read = ({ statement }: Signed): string => Buffer.from(statement).toString()
 
 /** Creates a peer whose organization has peers in other processes. `answer` returns their responses. */
-function setUp(remoteNames: readonly string[], answer: (to: string) => string) {
+function setUp(remoteNames: readonly string[], answer: (to: string) => string, others = 0) {
   const clock = manualClock()
   const asked: string[] = []
   const learned: string[] = []
@@ -30,13 +30,17 @@ function setUp(remoteNames: readonly string[], answer: (to: string) => string) {
     },
     random: seededRandom('exchange'),
     logger: { ...silentLogger, warn: (fields) => void warnings.push(fields) },
-    remotePeers: () => remoteNames,
-    channels: new Map([['main', undefined]]),
+    channels: new Map([
+      [
+        'main',
+        { host: { remotePeers: () => remoteNames.map((name) => ({ name, mspId: name.startsWith('peer') ? 'Org1' : 'Org2' })) } },
+      ],
+    ]),
     own: () => signed('own'),
     learn: (signed) => void learned.push(read(signed)),
     mspId: 'Org1',
     sessions,
-    targetNeighbors: 2,
+    targetNeighbors: { own: 2, others },
     diagnostics: () => ({ addresses: ['/here'] }),
   })
   const connect = (node: string): void =>
@@ -64,6 +68,18 @@ it('queries a few remote peers at a time until it has enough neighbors', async (
   clock.advance(10_000)
   exchange.tick()
   expect(asked).toHaveLength(8)
+})
+
+it('queries the peers that a channel gains, and those of other organizations only if it needs neighbors there', () => {
+  for (const others of [0, 1]) {
+    const names: string[] = []
+    const { exchange, clock, asked } = setUp(names, () => 'nothing', others)
+    exchange.join('main')
+    names.push('peer1', 'foreign')
+    clock.advance(10_000)
+    exchange.tick()
+    expect(asked).toEqual(['peer1 main own', 'foreign main own'].slice(0, 1 + others))
+  }
 })
 
 it('responds to a request and learns the requester’s addresses', async () => {

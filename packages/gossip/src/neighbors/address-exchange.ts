@@ -1,4 +1,4 @@
-import type { Clock, Logger, Random, Transport } from '@heddle/core/plugin'
+import type { Clock, Logger, PeerChannelHost, Random, Transport } from '@heddle/core/plugin'
 import { deadline } from '../limits/deadline.ts'
 import {
   ADDRESS_EXCHANGE_INTERVAL_MS,
@@ -16,10 +16,8 @@ export interface AddressExchangeDeps {
   readonly environment: { readonly transport: Pick<Transport, 'request' | 'onRequest' | 'withdraw'>; readonly clock: Clock }
   readonly random: Random
   readonly logger: Logger
-  /** Returns the names of this organization's peers in other processes. Undefined if they cannot be contacted. */
-  readonly remotePeers: (() => readonly string[]) | undefined
   /** The joined channels, by name. */
-  readonly channels: ReadonlyMap<string, unknown>
+  readonly channels: ReadonlyMap<string, { readonly host: Pick<PeerChannelHost, 'remotePeers'> }>
   /** Returns this peer's signed binding, which includes its addresses. */
   readonly own: () => Signed
   /** Called with another peer's signed binding. */
@@ -27,15 +25,15 @@ export interface AddressExchangeDeps {
   readonly mspId: string
   /** The authenticated sessions, by peer ID. */
   readonly sessions: ReadonlyMap<string, Pick<Session, 'authenticated'>>
-  /** The target number of neighbors in this organization. */
-  readonly targetNeighbors: number
+  /** The target number of neighbors in this organization and in others. */
+  readonly targetNeighbors: { readonly own: number; readonly others: number }
   /** Returns diagnostic fields for the warning that this peer is isolated. */
   readonly diagnostics: () => object
 }
 
 /**
- * Exchanges gossip addresses with the organization's peers in other processes, over the network's own transport, whose
- * addresses are in the config. Bootstrap addresses are needed only where this does not suffice.
+ * Exchanges gossip addresses with the channels' peers in other processes, over the network's own transport, whose
+ * addresses are in the channel configs. Bootstrap addresses are needed only where this does not suffice.
  */
 export class AddressExchange {
   private readonly deps: AddressExchangeDeps
@@ -53,8 +51,8 @@ export class AddressExchange {
 
   /** Starts serving and sending requests on a channel. */
   join(channel: string): void {
-    const { environment, remotePeers, own, learn } = this.deps
-    if (remotePeers === undefined || remotePeers().length === 0) return
+    const { environment, channels, own, learn } = this.deps
+    if (channels.get(channel)?.host.remotePeers === undefined) return
     this.served.add(channel)
     environment.transport.onRequest(SERVICE, channel, async (_from, message) => {
       learn(Signed.decode(message))
@@ -70,21 +68,31 @@ export class AddressExchange {
 
   /** Starts a round if one is due. Call it periodically. */
   tick(): void {
-    const { environment, channels, remotePeers, targetNeighbors, mspId, random, sessions } = this.deps
-    const peers = remotePeers?.() ?? []
-    if (channels.size === 0 || peers.length === 0) return
+    const { environment, channels, targetNeighbors, mspId, random, sessions } = this.deps
+    if (this.served.size === 0) return
     const now = environment.clock.monotonic()
-    const known = new Set<string>()
-    for (const { authenticated } of sessions.values()) if (authenticated?.mspId === mspId) known.add(authenticated.binding.node)
-    this.warnIfIsolated(peers, known.size, now)
-    if (now < this.next || known.size >= targetNeighbors) return
+    const neighbors = [...sessions.values()].flatMap(({ authenticated }) => authenticated ?? [])
+    if (neighbors.some((each) => each.mspId === mspId)) this.isolatedSince = now
+    if (now < this.next) return
     this.next = now + ADDRESS_EXCHANGE_INTERVAL_MS
-    const unconnected = peers.filter((name) => !known.has(name))
-    const first = Math.floor(random.float() * unconnected.length)
-    // Not every peer is in every channel.
-    const channel = [...channels.keys()][Math.floor(random.float() * channels.size)]!
-    for (const name of [...unconnected.slice(first), ...unconnected.slice(0, first)].slice(0, ADDRESS_REQUESTS_PER_ROUND))
-      void this.request(name, channel)
+    // A request needs a channel that both peers are on.
+    const peers = new Map<string, { readonly name: string; readonly mspId: string; readonly channel: string }>()
+    for (const channel of rotated([...this.served], random))
+      for (const peer of channels.get(channel)?.host.remotePeers?.() ?? []) peers.set(peer.name, { ...peer, channel })
+    for (const isOwn of [true, false]) {
+      const isInGroup = (each: { readonly mspId: string }): boolean => (each.mspId === mspId) === isOwn
+      const group = [...peers.values()].filter(isInGroup)
+      const known = new Set(neighbors.filter(isInGroup).map(({ binding }) => binding.node))
+      if (isOwn)
+        this.warnIfIsolated(
+          group.map(({ name }) => name),
+          now,
+        )
+      if (known.size >= (isOwn ? targetNeighbors.own : targetNeighbors.others)) continue
+      const unconnected = group.filter(({ name }) => !known.has(name))
+      for (const { name, channel } of rotated(unconnected, random).slice(0, ADDRESS_REQUESTS_PER_ROUND))
+        void this.request(name, channel)
+    }
   }
 
   stop(): void {
@@ -104,9 +112,9 @@ export class AddressExchange {
     }
   }
 
-  private warnIfIsolated(peers: readonly string[], neighbors: number, now: number): void {
+  private warnIfIsolated(peers: readonly string[], now: number): void {
     const { logger, diagnostics } = this.deps
-    if (neighbors > 0) this.isolatedSince = now
+    if (peers.length === 0) this.isolatedSince = now
     if (this.isolatedSince === undefined || now - this.isolatedSince < ISOLATION_WARNING_MS) return
     this.isolatedSince = undefined
     logger.warn(
@@ -114,4 +122,9 @@ export class AddressExchange {
       'gossip cannot reach any other peer of the organization, so this peer pulls from the orderers; check that the others are running and reachable (listen, announce, bootstrap)',
     )
   }
+}
+
+function rotated<T>(list: readonly T[], random: Random): T[] {
+  const first = Math.floor(random.float() * list.length)
+  return [...list.slice(first), ...list.slice(0, first)]
 }

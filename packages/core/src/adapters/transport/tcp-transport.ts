@@ -299,6 +299,8 @@ export class TcpTransport implements Transport {
         return this.#addInbound(socket, peer, hello, frames)
       },
       failed: (error) => {
+        // A member that expected another node is not at fault. Any organization can list its nodes at this node's address.
+        if (error.code === 'TRANSPORT_REFUSED') known()
         if (error.code !== 'TRANSPORT_UNREACHABLE')
           this.#refused('incoming', String(error.data.reason ?? error.code), { address: socket.remoteAddress, err: error })
       },

@@ -1,9 +1,11 @@
 import { formatAddress, isWildcardAddress } from '../../model/address.ts'
-import type { ConfigGroup } from '../../model/messages/configtx.ts'
+import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
 import { type NodeEntry, OrdererList, PeerList } from '../../model/messages/node-list.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import { ChannelError } from '../errors.ts'
 import type { AnchorPeerAddress, ListedNode } from './channel-config.ts'
+
+type ListValue = 'AnchorPeers' | 'Endpoints'
 
 /** The most peers, and the most orderers, that one organization can make other nodes keep track of on a channel. */
 export const MAX_LISTED_NODES = 64
@@ -16,28 +18,39 @@ const HOST = /^[\w.:%-]{1,253}$/
  * Returns the nodes that an organization lists. It never throws: Fabric accepts any bytes in this field, so a node that rejected the
  * config would fork the channel. Invalid, repeated and surplus entries are skipped.
  */
-export function readListedNodes(group: ConfigGroup, value: 'AnchorPeers' | 'Endpoints'): readonly ListedNode[] {
-  const bytes = group.values.get(value)?.value
-  const entries = bytes && decoded(() => (value === 'AnchorPeers' ? PeerList : OrdererList).decode(bytes).nodes)
-  const byName = new Map<string, ListedNode>()
-  for (const entry of entries?.slice(0, MAX_LISTED_NODES) ?? []) {
-    if (byName.has(entry.name) || problemOf(entry) !== undefined) continue
-    const { name, address, certificate, service } = entry
-    byName.set(name, { name, address: { ...address! }, certificate, ...(service && { service: { ...service } }) })
-  }
-  return [...byName.values()]
+export function readListedNodes(group: ConfigGroup, value: ListValue): readonly ListedNode[] {
+  const entries = entriesIn(group, value)?.slice(0, MAX_LISTED_NODES) ?? []
+  return entries
+    .filter((_, index) => problemAt(entries, index) === undefined)
+    .map(({ name, address, certificate, service }) => ({
+      name,
+      address: { ...address! },
+      certificate,
+      ...(service && { service: { ...service } }),
+    }))
+}
+
+/** Returns, for each organization whose list readers do not use in full, the first reason. */
+export function listProblems({ channelGroup }: Config): { readonly organization: string; readonly problem: string }[] {
+  const sections = [
+    ['Application', 'AnchorPeers'],
+    ['Orderer', 'Endpoints'],
+  ] as const
+  return sections.flatMap(([section, value]) =>
+    [...(channelGroup?.groups.get(section)?.groups ?? [])].flatMap(([organization, group]) => {
+      const entries = entriesIn(group, value)
+      const problem = entries === undefined ? 'the list cannot be decoded' : firstProblem(entries)
+      return problem === undefined ? [] : { organization, problem }
+    }),
+  )
 }
 
 /** Returns the entries for a list of nodes. @throws ChannelError CHANNEL_BAD_DEFINITION for a node that readers would skip */
 export function nodeEntries(nodes: readonly ListedNode[]): NodeEntry[] {
-  return nodes.map(({ name, address, certificate, service }, index) => {
-    const entry = { name, address, certificate, service }
-    let problem = problemOf(entry)
-    if (index >= MAX_LISTED_NODES) problem = `exceeds the limit of ${MAX_LISTED_NODES} nodes for one organization`
-    if (nodes.findIndex((each) => each.name === name) < index) problem = 'is listed twice'
-    if (problem === undefined) return entry
-    throw new ChannelError('CHANNEL_BAD_DEFINITION', `the node '${name}' ${problem}`, { name })
-  })
+  const entries = nodes.map(({ name, address, certificate, service }) => ({ name, address, certificate, service }))
+  const problem = firstProblem(entries)
+  if (problem === undefined) return entries
+  throw new ChannelError('CHANNEL_BAD_DEFINITION', problem)
 }
 
 /** Returns the anchor peers that Fabric's tools see for a list of peers. */
@@ -57,7 +70,23 @@ export function isNodeName(name: unknown): boolean {
   return typeof name === 'string' && NODE_NAME.test(name)
 }
 
-function problemOf({ name, address, certificate, service }: NodeEntry): string | undefined {
+/** Returns undefined if the list is malformed. */
+function entriesIn(group: ConfigGroup, value: ListValue): readonly NodeEntry[] | undefined {
+  const bytes = group.values.get(value)?.value ?? new Uint8Array(0)
+  return decoded(() => (value === 'AnchorPeers' ? PeerList : OrdererList).decode(bytes).nodes)
+}
+
+function firstProblem(entries: readonly NodeEntry[]): string | undefined {
+  const index = entries.findIndex((_, at) => problemAt(entries, at) !== undefined)
+  return index < 0
+    ? undefined
+    : `the node ${JSON.stringify(String(entries[index]!.name).slice(0, 200))} ${problemAt(entries, index)}`
+}
+
+function problemAt(entries: readonly NodeEntry[], index: number): string | undefined {
+  const { name, address, certificate, service } = entries[index]!
+  if (index >= MAX_LISTED_NODES) return `exceeds the limit of ${MAX_LISTED_NODES} nodes for one organization`
+  if (entries.findIndex((each) => each.name === name) < index) return 'is listed twice'
   if (!isNodeName(name)) return "needs a name of letters, digits, '.', '-' and '_'"
   if (!isAddress(address) || (service !== undefined && !isAddress(service))) return 'has an invalid address'
   if (typeof certificate !== 'string' || certificate.length > MAX_CERTIFICATE_CHARS)

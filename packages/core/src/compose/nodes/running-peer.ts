@@ -203,6 +203,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       orderers: () => [...deps.localOrderers(name), ...(remote?.preferredOrderers(name) ?? [])],
       consentersOf: deps.consentersOf,
       directory: deps.listeners,
+      remotePeers: remote && (() => directory.peers(name).filter((peer) => !deps.isLocal(peer.name))),
       isNodeAddress: ({ host, port }) => peerAddresses().some((each) => each.host === host && each.port === port),
     })
     const { privateDataTimeout: timeoutMs, transientStoreBytes } = config.limits

@@ -1,4 +1,5 @@
 import { warnIfSlow } from '../../concurrency/warn-if-slow.ts'
+import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import type { NetworkConfig, PeerServiceConfig, PluginReference } from '../../config/definition.ts'
 import type { Environment } from '../../ports/environment.ts'
 import { PluginError } from '../../ports/network-errors.ts'
@@ -49,7 +50,8 @@ export async function loadPlugins(
     load('blockStore', config.blockStore),
   ])
   // The other orderers of a consortium belong to other organizations.
-  if (!config.consortium) checkOrderers(config, ordering)
+  for (const { name, orderers } of config.consortium ? [] : config.channels)
+    checkOrderers(nodesOnChannel(config, name), ordering, orderers && `channel ${name}`)
   checkBlockStore(config, blockStore)
   const services = await Promise.all(
     config.peerServices.map(async ({ name, peers, ...reference }) => ({ name, peers, plugin: await load('service', reference) })),
@@ -61,14 +63,18 @@ export async function loadPlugins(
 }
 
 /** @throws PluginError PLUGIN_NOT_SUITED if the plugin cannot run on this number of orderers */
-export function checkOrderers(config: Pick<NetworkConfig, 'orderers'>, { name, capabilities }: NetworkPlugins['ordering']): void {
+export function checkOrderers(
+  config: Pick<NetworkConfig, 'orderers'>,
+  { name, capabilities }: NetworkPlugins['ordering'],
+  owner = 'the network',
+): void {
   const count = config.orderers.reduce((sum, { nodes }) => sum + nodes.length, 0)
   const { min, max = Number.POSITIVE_INFINITY } = capabilities.nodes
   if (count >= min && count <= max) return
   const range = max === min ? `exactly ${min}` : max === Number.POSITIVE_INFINITY ? `at least ${min}` : `${min} to ${max}`
   throw new PluginError(
     'PLUGIN_NOT_SUITED',
-    `${name} runs on ${range} ordering node${max === 1 ? '' : 's'}, the network has ${count}`,
+    `${name} runs on ${range} ordering node${max === 1 ? '' : 's'}, ${owner} has ${count}`,
     { plugin: name, min, max: capabilities.nodes.max, count },
   )
 }

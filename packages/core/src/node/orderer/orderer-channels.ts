@@ -3,6 +3,7 @@ import { consenterKey } from '../../channel/config/consenters.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
+import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import type { Block } from '../../model/block.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
@@ -278,12 +279,13 @@ export class OrdererChannels {
     return channel
   }
 
-  /** Returns the orderers that are consenters in a channel config. An orderer whose identity is unknown is assumed to be one. */
-  private consenters(components: OrdererComponents, { ordering }: ChannelConfig): readonly string[] {
-    const { consenter } = components
+  /** Returns the configured orderers that are consenters in a channel config. Where that cannot be told, the configuration decides. */
+  private consenters({ consenter }: OrdererComponents, { channel, ordering }: ChannelConfig): readonly string[] {
+    const chosen = nodesOnChannel(this.deps.config, channel).orderers.flatMap(({ nodes }) => nodes)
+    const hasConsenters = !consenter.isConsenter(ordering, EMPTY_IDENTITY)
     return this.deps.orderers().filter((node) => {
       const identity = this.deps.identityOf(node)
-      return identity === undefined || consenter.isConsenter(ordering, identity)
+      return hasConsenters && identity !== undefined ? consenter.isConsenter(ordering, identity) : chosen.includes(node)
     })
   }
 

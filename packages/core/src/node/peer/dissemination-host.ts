@@ -27,6 +27,7 @@ export interface BlockSources {
   readonly consentersOf?: ConsenterLookup
   /** Where the nodes of this process find each other. */
   readonly directory: NodeDirectory
+  readonly remotePeers?: PeerChannelHost['remotePeers']
   /** Whether an anchor peer address is that of a node's own transport, where no dissemination plugin listens. */
   isNodeAddress?(address: AnchorPeerAddress): boolean
 }
@@ -39,6 +40,7 @@ export const DisseminationHostToken = coreToken<DisseminationHost>('Disseminatio
 export class DisseminationHost implements PeerChannelHost {
   readonly mspId: string
   readonly directory: NodeDirectory
+  readonly remotePeers: PeerChannelHost['remotePeers']
   /** The gateway raises this when the ordering service acknowledges a transaction. */
   ordered = 0
 
@@ -54,6 +56,7 @@ export class DisseminationHost implements PeerChannelHost {
   ) {
     this.mspId = signer.mspId
     this.directory = sources.directory
+    this.remotePeers = sources.remotePeers
   }
 
   get height(): number {
