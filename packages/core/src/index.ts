@@ -119,6 +119,7 @@ export {
 export { exportBundle } from './network/consortium/export-bundle.ts'
 export { type FoundChannelOptions, foundChannel } from './network/consortium/found-channel.ts'
 export { type JoinChannelOptions, type JoinedChannel, joinChannel } from './network/consortium/join-channel.ts'
+export { nodeListEdit } from './network/consortium/node-list-edit.ts'
 export {
   type CodeOptions,
   createNetwork,

@@ -26,23 +26,13 @@ export async function exportBundle(config: NetworkConfig, organization?: string)
   if (folder === undefined)
     throw new NetworkError('NETWORK_NOT_PREPARED', 'an in-memory network has no bundle; set storage.folder')
   const prepared = await readPublic(folder)
-  const unprepared = (what: string) =>
-    new NetworkError('NETWORK_NOT_PREPARED', `${folder} has no certificate of ${what}`, { name })
   const found = prepared.organizations.find(({ definition }) => definition.mspId === mspId)
-  if (found === undefined) throw unprepared(name)
+  if (found === undefined) throw new NetworkError('NETWORK_NOT_PREPARED', `${folder} has no certificate of ${name}`, { name })
 
   // Revocations and renewals since the folder was prepared are not in `public/`.
   const own = join(organizationPath(folder, 'peer', name), 'msp')
   const current = (await findMspMaterial(own)) === undefined ? found.definition : (await readMspFolder(own, mspId)).definition
-  const certificates = new Map<string, string>()
-  for (const node of prepared.nodes.filter((each) => each.mspId === mspId)) {
-    const renewed = await readCertificate(join(folder, 'nodes', node.name, 'msp', 'signcerts', 'cert.pem'))
-    certificates.set(node.name, renewed === undefined ? blocksOf([node.certificate])[0]! : encodePem('CERTIFICATE', renewed.raw))
-  }
-  const certificateOf = (node: string): string => {
-    if (!certificates.has(node)) throw unprepared(node)
-    return certificates.get(node)!
-  }
+  const certificateOf = await nodeCertificates(folder, mspId)
   const has = (all: readonly { readonly name: string }[]): boolean => all.some((each) => each.name === name)
   const tlsRoots = found.definition.tlsRoots ?? (found.tlsRoot === undefined ? [] : [found.tlsRoot])
   const bundle = {
@@ -65,7 +55,21 @@ export async function exportBundle(config: NetworkConfig, organization?: string)
   return parseBundle(JSON.stringify(bundle), `the bundle of ${name}`)
 }
 
-function chooseOrganization({ organizations, orderers }: NetworkConfig, wanted: string | undefined) {
+/** Returns a function that gives the current certificate (PEM) of an organization's node, or throws NETWORK_NOT_PREPARED. */
+export async function nodeCertificates(folder: string, mspId: string): Promise<(node: string) => string> {
+  const certificates = new Map<string, string>()
+  for (const node of (await readPublic(folder)).nodes.filter((each) => each.mspId === mspId)) {
+    const renewed = await readCertificate(join(folder, 'nodes', node.name, 'msp', 'signcerts', 'cert.pem'))
+    certificates.set(node.name, renewed === undefined ? blocksOf([node.certificate])[0]! : encodePem('CERTIFICATE', renewed.raw))
+  }
+  return (node) => {
+    if (certificates.has(node)) return certificates.get(node)!
+    throw new NetworkError('NETWORK_NOT_PREPARED', `${folder} has no certificate of ${node}`, { name: node })
+  }
+}
+
+/** @throws NetworkError NETWORK_UNKNOWN_NAME */
+export function chooseOrganization({ organizations, orderers }: NetworkConfig, wanted: string | undefined) {
   const all = [...organizations, ...orderers]
   const names = [...new Set(all.map(({ name }) => name))]
   if (wanted === undefined && names.length > 1)

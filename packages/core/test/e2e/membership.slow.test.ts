@@ -1,0 +1,122 @@
+import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
+import { configEdits, joinChannel, type ListedNode, startNetwork } from '@heddle/core'
+import { applicationOrganizationOf, genesisNodesOf, ordererOrganizationOf } from '@heddle/core/host'
+import { expect, it } from 'vitest'
+import { text } from '../support/network/asset.fixture.ts'
+import { CHANNEL, Consortium, eventually, type Member } from '../support/network/consortium.fixture.ts'
+
+const TIMEOUT_MS = 300_000
+
+/** Commits a transaction that Buyer and Seller both endorse, and waits until each reader's peer has it. */
+async function commit(through: Member, key: string, ...readers: readonly Member[]): Promise<void> {
+  await eventually(() => through.contract.submit('put', key))
+  for (const { network } of readers) await network.peers[0]!.reach(CHANNEL, through.network.peers[0]!.height(CHANNEL))
+}
+
+it('organizations that know only themselves work together while their nodes are added, moved and removed', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  await using consortium = await Consortium.create()
+  const buyer = await consortium.member('Buyer', 'peer0')
+  const seller = await consortium.member('Seller', 'peer0', 'orderer0')
+  await consortium.found()
+
+  await buyer.contract.submit('hide', { arguments: ['price'], transient: { value: Buffer.from('7') } })
+  await eventually(async () => expect(text(await seller.contract.evaluate('reveal', 'price'))).toBe('7'))
+  const discovered = async () =>
+    (await buyer.network.peers[0]!.services.discovery.peers(CHANNEL)).map(({ identity }) => identity.mspId)
+  expect(await discovered()).toEqual(['BuyerMSP', 'SellerMSP'])
+
+  // A new peer replaces the old one at Buyer, which keeps running.
+  await seller.place('peer1')
+  await seller.start()
+  await consortium.publish(seller)
+  await eventually(async () => expect(await buyer.sees()).toMatchObject({ 'peer1.seller': true }))
+  const [, second] = buyer.network.channel(CHANNEL).config.organizations.application[1]!.nodes
+  await consortium.update((config) => configEdits.setNodes(config, 'application', 'Seller', [second!]), [seller], buyer)
+  expect(Object.keys(await buyer.sees())).toEqual(['peer0.buyer', 'peer1.seller', 'orderer0.seller'])
+  await commit(buyer, 'a', seller)
+
+  // Everything that Buyer knows moves while it is down.
+  await buyer.stop()
+  seller.nodes.delete('peer0')
+  await seller.place('peer1', 'orderer0')
+  await seller.start()
+  await consortium.publish(seller)
+  await buyer.start()
+  await commit(buyer, 'b', seller)
+
+  // A client has only the genesis block, and its own peer is down, so it needs the current config to find another.
+  await seller.network.peers[0]!.stop()
+  await using client = await startNetwork(seller.config, { only: [] })
+  await buyer.stop()
+  await buyer.place('peer0')
+  await buyer.start()
+  await eventually(() => consortium.publish(buyer))
+  const contract = client.gateway('Seller').channel(CHANNEL).contract('notes')
+  expect(text(await eventually(() => contract.evaluate('get', 'b')))).toBe('set')
+})
+
+it('an organization takes over the ordering, and one that slept through it or replays it finds the way', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  await using consortium = await Consortium.create()
+  const buyer = await consortium.member('Buyer', 'peer0')
+  const seller = await consortium.member('Seller', 'peer0')
+  const first = await consortium.member('First', 'orderer0')
+  await consortium.found()
+  const [second, carrier] = [await consortium.member('Second', 'orderer0'), await consortium.member('Carrier', 'peer0')]
+  const bundle = await second.bundle()
+  const carrierBundle = await carrier.bundle()
+  await consortium.update(
+    (config) => configEdits.addOrganization(config, applicationOrganizationOf(carrierBundle)),
+    [buyer, seller],
+  )
+  const admission = await buyer.network.peers[0]!.block(CHANNEL, buyer.network.peers[0]!.height(CHANNEL) - 1)
+  await seller.stop()
+
+  const admitted = await consortium.update(
+    (config) => configEdits.addOrdererOrganization(config, ordererOrganizationOf(bundle)),
+    [first],
+    buyer,
+  )
+  await joinChannel(second.config, consortium.genesis, { configBlock: admitted })
+  await second.start()
+  await consortium.update((config) => addConsenter(config, genesisNodesOf(bundle)[0]!), [first, second], buyer)
+  await consortium.update((config) => removeConsenter(config, first.nodes.get('orderer0')!), [first, second], buyer)
+  await consortium.update((config) => configEdits.removeOrganization(config, 'orderer', 'First'), [second, first], buyer)
+  await first.stop()
+
+  // Neither knows an orderer that still exists.
+  await joinChannel(carrier.config, consortium.genesis, { configBlock: admission })
+  await Promise.all([seller.start(), carrier.start()])
+  await commit(buyer, 'a', seller, carrier)
+  expect(await carrier.sees()).toEqual({
+    'peer0.carrier': true,
+    'peer0.buyer': true,
+    'peer0.seller': true,
+    'orderer0.second': true,
+  })
+
+  // Carrier claims the name, address and certificate of Seller's peer, and fills its list with more nodes at that address.
+  const { application } = buyer.network.channel(CHANNEL).config.organizations
+  const [own, victim] = ['Carrier', 'Seller'].map((name) => application.find((each) => each.name === name)!.nodes[0]!)
+  const flood = Array.from({ length: 62 }, (_, i): ListedNode => ({ ...victim!, name: `peer${i + 1}.seller`, certificate: '' }))
+  await consortium.update(
+    (config) => configEdits.setNodes(config, 'application', 'Carrier', [victim!, own!, ...flood]),
+    [carrier],
+    buyer,
+  )
+  await commit(buyer, 'b', seller)
+  await eventually(async () =>
+    expect(await buyer.sees()).toMatchObject({ 'peer0.seller': true, 'peer0.seller@CarrierMSP': false }),
+  )
+
+  await consortium.update((config) => configEdits.removeOrganization(config, 'application', 'Carrier'), [buyer, seller])
+  await commit(buyer, 'c', seller)
+  expect(Object.keys(await seller.sees())).toEqual(['peer0.seller', 'peer0.buyer', 'orderer0.second'])
+  await eventually(async () =>
+    expect(await carrier.sees()).toMatchObject({ 'peer0.buyer': false, 'peer0.seller': false, 'orderer0.second': false }),
+  )
+  expect(carrier.network.peers[0]!.height(CHANNEL)).toBeLessThan(buyer.network.peers[0]!.height(CHANNEL))
+})
