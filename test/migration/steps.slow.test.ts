@@ -43,7 +43,11 @@ describe('before maintenance begins', () => {
       [{ ...SETUPS.bft, orderers: 3 }, 'PLUGIN_NOT_SUITED', /runs on 4 to/],
       [{ ordering: unreachable, orderers: 4, timeout: 3_000 }, 'NETWORK_MIGRATION_REFUSED', /cannot take over .* with kafka/],
       [SETUPS.solo, 'NETWORK_MIGRATION_NOT_CONFIRMED', /from 'crash' to 'none'/],
-      [{ ...SETUPS.bft, signedBy: ['Orderer'] }, 'NETWORK_MIGRATION_REFUSED', /step hand-over would be rejected/],
+      [
+        { ...SETUPS.bft, signedBy: ['Orderer'] },
+        'NETWORK_MIGRATION_REFUSED',
+        /signatures are missing: .Channel.Admins still needs Org1MSP.admin/,
+      ],
       [{ ...SETUPS.raft, orderers: 5 }, 'NETWORK_MIGRATION_REFUSED', /already runs on/],
       [
         { ordering: { use: 'raft', options: { electionTimeout: 4321 } }, orderers: 3 },

@@ -14,6 +14,10 @@ export class CommandError extends errorFamily('CommandError', {
     duty: 'fix-config',
     meaning: "No node of the organization has an address under 'services', or the network was never started.",
   },
+  COMMAND_NO_PEER: {
+    duty: 'fix-input',
+    meaning: 'The command needs the state or the chaincodes of a peer, and the organization runs only orderers.',
+  },
   COMMAND_NO_IDENTITY: { duty: 'fix-input', meaning: 'The data folder has no certificate and key for that user.' },
   COMMAND_NO_KEY: { duty: 'fix-input', meaning: 'The state of the chaincode has no value for that key on this peer.' },
   COMMAND_UNREACHABLE: { duty: 'retry', meaning: 'No node responds at the configured address. Check that it is running.' },
@@ -41,6 +45,10 @@ export class CommandError extends errorFamily('CommandError', {
   COMMAND_BAD_CHANNEL_CONFIG: {
     duty: 'fix-input',
     meaning: 'The edited channel configuration cannot be parsed or changes something immutable. The message gives the location.',
+  },
+  COMMAND_SIGNATURES_MISSING: {
+    duty: 'fix-input',
+    meaning: 'The config update needs the signatures of more organizations, so it was not sent. `data.missing` names them.',
   },
   COMMAND_NOT_CONFIRMED: {
     duty: 'fix-input',

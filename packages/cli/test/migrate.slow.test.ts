@@ -55,7 +55,7 @@ test('migrates a stopped data folder with signatures collected by file, and a ne
   const plan = await run('channel', 'migrate', '--signed-by', 'Orderer', '--output', 'm.yaml')
   expect(plan).toMatch(/from {2}@heddle\/consensus-solo.*2\. hand over.*signed by OrdererMSP; nothing was sent/s)
   const send = () => run('channel', 'migrate', '--signed-by', 'Orderer', '--file', 'm.yaml', '--yes')
-  await expect(send()).rejects.toThrow(/NETWORK_MIGRATION_REFUSED/)
+  await expect(send()).rejects.toThrow(/COMMAND_SIGNATURES_MISSING.*still needs Org1MSP.admin/s)
   const review = await run('channel', 'migrate', '--signed-by', 'Org1', '--file', 'm.yaml', '--output', 'm.yaml', '--yes')
   expect(review).toMatch(/type: BFT.*signed by OrdererMSP, Org1MSP/s)
   expect(await send()).toMatch(/channel main is ordered by @heddle\/consensus-bft; writes paused/)

@@ -3,11 +3,9 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { packageFolder, packageServer } from '../src/chaincode/package.ts'
 import { tarArchive } from '../src/chaincode/tar.ts'
-import { lineDiff } from '../src/channel/edited-config.ts'
 
 let folder: string
 beforeAll(async () => {
@@ -101,23 +99,4 @@ describe('a chaincode package', () => {
     expect(tar(['t'], tarArchive([{ name: long, content: Buffer.from('x') }])).trim()).toBe(long)
     expect(() => tarArchive([{ name: 'f'.repeat(256), content: Buffer.alloc(0) }])).toThrow(RangeError)
   })
-})
-
-it('produces a diff that transforms one text into the other', () => {
-  const lines = fc.array(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1, maxLength: 12 })
-  fc.assert(
-    fc.property(lines, lines, (before, after) => {
-      const marked = lineDiff(before.join('\n'), after.join('\n'))
-      // In texts this short, the context omits only the distant ends, which are equal.
-      const count = (mark: string) => marked.filter((line) => line.startsWith(mark)).length
-      expect(count('+') - count('-')).toBe(after.length - before.length)
-      expect(marked.length === 0).toBe(before.join('\n') === after.join('\n'))
-      const kept = (mark: string) =>
-        marked.filter((line) => line.startsWith(mark) || line.startsWith('  ')).map((line) => line.slice(2))
-      if (!marked.includes('  ...')) {
-        expect(before.join('\n')).toContain(kept('-').join('\n'))
-        expect(after.join('\n')).toContain(kept('+').join('\n'))
-      }
-    }),
-  )
 })

@@ -219,7 +219,7 @@ describe('a running network', { timeout: 300_000 }, () => {
     // One organization's administrator is not a majority of two.
     expect(await heddle(...to('channel', 'update', ...change, '--signed-by', 'Org1', '--yes'))).toMatchObject({
       status: 1,
-      err: expect.stringContaining('COMMAND_REFUSED'),
+      err: expect.stringMatching(/COMMAND_SIGNATURES_MISSING.*Application\/Admins still needs Org2MSP.admin/s),
     })
     const updated = json(await heddle(...to('channel', 'update', ...change, '--yes', '--json')))
     expect(updated).toMatchObject({ event: 'updated', blockNumber: expect.any(Number) })

@@ -1,4 +1,4 @@
-import { Block, validationCodeName } from '@heddle/core'
+import { type Block, validationCodeName } from '@heddle/core'
 import {
   BlockMetadataIndex,
   DecodeError,
@@ -9,11 +9,12 @@ import {
   SignatureHeader,
 } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
-import { blocksOf, chainInfo } from '../network/chain.ts'
-import { type ClientOptions, connectTo, withCommandErrors } from '../network/client.ts'
+import { blockAt } from '../network/chain.ts'
+import { withCommandErrors } from '../network/client.ts'
+import { type ChainOptions, openChain } from '../network/open-chain.ts'
 import { type Output, signaled } from '../output.ts'
 
-export interface BlocksOptions extends ClientOptions {
+export interface BlocksOptions extends ChainOptions {
   readonly from?: string
   readonly limit?: string
   readonly json?: true
@@ -37,50 +38,46 @@ export function show(number: string, options: BlocksOptions, output: Output): Pr
 async function printList(options: BlocksOptions, output: Output): Promise<void> {
   const limit = count('--limit', options.limit ?? '20')
   const given = options.from === undefined ? undefined : count('--from', options.from)
-  using client = await connectTo(options)
-  const { height, stored } = await chainInfo(client)
+  using chain = await openChain(options)
+  const { height, stored } = await chain.info()
   const from = given ?? Math.max(stored, height - limit)
   const end = Math.min(from + limit, height)
   if (from >= height) output.log(`the chain has ${height} blocks: the last one is ${height - 1}`)
-  for await (const block of blocksOf(client, from, end)) printSummary(block, options, output)
+  for await (const block of chain.blocks(from, end)) printSummary(block, options, output)
 }
 
 async function printNew(options: BlocksOptions, output: Output): Promise<void> {
-  using client = await connectTo(options)
-  const { from } = options
-  const start = from === undefined ? {} : { startBlock: BigInt(count('--from', from)) }
-  const events = await client.gateway.getNetwork(client.channel).getBlockEvents(start)
-  void signaled().then(() => events.close())
-  try {
-    for await (const message of events) printSummary(Block.decode(message.serializeBinary()), options, output)
-  } catch (error) {
-    if (!isClosed(error)) throw error
-  }
+  using chain = await openChain(options)
+  const from = options.from === undefined ? (await chain.info()).height : count('--from', options.from)
+  const stopped = new AbortController()
+  void signaled().then(() => stopped.abort())
+  for await (const block of chain.blocks(from, Number.MAX_SAFE_INTEGER, stopped.signal)) printSummary(block, options, output)
 }
 
 async function printOne(given: string, options: BlocksOptions, output: Output): Promise<void> {
   const number = count('<number>', given)
-  using client = await connectTo(options)
-  const { height } = await chainInfo(client)
+  using chain = await openChain(options)
+  const { height } = await chain.info()
   if (number >= height)
     throw new CommandError('COMMAND_REFUSED', `block ${number} does not exist yet; the chain height is ${height}`, {
       number,
       height,
     })
-  for await (const block of blocksOf(client, number, number + 1)) {
-    const decoded = describe(block)
-    if (options.json === true) output.json(decoded)
-    else output.print(`${JSON.stringify(decoded, undefined, 2)}\n`)
-  }
+  const decoded = describe(await blockAt(chain, number))
+  if (options.json === true) output.json(decoded)
+  else output.print(`${JSON.stringify(decoded, undefined, 2)}\n`)
 }
 
 function printSummary(block: Block, { json }: BlocksOptions, output: Output): void {
   const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
-  const valid = flags.filter((flag) => flag === 0).length
+  // An orderer's blocks have no validation codes.
+  const valid = flags.length === 0 ? null : flags.filter((flag) => flag === 0).length
   const hash = hex(block.hash())
   if (json === true) output.json({ number: block.number, hash, transactions: block.data.length, valid })
-  else
-    output.print(`${String(block.number).padStart(8)}  ${hash.slice(0, 16)}  ${block.data.length} transactions, ${valid} valid\n`)
+  else {
+    const counts = `${block.data.length} transactions${valid === null ? '' : `, ${valid} valid`}`
+    output.print(`${String(block.number).padStart(8)}  ${hash.slice(0, 16)}  ${counts}\n`)
+  }
 }
 
 /** Returns a block in readable form, without signatures and payloads. */
@@ -96,12 +93,12 @@ function describe(block: Block): object {
     commitHash: hex(block.metadataAt(BlockMetadataIndex.COMMIT_HASH)),
     lastConfig: Number(OrdererBlockMetadata.decode(value).lastConfig?.index ?? 0),
     signedBy: signatures.map(({ signatureHeader }) => mspOf(SignatureHeader.decode(signatureHeader).creator)),
-    transactions: block.data.map((_, i) => transaction(block, i, flags[i] ?? -1)),
+    transactions: block.data.map((_, i) => transaction(block, i, flags[i])),
   }
 }
 
-function transaction(block: Block, index: number, flag: number): object {
-  const status = validationCodeName(flag)
+function transaction(block: Block, index: number, flag: number | undefined): object {
+  const status = flag === undefined ? 'NOT_VALIDATED' : validationCodeName(flag)
   try {
     const view = block.envelope(index)
     const base = { status, txId: view.txId, type: typeName(view.type), creator: mspOf(view.creator) }
@@ -139,10 +136,4 @@ function hex(bytes: Uint8Array): string {
 function count(what: string, given: string): number {
   if (/^[0-9]{1,15}$/.test(given)) return Number(given)
   throw new CommandError('COMMAND_BAD_ARGUMENT', `${what} ${given}: expected a non-negative integer`)
-}
-
-/** Returns whether the stream ended because this command closed it. */
-function isClosed(error: unknown): boolean {
-  const CANCELLED = 1
-  return (error as { code?: unknown } | null)?.code === CANCELLED
 }

@@ -6,6 +6,7 @@ import { newKeyFor, presentedCertificate } from '@heddle/core/plugin'
 import { CommandError } from '../errors.ts'
 import { type CaService, callService } from '../network/ca-service.ts'
 import { loadNetwork } from '../network/load-network.ts'
+import { organizationOf } from '../network/selection.ts'
 import { type Output, table } from '../output.ts'
 import { readInput } from '../read-input.ts'
 
@@ -264,7 +265,7 @@ async function withAuthority<T>(
   const config = await loadNetwork(options.config, { withCaPlugin: true })
   const authorities = await openStoredCas(config)
   try {
-    return await work(authorities.get(options.organization ?? config.organizations[0]!.name), config)
+    return await work(authorities.get(options.organization ?? organizationOf(config, undefined).name), config)
   } finally {
     await authorities.release()
   }

@@ -1,4 +1,3 @@
-import { writeFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import {
   ApproveChaincodeDefinitionForMyOrgArgs,
@@ -25,6 +24,7 @@ import { type ClientOptions, connectTo, type NetworkClient, withCommandErrors } 
 import { type Output, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 import { readInput } from '../read-input.ts'
+import { writeOutput } from '../write-output.ts'
 
 export interface PackageOptions {
   readonly label?: string
@@ -63,11 +63,7 @@ export async function packageChaincode(folder: string | undefined, options: Pack
       ? await packageFolder(resolve(folder!), label, options.vendor)
       : packageServer({ address: server, rootCertificate }, label)
   const file = resolve(options.output ?? `${label}.tar.gz`)
-  await writeFile(file, bytes, { flag: options.force === true ? 'w' : 'wx' }).catch((cause: NodeJS.ErrnoException) => {
-    if (cause.code === 'EEXIST')
-      throw new CommandError('COMMAND_FILE_EXISTS', `${file} already exists`, { path: file }, { cause })
-    throw new CommandError('COMMAND_BAD_ARGUMENT', `${file} cannot be written: ${cause.message}`, { path: file }, { cause })
-  })
+  await writeOutput(file, bytes, options.force)
   const packageId = packageIdOf(label, bytes)
   if (options.json === true) output.json({ event: 'packaged', file, label, packageId, bytes: bytes.length })
   else output.print(`${file}\n${packageId}\n`)

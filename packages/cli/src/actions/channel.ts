@@ -1,42 +1,26 @@
 import { isUtf8 } from 'node:buffer'
-import { randomBytes } from 'node:crypto'
 import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/core'
-import { checkConfigEdit, computeConfigUpdate, configUpdateEnvelope, writeFileAtomic } from '@heddle/core/host'
+import { writeFileAtomic } from '@heddle/core/host'
 import { configDocument } from '@heddle/core/inspect'
-import { ChannelQueryResponse, ConfigEnvelope, ConfigSignature, ConfigUpdate, Envelope, HeaderType } from '@heddle/core/model'
 import { parseDocument, stringify } from 'yaml'
-import { mspIdOf, ordererIdentities, signatures } from '../channel/administrators.ts'
-import { confirm } from '../channel/confirm.ts'
-import { editedConfig, type Inspected, lineDiff } from '../channel/edited-config.ts'
-import { joinNewMembers, newMembers } from '../channel/new-members.ts'
-import { nextSteps } from '../channel/next-steps.ts'
+import { YAML } from '../channel/config-diff.ts'
+import type { Inspected } from '../channel/edited-config.ts'
 import { CommandError } from '../errors.ts'
-import { broadcast } from '../network/broadcast.ts'
-import { blocksOf, chainInfo, currentConfig } from '../network/chain.ts'
-import { type ClientOptions, connectTo, type NetworkClient, withCommandErrors } from '../network/client.ts'
-import { type JoinOutcome, joinRunning } from '../network/join-running.ts'
+import { blockAt, currentConfig } from '../network/chain.ts'
+import { withCommandErrors } from '../network/client.ts'
+import { joinRunning, printJoined } from '../network/join-running.ts'
 import { loadNetwork } from '../network/load-network.ts'
+import { type ChainOptions, openChain } from '../network/open-chain.ts'
 import { type Output, table } from '../output.ts'
-import { progressLine } from '../progress.ts'
+import { writeOutput } from '../write-output.ts'
 
-type JsonClientOptions = ClientOptions & { readonly json?: true }
+export type JsonChainOptions = ChainOptions & { readonly json?: true }
 
-export interface UpdateOptions extends ClientOptions {
-  readonly file?: string
-  readonly set?: readonly string[]
-  readonly crl?: readonly string[]
-  readonly authority?: readonly string[]
-  readonly addresses?: readonly string[]
-  readonly add?: readonly string[]
-  readonly remove?: readonly string[]
-  readonly recertify?: readonly string[]
-  readonly signedBy?: string
-  readonly output?: string
-  readonly dryRun?: true
-  readonly yes?: true
-  readonly json?: true
+export interface FetchOptions extends JsonChainOptions {
+  readonly output: string
+  readonly force?: true
 }
 
 export interface CreateOptions {
@@ -45,30 +29,46 @@ export interface CreateOptions {
   readonly json?: true
 }
 
-/** Lists the channels of a running peer. */
-export function list(options: JsonClientOptions, output: Output): Promise<void> {
+/** Lists the channels of a running node. */
+export function list(options: JsonChainOptions, output: Output): Promise<void> {
   return withCommandErrors(async () => {
-    using client = await connectTo({ as: 'admin', ...options })
-    const bytes = await client.readPeer('', 'cscc', 'GetChannels', [])
-    const names = ChannelQueryResponse.decode(bytes).channels.map(({ channelId }) => channelId)
+    using chain = await openChain({ as: 'admin', ...options })
     const channels = await Promise.all(
-      names.map(async (name) => {
-        const { height, hash } = await chainInfo(client, name)
+      (await chain.channels()).map(async (name) => {
+        const { height, hash } = await chain.info(name)
         return { name, height, hash }
       }),
     )
-    if (options.json === true) return output.json({ peer: client.peer, channels })
+    if (options.json === true) return output.json({ [chain.peer === undefined ? 'orderer' : 'peer']: chain.node, channels })
     output.print(table(channels.map(({ name, height, hash }) => [name, `height ${height}`, hash.slice(0, 16)])))
   })
 }
 
-/** Prints the current channel configuration. */
-export function inspect(options: JsonClientOptions, output: Output): Promise<void> {
+/** Writes one block as it is: `genesis`, `config` for the latest config block, or a number. */
+export function fetch(which: string, options: FetchOptions, output: Output): Promise<void> {
+  if (!/^(genesis|config|\d{1,15})$/.test(which))
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `${which}: expected genesis, config or a block number`)
   return withCommandErrors(async () => {
-    using client = await connectTo(options)
-    const { config, block } = await currentConfig(client)
+    using chain = await openChain(options)
+    const number = which === 'config' ? (await currentConfig(chain)).block : which === 'genesis' ? 0 : Number(which)
+    const { height } = await chain.info()
+    if (number >= height) throw new CommandError('COMMAND_REFUSED', `block ${number} does not exist yet`, { number, height })
+    const block = await blockAt(chain, number)
+    const { output: file } = options
+    await writeOutput(file, block.encode(), options.force)
+    const hash = Buffer.from(block.hash()).toString('hex')
+    if (options.json === true) output.json({ event: 'fetched', channel: chain.channel, number, hash, file })
+    else output.print(`${file} has block ${number} of channel ${chain.channel}, hash ${hash}\n`)
+  })
+}
+
+/** Prints the current channel configuration. */
+export function inspect(options: JsonChainOptions, output: Output): Promise<void> {
+  return withCommandErrors(async () => {
+    using chain = await openChain(options)
+    const { config, block } = await currentConfig(chain)
     const inspected: Inspected = {
-      channel: client.channel,
+      channel: chain.channel,
       block,
       sequence: Number(config.sequence),
       config: configDocument(config),
@@ -76,80 +76,6 @@ export function inspect(options: JsonClientOptions, output: Output): Promise<voi
     if (options.json === true) output.json(inspected)
     else output.print(stringify(inspected, YAML))
   })
-}
-
-const YAML = { lineWidth: 0, blockQuote: 'literal', aliasDuplicateObjects: false } as const
-
-/** Computes, signs and submits a config update, and waits for its block. */
-export function update(options: UpdateOptions, output: Output): Promise<void> {
-  return withCommandErrors(async () => {
-    using client = await connectTo({ as: 'admin', ...options })
-    const { config, block } = await currentConfig(client)
-    const { config: updated, signatures: given } = await editedConfig(client.channel, config, options)
-    const diff = lineDiff(stringify(configDocument(config), YAML), stringify(configDocument(updated), YAML))
-    const channelUpdate = ConfigUpdate.encode(computeConfigUpdate(client.channel, config, updated))
-    if (options.json !== true) output.print(`${diff.join('\n')}\n`)
-    const network = await loadConfigFile(options.config)
-    checkConfigEdit(client.channel, config, updated, await ordererIdentities(network))
-    const signed = await signatures(network, config, options.signedBy, channelUpdate)
-    const all = [...given, ...signed.map(({ signature }) => signature)]
-    const summary = { channel: client.channel, diff, signedBy: [...new Set(all.map(mspIdOf))] }
-    if (options.dryRun === true) {
-      if (options.json === true) output.json({ event: 'compared', ...summary })
-      else output.print(`would be signed by the administrators of ${summary.signedBy.join(', ')}; nothing was sent\n`)
-      return
-    }
-    if (options.output !== undefined) {
-      const change: Inspected = {
-        channel: client.channel,
-        block,
-        sequence: Number(config.sequence),
-        config: configDocument(updated),
-        signatures: all.map((each) => Buffer.from(ConfigSignature.encode(each)).toString('base64')),
-      }
-      await writeFile(options.output, stringify(change, YAML))
-      if (options.json === true) output.json({ event: 'signed', file: options.output, ...summary })
-      else output.print(`${options.output} is signed by ${summary.signedBy.join(', ')}; nothing was sent\n`)
-      return
-    }
-    await confirm(options, `change channel ${client.channel}, signed by ${summary.signedBy.join(', ')}?`)
-    const { height } = await chainInfo(client)
-    const seed = { timestamp: Date.now(), nonce: randomBytes(24) }
-    const submitter = signed[0]!.signer
-    const envelope = await configUpdateEnvelope(channelUpdate, all, submitter, seed)
-    const progress = progressLine()
-    progress.show('waiting for the config block')
-    try {
-      await broadcast(network, envelope, config)
-      const blockNumber = await configBlock(client, height, envelope)
-      const added = newMembers(network, config, updated)
-      const joined = await joinNewMembers(client, network, options.config, added)
-      progress.clear()
-      if (options.json === true) output.json({ event: 'updated', blockNumber, ...summary, joined })
-      else {
-        output.print(`channel ${client.channel} has a new configuration since block ${blockNumber}\n`)
-        printJoined(joined, output)
-      }
-      for (const step of await nextSteps(client, network, options, added, updated)) output.log(step)
-    } finally {
-      progress.clear()
-    }
-  })
-}
-
-/**
- * Returns the number of the block that contains a config update, searching from the height at which it was sent. Other
- * blocks may precede it.
- */
-async function configBlock(client: NetworkClient, from: number, update: Uint8Array): Promise<number> {
-  const { payload } = Envelope.decode(update)
-  for await (const block of blocksOf(client, from, Number.MAX_SAFE_INTEGER)) {
-    const envelope = block.envelope(0)
-    if (envelope.type !== HeaderType.CONFIG) continue
-    const { lastUpdate } = ConfigEnvelope.decode(envelope.data)
-    if (lastUpdate !== undefined && Buffer.compare(lastUpdate.payload, payload) === 0) return block.number
-  }
-  throw new CommandError('COMMAND_OUTCOME_UNKNOWN', 'the peer closed the stream before the config block arrived')
 }
 
 /** Adds a channel to the configuration file, creates its genesis block, and joins the running nodes that are reachable. */
@@ -205,11 +131,6 @@ export async function create(name: string, options: CreateOptions, output: Outpu
   ]
   const left = nodes.filter((node) => !joined.some((each) => each.node === node && each.refused === undefined))
   if (left.length > 0) output.print(`these nodes join at their next start: ${left.join(', ')}\n`)
-}
-
-function printJoined(joined: readonly JoinOutcome[], output: Output): void {
-  for (const { node, refused } of joined)
-    output.print(refused === undefined ? `${node} joined\n` : `${node} did not join: ${refused}\n`)
 }
 
 /** These errors mean that a file cannot be replaced but may still be writable, as when it is bind-mounted into a container. */

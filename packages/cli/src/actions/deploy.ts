@@ -37,15 +37,22 @@ export async function deploy({ config: file, json }: DeployOptions, output: Outp
     progress.clear()
   }
   const chaincodes = config.chaincodes.map(({ name, version, channels }) => {
-    const had = deployed.filter((each) => each.name === name && !each.isNew).map(({ channel }) => channel)
-    return { name, version, channels, unchanged: had }
+    const results = deployed.filter((each) => each.name === name)
+    const unchanged = results.filter(({ isNew }) => !isNew).map(({ channel }) => channel)
+    const pending = results.flatMap(({ channel, awaiting }) => (awaiting === undefined ? [] : { channel, awaiting }))
+    return { name, version, channels, unchanged, pending }
   })
   if (json === true) return output.json({ event: 'deployed', chaincodes })
-  for (const { name, version, channels, unchanged } of chaincodes) {
-    const changed = channels.filter((each) => !unchanged.includes(each))
+  for (const { name, version, channels, unchanged, pending } of chaincodes) {
+    const changed = channels.filter((each) => !unchanged.includes(each) && !pending.some(({ channel }) => channel === each))
     if (changed.length > 0) output.print(`deployed ${name} ${version} to ${changed.join(', ')}\n`)
-    if (unchanged.length > 0) output.print(`${name} ${version} was already deployed to ${unchanged.join(', ')}\n`)
+    const approved = config.consortium ? ', and is approved by this organization' : ''
+    if (unchanged.length > 0) output.print(`${name} ${version} was already deployed to ${unchanged.join(', ')}${approved}\n`)
+    for (const { channel, awaiting } of pending)
+      output.print(
+        `approved ${name} ${version} on ${channel}; it is committed once enough of ${awaiting.join(', ')} deploy it too\n`,
+      )
   }
-  if (deployed.every(({ isNew }) => !isNew))
+  if (!config.consortium && deployed.every(({ isNew }) => !isNew))
     output.log('if the code changed, set a new `version` and the next `sequence` in the file, and restart the peers')
 }

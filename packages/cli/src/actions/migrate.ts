@@ -1,16 +1,30 @@
 import { existsSync } from 'node:fs'
-import { type MigrateOptions, type MigrationPlan, type Network, type NetworkConfig, startNetwork } from '@heddle/core'
-import { signatures } from '../channel/administrators.ts'
+import {
+  type ChannelConfig,
+  type MigrateOptions,
+  type MigrationPlan,
+  type MissingSignatures,
+  type Network,
+  type NetworkConfig,
+  startNetwork,
+} from '@heddle/core'
+import { describeMissing, missingInAny, readChannelConfig } from '@heddle/core/host'
+import { signatures, signedText, withSignatures } from '../channel/administrators.ts'
 import { confirm } from '../channel/confirm.ts'
-import { type ChannelUpdates, readMigrationFile, reviewOf, signersOf, writeMigrationFile } from '../channel/migration-file.ts'
+import { type ChannelUpdates, readMigrationFile, signersOf, writeMigrationFile } from '../channel/migration-file.ts'
+import { type ReviewedStep, reviewSteps } from '../channel/migration-review.ts'
 import { CommandError } from '../errors.ts'
+import { currentConfig } from '../network/chain.ts'
+import { withCommandErrors } from '../network/client.ts'
 import { setUpEngine } from '../network/engine.ts'
 import { loadNetwork } from '../network/load-network.ts'
+import { openChain } from '../network/open-chain.ts'
 import type { Output } from '../output.ts'
 
 export interface MigrateCommandOptions {
   readonly config: string
   readonly channel?: string
+  readonly to?: string
   readonly dryRun?: true
   readonly abort?: true
   readonly allowWeaker?: true
@@ -41,6 +55,8 @@ export async function migrate(options: MigrateCommandOptions, output: Output): P
       `${options.config} has no data folder, or it does not exist yet, so there is no ledger to migrate`,
     )
   if (options.file !== undefined && options.output !== undefined) return addSignatures(config, options, output)
+  if (options.to !== undefined && !config.consortium)
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `--to is for a consortium; set \`ordering\` in ${options.config} instead`)
   setUpEngine()
   // Nodes with addresses may keep their ledgers on other machines, so they are never started here.
   await using network = await startNetwork(config, config.nodes.length > 0 ? { only: [] } : { allowMigration: true })
@@ -54,6 +70,7 @@ export async function migrateChannels(network: Network, options: MigrateCommandO
   if (timeout !== undefined && !(timeout > 0))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--timeout ${options.timeout}: expected a positive number of seconds`)
   const optionsFor = (channel: string): MigrateOptions => ({
+    ...(options.to === undefined ? {} : { ordering: options.to }),
     abort: options.abort === true,
     allowWeakerFaultModel: options.allowWeaker === true,
     signatures: collected.find((each) => each.channel === channel)?.updates ?? [],
@@ -61,15 +78,19 @@ export async function migrateChannels(network: Network, options: MigrateCommandO
     ...(timeout === undefined ? {} : { timeout }),
   })
   const plans: MigrationPlan[] = []
-  for (const name of options.channel === undefined ? network.channels : [options.channel]) {
+  const channels = options.file === undefined ? network.channels : collected.map(({ channel }) => channel)
+  for (const name of options.channel === undefined ? channels : [options.channel]) {
     const { plan } = await network.channel(name).migrate({ ...optionsFor(name), dryRun: true })
     plans.push(plan)
     if (options.json === true) output.json({ event: 'planned', ...plan, updates: undefined })
     else output.print(describe(plan))
   }
   if (options.dryRun === true) return
-  if (options.output !== undefined) return save(options.output, plans, options, output)
+  if (options.output !== undefined) return save(options.output, plans, missingInAny(plans), options, output)
   const pending = plans.filter(({ steps }) => steps.length > 0)
+  const missing = missingInAny(pending)
+  if (missing.length > 0)
+    throw new CommandError('COMMAND_SIGNATURES_MISSING', `nothing was sent: ${describeMissing(missing)}`, { missing })
   const weaker = pending.some(({ isWeaker }) => isWeaker) && options.allowWeaker !== true
   // `migrate` refuses an unconfirmed weaker target, so asking would be pointless.
   if (pending.length > 0 && !weaker) await confirm(options, `change ${pending.map(({ channel }) => channel).join(', ')}?`)
@@ -105,28 +126,51 @@ function describe({ channel, from, to, steps, isWeaker }: MigrationPlan): string
   return `${lines.join('\n')}\n`
 }
 
-/** Signs a file without contacting the network, which an organization that is about to join cannot reach yet. */
+/** Shows the updates in a file and signs them. It works without a running node too, which an organization that is about to join lacks. */
 async function addSignatures(config: NetworkConfig, options: MigrateCommandOptions, output: Output): Promise<void> {
-  const { signedBy } = options
-  if (signedBy === undefined) throw new CommandError('COMMAND_BAD_ARGUMENT', '--file with --output needs --signed-by')
-  const channels = await readMigrationFile(options.file!)
-  if (options.json !== true) output.print(reviewOf(channels))
-  if (options.dryRun === true) return
-  await confirm(options, `sign these updates as ${signedBy}?`)
   const signed: ChannelUpdates[] = []
-  for (const { channel, updates } of channels) {
-    const withOwn = updates.map(async (each) => {
-      const added = await signatures(config, undefined, signedBy, each.update)
-      return { ...each, signatures: [...each.signatures, ...added.map(({ signature }) => signature)] }
-    })
+  const steps: ReviewedStep[] = []
+  for (const { channel, updates } of await readMigrationFile(options.file!)) {
+    const withOwn = updates.map(async (each) => ({
+      ...each,
+      signatures: withSignatures(each.signatures, await signatures(config, undefined, options.signedBy, each.update)),
+    }))
     signed.push({ channel, updates: await Promise.all(withOwn) })
+    steps.push(...(await reviewSteps(signed.at(-1)!.updates, await runningConfig(options, channel, output))))
   }
-  await save(options.output!, signed, options, output)
+  if (options.json !== true) for (const { text } of steps) output.print(text)
+  if (options.dryRun === true) return
+  await confirm(options, 'sign these updates?')
+  const previews = steps.flatMap(({ preview }) => preview ?? [])
+  await save(options.output!, signed, previews.length === steps.length ? missingInAny(previews) : undefined, options, output)
 }
 
-async function save(file: string, channels: readonly ChannelUpdates[], { json }: MigrateCommandOptions, output: Output) {
+/** Returns a channel's config at one of the organization's own nodes, or undefined if none has it. */
+async function runningConfig(
+  { config }: MigrateCommandOptions,
+  channel: string,
+  output: Output,
+): Promise<ChannelConfig | undefined> {
+  try {
+    using chain = await openChain({ config, channel, as: 'admin' })
+    return readChannelConfig(channel, (await withCommandErrors(() => currentConfig(chain))).config)
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error
+    output.log(`the updates cannot be compared with the ledger: ${error.message}`)
+    return undefined
+  }
+}
+
+/** @param missing undefined if it is not known */
+async function save(
+  file: string,
+  channels: readonly ChannelUpdates[],
+  missing: readonly MissingSignatures[] | undefined,
+  { json }: MigrateCommandOptions,
+  output: Output,
+): Promise<void> {
   await writeMigrationFile(file, channels)
   const signedBy = signersOf(channels)
-  if (json === true) output.json({ event: 'signed', file, signedBy })
-  else output.print(`${file} is signed by ${signedBy.join(', ')}; nothing was sent\n`)
+  if (json === true) output.json({ event: 'signed', file, signedBy, missing: missing ?? null })
+  else output.print(signedText(`${file} is`, { signedBy, missing }))
 }

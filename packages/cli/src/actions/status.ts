@@ -1,7 +1,11 @@
 import process from 'node:process'
+import { loadConfigFile } from '@heddle/core'
+import { describeOrderers } from '@heddle/core/host'
 import type { ChannelNode } from '@heddle/core/plugin'
 import { Exit } from '../exit.ts'
 import { type ClientOptions, connectTo } from '../network/client.ts'
+import { loadNetwork } from '../network/load-network.ts'
+import { channelOf, organizationOf } from '../network/selection.ts'
 import { type Output, table } from '../output.ts'
 
 export interface StatusOptions extends ClientOptions {
@@ -10,13 +14,11 @@ export interface StatusOptions extends ClientOptions {
 
 const DAY_MS = 86_400_000
 
-/** Shows the nodes of a channel, as the connected peer sees them. */
+/** Shows the nodes of a channel as the connected peer sees them, or its orderers if the organization has no peer. */
 export async function status(options: StatusOptions, output: Output): Promise<void> {
-  using client = await connectTo(options)
-  const { peer, channel } = client
-  const bytes = await client.readPeer(channel, 'qscc', 'GetChannelNodes', channel)
+  const { peer, channel, nodes } = await nodesOf(options)
   const now = Date.now()
-  const report = summarize(JSON.parse(Buffer.from(bytes).toString()) as readonly ChannelNode[], now)
+  const report = summarize(nodes, now)
   if (!report.healthy) process.exitCode = Exit.FAILED
   if (options.json === true) return output.json({ peer, channel, ...report })
   const rows = report.nodes.map(({ name, role, mspId, isLeader, height, behind, expires, problem }) => [
@@ -29,8 +31,26 @@ export async function status(options: StatusOptions, output: Output): Promise<vo
     // Another organization's node wrote this text, which must not control the terminal.
     problem?.replace(/\p{Cc}/gu, ' ') ?? 'ok',
   ])
-  output.print(`channel ${channel} at height ${report.height}, as seen by ${peer}\n`)
+  output.print(
+    `channel ${channel} at height ${report.height}, as seen by ${peer ?? 'this command; peers do not report to an organization that has none'}\n`,
+  )
   output.print(table([['node', 'role', 'organization', 'height', 'behind', 'certificate expires', 'state'], ...rows]))
+}
+
+async function nodesOf(options: StatusOptions): Promise<{ peer: string | null; channel: string; nodes: readonly ChannelNode[] }> {
+  const network = await loadConfigFile(options.config)
+  if (
+    options.peer === undefined &&
+    network.nodes.length > 0 &&
+    organizationOf(network, options.organization).kind === 'orderer'
+  ) {
+    const channel = channelOf(network, options.channel)
+    return { peer: null, channel, nodes: await describeOrderers(await loadNetwork(options.config), channel) }
+  }
+  using client = await connectTo(options)
+  const { peer, channel } = client
+  const bytes = await client.readPeer(channel, 'qscc', 'GetChannelNodes', channel)
+  return { peer, channel, nodes: JSON.parse(Buffer.from(bytes).toString()) as readonly ChannelNode[] }
 }
 
 /** Compares the nodes with the highest one. Unknown values are null, so that the JSON output always has the same keys. */

@@ -59,7 +59,7 @@ export function query(
 ): Promise<void> {
   return withCommandErrors(async () => {
     using client = await connectTo(options)
-    const result = text(await proposalOf(client, chaincode, name, args, options).evaluate())
+    const result = text(await client.evaluate(proposalOf(client, chaincode, name, args, options)))
     if (options.json === true) output.json({ result })
     else output.print(`${result}\n`)
   })

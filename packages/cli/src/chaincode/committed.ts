@@ -10,12 +10,13 @@ import type { NetworkClient } from '../network/client.ts'
 export const LIFECYCLE = '_lifecycle'
 
 /** Evaluates a lifecycle function on a peer of the client's organization. */
-export async function evaluate({ gateway, channel, mspId }: NetworkClient, name: string, args: Uint8Array): Promise<Uint8Array> {
+export async function evaluate(client: NetworkClient, name: string, args: Uint8Array): Promise<Uint8Array> {
+  const { gateway, channel, mspId } = client
   const proposal = gateway
     .getNetwork(channel)
     .getContract(LIFECYCLE)
     .newProposal(name, { arguments: [args], endorsingOrganizations: [mspId] })
-  return proposal.evaluate()
+  return client.evaluate(proposal)
 }
 
 /** Returns the definitions committed to the channel. */

@@ -1,16 +1,10 @@
-import { createPrivateKey, hash as digest, randomBytes } from 'node:crypto'
-import { type NetworkConfig, type Signer, serializeIdentity } from '@heddle/core'
-import { mspIdsIn, signConfigUpdate } from '@heddle/core/host'
+import { randomBytes } from 'node:crypto'
+import { type ChannelConfig, type MissingSignatures, type NetworkConfig, type Signer, serializeIdentity } from '@heddle/core'
+import { describeMissing, mspIdsIn, signConfigUpdate } from '@heddle/core/host'
 import { type Config, type ConfigSignature, SerializedIdentity, SignatureHeader } from '@heddle/core/model'
-import { signers } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
-import { certificateOf, userOf } from '../network/client.ts'
-
-interface Organization {
-  readonly name: string
-  readonly mspId: string
-  readonly kind: 'peer' | 'orderer'
-}
+import { certificateOf, signerOf } from '../network/client.ts'
+import { type LocalOrganization, organizationsOf, unknownChoice } from '../network/selection.ts'
 
 /** A signature on a config update, and its signer. */
 export interface Signed {
@@ -32,10 +26,11 @@ export async function signatures(
   update: Uint8Array,
 ): Promise<readonly Signed[]> {
   const collected: Signed[] = []
-  let missing: unknown
+  let missing: unknown = new CommandError('COMMAND_NO_IDENTITY', 'no organization in network.yaml is a member of the channel')
   for (const organization of signersOf(config, current, given)) {
     try {
-      collected.push(await signedBy(config.folder!, organization, update))
+      const signer = await signerOf(config.folder!, organization, 'admin')
+      collected.push({ signer, signature: await signConfigUpdate(update, signer, randomBytes(24)) })
     } catch (error) {
       // A missing key is an error only for an organization that was named explicitly.
       if (given !== undefined || !(error instanceof CommandError)) throw error
@@ -46,30 +41,35 @@ export async function signatures(
   return collected
 }
 
-async function signedBy(folder: string, { name, mspId, kind }: Organization, update: Uint8Array): Promise<Signed> {
-  const { certificate, key } = await userOf(folder, kind, name, 'admin')
-  const sign = signers.newPrivateKeySigner(createPrivateKey(key))
-  const signer: Signer = {
-    mspId,
-    identity: serializeIdentity(mspId, certificate.toString()),
-    sign: (bytes) => sign(digest('sha256', bytes, 'buffer')),
-  }
-  return { signer, signature: await signConfigUpdate(update, signer, randomBytes(24)) }
-}
-
-function signersOf(config: NetworkConfig, current: Config | undefined, given: string | undefined): Organization[] {
-  const all: Organization[] = [
-    ...config.organizations.map(({ name, mspId }) => ({ name, mspId, kind: 'peer' as const })),
-    ...config.orderers.map(({ name, mspId }) => ({ name, mspId, kind: 'orderer' as const })),
-  ]
+function signersOf(config: NetworkConfig, current: Config | undefined, given: string | undefined): LocalOrganization[] {
+  const all = organizationsOf(config).filter(({ name }, index, each) => each.findIndex((other) => other.name === name) === index)
   const members = current && mspIdsIn(current)
   if (given === undefined) return all.filter(({ mspId }) => members?.has(mspId) ?? true)
   return given.split(',').map((each) => {
     const found = all.find(({ name }) => name === each.trim())
     if (found !== undefined) return found
-    const names = all.map(({ name }) => name)
-    throw new CommandError('COMMAND_BAD_ARGUMENT', `--signed-by ${each}: expected one of ${names.join(', ')}`, { names })
+    throw unknownChoice(
+      'signed-by',
+      each,
+      all.map(({ name }) => name),
+    )
   })
+}
+
+/** Adds signatures to those collected so far, in place of earlier ones by the same administrators. */
+export function withSignatures(collected: readonly ConfigSignature[], added: readonly Signed[]): readonly ConfigSignature[] {
+  const isReplaced = ({ signatureHeader }: ConfigSignature): boolean =>
+    added.some(({ signer }) => Buffer.compare(signer.identity, SignatureHeader.decode(signatureHeader).creator) === 0)
+  return [...collected.filter((each) => !isReplaced(each)), ...added.map(({ signature }) => signature)]
+}
+
+/** Tells the user how far the signatures on a change go. `missing` is undefined if that is not known. */
+export function signedText(
+  subject: string,
+  { signedBy, missing }: { readonly signedBy: readonly string[]; readonly missing: readonly MissingSignatures[] | undefined },
+): string {
+  const rest = missing?.length === 0 ? ['no further signature is needed'] : (missing ?? []).map((each) => describeMissing([each]))
+  return [`${subject} signed by ${signedBy.join(', ')}; nothing was sent`, ...rest, ''].join('\n')
 }
 
 /** Returns the MSP ID of a signature's creator. */
@@ -77,18 +77,20 @@ export function mspIdOf({ signatureHeader }: ConfigSignature): string {
   return SerializedIdentity.decode(SignatureHeader.decode(signatureHeader).creator).mspid
 }
 
-/** Returns the identities of the orderers whose certificates are in the data folder. */
-export async function ordererIdentities(network: NetworkConfig): Promise<readonly Uint8Array[]> {
-  return [...(await ordererIdentitiesByName(network)).values()]
-}
-
-/** Returns the same identities by node name. */
-export async function ordererIdentitiesByName({ folder, orderers }: NetworkConfig): Promise<ReadonlyMap<string, Uint8Array>> {
-  const all = orderers.flatMap(({ name, mspId, nodes }) =>
-    nodes.map(async (node) => {
-      const certificate = await certificateOf(folder!, 'orderer', name, node).catch(() => undefined)
-      return certificate === undefined ? [] : [[node, serializeIdentity(mspId, certificate.toString())] as const]
-    }),
+/** Returns the identities of the orderers whose certificates are in the data folder, and of those that other organizations list. */
+export async function ordererIdentities(
+  network: NetworkConfig,
+  { organizations }: ChannelConfig,
+): Promise<readonly Uint8Array[]> {
+  const others = organizations.orderer.filter(({ mspId }) => !network.orderers.some((each) => each.mspId === mspId))
+  const listed = others.flatMap(({ mspId, nodes }) => nodes.map(({ certificate }) => serializeIdentity(mspId, certificate)))
+  const own = network.orderers.flatMap(({ name, mspId, nodes }) =>
+    nodes.map((node) =>
+      certificateOf(network.folder!, 'orderer', name, node).then(
+        (certificate) => [serializeIdentity(mspId, certificate.toString())],
+        () => [],
+      ),
+    ),
   )
-  return new Map((await Promise.all(all)).flat())
+  return [...(await Promise.all(own)).flat(), ...listed]
 }

@@ -5,14 +5,14 @@ import { CommandError } from '../errors.ts'
 import { certificateOf } from '../network/client.ts'
 
 /**
- * Adds an orderer from network.yaml to the consenters of a BFT channel, removes it, or gives its entry the certificate
+ * Adds an orderer from network.yaml to the consenters of a BFT channel, or gives its entry the certificate
  * that is now in the data folder.
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT; ChannelError CHANNEL_BAD_DEFINITION
  */
 export async function withBftConsenter(
   config: Config,
-  step: 'add' | 'remove' | 'recertify',
+  step: 'add' | 'recertify',
   name: string,
   network: NetworkConfig,
 ): Promise<Config> {
@@ -34,6 +34,5 @@ export async function withBftConsenter(
     (each) => each.mspId === mspId && presentedCertificate(Buffer.from(each.identity).toString()).commonName === name,
   )
   if (found === undefined) throw bad('it is not a consenter of the channel')
-  if (step === 'remove') return configEdits.removeConsenter(config, found.id)
   return configEdits.setConsenterIdentity(config, found.id, await identity())
 }

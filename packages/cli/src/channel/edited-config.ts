@@ -1,16 +1,19 @@
+import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import process from 'node:process'
 import { ConfigUpdateError, configEdits, loadConfigFile, type NetworkConfig } from '@heddle/core'
-import { supersedesRevocationList } from '@heddle/core/host'
+import { readBundle, readChannelConfig, supersedesRevocationList } from '@heddle/core/host'
 import { configDocument, type GroupDocument } from '@heddle/core/inspect'
 import { type Config, ConfigSignature } from '@heddle/core/model'
-import { structuredPatch } from 'diff'
 import { parse } from 'yaml'
 import { CommandError } from '../errors.ts'
+import { organizationsOf } from '../network/selection.ts'
+import { withBundle } from './admission.ts'
 import { withBftConsenter } from './bft-consenters.ts'
 import { applyDocument } from './config-document.ts'
 import { checkReplaced, withAddressesOf, withAuthorityOf, withMember } from './members.ts'
+import { withRemoval } from './removal.ts'
 import { setField } from './set-field.ts'
 
 /** The document that `channel inspect` prints and `channel update` accepts. */
@@ -55,7 +58,7 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
   if (file === undefined && steps === 0)
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
-      'specify a change: --file FILE, --set path=value, --add NAME, --remove NAME, --recertify NAME, or --crl, --authority or --addresses ORGANIZATION',
+      'specify a change: --file FILE, --set path=value, --add BUNDLE or NAME, --remove NAME, --recertify NAME, or --crl, --authority or --addresses ORGANIZATION',
     )
   let document: unknown = configDocument(current)
   let signatures: readonly string[] = []
@@ -73,8 +76,12 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
   let edited = applyDocument(current, document)
   if (steps > set.length) {
     const network = await loadConfigFile(edits.config)
-    for (const each of remove) edited = await withMember(edited, 'remove', each, network)
-    for (const each of add) edited = await withMember(edited, 'add', each, network)
+    const before = readChannelConfig(channel, current)
+    for (const each of remove) edited = await withRemoval(edited, each, before, network)
+    for (const each of add)
+      edited = isBundlePath(each, network)
+        ? withBundle(edited, await readBundle(each), before)
+        : await withMember(edited, each, network)
     const ordering = network.orderers.flatMap(({ nodes }) => nodes)
     checkReplaced(
       current,
@@ -92,10 +99,20 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
   }
 }
 
+/** A name in network.yaml takes precedence over a file of that name. */
+export function isBundlePath(given: string, network: NetworkConfig): boolean {
+  const isName = organizationsOf(network).some(({ name, nodes }) => name === given || nodes.includes(given))
+  return !isName && (given.endsWith('.json') || existsSync(given))
+}
+
 async function readDocument(file: string): Promise<unknown> {
   const text = await (file === '-' ? standardInput() : readFile(file, 'utf8')).catch((cause: Error) => {
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--file ${file}: ${cause.message}`, { file }, { cause })
   })
+  if (/-----BEGIN [A-Z0-9 ]{0,30}PRIVATE KEY/.test(text))
+    throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `${file} contains a private key; its owner must replace that key`, {
+      file,
+    })
   try {
     return parse(text)
   } catch (cause) {
@@ -112,7 +129,8 @@ function checkOrigin({ channel: from, sequence }: Inspected, channel: string, cu
   if (from !== channel)
     throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `the file is for channel ${from}, not ${channel}`, { channel, from })
   if (sequence === current) return
-  const message = `the file is based on configuration ${sequence}, but channel ${channel} is now at ${current}; inspect it again and redo the edit`
+  const remedy = sequence > current ? 'retry when this node has caught up' : 'redo the edit, and collect the signatures again'
+  const message = `the file is based on configuration ${sequence}, but channel ${channel} is now at ${current}; ${remedy}`
   throw new ConfigUpdateError('CONFIG_UPDATE_STALE', message, { channel, read: sequence, current })
 }
 
@@ -148,10 +166,4 @@ async function standardInput(): Promise<string> {
   const chunks: Uint8Array[] = []
   for await (const chunk of process.stdin) chunks.push(chunk as Uint8Array)
   return Buffer.concat(chunks).toString('utf8')
-}
-
-/** Returns the changed lines between two texts, marked with `-` and `+`, with three lines of context. Equal texts give an empty list. */
-export function lineDiff(before: string, after: string): string[] {
-  const { hunks } = structuredPatch('', '', `${before}\n`, `${after}\n`, '', '', { context: 3 })
-  return hunks.flatMap(({ lines }, i) => [...(i === 0 ? [] : ['  ...']), ...lines.map((line) => `${line[0]} ${line.slice(1)}`)])
 }

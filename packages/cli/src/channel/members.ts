@@ -1,27 +1,25 @@
 import { join } from 'node:path'
 import { configEdits, mspConfig, type NetworkConfig, serializeIdentity } from '@heddle/core'
-import { channelAddresses, readMspFolder } from '@heddle/core/host'
+import { channelAddresses, type OrganizationKind, organizationPath, readMspFolder } from '@heddle/core/host'
 import { Config, ConsensusType, EtcdRaftConfigMetadata } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import { certificateOf } from '../network/client.ts'
 import { withBftConsenter } from './bft-consenters.ts'
 
-type Step = 'add' | 'remove'
-type Option = Step | 'authority' | 'addresses'
+type Option = 'add' | 'authority' | 'addresses'
 
 /**
- * Adds or removes an organization or orderer from network.yaml, using its certificates from the data folder.
+ * Adds an organization or orderer from network.yaml, using its certificates from the data folder.
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export async function withMember(config: Config, step: Step, name: string, network: NetworkConfig): Promise<Config> {
+export async function withMember(config: Config, name: string, network: NetworkConfig): Promise<Config> {
   const organization = network.organizations.find((each) => each.name === name)
   if (organization !== undefined) {
     const { group, mspId } = organization
-    if (step === 'remove') return configEdits.removeOrganization(config, 'application', group)
     const maker = network.nodes.length > 0 ? '`heddle node prepare`' : 'the next start of the network'
-    const { definition } = await mspOf(network, 'peerOrganizations', { name, mspId }).catch((cause: Error) =>
-      Promise.reject(bad(step, name, `${cause.message}; ${maker} creates its certificates`, cause)),
+    const { definition } = await mspOf(network, 'peer', { name, mspId }).catch((cause: Error) =>
+      Promise.reject(bad('add', name, `${cause.message}; ${maker} creates its certificates`, cause)),
     )
     return configEdits.addOrganization(config, {
       name: group,
@@ -32,18 +30,15 @@ export async function withMember(config: Config, step: Step, name: string, netwo
   const owner = network.orderers.find(({ nodes }) => nodes.includes(name))
   if (owner === undefined) {
     const names = [...network.organizations.map((each) => each.name), ...network.orderers.flatMap(({ nodes }) => nodes)]
-    throw bad(step, name, `expected one of ${names.join(', ')}`)
+    throw bad('add', name, `expected a bundle file, or one of ${names.join(', ')}`)
   }
-  if (configEdits.readConsenterMapping(config).length > 0) return withBftConsenter(config, step, name, network)
+  if (configEdits.readConsenterMapping(config).length > 0) return withBftConsenter(config, 'add', name, network)
   const address = network.nodes.find((each) => each.name === name)?.address
-  const { addConsenter, removeConsenter } = await import('@heddle/consensus-raft')
-  const certificate = certificateOf(network.folder ?? '', 'orderer', owner.name, name)
-  const identified = certificate.then((pem) => serializeIdentity(owner.mspId, pem.toString()))
-  if (step === 'remove') {
-    const host = address === undefined ? name : `${address.host}:${address.port}`
-    return removeConsenter(config, host, await identified.catch(() => undefined))
-  }
-  const identity = await identified
+  const { addConsenter } = await import('@heddle/consensus-raft')
+  const identity = serializeIdentity(
+    owner.mspId,
+    (await certificateOf(network.folder ?? '', 'orderer', owner.name, name)).toString(),
+  )
   return addConsenter(config, { name, mspId: owner.mspId, identity, ...(address === undefined ? {} : { address }) })
 }
 
@@ -81,7 +76,7 @@ export async function withAuthorityOf(config: Config, name: string, network: Net
   const found = [...organizations, ...orderers].find((each) => each.name === name)
   const names = [...organizations, ...orderers].map((each) => each.name)
   if (found === undefined) throw bad('authority', name, `expected one of ${names.join(', ')}`)
-  const kind = orderers.some((each) => each.name === name) ? 'ordererOrganizations' : 'peerOrganizations'
+  const kind = orderers.some((each) => each.name === name) ? 'orderer' : 'peer'
   const { definition } = await mspOf(network, kind, found).catch((cause: Error) =>
     Promise.reject(bad('authority', name, cause.message, cause)),
   )
@@ -118,10 +113,10 @@ export function outdatedOrdererAddresses(config: Config, network: NetworkConfig)
 /** Reads an organization's MSP from the data folder. */
 function mspOf(
   { folder = '' }: NetworkConfig,
-  kind: 'peerOrganizations' | 'ordererOrganizations',
+  kind: OrganizationKind,
   { name, mspId }: { readonly name: string; readonly mspId: string },
 ) {
-  return readMspFolder(join(folder, 'organizations', kind, name.toLowerCase(), 'msp'), mspId)
+  return readMspFolder(join(organizationPath(folder, kind, name), 'msp'), mspId)
 }
 
 function bad(option: Option, name: string, why: string, cause?: unknown): CommandError {

@@ -1,7 +1,6 @@
 import type { NetworkConfig } from '@heddle/core'
 import type { Config } from '@heddle/core/model'
-import { blocksOf } from '../network/chain.ts'
-import type { NetworkClient } from '../network/client.ts'
+import { blockAt, type Chain } from '../network/chain.ts'
 import { type JoinOutcome, joinPeers } from '../network/join-running.ts'
 
 /** Returns the organizations in network.yaml that are members of the channel. */
@@ -17,14 +16,7 @@ export function newMembers(network: NetworkConfig, before: Config, after: Config
 }
 
 /** Joins the running peers of newly added organizations to the channel. */
-export async function joinNewMembers(
-  client: NetworkClient,
-  network: NetworkConfig,
-  file: string,
-  added: readonly string[],
-): Promise<readonly JoinOutcome[]> {
+export async function joinNewMembers(chain: Chain, file: string, added: readonly string[]): Promise<readonly JoinOutcome[]> {
   if (added.length === 0) return []
-  for await (const genesis of blocksOf(client, 0, 1))
-    return joinPeers(network, { config: file, channel: client.channel }, added, genesis.encode())
-  return []
+  return joinPeers(chain.network, { config: file, channel: chain.channel }, added, (await blockAt(chain, 0)).encode())
 }

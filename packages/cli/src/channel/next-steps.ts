@@ -1,46 +1,57 @@
-import type { NetworkConfig } from '@heddle/core'
-import type { Config } from '@heddle/core/model'
+import type { ChannelConfig } from '@heddle/core'
 import { notApprovedBy } from '../chaincode/committed.ts'
-import type { NetworkClient } from '../network/client.ts'
+import type { Chain } from '../network/chain.ts'
+import { channelMembers } from './channel-members.ts'
+import type { Edits } from './edited-config.ts'
 import { outdatedOrdererAddresses } from './members.ts'
-import { membersIn } from './new-members.ts'
+import { membersIn, newMembers } from './new-members.ts'
 
-interface Given {
-  readonly config: string
-  readonly add?: readonly string[]
-  readonly remove?: readonly string[]
-}
-
-/**
- * Returns instructions for what remains to be done after a config update.
- *
- * @param added the organizations that the update added
- */
+/** Returns instructions for what remains to be done after a config update. */
 export async function nextSteps(
-  client: NetworkClient,
-  network: NetworkConfig,
-  { config: file, add = [], remove = [] }: Given,
-  added: readonly string[],
-  after: Config,
+  { network, channel, peer }: Chain,
+  { config: file, add = [], remove = [] }: Edits,
+  before: ChannelConfig,
+  after: ChannelConfig,
 ): Promise<readonly string[]> {
-  const { channel } = client
-  const steps: string[] = []
-  const members = membersIn(after, network)
+  const steps = admissionSteps(before, after, new Set([...network.organizations, ...network.orderers].map(({ mspId }) => mspId)))
+  const members = membersIn(after.config, network)
   const written = network.channels.find(({ name }) => name === channel)?.organizations ?? []
-  if (members.length !== written.length || !members.every((name) => written.includes(name)))
+  if (!network.consortium && (members.length !== written.length || !members.every((name) => written.includes(name))))
     steps.push(
       `update ${file}: set \`organizations: [${members.join(', ')}]\` under channels.${channel}, and distribute the file to the nodes`,
     )
   const isOfOrderers = [...add, ...remove].some((name) => network.orderers.some(({ nodes }) => nodes.includes(name)))
-  for (const name of isOfOrderers ? outdatedOrdererAddresses(after, network) : [])
+  for (const name of isOfOrderers ? outdatedOrdererAddresses(after.config, network) : [])
     steps.push(
       `the addresses of ${name} that clients read from the channel differ from those in ${file}; run \`heddle channel update --channel ${channel} --addresses ${name}\``,
     )
+  if (peer === undefined) return steps
+  const added = newMembers(network, before.config, after.config)
   // The update has succeeded, so an unreachable peer must not make the command fail.
   for (const { name, mspId } of network.organizations.filter((each) => added.includes(each.name)))
-    for (const chaincode of await notApprovedBy(client, mspId).catch(() => []))
+    for (const chaincode of await notApprovedBy(peer, mspId).catch(() => []))
       steps.push(
         `the peers of ${name} cannot endorse ${chaincode} until it is approved: \`heddle chaincode approve ${chaincode} --channel ${channel} --organization ${name}\``,
       )
   return steps
+}
+
+/** Returns what organizations that were admitted from their bundles must do. */
+function admissionSteps(before: ChannelConfig, after: ChannelConfig, local: ReadonlySet<string>): string[] {
+  const { channel } = after
+  const admitted = channelMembers(after).filter(({ mspId }) => !before.membership.mspIds.includes(mspId) && !local.has(mspId))
+  const fetch = (block: string, file: string) => `\`heddle channel fetch ${block} --channel ${channel} -o ${file}\``
+  const joins = [...new Set(admitted.map(({ name }) => name))].map(
+    (name) =>
+      `run ${fetch('genesis', `${channel}.block`)} and ${fetch('config', 'admitted.block')}, and send both files to ${name}, which runs \`heddle channel join ${channel}.block admitted.block\``,
+  )
+  const consenters = admitted
+    .filter(({ section }) => section === 'orderer')
+    .flatMap(({ name, nodes }) =>
+      nodes.map(
+        (node) =>
+          `${node.name} only follows the chain; once it has caught up, ${name} proposes \`heddle channel update --channel ${channel} --add ${node.name}\``,
+      ),
+    )
+  return [...joins, ...consenters]
 }

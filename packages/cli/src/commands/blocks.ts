@@ -1,19 +1,19 @@
 import type { Command } from 'commander'
 import type { BlocksOptions } from '../actions/blocks.ts'
 import type { Output } from '../output.ts'
-import { example, withClient } from './options.ts'
+import { example, withChain } from './options.ts'
 
 /** `heddle blocks list|show|follow`. */
 export function blocksCommand(program: Command, output: Output): void {
-  const blocks = program.command('blocks').description('read the blocks of a channel from a running peer')
-  withClient(blocks.command('list'))
+  const blocks = program.command('blocks').description('read the blocks of a channel from a running peer or orderer')
+  withChain(blocks.command('list'))
     .description('list blocks with their number, hash, and total and valid transaction counts')
     .option('--from <number>', 'first block (default: show the latest blocks)')
     .option('--limit <count>', 'number of blocks', '20')
     .option('--json', 'print one JSON object per line')
     .addHelpText('after', example('heddle blocks list --from 100 --limit 10'))
     .action(async (options: BlocksOptions) => (await import('../actions/blocks.ts')).list(options, output))
-  withClient(blocks.command('show'))
+  withChain(blocks.command('show'))
     .description('show one decoded block')
     .argument('<number>')
     .option('--json', 'print one JSON object')
@@ -21,7 +21,7 @@ export function blocksCommand(program: Command, output: Output): void {
     .action(async (number: string, options: BlocksOptions) =>
       (await import('../actions/blocks.ts')).show(number, options, output),
     )
-  withClient(blocks.command('follow'))
+  withChain(blocks.command('follow'))
     .description('print blocks as they are committed, until Ctrl-C')
     .option('--from <number>', 'first block (default: the next one)')
     .option('--json', 'print one JSON object per line')

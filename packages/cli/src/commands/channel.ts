@@ -1,20 +1,20 @@
 import type { Command } from 'commander'
-import type { CreateOptions, UpdateOptions } from '../actions/channel.ts'
+import type { CreateOptions, FetchOptions, JsonChainOptions } from '../actions/channel.ts'
+import type { UpdateOptions } from '../actions/channel-update.ts'
 import type { FoundOptions, JoinOptions } from '../actions/founding.ts'
 import type { MigrateCommandOptions } from '../actions/migrate.ts'
-import type { ClientOptions } from '../network/client.ts'
 import type { Output } from '../output.ts'
-import { CONFIG, collect, example, withClient } from './options.ts'
+import { CONFIG, collect, example, withChain } from './options.ts'
 
 /** `heddle channel ...` */
 export function channelCommand(program: Command, output: Output): void {
   const channel = program.command('channel').description('found, join, create, list, inspect, update and migrate channels')
-  withClient(channel.command('list'))
-    .description('list the channels of a running peer with their heights and last block hashes')
+  withChain(channel.command('list'))
+    .description('list the channels of a running node with their heights and last block hashes')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle channel list --peer peer0.org2 --organization Org2'))
-    .action(async (options: ClientOptions & { json?: true }) => (await import('../actions/channel.ts')).list(options, output))
-  withClient(channel.command('inspect'))
+    .action(async (options: JsonChainOptions) => (await import('../actions/channel.ts')).list(options, output))
+  withChain(channel.command('inspect'))
     .description('print the current configuration as YAML that `channel update` accepts, or describe a block file')
     .option(
       '--block <file>',
@@ -25,12 +25,20 @@ export function channelCommand(program: Command, output: Output): void {
       'after',
       example('heddle channel inspect --channel main > main.yaml', 'heddle channel inspect --block main.block'),
     )
-    .action(async (options: ClientOptions & { block?: string; json?: true }) =>
+    .action(async (options: JsonChainOptions & { block?: string }) =>
       options.block === undefined
         ? (await import('../actions/channel.ts')).inspect(options, output)
         : (await import('../actions/founding.ts')).inspectBlock(options.block, options, output),
     )
-  withClient(channel.command('update'))
+  withChain(channel.command('fetch'))
+    .description('write one block to a file, such as the two that a new member needs for `channel join`')
+    .argument('<block>', 'genesis, config for the latest config block, or a block number')
+    .requiredOption('-o, --output <file>', 'file to write')
+    .option('--force', 'overwrite an existing file')
+    .option('--json', 'print one JSON object')
+    .addHelpText('after', example('heddle channel fetch genesis -o main.block', 'heddle channel fetch config -o admitted.block'))
+    .action(async (block: string, options: FetchOptions) => (await import('../actions/channel.ts')).fetch(block, options, output))
+  withChain(channel.command('update'), 'admin')
     .description('update the configuration: show the changes, confirm, sign, submit and wait for the block')
     .option('--file <file>', 'edited output of `channel inspect`, YAML or JSON; - for standard input')
     .option('--set <path=value>', 'set one field, such as Orderer/BatchTimeout=timeout:500ms; may be repeated', collect)
@@ -41,15 +49,19 @@ export function channelCommand(program: Command, output: Output): void {
     )
     .option('--authority <organization>', 'apply the CA certificates written by `ca renew-authority`', collect)
     .option('--addresses <organization>', 'apply the orderer or anchor peer addresses from network.yaml', collect)
-    .option('--add <name>', 'add an organization from network.yaml, or an orderer as a Raft or BFT consenter', collect)
-    .option('--remove <name>', 'remove an organization or an orderer', collect)
+    .option(
+      '--add <name>',
+      'add an organization from its bundle file or from network.yaml, or an orderer as a Raft or BFT consenter',
+      collect,
+    )
+    .option('--remove <name>', 'remove an organization with its consenters, or one consenter', collect)
     .option('--recertify <orderer>', 'apply the current certificate of a BFT consenter from the data folder', collect)
     .option(
       '--signed-by <organizations>',
       'organizations whose administrators sign, such as Org1,Org2 (default: all with local keys)',
     )
     .option(
-      '--output <file>',
+      '-o, --output <file>',
       'write the signed update instead of sending it; others sign it with --file, and the last one sends it',
     )
     .option('--dry-run', 'show the changes without sending them')
@@ -61,20 +73,26 @@ export function channelCommand(program: Command, output: Output): void {
         'heddle channel inspect > main.yaml; $EDITOR main.yaml; heddle channel update --file main.yaml',
         'heddle channel update --set Orderer/BatchTimeout=timeout:500ms --dry-run',
         'heddle channel update --add Org3',
+        'heddle channel update --add carrier.json --output update.yaml',
+        'heddle channel update --file update.yaml --output update.yaml',
         "heddle channel update --set 'Application/Endorsement=ANY Endorsement' --signed-by Org1,Org2 --yes",
       ),
     )
-    .action(async (options: UpdateOptions) => (await import('../actions/channel.ts')).update(options, output))
+    .action(async (options: UpdateOptions) => (await import('../actions/channel-update.ts')).update(options, output))
   channel
     .command('migrate')
     .description('move channels to the `ordering` and `orderers` of network.yaml, keeping their ledgers; run it again to resume')
     .option(...CONFIG)
     .option('--channel <name>', 'channel (default: all, one at a time)')
+    .option('--to <plugin>', 'in a consortium, the plugin to move to, such as bft; the channel keeps its consenters')
     .option('--dry-run', 'show the plan without changing any channel')
     .option('--abort', 'leave maintenance mode under the current plugin; possible until the handover')
     .option('--allow-weaker', 'confirm a move to a plugin that tolerates fewer faults')
     .option('--signed-by <organizations>', 'organizations whose administrators sign (default: all with local keys)')
-    .option('--output <file>', 'write the signed updates instead of sending them; with --file, add signatures offline')
+    .option(
+      '-o, --output <file>',
+      'write the signed updates instead of sending them; with --file, review them and add signatures',
+    )
     .option('--file <file>', 'use the signatures in a file that --output wrote')
     .option('--timeout <seconds>', 'how long a step may make no progress (default: 30)')
     .option('-y, --yes', 'do not ask for confirmation')
@@ -84,11 +102,12 @@ export function channelCommand(program: Command, output: Output): void {
       `
 If the nodes have addresses, they must be running with the edited file. Otherwise the network must be stopped: this command
 starts it, migrates and stops it again. \`heddle up --migrate\` migrates such a network while it serves clients.
+In a consortium, an organization with an orderer starts the file, others sign it, and one with an orderer runs it.
 ${example(
   'heddle channel migrate --dry-run',
   'heddle channel migrate --yes',
-  'heddle channel migrate --signed-by Orderer --output migration.yaml',
-  'heddle channel migrate --signed-by Org1 --file migration.yaml --output migration.yaml',
+  'heddle channel migrate --to bft --output migration.yaml',
+  'heddle channel migrate --file migration.yaml --output migration.yaml',
   'heddle channel migrate --file migration.yaml',
 )}`,
     )

@@ -19,10 +19,18 @@ export function withClient(command: Command, defaultUser = "the organization's f
       if (command.getOptionValueSource('config') !== 'default' || existsSync(CONFIG[2])) return
       command.setOptionValue('config', findDevConfig(process.cwd()) ?? CONFIG[2])
     })
-    .option('--organization <name>', 'organization to act as, by name or MSP ID (default: the first)')
+    .option('--organization <name>', 'organization to act as, by name or MSP ID (default: the first whose keys are here)')
     .option('--as <user>', `user to act as (default: ${defaultUser})`)
     .option('--peer <name>', "peer to connect to (default: the organization's first peer that serves clients)")
     .option('--channel <name>', 'channel (default: the first)')
+}
+
+/** Adds the options of a command that only reads a node's blocks, so that the node may also be an orderer. */
+export function withChain(command: Command, defaultUser?: string): Command {
+  return withClient(command, defaultUser).option(
+    '--orderer <name>',
+    'orderer to connect to instead of a peer (default for an organization without peers: its first)',
+  )
 }
 
 /** Collects the values of a repeatable option. */

@@ -1,17 +1,13 @@
-import { HeddleError, type NetworkConfig, systemClock } from '@heddle/core'
-import {
-  type BroadcastEndpoint,
-  type ConsenterNodes,
-  consenterNodes,
-  QuorumBroadcaster,
-  readOrderingConfig,
-} from '@heddle/core/host'
-import { type Config, EnvelopeView } from '@heddle/core/model'
-import { ordererIdentitiesByName } from '../channel/administrators.ts'
+import { type ChannelConfig, HeddleError, type NetworkConfig, systemClock } from '@heddle/core'
+import { type BroadcastEndpoint, type ConsenterNodes, QuorumBroadcaster } from '@heddle/core/host'
+import { EnvelopeView } from '@heddle/core/model'
+import { bftQuorum } from '@heddle/core/plugin'
+import { consentersOf } from '../channel/channel-members.ts'
 import { CommandError } from '../errors.ts'
+import { printable } from '../output.ts'
 import { callBroadcast } from './broadcast-call.ts'
-import { tlsRootOf } from './client.ts'
-import { administratorTls, reachableAddress } from './endpoint.ts'
+import { administratorTls } from './endpoint.ts'
+import { type ServedOrderer, servedOrderers } from './orderer-services.ts'
 
 const SUCCESS = 200
 
@@ -22,18 +18,19 @@ const SUCCESS = 200
  * @param current the channel's current config
  * @throws CommandError COMMAND_NO_SERVICE, COMMAND_UNREACHABLE, COMMAND_REFUSED, COMMAND_OUTCOME_UNKNOWN
  */
-export async function broadcast(network: NetworkConfig, envelope: Uint8Array, current: Config): Promise<void> {
+export async function broadcast(network: NetworkConfig, envelope: Uint8Array, current: ChannelConfig): Promise<void> {
   const view = new EnvelopeView(envelope)
-  const identities = await ordererIdentitiesByName(network)
-  const consenters = consenterNodes(
-    readOrderingConfig(view.channelId, current),
-    network.orderers.flatMap(({ nodes }) => nodes),
-    (node) => identities.get(node),
-  )
-  const orderers = servedOrderers(network).filter(({ node }) => consenters?.names.has(node) ?? true)
-  if (orderers.length === 0)
+  const isBft = current.ordering.quorum > 0
+  const consenters = consentersOf(current)
+  // An orderer that the channel knows only by its endpoint is named after its host.
+  const isConsenter = ({ node, mspId }: ServedOrderer): boolean =>
+    consenters.some((each) => each.mspId === mspId && [each.name, each.address.host].includes(node))
+  const served = servedOrderers(network, current).filter((each) => !isBft || isConsenter(each))
+  if (served.length === 0)
     throw new CommandError('COMMAND_NO_SERVICE', "no orderer serves clients: give one an address under 'services'")
-  await (consenters === undefined ? sendInTurn(orderers, view) : sendToAll(orderers, consenters, view))
+  const orderers = served.map((each) => endpointOf(network, each))
+  if (!isBft) return sendInTurn(orderers, view)
+  return sendToAll(orderers, { names: new Set(served.map(({ node }) => node)), ...bftQuorum(consenters.length) }, view)
 }
 
 async function sendInTurn(orderers: readonly BroadcastEndpoint[], envelope: EnvelopeView): Promise<void> {
@@ -73,24 +70,15 @@ export async function sendToAll(
   }
 }
 
-function servedOrderers(network: NetworkConfig): BroadcastEndpoint[] {
-  const { orderers, services, folder } = network
-  return orderers.flatMap(({ name: organization, mspId, nodes }) =>
-    nodes.flatMap((node) => {
-      const service = services.find(({ name }) => name === node)
-      if (service === undefined || folder === undefined) return []
-      const broadcast = async ({ bytes }: EnvelopeView, signal?: AbortSignal) => {
-        const authority = await tlsRootOf(folder, 'orderer', organization, node)
-        const user = await administratorTls(network)
-        const address = await reachableAddress(service, { ...user, servername: node, ca: authority })
-        const { status, info } = await callBroadcast({ node, address, authority, user }, bytes, signal)
-        // Fabric's response names no block.
-        if (status === SUCCESS) return { blockNumber: 0 }
-        const isUnknown = info.startsWith('ORDER_OUTCOME_UNKNOWN')
-        const code = status < 500 ? 'COMMAND_REFUSED' : isUnknown ? 'COMMAND_OUTCOME_UNKNOWN' : 'COMMAND_UNREACHABLE'
-        throw new CommandError(code, `${node} responded with ${status}: ${info}`, { node, status })
-      }
-      return { node, mspId, alive: true, broadcast }
-    }),
-  )
+function endpointOf(network: NetworkConfig, { node, mspId, service }: ServedOrderer): BroadcastEndpoint {
+  const broadcast = async ({ bytes }: EnvelopeView, signal?: AbortSignal) => {
+    const { status, info } = await callBroadcast(await service(await administratorTls(network)), bytes, signal)
+    // Fabric's response names no block.
+    if (status === SUCCESS) return { blockNumber: 0 }
+    const isUnknown = info.startsWith('ORDER_OUTCOME_UNKNOWN')
+    const code = status < 500 ? 'COMMAND_REFUSED' : isUnknown ? 'COMMAND_OUTCOME_UNKNOWN' : 'COMMAND_UNREACHABLE'
+    // Another organization's node wrote this text.
+    throw new CommandError(code, `${node} responded with ${status}: ${printable(info)}`, { node, status })
+  }
+  return { node, mspId, alive: true, broadcast }
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { blocksOf } from './chain.ts'
 import type { NetworkClient } from './client.ts'
+import { peerChain } from './peer-chain.ts'
 
 /** A peer whose block streams fail with the client library's message. */
 function refusing(error: Error): NetworkClient {
@@ -11,8 +11,12 @@ function refusing(error: Error): NetworkClient {
 
 it.each([
   ['Unexpected status response: 403', { code: 'COMMAND_REFUSED', message: expect.stringContaining('may not read') }],
-  ['Unexpected status response: 503', { code: 'COMMAND_UNREACHABLE', data: { status: 503, peer: 'peer0.org1' } }],
+  ['Unexpected status response: 503', { code: 'COMMAND_UNREACHABLE', data: { status: 503, node: 'peer0.org1' } }],
   ['something else', { message: 'something else' }],
 ])('maps the block stream error "%s" to the right command error', async (message, expected) => {
-  await expect(blocksOf(refusing(new Error(message)), 0, 1).next()).rejects.toMatchObject(expected)
+  await expect(
+    peerChain(refusing(new Error(message)))
+      .blocks(0, 1)
+      .next(),
+  ).rejects.toMatchObject(expected)
 })

@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
-import { loadConfigFile, validationCodeName } from '@heddle/core'
+import { loadConfigFile, type NetworkConfig, type Signer, serializeIdentity, validationCodeName } from '@heddle/core'
 import { formatAddress, organizationPath, readTlsRoot } from '@heddle/core/host'
 import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/core/model'
 import {
@@ -12,14 +12,18 @@ import {
   type Gateway,
   GatewayError,
   hash,
+  type Proposal,
   type SubmitError,
   signers,
 } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
-import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
+import { EVALUATE_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import { reachableAddress, userTls } from './endpoint.ts'
+import { channelOf, type LocalOrganization, organizationOf, unknownChoice } from './selection.ts'
 
 const PROCESS_PROPOSAL = '/protos.Endorser/ProcessProposal'
+/** A chaincode's response is an error from this status on. */
+const FIRST_ERROR_STATUS = 400
 
 type SystemArguments = string | Uint8Array | readonly string[]
 
@@ -34,6 +38,7 @@ export interface ClientOptions {
 
 /** A connection to a running network, as one of its users. */
 export interface NetworkClient extends Disposable {
+  readonly network: NetworkConfig
   readonly gateway: Gateway
   readonly channel: string
   /** The MSP ID of the user's organization. */
@@ -51,6 +56,8 @@ export interface NetworkClient extends Disposable {
    * own organization. @throws CommandError
    */
   readPeer(channel: string, chaincode: string, name: string, args: SystemArguments, timeoutMs?: number): Promise<Uint8Array>
+  /** Evaluates a proposal on the peer that `--peer` names, or else on one that the gateway chooses. */
+  evaluate(proposal: Proposal): Promise<Uint8Array>
 }
 
 /**
@@ -60,20 +67,22 @@ export interface NetworkClient extends Disposable {
  */
 export async function connectTo(options: ClientOptions): Promise<NetworkClient> {
   const config = await loadConfigFile(options.config)
-  // In Fabric's test network, Org1 has the name org1.example.com and the MSP ID Org1MSP.
-  const wanted = options.organization
-  const named =
-    config.organizations.find(({ name }) => name === wanted) ??
-    config.organizations.find(({ mspId }) => mspId === wanted || mspId === `${wanted}MSP`)
-  const organization = chosen('organization', named?.name ?? wanted, config.organizations, ({ name }) => name)
-  const channel = chosen('channel', options.channel, config.channels, ({ name }) => name).name
+  const selected = organizationOf(config, options.organization)
+  const organization = config.organizations.find(({ name }) => name === selected.name)
+  if (organization === undefined) {
+    const message = `this command needs a peer, and ${selected.name} has only orderers; they serve \`heddle blocks\`, \`heddle channel\` and \`heddle status\``
+    throw new CommandError('COMMAND_NO_PEER', message, { organization: selected.name })
+  }
+  if (options.channel !== undefined) channelOf(config, options.channel)
   const { folder } = config
   const peer = options.peer ?? organization.peers.find((name) => config.services.some((each) => each.name === name))
   const owner = config.organizations.find(({ peers }) => peers.includes(peer ?? ''))
-  if (options.peer !== undefined && owner === undefined) {
-    const peers = config.organizations.flatMap((each) => each.peers)
-    throw new CommandError('COMMAND_BAD_ARGUMENT', `--peer ${peer}: expected one of ${peers.join(', ')}`, { peer })
-  }
+  if (options.peer !== undefined && owner === undefined)
+    throw unknownChoice(
+      'peer',
+      options.peer,
+      config.organizations.flatMap((each) => each.peers),
+    )
   const service = config.services.find(({ name }) => name === peer)
   if (folder === undefined || peer === undefined || owner === undefined || service === undefined) {
     const problem =
@@ -115,36 +124,40 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
         error === null ? resolve(answer!) : reject(callError(error)),
       )
     })
-  const propose = async (
-    on: string,
-    chaincode: string,
-    name: string,
-    args: SystemArguments,
-    timeoutMs = NODE_REQUEST_TIMEOUT_MS,
-  ) => {
-    const proposal = gateway
-      .getNetwork(on)
-      .getContract(chaincode)
-      .newProposal(name, { arguments: [args].flat() })
+  const send = async (proposal: Proposal, timeoutMs = NODE_REQUEST_TIMEOUT_MS) => {
     const signature = await signer(proposal.getDigest())
     const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
     const reply = await call(PROCESS_PROPOSAL, SignedProposal.encode(signed), timeoutMs)
     return ProposalResponse.decode(reply).response
   }
+  const propose = (on: string, chaincode: string, name: string, args: SystemArguments, timeoutMs?: number) =>
+    send(
+      gateway
+        .getNetwork(on)
+        .getContract(chaincode)
+        .newProposal(name, { arguments: [args].flat() }),
+      timeoutMs,
+    )
+  const resultOf = (response: ProposalResponse['response']): Uint8Array => {
+    if (response !== undefined && response.status < FIRST_ERROR_STATUS) return response.payload
+    throw new CommandError('COMMAND_REFUSED', `${peer}: ${response?.message}`, { peer })
+  }
   return {
+    network: config,
     gateway,
-    channel,
+    // Some commands, such as `chaincode install`, work before the organization is on any channel.
+    get channel() {
+      return channelOf(config, options.channel)
+    },
     mspId: organization.mspId,
     peer,
     creator: SerializedIdentity.encode({ mspid: organization.mspId, idBytes: certificate }),
     sign: (message) => signer(hash.sha256(message)),
     call,
     askPeer: (...request) => propose('', ...request),
-    async readPeer(...request) {
-      const response = await propose(...request)
-      if (response?.status !== 200) throw new CommandError('COMMAND_REFUSED', `${peer}: ${response?.message}`, { peer })
-      return response.payload
-    },
+    readPeer: async (...request) => resultOf(await propose(...request)),
+    evaluate: async (proposal) =>
+      options.peer === undefined ? proposal.evaluate() : resultOf(await send(proposal, EVALUATE_TIMEOUT_MS)),
     [Symbol.dispose]: () => {
       gateway.close()
       client.close()
@@ -165,23 +178,22 @@ export async function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organi
   )
 }
 
-function chosen<T>(what: string, wanted: string | undefined, all: readonly T[], nameOf: (each: T) => string): T {
-  const found = wanted === undefined ? all[0] : all.find((each) => nameOf(each) === wanted)
-  if (found !== undefined) return found
-  throw new CommandError('COMMAND_BAD_ARGUMENT', `--${what} ${wanted ?? ''}: expected one of ${all.map(nameOf).join(', ')}`, {
-    [what]: wanted,
-  })
+/** Returns a signer with a user's key. @throws CommandError COMMAND_NO_IDENTITY */
+export async function signerOf(folder: string, { kind, name, mspId }: LocalOrganization, user: string): Promise<Signer> {
+  const { certificate, key } = await userOf(folder, kind, name, user)
+  const sign = signers.newPrivateKeySigner(createPrivateKey(key))
+  return { mspId, identity: serializeIdentity(mspId, certificate.toString()), sign: (bytes) => sign(hash.sha256(bytes)) }
 }
 
 /** Reads a user's certificate and key. @throws CommandError COMMAND_NO_IDENTITY */
-export async function userOf(
+async function userOf(
   folder: string,
   kind: 'peer' | 'orderer',
   organization: string,
   user: string,
 ): Promise<{ readonly certificate: Buffer; readonly key: Buffer }> {
   const name = `${user.charAt(0).toUpperCase()}${user.slice(1)}@${organization.toLowerCase()}`
-  const msp = join(organizationFolder(folder, kind, organization), 'users', name, 'msp')
+  const msp = join(organizationPath(folder, kind, organization), 'users', name, 'msp')
   const [certificate, key] = await Promise.all([
     readFirstFile(join(msp, 'signcerts'), user),
     readFirstFile(join(msp, 'keystore'), user),
@@ -191,11 +203,7 @@ export async function userOf(
 
 /** Reads a node's certificate. @throws CommandError COMMAND_NO_IDENTITY */
 export function certificateOf(folder: string, kind: 'peer' | 'orderer', organization: string, node: string): Promise<Buffer> {
-  return readFirstFile(join(organizationFolder(folder, kind, organization), `${kind}s`, node, 'msp', 'signcerts'), node)
-}
-
-function organizationFolder(folder: string, kind: 'peer' | 'orderer', organization: string): string {
-  return organizationPath(folder, kind, organization)
+  return readFirstFile(join(organizationPath(folder, kind, organization), `${kind}s`, node, 'msp', 'signcerts'), node)
 }
 
 async function readFirstFile(folder: string, user: string): Promise<Buffer> {

@@ -2,6 +2,7 @@ import { request as httpsRequest } from 'node:https'
 import type { NetworkConfig } from '@heddle/core'
 import type { Listener } from '@heddle/core/host'
 import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
+import type { Output } from '../output.ts'
 import { type ClientOptions, connectTo, tlsRootOf } from './client.ts'
 import { reachableAddress, userTls } from './endpoint.ts'
 
@@ -109,4 +110,9 @@ async function joinPeer(options: ClientOptions, genesis: Uint8Array): Promise<vo
   // The peers of an organization that rejoins still have the channel.
   const isJoined = response?.message.includes('already exists with state [ACTIVE]') === true
   if (response?.status !== OK && !isJoined) throw new Error(response?.message ?? 'empty response')
+}
+
+export function printJoined(joined: readonly JoinOutcome[], output: Output): void {
+  for (const { node, refused } of joined)
+    output.print(refused === undefined ? `${node} joined\n` : `${node} did not join: ${refused}\n`)
 }

@@ -1,19 +1,18 @@
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
-import { type Policy, type PolicyShape, RejectPolicy } from '../channel/policy/policy.ts'
-import { describePrincipal } from '../channel/policy/policy-text.ts'
+import { type Policy, RejectPolicy } from '../channel/policy/policy.ts'
 import { verifiedIdentities } from '../channel/policy/signed-data.ts'
 import { readDefinition } from '../flow/lifecycle/definitions.ts'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from '../flow/validate/chaincode-policies.ts'
 import { keyPolicy } from '../flow/validate/endorsement.ts'
 import type { ActionView } from '../model/endorser-transaction-view.ts'
 import { isVerdict } from '../model/errors.ts'
-import type { SignaturePolicy, SignaturePolicyEnvelope } from '../model/messages/policies.ts'
-import type { Identity, IdentityProvider, Membership } from '../ports/identity.ts'
+import type { Identity, IdentityProvider } from '../ports/identity.ts'
 import type { Height } from '../ports/state-db.ts'
 import { clipped, identityView } from './field-views.ts'
 import { changesOf, type LedgerPast } from './ledger-past.ts'
-import { MAX_LIST_ITEMS, MAX_RULE_NODES } from './limits.ts'
-import type { PolicyFailure, RuleView } from './views.ts'
+import { MAX_LIST_ITEMS } from './limits.ts'
+import { RuleMarker } from './rule-marker.ts'
+import type { PolicyFailure } from './views.ts'
 
 const UNKNOWN_COLLECTION = new RejectPolicy('the collection does not exist')
 
@@ -86,50 +85,5 @@ async function* governingPolicies(
       if (ofKey !== undefined) yield { chaincode, collection, key: clipped(key), policy: compiler.ofKey(ofKey) }
       else yield { chaincode, collection, policy: general }
     }
-  }
-}
-
-/** Marks which rules of a policy are satisfied. Like the real evaluation, it gives each principal the first endorser that is still unused. */
-class RuleMarker {
-  private readonly endorsers: readonly Identity[]
-  private readonly membership: Membership
-  private used: readonly Identity[] = []
-  private nodes = 0
-
-  constructor(endorsers: readonly Identity[], membership: Membership) {
-    this.endorsers = endorsers
-    this.membership = membership
-  }
-
-  ofShape(shape: PolicyShape): RuleView {
-    if (shape.kind === 'reject') return { label: clipped(shape.reason), satisfied: false }
-    if (shape.kind === 'implicit-meta')
-      return this.gate(`${shape.rule} ${shape.subPolicy}`, shape.threshold, shape.parts, (part) => this.ofShape(part))
-    // The signature policies of several organizations do not compete for endorsers.
-    this.used = []
-    return this.ofRule(shape.envelope.rule, shape.envelope)
-  }
-
-  private ofRule(rule: SignaturePolicy | undefined, envelope: SignaturePolicyEnvelope): RuleView {
-    const { used } = this
-    if (rule?.nOutOf !== undefined) {
-      const { n, rules } = rule.nOutOf
-      const label = n === rules.length ? 'AND' : n === 1 ? 'OR' : 'OutOf'
-      const gate = this.gate(label, n, rules, (each) => this.ofRule(each, envelope))
-      if (!gate.satisfied) this.used = used
-      // A gate around a single rule says nothing.
-      return n === 1 && rules.length === 1 ? (gate.rules?.[0] ?? gate) : gate
-    }
-    const principal = envelope.identities[rule?.signedBy ?? -1]!
-    const endorser = this.endorsers.find((each) => !used.includes(each) && this.membership.satisfies(each, principal))
-    if (endorser !== undefined) this.used = [...used, endorser]
-    return { label: clipped(describePrincipal(principal)), satisfied: endorser !== undefined }
-  }
-
-  private gate<T>(label: string, required: number, parts: readonly T[], mark: (part: T) => RuleView): RuleView {
-    const rules = parts.map(mark)
-    const satisfied = rules.filter((each) => each.satisfied).length >= required
-    this.nodes += rules.length
-    return this.nodes > MAX_RULE_NODES ? { label, satisfied, required } : { label, satisfied, required, rules }
   }
 }

@@ -5,10 +5,11 @@ import type { LoadedPlugin } from '../compose/plugins/load-plugin.ts'
 import { effectiveOptions } from '../compose/plugins/plugin-options.ts'
 import { formatAddress, isWildcardAddress } from '../config/address.ts'
 import { nodesOnChannel } from '../config/channel-nodes.ts'
-import type { Address, BatchDefinition, ChannelMembers, NetworkConfig } from '../config/definition.ts'
+import type { Address, BatchDefinition, ChannelMembers, NetworkConfig, PluginReference } from '../config/definition.ts'
 import { addressOf, peerAddress } from '../config/node-address.ts'
 import { mspConfig } from '../pki/ca/msp-definition.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
+import type { GenesisNode } from '../ports/plugin.ts'
 
 /** The port that a channel config lists for an orderer without an address, as in Fabric's tools. */
 const DEFAULT_ORDERER_PORT = 7050
@@ -60,7 +61,7 @@ export function channelDefinition(
 /** Returns what a channel config says about `config.ordering` and `config.orderers`, in a genesis block or a handover block. */
 export function consensusDefinition(
   config: NetworkConfig,
-  { name, plugin, capabilities }: LoadedPlugin<'ordering'>,
+  plugin: LoadedPlugin<'ordering'>,
   organizations: ReadonlyMap<string, OrganizationIdentities>,
   tlsRoots: ReadonlyMap<string, string>,
 ): ConsensusDefinition {
@@ -72,17 +73,28 @@ export function consensusDefinition(
     }),
   )
   return {
-    type: capabilities.consensusType ?? name,
-    ...(plugin.genesisMetadata === undefined
-      ? {}
-      : { metadata: plugin.genesisMetadata(nodes, effectiveOptions(plugin, config.ordering.options) as never) }),
-    ...(capabilities.faultModel === 'byzantine' ? { consenters: consenterMapping(nodes) } : {}),
+    ...consensusOf(nodes, plugin, config.ordering.options),
     organizations: config.orderers.map(({ name: organization, group }) => ({
       name: group,
       mspConfig: mspWithTlsRoot(organizations.get(organization)!, tlsRoots.get(organization)),
       endpoints: channelAddresses(config, organization).endpoints,
       nodes: listedNodes(config, organization, 'orderer', certificatesOf(organizations.get(organization)!)),
     })),
+  }
+}
+
+/** Returns the type, the metadata and the consenter mapping with which some nodes run a plugin. */
+export function consensusOf(
+  nodes: readonly GenesisNode[],
+  { name, plugin, capabilities }: LoadedPlugin<'ordering'>,
+  options: PluginReference['options'],
+): Omit<ConsensusDefinition, 'organizations'> {
+  return {
+    type: capabilities.consensusType ?? name,
+    ...(plugin.genesisMetadata === undefined
+      ? {}
+      : { metadata: plugin.genesisMetadata(nodes, effectiveOptions(plugin, options) as never) }),
+    ...(capabilities.faultModel === 'byzantine' ? { consenters: consenterMapping(nodes) } : {}),
   }
 }
 

@@ -35,6 +35,7 @@ export type NetworkChannelDeps = Pick<
   NetworkComponents,
   | 'config'
   | 'only'
+  | 'directory'
   | 'setups'
   | 'scope'
   | 'environment'

@@ -1,9 +1,11 @@
 import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
 import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
+import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { checkEditedConfig } from '../channel/update/check-lock-out.ts'
-import type { Config } from '../model/messages/configtx.ts'
-import type { OrderingConfig } from '../ports/ordering-service.ts'
+import { previewUpdate, type UpdatePreview } from '../inspect/update-preview.ts'
+import type { Config, ConfigSignature } from '../model/messages/configtx.ts'
+import type { IdentityProvider } from '../ports/identity.ts'
 
 /**
  * Rejects an edited channel config in which a policy could be satisfied by no identity or by any identity. Orderers
@@ -14,11 +16,28 @@ import type { OrderingConfig } from '../ports/ordering-service.ts'
  * @throws ConfigUpdateError CONFIG_UPDATE_LOCKS_OUT
  */
 export function checkConfigEdit(channel: string, current: Config, edited: Config, orderers: readonly Uint8Array[] = []): void {
-  const provider = new X509IdentityProvider(new InlineSignaturePool())
+  const provider = x509Provider()
   checkEditedConfig(channelConfigFrom(channel, current, provider), edited, provider, orderers)
 }
 
-/** Returns the ordering section of a channel config, for a tool that runs no node. */
-export function readOrderingConfig(channel: string, config: Config): OrderingConfig {
-  return channelConfigFrom(channel, config, new X509IdentityProvider(new InlineSignaturePool())).ordering
+/** Decodes and validates a channel config, for a tool that runs no node. @throws ChannelError */
+export function readChannelConfig(channel: string, config: Config): ChannelConfig {
+  return channelConfigFrom(channel, config, x509Provider())
+}
+
+/**
+ * Returns the result of an encoded ConfigUpdate and the signatures that it still needs, for a tool that runs no node.
+ *
+ * @throws ConfigUpdateError if the update does not apply to this configuration; DecodeError
+ */
+export function previewConfigUpdate(
+  current: ChannelConfig,
+  update: Uint8Array,
+  signatures: readonly ConfigSignature[],
+): Promise<UpdatePreview> {
+  return previewUpdate(current, update, signatures, x509Provider())
+}
+
+function x509Provider(): IdentityProvider {
+  return new X509IdentityProvider(new InlineSignaturePool())
 }

@@ -176,7 +176,8 @@ export class Network {
    * it is and is returned with `isNew: false`.
    *
    * A single-process network does this when it starts. With several processes, call it once the nodes are running, from
-   * a process that has the keys of the organizations' administrators.
+   * a process that has the keys of the organizations' administrators. In a consortium each organization calls it: it
+   * approves, and commits only if the approvals suffice. Otherwise the result has `awaiting`.
    *
    * @throws ConfigError CONFIG_DIFFERS_FROM_LEDGER if a channel has a different definition and `sequence` was not
    * increased

@@ -1,24 +1,17 @@
 import { memberOf } from '../channel/policy/signed-data.ts'
 import type { RunningPeer } from '../compose/nodes/running-peer.ts'
-import { Deadlines, within } from '../concurrency/deadlines.ts'
-import { HeddleError } from '../model/errors.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
 import type { EndorserEndpoint } from '../node/directory.ts'
-import { NodeError } from '../node/errors.ts'
 import type { ChannelNode, LocalUser, PeerHost } from '../node/peer/service-plugins/peer-host.ts'
 import { statedIdentity } from '../node/peer-state.ts'
 import { type OrdererProgress, ordererProgress } from '../node/rpc/orderer-over-transport.ts'
 import type { Environment } from '../ports/environment.ts'
 import type { ChannelRegistry } from './channel-registry.ts'
+import { nodeDescriber } from './describe-node.ts'
 import type { NetworkGateways } from './network-gateways.ts'
 import type { NodeRegistry } from './node-registry.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
-
-/** How long a remote node has to report its height. */
-const PROGRESS_TIMEOUT_MS = 2_000
-/** The length to which another node's description of its problem is cut. */
-const MAX_PROBLEM_CHARS = 100
 
 export interface PeerHostDeps {
   readonly environment: Environment
@@ -85,24 +78,7 @@ function channelNodes(
   const record = channels.records.get(channel)
   const { transport } = peer
   const remote = transport && gateways.remoteNodes(() => transport)
-  const deadlines = new Deadlines(environment.clock, PROGRESS_TIMEOUT_MS)
-  const describe = async (
-    role: ChannelNode['role'],
-    { node: name, mspId }: { readonly node: string; readonly mspId: string },
-    ask: (signal: AbortSignal) => Promise<Partial<OrdererProgress> | undefined> | Partial<OrdererProgress> | undefined,
-  ): Promise<ChannelNode> => {
-    const asking = new AbortController()
-    const timeout = () => new NodeError('NODE_STOPPED', `${name} did not report its height`, { node: name })
-    const progress = await within(deadlines, undefined, async () => ask(asking.signal), timeout).catch((error: unknown) => {
-      asking.abort()
-      if (error instanceof HeddleError) return undefined
-      throw error
-    })
-    const { height, isLeader = false, identity, problem } = progress ?? {}
-    const membership = peer.channel(channel)?.config.membership
-    const expiresAt = identity && membership && memberOf(membership, identity)?.expiresAt
-    return { name, mspId, role, height, isLeader, expiresAt, problem: problem?.slice(0, MAX_PROBLEM_CHARS) || undefined }
-  }
+  const describe = nodeDescriber(environment.clock, () => peer.channel(channel)?.config.membership)
   const localOrderers = [...nodes.orderers.values()].filter((each) => record?.orderers.has(each.name) || each.host(channel))
   return Promise.all([
     ...gateways.endorsers(channel).map((endpoint) => describe('peer', endpoint, () => peerProgress(endpoint))),

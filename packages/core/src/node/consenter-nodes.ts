@@ -15,7 +15,7 @@ export interface ConsenterNodes {
 export type ConsenterLookup = (channel: string, ordering: OrderingConfig) => ConsenterNodes | undefined
 
 /** Returns the consenters of a BFT channel among some orderers. @param identityOf returns an orderer's SerializedIdentity, if it is known */
-export function consenterNodes(
+function consenterNodes(
   { consenters, quorum }: OrderingConfig,
   orderers: readonly string[],
   identityOf: (node: string) => Uint8Array | undefined,

@@ -13,8 +13,12 @@ export function unsatisfiableReasons(shape: PolicyShape, mspIds: readonly string
   return isSatisfiable(shape, known) || !isSatisfiable(shape, undefined) ? undefined : missingIn(shape, known)
 }
 
-/** @param mspIds the available MSPs, or undefined to assume that everything the policy names exists */
-function isSatisfiable(shape: PolicyShape, mspIds: ReadonlySet<string> | undefined): boolean {
+/**
+ * Whether the members of some MSPs can satisfy a policy together.
+ *
+ * @param mspIds the available MSPs, or undefined to assume that everything the policy names exists
+ */
+export function isSatisfiable(shape: PolicyShape, mspIds: ReadonlySet<string> | undefined): boolean {
   if (shape.kind === 'reject') return mspIds === undefined
   if (shape.kind === 'implicit-meta') return shape.parts.filter((part) => isSatisfiable(part, mspIds)).length >= shape.threshold
   const { identities, rule } = shape.envelope

@@ -23,6 +23,18 @@ export async function authorizeUpdate(
   envelope: ConfigUpdateEnvelope,
   provider: IdentityProvider,
 ): Promise<ConfigMap> {
+  // Versions are checked before signatures, so that a stale update costs no cryptography.
+  const { elements, changes } = changesOf(current, update)
+  const signers = await verifiedIdentities(current.membership, provider, signedData(envelope))
+  for (const key of changes.keys()) checkAuthorized(key, elements.get(key), signers, current)
+  return new Map([...elements, ...changes])
+}
+
+/** Returns the current elements and those that an update writes, after checking its versions. Throws as {@link authorizeUpdate}. */
+export function changesOf(
+  current: ChannelConfig,
+  update: ConfigUpdate,
+): { readonly elements: ConfigMap; readonly changes: ConfigMap } {
   if (update.channelId !== current.channel) {
     throw new ConfigUpdateError(
       'CONFIG_UPDATE_WRONG_CHANNEL',
@@ -40,11 +52,8 @@ export async function authorizeUpdate(
   const writeSet = configMap(update.writeSet, limit)
   const changes = changedElements(readSet, writeSet)
   if (changes.size === 0) throw new ConfigUpdateError('CONFIG_UPDATE_NO_CHANGE', 'the update changes nothing')
-  // Check versions before signatures, so that a stale update costs no cryptography.
   for (const [key, change] of changes) checkVersion(key, change, elements.get(key))
-  const signers = await verifiedIdentities(current.membership, provider, signedData(envelope))
-  for (const key of changes.keys()) checkAuthorized(key, elements.get(key), signers, current)
-  return new Map([...elements, ...changes])
+  return { elements, changes }
 }
 
 function checkReadSet(readSet: ConfigMap, current: ConfigMap): void {
@@ -130,11 +139,20 @@ function checkAuthorized(
 export function policyFor(element: ConfigElement, channel: ChannelConfig): Policy | undefined {
   const { modPolicy } = element.item
   if (modPolicy.startsWith('/')) return channel.policies.policy(modPolicy)
-  const [, ...path] = element.kind === 'group' ? [...element.path, element.name] : element.path
-  return channel.policies.manager(path)?.policy(modPolicy)
+  return channel.policies.manager(groupOf(element).slice(1))?.policy(modPolicy)
 }
 
-function signedData({ configUpdate, signatures }: ConfigUpdateEnvelope): SignedData[] {
+/** Returns the absolute path of an element's mod_policy. */
+export function policyPathOf(element: ConfigElement): string {
+  const { modPolicy } = element.item
+  return modPolicy.startsWith('/') ? modPolicy : `/${[...groupOf(element), modPolicy].join('/')}`
+}
+
+function groupOf({ kind, path, name }: ConfigElement): readonly string[] {
+  return kind === 'group' ? [...path, name] : path
+}
+
+export function signedData({ configUpdate, signatures }: ConfigUpdateEnvelope): SignedData[] {
   return signatures.map(
     ({ signatureHeader, signature }: ConfigSignature) =>
       new LazySignedData([signatureHeader, configUpdate], SignatureHeader.decode(signatureHeader).creator, signature),

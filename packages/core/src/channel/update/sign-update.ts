@@ -8,6 +8,8 @@ export interface HeaderSeed {
   readonly timestamp: number
   /** 24 random bytes. */
   readonly nonce: Uint8Array
+  /** The SHA-256 hash of the sender's TLS certificate, which a listener with mutual TLS requires in a request for blocks. */
+  readonly tlsCertHash?: Uint8Array | undefined
 }
 
 /** Signs a serialized ConfigUpdate. Administrators sign independently and exchange encoded common.ConfigSignature messages. */
@@ -37,16 +39,22 @@ export function configEnvelope(channel: string, data: Uint8Array, orderer: Signe
   return signedEnvelope(HeaderType.CONFIG, channel, data, orderer, seed)
 }
 
-async function signedEnvelope(
+/** Creates an envelope of any header type, such as a request for blocks. */
+export async function signedEnvelope(
   type: number,
   channelId: string,
   data: Uint8Array,
   signer: Signer,
-  { timestamp, nonce }: HeaderSeed,
+  { timestamp, nonce, tlsCertHash = new Uint8Array(0) }: HeaderSeed,
 ): Promise<Uint8Array> {
   const payload = Payload.encode({
     header: {
-      channelHeader: ChannelHeader.encode({ type, channelId, timestamp: { seconds: Math.floor(timestamp / 1000), nanos: 0 } }),
+      channelHeader: ChannelHeader.encode({
+        type,
+        channelId,
+        timestamp: { seconds: Math.floor(timestamp / 1000), nanos: 0 },
+        tlsCertHash,
+      }),
       signatureHeader: SignatureHeader.encode({ creator: signer.identity, nonce }),
     },
     data,

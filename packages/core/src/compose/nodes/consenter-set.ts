@@ -22,7 +22,7 @@ export class ConsenterSet implements Consenter {
     private readonly context: PluginContext,
   ) {}
 
-  /** Starts the plugins that this orderer is meant to run. One that is no longer configured may be missing; its channels then wait. */
+  /** Starts the plugins that this orderer is meant to run. One that is not configured may be missing; its channels then wait. */
   async start(): Promise<void> {
     const { setups, context } = this
     for (const setup of setups.all) {
@@ -31,7 +31,10 @@ export class ConsenterSet implements Consenter {
         await this.open(setup.consensusType)
       } catch (err) {
         if (setup === setups.preferred) throw err
-        context.environment.logger.warn({ err, plugin: setup.name }, 'failed to start the previous ordering plugin')
+        context.environment.logger.warn(
+          { err, plugin: setup.name },
+          'failed to start an ordering plugin other than the configured one',
+        )
       }
     }
   }
@@ -107,7 +110,7 @@ export class ConsenterSet implements Consenter {
 
   private notConfigured(consensusType: string): OrderError {
     const { node } = this.context
-    const message = `${node} is not configured to run ${consensusType}; restart it with the edited configuration`
+    const message = `${node} is not configured to run ${consensusType}; restart it with that plugin under 'ordering'`
     return new OrderError('ORDER_CONFIG_REFUSED', message, { node, consensusType })
   }
 }

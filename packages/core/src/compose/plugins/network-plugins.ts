@@ -64,7 +64,7 @@ export async function loadPlugins(
 
 /** @throws PluginError PLUGIN_NOT_SUITED if the plugin cannot run on this number of orderers */
 export function checkOrderers(
-  config: Pick<NetworkConfig, 'orderers'>,
+  config: { readonly orderers: readonly { readonly nodes: readonly string[] }[] },
   { name, capabilities }: NetworkPlugins['ordering'],
   owner = 'the network',
 ): void {

@@ -5,6 +5,15 @@ import { checkOrderers } from './network-plugins.ts'
 import { type OrderingSetup, ordererNames } from './ordering-setup.ts'
 
 /**
+ * The plugins that the orderers of a consortium run besides the configured one, because other organizations decide with them which one a
+ * channel uses. They need no options. A ledger names only a consensus type, so it cannot make an orderer load any other module.
+ */
+const CONSORTIUM_PLUGINS = [
+  { consensusType: 'etcdraft', name: '@heddle/consensus-raft', faultModel: 'crash' },
+  { consensusType: 'BFT', name: '@heddle/consensus-bft', faultModel: 'byzantine' },
+] as const
+
+/**
  * The ordering plugins that the channels of a network may use, by consensus type. Outside a migration there is only the configured one.
  * During a migration there are also the plugins that channels have not left yet, or the one that they are moving to.
  */
@@ -28,8 +37,14 @@ export class OrderingSetups {
    */
   static async open(config: NetworkConfig, plugin: LoadedPlugin<'ordering'>): Promise<OrderingSetups> {
     const setups = new OrderingSetups(config, plugin)
-    if (config.folder !== undefined)
-      for (const setup of await (await import('./ordering-record.ts')).readSetups(config.folder)) setups.add(setup)
+    const recorded = config.folder === undefined ? [] : await (await import('./ordering-record.ts')).readSetups(config.folder)
+    if (config.consortium) {
+      // The channels, not the plugins, determine which of the organization's orderers take part.
+      const { orderers, nodes, services } = setups.preferred
+      const standard = CONSORTIUM_PLUGINS.map((each) => ({ ...each, reference: { use: each.name, options: {} } }))
+      const earlier = recorded.filter(({ reference }) => reference.options !== undefined)
+      for (const setup of [...standard, ...earlier]) setups.add({ ...setup, orderers, nodes, services })
+    } else for (const setup of recorded) setups.add(setup)
     if (config.previousOrdering !== undefined) setups.add(await setups.resolve(config.previousOrdering))
     setups.add(setups.preferred)
     return setups
@@ -103,7 +118,7 @@ export class OrderingSetups {
   /** Loads a plugin and checks that it can run on the given orderers. It does not add the setup. @throws PluginError */
   async resolve(choice: OrderingChoice): Promise<OrderingSetup> {
     const plugin = await loadPlugin('ordering', choice.ordering, this.configured.base)
-    checkOrderers(choice, plugin)
+    if (!this.configured.consortium) checkOrderers(choice, plugin)
     return this.describe(choice, plugin)
   }
 

@@ -5,7 +5,14 @@ import { ConfigError } from '../../config/errors.ts'
 import { HeddleError } from '../../model/errors.ts'
 import type { Logger } from '../../ports/logger.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
-import { checkEndorsement, checkSame, type Definition, differences, parametersOf } from './definition-parameters.ts'
+import {
+  checkEndorsement,
+  checkSame,
+  type Definition,
+  type DefinitionParameters,
+  differences,
+  parametersOf,
+} from './definition-parameters.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
 
 /** One transaction of a deployment: an approval or the commit. */
@@ -17,6 +24,21 @@ export interface DeploymentStep {
   isDone(): Promise<boolean>
   /** Returns whether the definition is already committed, so that the deployment succeeds without this step. */
   isOptional(): boolean
+}
+
+/** The approvals of a definition that is not committed yet, by MSP ID. */
+export interface Readiness {
+  readonly approving: readonly string[]
+  /** The members that have not approved it. Empty if the channel's policy does not need them. */
+  readonly awaiting: readonly string[]
+}
+
+/** The result of deploying a definition. */
+export interface DeploymentResult {
+  /** False if the channel already had this definition, regardless of the code that the peers run under its version. */
+  readonly isNew: boolean
+  /** Present if the definition is approved but not committed: the MSP IDs of the other members that have not approved it. */
+  readonly awaiting?: readonly string[]
 }
 
 /** How a deployment reaches the peers of a channel and waits for them. */
@@ -35,6 +57,8 @@ export interface DeploymentPeers {
   complete(step: DeploymentStep): Promise<void>
   /** Waits until the commit should be attempted, and returns the organization that submits it. */
   waitForApprovals(approvals: readonly Promise<LifecycleClient>[]): Promise<LifecycleClient>
+  /** Present if other organizations approve in their own time. The deployment then ends early if it lacks their approvals. */
+  readiness?(committer: LifecycleClient, parameters: DefinitionParameters): Promise<Readiness>
   /** Waits until the peers have committed the definition, so that the caller's next request finds it. */
   waitForDefinition(sequence: number, approvals: readonly Promise<LifecycleClient>[]): Promise<void>
 }
@@ -44,7 +68,6 @@ export interface DeploymentPeers {
  * committed, the organizations that have not approved it do so. One that fails to approve a committed definition is only logged.
  *
  * @param intermediate a sequence below the configured one to deploy instead
- * @returns false if the channel already had the definition
  * @throws ConfigError CONFIG_DIFFERS_FROM_LEDGER if the channel has a different definition and the sequence was not increased
  * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED, NETWORK_DEPLOY_UNAVAILABLE
  */
@@ -54,7 +77,7 @@ export async function deployChaincode(
   peers: DeploymentPeers,
   logger: Logger,
   intermediate?: number,
-): Promise<boolean> {
+): Promise<DeploymentResult> {
   const { name, version } = chaincode
   const previous = await peers.definition()
   const parameters = parametersOf(chaincode, intermediate ?? chaincode.sequence ?? previous?.sequence ?? 1)
@@ -66,6 +89,7 @@ export async function deployChaincode(
   }
   const isNew = !isCommitted(previous)
   let needsApprovals = isNew
+  let awaiting: readonly string[] = []
   const approvals = new Map<string, Promise<LifecycleClient>>()
   const newApprovers = () => peers.approvers().filter(({ mspId }) => !approvals.has(mspId))
 
@@ -73,7 +97,7 @@ export async function deployChaincode(
     await peers.complete({
       failure: `${approver.mspId} did not approve`,
       isDone: () => approver.hasApproved(parameters),
-      isOptional: () => !needsApprovals,
+      isOptional: () => !needsApprovals && peers.readiness === undefined,
       async run() {
         // Otherwise the channel could end up with a definition that no peer can run.
         if (peers.mustHaveCode?.(approver) === true && !(await approver.hasInstalled(parameters))) {
@@ -96,7 +120,11 @@ export async function deployChaincode(
         failure: 'the definition was not committed',
         isDone: async () => isCommitted(await committer.definition(name)),
         isOptional: () => false,
-        run: () => committer.commit(parameters),
+        async run() {
+          const readiness = await peers.readiness?.(committer, parameters)
+          awaiting = readiness?.awaiting ?? []
+          if (awaiting.length === 0) await committer.commit(parameters, readiness?.approving)
+        },
       })
     } catch (error) {
       if (error instanceof ConfigError) throw error
@@ -109,7 +137,10 @@ export async function deployChaincode(
 
   if (isNew) {
     if (peers.config !== undefined) checkEndorsement(chaincode, peers.config)
-    if (needsIntermediate(parameters, previous)) await deployChaincode(channel, chaincode, peers, logger, parameters.sequence - 1)
+    if (needsIntermediate(parameters, previous)) {
+      const earlier = await deployChaincode(channel, chaincode, peers, logger, parameters.sequence - 1)
+      if (earlier.awaiting !== undefined) return earlier
+    }
     await approveAndCommit()
       .catch(async (cause: unknown) => {
         // A deployment that a crash interrupted may have been ordered, and the peers have only now committed it.
@@ -119,11 +150,15 @@ export async function deployChaincode(
       .finally(() => {
         needsApprovals = false
       })
+    if (awaiting.length > 0) return { isNew, awaiting }
     await peers.waitForDefinition(parameters.sequence, [...approvals.values()])
   }
-  for (const err of await rejections(startApprovals()))
+  for (const err of await rejections(startApprovals())) {
+    // The organization's own approval is the only purpose of its deployment.
+    if (peers.readiness !== undefined) throw err
     logger.warn({ err, channel, chaincode: name }, 'chaincode deployed without the approval of an organization')
-  return isNew
+  }
+  return { isNew }
 }
 
 /**

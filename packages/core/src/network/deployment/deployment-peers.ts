@@ -1,12 +1,17 @@
+import { channelConfigFrom } from '../../channel/config/load-config.ts'
+import { isSatisfiable } from '../../channel/policy/satisfiability.ts'
 import type { ChaincodeConfig } from '../../config/definition.ts'
 import { ConfigError } from '../../config/errors.ts'
+import { EndorsementPolicies } from '../../flow/validate/chaincode-policies.ts'
 import { HeddleError } from '../../model/errors.ts'
 import type { PeerChannel } from '../../node/peer/peer-channel.ts'
 import type { Environment } from '../../ports/environment.ts'
+import type { IdentityProvider } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import { committedDefinition, mostAdvancedPeer, waitForHeight } from '../channel-peers.ts'
 import { DEPLOY_GRACE_MS, DEPLOY_RETRY_INTERVAL_MS, DEPLOY_TIMEOUT_MS } from '../limits.ts'
-import { type DeploymentPeers, notDeployed } from './chaincode-deployment.ts'
+import { type DeploymentPeers, notDeployed, type Readiness } from './chaincode-deployment.ts'
+import type { DefinitionParameters } from './definition-parameters.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
 
 /**
@@ -126,4 +131,17 @@ export function remotePeers(
       await Promise.all(approvals.map((approval) => approval.then(poll, () => {})))
     },
   }
+}
+
+/** Compares the approvals of a definition with the channel's lifecycle policy, as one organization's peer has them. */
+export async function readinessAt(
+  channel: string,
+  member: LifecycleClient,
+  parameters: DefinitionParameters,
+  provider: IdentityProvider,
+): Promise<Readiness> {
+  const [config, approvals] = await Promise.all([member.channelConfig(), member.approvals(parameters)])
+  const policy = new EndorsementPolicies(channelConfigFrom(channel, config, provider)).ofLifecycle().chaincode
+  const those = (approves: boolean) => [...approvals.keys()].filter((mspId) => approvals.get(mspId) === approves).sort()
+  return { approving: those(true), awaiting: isSatisfiable(policy.shape, new Set(those(true))) ? [] : those(false) }
 }

@@ -2,6 +2,7 @@ import type { Gateway } from '../../client/gateway.ts'
 import type { CallOptions } from '../../client/options.ts'
 import { collectionPackage } from '../../config/collections.ts'
 import { HeddleError } from '../../model/errors.ts'
+import { Config } from '../../model/messages/configtx.ts'
 import {
   ApproveChaincodeDefinitionForMyOrgArgs,
   CheckCommitReadinessArgs,
@@ -59,12 +60,14 @@ export class LifecycleClient {
     const committed = await this.definition(parameters.name)
     if (committed !== undefined && committed.sequence >= parameters.sequence)
       return committed.sequence > parameters.sequence || committed.approvals.get(this.mspId) === true
-    const result = await this.contract.evaluate(
-      'CheckCommitReadiness',
-      CheckCommitReadinessArgs.encode(argumentsOf(parameters)),
-      this.queryOptions,
-    )
-    return CheckCommitReadinessResult.decode(result).approvals.get(this.mspId) === true
+    return (await this.approvals(parameters)).get(this.mspId) === true
+  }
+
+  /** Returns, by MSP ID, whether each member of the channel has approved a definition that is not committed yet. */
+  async approvals(parameters: DefinitionParameters): Promise<ReadonlyMap<string, boolean>> {
+    const args = CheckCommitReadinessArgs.encode(argumentsOf(parameters))
+    return CheckCommitReadinessResult.decode(await this.contract.evaluate('CheckCommitReadiness', args, this.queryOptions))
+      .approvals
   }
 
   /** Returns whether a peer of the organization has the code of a configured chaincode. */
@@ -84,8 +87,20 @@ export class LifecycleClient {
     await this.contract.submit('ApproveChaincodeDefinitionForMyOrg', args, this.ownPeers)
   }
 
-  async commit(parameters: DefinitionParameters): Promise<void> {
-    await this.contract.submit('CommitChaincodeDefinition', CommitChaincodeDefinitionArgs.encode(argumentsOf(parameters)))
+  /** @param approving the MSP IDs that endorse; by default the gateway chooses, and may choose one that has not approved */
+  async commit(parameters: DefinitionParameters, approving?: readonly string[]): Promise<void> {
+    const args = CommitChaincodeDefinitionArgs.encode(argumentsOf(parameters))
+    await this.contract.submit(
+      'CommitChaincodeDefinition',
+      args,
+      approving === undefined ? {} : { endorsingOrganizations: approving },
+    )
+  }
+
+  /** Returns the channel config at one of the organization's peers. */
+  async channelConfig(): Promise<Config> {
+    const { gateway, channel, ownPeers } = this
+    return Config.decode(await gateway.channel(channel).contract('cscc').evaluate('GetChannelConfig', channel, ownPeers))
   }
 
   private get contract() {

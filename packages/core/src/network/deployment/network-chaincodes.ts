@@ -11,9 +11,9 @@ import type { Generation } from '../generation.ts'
 import type { NetworkGateways } from '../network-gateways.ts'
 import type { NodeRegistry } from '../node-registry.ts'
 import type { OrganizationRegistry } from '../organization-registry.ts'
-import { deployChaincode } from './chaincode-deployment.ts'
+import { type DeploymentResult, deployChaincode } from './chaincode-deployment.ts'
 import { checkSame, parametersOf } from './definition-parameters.ts'
-import { localPeers, remotePeers } from './deployment-peers.ts'
+import { localPeers, readinessAt, remotePeers } from './deployment-peers.ts'
 import { LifecycleClient } from './lifecycle-client.ts'
 
 export interface NetworkChaincodesDeps {
@@ -29,12 +29,10 @@ export interface NetworkChaincodesDeps {
 }
 
 /** The result of deploying one configured chaincode to one channel. */
-export interface DeployedChaincode {
+export interface DeployedChaincode extends DeploymentResult {
   readonly channel: string
   readonly name: string
   readonly version: string
-  /** False if the channel already had this definition, regardless of the code that the peers run under its version. */
-  readonly isNew: boolean
 }
 
 /** Tracks which chaincodes are installed on the peers of a network, and deploys their definitions to the channels. */
@@ -80,8 +78,8 @@ export class NetworkChaincodes {
     const deployed: DeployedChaincode[] = []
     for (const chaincode of config.chaincodes)
       for (const channel of chaincode.channels) {
-        const isNew = only === undefined ? await this.define(channel, chaincode) : await this.defineRemotely(channel, chaincode)
-        deployed.push({ channel, name: chaincode.name, version: chaincode.version, isNew })
+        const result = only === undefined ? await this.define(channel, chaincode) : await this.defineRemotely(channel, chaincode)
+        deployed.push({ channel, name: chaincode.name, version: chaincode.version, ...result })
       }
     return deployed
   }
@@ -93,7 +91,7 @@ export class NetworkChaincodes {
   }
 
   /** Deploys the definition of an installed chaincode through the peers of this process. */
-  define(channel: string, chaincode: ChaincodeConfig): Promise<boolean> {
+  define(channel: string, chaincode: ChaincodeConfig): Promise<DeploymentResult> {
     const { nodes, environment } = this.deps
     // Skips organizations that have left the channel or have no running peer. The channel's policy decides whether the
     // rest suffice.
@@ -197,7 +195,7 @@ export class NetworkChaincodes {
    * Deploys a definition through peers in other processes, for the organizations whose administrator keys this process has. An
    * organization without configured peers approves on its own.
    */
-  private defineRemotely(channel: string, chaincode: ChaincodeConfig): Promise<boolean> {
+  private defineRemotely(channel: string, chaincode: ChaincodeConfig): Promise<DeploymentResult> {
     const { channels, organizations, gateways, environment } = this.deps
     const names = channels.members.find(({ name }) => name === channel)!.organizations
     const own = organizations.configs.filter(
@@ -205,12 +203,10 @@ export class NetworkChaincodes {
     )
     const approvers = own.map(({ name, mspId }) => new LifecycleClient(mspId, gateways.admin(name), channel, true))
     const runners = own.filter(({ name }) => chaincode.organizations?.includes(name) ?? true).map(({ mspId }) => mspId)
-    return deployChaincode(
-      channel,
-      chaincode,
-      remotePeers(channel, chaincode, approvers, runners, environment),
-      environment.logger,
-    )
+    const peers = remotePeers(channel, chaincode, approvers, runners, environment)
+    if (this.deps.config.consortium)
+      peers.readiness = (committer, parameters) => readinessAt(channel, committer, parameters, organizations.provider)
+    return deployChaincode(channel, chaincode, peers, environment.logger)
   }
 }
 

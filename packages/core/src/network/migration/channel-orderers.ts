@@ -1,6 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
-import { ordererNames } from '../../compose/plugins/ordering-setup.ts'
+import { type OrderingSetup, ordererNames } from '../../compose/plugins/ordering-setup.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { Config } from '../../model/messages/configtx.ts'
 import { NodeError } from '../../node/errors.ts'
@@ -13,7 +13,10 @@ import type { Transport } from '../../ports/transport.ts'
 import { MIGRATION_STATUS_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkComponents } from '../open-network.ts'
 
-export type ChannelOrderersDeps = Pick<NetworkComponents, 'only' | 'setups' | 'nodes' | 'organizations' | 'gateways'>
+export type ChannelOrderersDeps = Pick<
+  NetworkComponents,
+  'config' | 'directory' | 'only' | 'setups' | 'nodes' | 'organizations' | 'gateways'
+>
 
 /** The orderers of a channel as an administrator reaches them: directly in this process, and over TCP in others. */
 export class ChannelOrderers {
@@ -23,8 +26,22 @@ export class ChannelOrderers {
     private readonly clock: Clock,
   ) {}
 
+  /** Returns the orderers that run a setup's plugin on the channel. In a consortium they are the same for every plugin. */
+  of(setup: OrderingSetup): readonly string[] {
+    const { config, directory } = this.deps
+    if (!config.consortium) return ordererNames(setup)
+    const consenters = directory.consenters(directory.config(this.channel)!)
+    return consenters.length > 0 ? consenters : directory.orderers(this.channel).map(({ name }) => name)
+  }
+
+  /** The orderers of all setups. */
+  get all(): readonly string[] {
+    const { config, setups } = this.deps
+    return config.consortium ? this.of(setups.preferred) : ordererNames(setups)
+  }
+
   /** Returns the status of those orderers that respond. */
-  async statuses(names = ordererNames(this.deps.setups)): Promise<ReadonlyMap<string, OrdererChainStatus>> {
+  async statuses(names = this.all): Promise<ReadonlyMap<string, OrdererChainStatus>> {
     const statuses = new Map<string, OrdererChainStatus>()
     await this.withTimeout(MIGRATION_STATUS_TIMEOUT_MS, (signal) =>
       Promise.allSettled(names.map(async (name) => statuses.set(name, await this.takeover(name).status(signal)))),
@@ -33,31 +50,38 @@ export class ChannelOrderers {
   }
 
   /**
-   * Returns the most advanced status that can be trusted. If any orderer says that the channel is a BFT channel, f + 1 must agree.
+   * Returns the most advanced status that can be trusted. If any orderer says that the channel is a BFT channel, f + 1 must agree. A
+   * member of a consortium asks only its own orderers, and believes them.
    *
    * @throws NodeError NODE_STOPPED, NetworkError NETWORK_NOT_HERE
    */
   async latest(): Promise<Omit<OrdererChainStatus, 'config'> & { readonly config: ChannelConfig }> {
     const { channel, deps } = this
     if (deps.only !== undefined) this.administrators()
-    const groups = Map.groupBy([...(await this.statuses()).values()], ({ config, epoch, isJustHandedOver }) =>
-      [epoch, isJustHandedOver, Buffer.from(config).toString('latin1')].join(),
+    const { consortium } = deps.config
+    const groups = Map.groupBy(
+      [...(await this.statuses(ordererNames(deps.setups))).values()],
+      ({ config, epoch, isJustHandedOver }) => [epoch, isJustHandedOver, Buffer.from(config).toString('latin1')].join(),
     )
     const claims = [...groups.values()].flatMap((same) => {
       const config = this.decode(same[0]!.config)
       return config === undefined ? [] : [{ config, same: same.sort((a, b) => b.height - a.height) }]
     })
-    const faults = claims.some(({ config }) => config.ordering.quorum > 0) ? this.faults : 0
+    const faults = !consortium && claims.some(({ config }) => config.ordering.quorum > 0) ? this.faults : 0
     const [trusted] = claims.filter(({ same }) => same.length > faults).sort((a, b) => b.config.sequence - a.config.sequence)
-    if (trusted !== undefined) return { ...trusted.same[faults]!, config: trusted.config }
+    if (trusted !== undefined) {
+      if (consortium) deps.directory.follow(trusted.config)
+      return { ...trusted.same[faults]!, config: trusted.config }
+    }
+    const own = consortium ? ' that this organization runs' : ''
     const message =
-      faults === 0 ? `no orderer of channel ${channel} responds` : `no ${faults + 1} orderers of channel ${channel} agree`
+      faults === 0 ? `no orderer of channel ${channel}${own} responds` : `no ${faults + 1} orderers of channel ${channel} agree`
     throw new NodeError('NODE_STOPPED', message, { channel })
   }
 
   /** The number of orderers that may lie under the network's Byzantine fault tolerant plugins. */
   get faults(): number {
-    const sizes = this.deps.setups.all.map((setup) => (setup.faultModel === 'byzantine' ? ordererNames(setup).length : 1))
+    const sizes = this.deps.setups.all.map((setup) => (setup.faultModel === 'byzantine' ? this.of(setup).length : 1))
     return Math.floor((Math.max(...sizes) - 1) / 3)
   }
 
@@ -125,7 +149,7 @@ export class ChannelOrderers {
     throw failure
   }
 
-  private connect(member: Member): Promise<Transport> {
+  connect(member: Member): Promise<Transport> {
     const { gateways, organizations } = this.deps
     return gateways.clients.of({ ...member, ...organizations.clientIdentity(member) })
   }

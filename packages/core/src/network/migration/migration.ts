@@ -6,6 +6,7 @@ import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { configUpdateEnvelope, signConfigUpdate } from '../../channel/update/sign-update.ts'
 import { type OrderingSetup, ordererNames } from '../../compose/plugins/ordering-setup.ts'
 import { resolveOrdering } from '../../config/resolve-config.ts'
+import { describeMissing, missingInAny, previewUpdate, type UpdatePreview } from '../../inspect/update-preview.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeddleError, messageOf } from '../../model/errors.ts'
 import { SignatureHeader } from '../../model/messages/common.ts'
@@ -23,11 +24,11 @@ import {
 } from '../limits.ts'
 import type { NetworkComponents } from '../open-network.ts'
 import { ChannelOrderers, type ChannelOrderersDeps } from './channel-orderers.ts'
+import { consortiumGoal, consortiumTarget } from './consortium-target.ts'
 import { type MigrationGoal, type PlannedStep, planSteps } from './plan-steps.ts'
 import type { MigrateOptions, MigrationEnd, MigrationPlan, MigrationResult, MigrationUpdate } from './types.ts'
 
-export type MigrationDeps = ChannelOrderersDeps &
-  Pick<NetworkComponents, 'config' | 'scope' | 'environment' | 'channels' | 'launcher'>
+export type MigrationDeps = ChannelOrderersDeps & Pick<NetworkComponents, 'scope' | 'environment' | 'channels' | 'launcher'>
 
 const NONCE_BYTES = 24
 const FAULT_MODELS = ['none', 'crash', 'byzantine']
@@ -61,8 +62,8 @@ export class Migration {
     if (options.abort === true && isJustHandedOver && maintenance)
       throw this.refused(`${consensusType} has already taken over; run the migration again to finish it, then migrate back`)
     const to = options.abort === true ? from : await this.target()
-    if (to !== from) await this.checkNotRevoked(to)
-    const goal = await this.goal(from, to)
+    if (to !== from && !deps.config.consortium) await this.checkNotRevoked(to)
+    const goal = await this.goal(current, from, to)
     const steps = planSteps(current, goal, deps.organizations.provider)
     const plan = await this.describe(from, to, steps)
     if (options.dryRun === true) return { plan, retired: [] }
@@ -70,7 +71,8 @@ export class Migration {
       const message = `moving channel ${channel} from ${from.name} to ${to.name} weakens its fault model from '${from.faultModel}' to '${to.faultModel}', and must be confirmed`
       throw new NetworkError('NETWORK_MIGRATION_NOT_CONFIRMED', message, { channel, from: from.faultModel, to: to.faultModel })
     }
-    for (const step of steps) await this.checkSignatures(step)
+    if (plan.missing.length > 0) throw this.refused(`signatures are missing: ${describeMissing(plan.missing)}`)
+    for (const step of steps) await this.checkAccepted(step)
 
     const ready = to === from ? current : await this.prepare(current, goal, to)
     const writePauseMs = await this.execute(ready, goal)
@@ -88,6 +90,7 @@ export class Migration {
   /** Returns the setup to migrate to. Orderers have one setup per consensus type, so all channels of a type share it. */
   private async target(): Promise<OrderingSetup> {
     const { setups, organizations, config } = this.deps
+    if (config.consortium) return consortiumTarget(setups, this.options)
     const { ordering, orderers } = this.options
     if (ordering === undefined && orderers === undefined) return setups.preferred
     if (ordering === undefined || orderers === undefined)
@@ -125,8 +128,9 @@ export class Migration {
   }
 
   /** @param abandoned the target of a migration that is aborted, if it is not among the network's setups yet */
-  private async goal(from: OrderingSetup, to: OrderingSetup, abandoned = to): Promise<MigrationGoal> {
+  private async goal(current: ChannelConfig, from: OrderingSetup, to: OrderingSetup, abandoned = to): Promise<MigrationGoal> {
     const { setups, organizations, config } = this.deps
+    if (config.consortium) return to === from ? { consensus: undefined, leaving: [] } : consortiumGoal(setups, to, current)
     const staying = to.orderers.map(({ group }) => group)
     const known = new Set([...setups.orderers, ...abandoned.orderers].map(({ group }) => group))
     const leaving = [...known].filter((group) => !staying.includes(group))
@@ -139,21 +143,41 @@ export class Migration {
 
   private async describe(from: OrderingSetup, to: OrderingSetup, steps: readonly PlannedStep[]): Promise<MigrationPlan> {
     const updates: MigrationUpdate[] = []
+    const previews: UpdatePreview[] = []
     for (const planned of steps) {
-      updates.push({ step: planned.step, update: planned.update, signatures: await this.sign(planned) })
+      const signatures = await this.sign(planned)
+      updates.push({ step: planned.step, update: planned.update, signatures })
+      previews.push(await previewUpdate(planned.before, planned.update, signatures, this.deps.organizations.provider))
       if (planned.step !== 'hand-over') continue
-      for (const abort of planSteps(planned.before, await this.goal(from, from, to), this.deps.organizations.provider))
+      for (const abort of planSteps(
+        planned.before,
+        await this.goal(planned.before, from, from, to),
+        this.deps.organizations.provider,
+      ))
         updates.push({ step: 'abort', update: abort.update, signatures: await this.sign(abort) })
     }
     const isWeaker = FAULT_MODELS.indexOf(to.faultModel) < FAULT_MODELS.indexOf(from.faultModel)
-    return { channel: this.channel, from: endOf(from), to: endOf(to), isWeaker, steps: steps.map(({ step }) => step), updates }
+    return {
+      channel: this.channel,
+      from: this.endOf(from),
+      to: this.endOf(to),
+      isWeaker,
+      steps: steps.map(({ step }) => step),
+      updates,
+      missing: missingInAny(previews),
+    }
+  }
+
+  private endOf(setup: OrderingSetup): MigrationEnd {
+    const { consensusType, name: plugin, faultModel } = setup
+    return { consensusType, plugin, faultModel, orderers: this.orderers.of(setup) }
   }
 
   /** Does everything that can be done while writes continue, and returns the resulting configuration. */
   private async prepare(current: ChannelConfig, goal: MigrationGoal, to: OrderingSetup): Promise<ChannelConfig> {
     const { setups, channels, launcher, organizations } = this.deps
-    const isNew = setups.get(to.consensusType) !== to
-    const names = ordererNames(to)
+    const isNew = setups.get(to.consensusType) !== to && !this.deps.config.consortium
+    const names = this.orderers.of(to)
     let config = current
     try {
       if (isNew) {
@@ -207,7 +231,8 @@ export class Migration {
     const { step, before, after } = planned
     const { deps, channel, clock } = this
     await this.options.onProgress?.(step)
-    const names = ordererNames(deps.setups.get(before.ordering.consensusType)!)
+    const setup = deps.setups.get(before.ordering.consensusType)
+    const names = setup === undefined ? this.orderers.all : this.orderers.of(setup)
     const { envelope, submitter } = await this.envelope(planned)
     const deadline = clock.monotonic() + this.timeoutMs
     const rejections = new Map<string, unknown>()
@@ -263,7 +288,7 @@ export class Migration {
   /** Stops the orderers that no channel needs. A channel that is in maintenance mode may still need its target. */
   private async retire(): Promise<readonly string[]> {
     const { setups, launcher } = this.deps
-    if (setups.all.length === 1) return []
+    if (setups.all.length === 1 || this.deps.config.consortium) return []
     const ledgers = await this.ledgers()
     return ledgers.some(({ ordering }) => ordering.maintenance) ? [] : launcher.retireOrderers(ledgers)
   }
@@ -274,8 +299,8 @@ export class Migration {
     return Promise.all([...deps.channels.records.keys()].map(latest))
   }
 
-  /** Applies a step as an orderer would, so that missing signatures are found before writes are paused. */
-  private async checkSignatures(planned: PlannedStep): Promise<void> {
+  /** Applies a step as an orderer would, so that a rejection is found before writes are paused. */
+  private async checkAccepted(planned: PlannedStep): Promise<void> {
     const { envelope } = await this.envelope(planned)
     try {
       checkConsenters(
@@ -322,11 +347,6 @@ export class Migration {
     const action = this.options.abort === true ? 'abort the migration of' : 'migrate'
     return new NetworkError('NETWORK_MIGRATION_REFUSED', `cannot ${action} channel ${channel}: ${reason}`, { channel }, { cause })
   }
-}
-
-function endOf(setup: OrderingSetup): MigrationEnd {
-  const { consensusType, name: plugin, faultModel } = setup
-  return { consensusType, plugin, faultModel, orderers: ordererNames(setup) }
 }
 
 /** Returns whether an orderer rejected an update under an earlier configuration than the update's. */

@@ -1,4 +1,5 @@
 import type { OrderingDefinition } from '../../config/definition.ts'
+import type { MissingSignatures } from '../../inspect/update-preview.ts'
 import type { ConfigSignature } from '../../model/messages/configtx.ts'
 import type { OrderingCapabilities } from '../../ports/ordering-service.ts'
 
@@ -35,6 +36,8 @@ export interface MigrationPlan {
   readonly steps: readonly MigrationStep[]
   /** The updates for all steps, so that signatures can be collected before writes are paused. */
   readonly updates: readonly MigrationUpdate[]
+  /** The signatures that the steps still need. The migration starts only if there are none. */
+  readonly missing: readonly MissingSignatures[]
 }
 
 /** The result of {@link NetworkChannel.migrate}. After a dry run, it has only the plan. */
@@ -48,7 +51,10 @@ export interface MigrationResult {
   readonly retired: readonly string[]
 }
 
-/** The options of {@link NetworkChannel.migrate}. `ordering` and `orderers` default to those of the network's configuration. */
+/**
+ * The options of {@link NetworkChannel.migrate}. `ordering` and `orderers` default to those of the network's configuration. In a consortium
+ * the channel keeps its consenters, so `orderers` is not allowed, and `ordering` defaults to the target of `signatures`.
+ */
 export interface MigrateOptions<O = never> extends Partial<OrderingDefinition<O>> {
   /** Returns the plan and changes no channel. It may issue the identities of new orderers, which the plan contains. */
   readonly dryRun?: boolean

@@ -1,0 +1,66 @@
+import { type ChannelConfig, ConsortiumError, configEdits } from '@heddle/core'
+import {
+  applicationOrganizationOf,
+  checkBundles,
+  formatAddress,
+  type OrganizationBundle,
+  ordererOrganizationOf,
+} from '@heddle/core/host'
+import type { Config } from '@heddle/core/model'
+import { presentedCertificate } from '@heddle/core/plugin'
+import { type ChannelMember, channelMembers, mspOf } from './channel-members.ts'
+
+/**
+ * Adds an organization from its bundle. Its orderers are listed but do not become consenters: they must fetch the chain first, or the
+ * others would wait for them.
+ *
+ * @param current the channel before any edit, so that an update cannot replace a member by removing it and adding a look-alike
+ * @throws ConsortiumError BUNDLE_CONFLICT, CONSORTIUM_CHANGED_ROOT
+ */
+export function withBundle(edited: Config, bundle: OrganizationBundle, current: ChannelConfig): Config {
+  for (const member of channelMembers(current)) {
+    const known = bundleOf(member, current)
+    if (member.mspId === bundle.msp.mspId) throw alreadyMember(bundle, known, current.channel)
+    checkBundles([known, bundle])
+  }
+  let config = edited
+  if (bundle.sections.includes('application')) config = configEdits.addOrganization(config, applicationOrganizationOf(bundle))
+  if (bundle.sections.includes('orderer')) config = configEdits.addOrdererOrganization(config, ordererOrganizationOf(bundle))
+  return config
+}
+
+function alreadyMember(bundle: OrganizationBundle, known: OrganizationBundle, channel: string): ConsortiumError {
+  const { mspId } = bundle.msp
+  const keysOf = ({ msp }: OrganizationBundle) =>
+    msp.roots
+      .map((pem) => presentedCertificate(pem).publicKey)
+      .sort()
+      .join()
+  if (keysOf(bundle) === keysOf(known)) {
+    const message = `channel ${channel} already has the MSP ID ${mspId}; ${known.name} changes its own nodes with --addresses and --add ORDERER`
+    return new ConsortiumError('BUNDLE_CONFLICT', message, { mspId })
+  }
+  const message = `the bundle of ${bundle.name} has the MSP ID ${mspId} of the member ${known.name}, but another root certificate`
+  return new ConsortiumError('CONSORTIUM_CHANGED_ROOT', message, { mspId })
+}
+
+/** Returns what a member claims, in the form that `checkBundles` compares. */
+function bundleOf({ name, mspId, section, nodes }: ChannelMember, channel: ChannelConfig): OrganizationBundle {
+  const { rootCerts, intermediateCerts } = mspOf(channel, { section, name })
+  const pems = (all: readonly Uint8Array[]) => all.map((each) => Buffer.from(each).toString())
+  return {
+    format: 'heddle-organization',
+    version: 1,
+    name,
+    group: name,
+    sections: [section],
+    msp: { mspId, roots: pems(rootCerts), intermediates: pems(intermediateCerts) },
+    nodes: nodes.map(({ name: node, address, service, certificate }) => ({
+      name: node,
+      role: section === 'orderer' ? 'orderer' : 'peer',
+      address: formatAddress(address),
+      ...(service && { service: formatAddress(service) }),
+      certificate,
+    })),
+  }
+}

@@ -1,0 +1,64 @@
+import { hash, X509Certificate } from 'node:crypto'
+import { configDocument, type GroupDocument } from '@heddle/core/inspect'
+import type { Config } from '@heddle/core/model'
+import { structuredPatch } from 'diff'
+import { stringify } from 'yaml'
+
+export const YAML = { lineWidth: 0, blockQuote: 'literal', aliasDuplicateObjects: false } as const
+
+/** Longer text, such as a revocation list or an encoded policy, is shown by its hash. */
+const MAX_SHOWN_CHARS = 600
+const ONE_CERTIFICATE = /^-----BEGIN CERTIFICATE-----[\sA-Za-z0-9+/=]+-----END CERTIFICATE-----\s*$/
+
+/** Returns the changed lines between two configurations, marked with `-` and `+`. Each change is headed by the path at which it starts. */
+export function configDiff(before: Config, after: Config): string[] {
+  const [old, next] = [readableText(configDocument(before)), readableText(configDocument(after))]
+  const [oldLines, newLines] = [old.split('\n'), next.split('\n')]
+  let last: string | undefined
+  return structuredPatch('', '', old, next, '', '', { context: 0 }).hunks.flatMap(
+    ({ oldStart, newStart, newLines: added, lines }) => {
+      const place = added > 0 ? placeOf(newLines, newStart - 1) : placeOf(oldLines, oldStart - 1)
+      const heading = place === last ? [] : [`@ ${place}`]
+      last = place
+      return [...heading, ...lines.map((line) => `${line[0]} ${line.slice(1)}`)]
+    },
+  )
+}
+
+/** Returns YAML for a reviewer. A certificate is shown as its subject and fingerprint, which can be compared with its owner's. */
+export function readableText(document: GroupDocument): string {
+  return stringify(document, (_key, value: unknown) => (typeof value === 'string' ? shortened(value) : value), YAML)
+}
+
+function shortened(value: string): string {
+  // The document marks bytes that are text.
+  const text = value.replace(/^text:/, '')
+  const certificate = ONE_CERTIFICATE.test(text) ? parsed(text) : undefined
+  if (certificate !== undefined)
+    return `certificate of ${certificate.subject?.replaceAll('\n', ', ')}, SHA-256 ${hash('sha256', certificate.raw)}`
+  const label = /^-----BEGIN ([A-Z0-9 ]+)-----/.exec(text)?.[1]
+  const isEncoded = label !== undefined || (text.length > MAX_SHOWN_CHARS && /^[\w+/=:]+$/.test(text))
+  return isEncoded ? `${label ?? 'data'} of ${text.length} characters, SHA-256 ${hash('sha256', text)}` : value
+}
+
+function parsed(pem: string): X509Certificate | undefined {
+  try {
+    return new X509Certificate(pem)
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns the config element and the fields that enclose a line. The document alternates between a kind, such as `groups`, and a name. */
+function placeOf(lines: readonly string[], index: number): string {
+  const indentOf = (line = ''): number => line.search(/\S/)
+  const keys: string[] = []
+  for (let at = index - 1, indent = indentOf(lines[index]); at >= 0; at--) {
+    if (indentOf(lines[at]) >= indent) continue
+    indent = indentOf(lines[at])
+    keys.unshift(lines[at]!.replace(/^[\s-]*|:.*/g, ''))
+  }
+  const path = ['/Channel']
+  while (keys.length > 1 && ['groups', 'values', 'policies'].includes(keys[0]!)) path.push(keys.splice(0, 2)[1]!)
+  return [path.join('/'), ...keys].join(' ')
+}

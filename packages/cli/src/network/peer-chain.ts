@@ -1,0 +1,63 @@
+import { Block } from '@heddle/core'
+import { BlockchainInfo, ChannelQueryResponse } from '@heddle/core/model'
+import { CommandError } from '../errors.ts'
+import { type Chain, deliverError } from './chain.ts'
+import type { NetworkClient } from './client.ts'
+
+/** Reads the chain of the connected peer. Disposing of it closes the connection. */
+export function peerChain(client: NetworkClient): Chain {
+  return {
+    network: client.network,
+    node: client.peer,
+    get channel() {
+      return client.channel
+    },
+    peer: client,
+    async channels() {
+      const { channels } = ChannelQueryResponse.decode(await client.readPeer('', 'cscc', 'GetChannels', []))
+      return channels.map(({ channelId }) => channelId)
+    },
+    async info(channel = client.channel) {
+      const info = await client.readPeer(channel, 'qscc', 'GetChainInfo', channel)
+      const { height, currentBlockHash, bootstrappingSnapshotInfo: snapshot } = BlockchainInfo.decode(info)
+      return {
+        height: Number(height),
+        hash: Buffer.from(currentBlockHash).toString('hex'),
+        stored: snapshot === undefined ? 0 : Number(snapshot.lastBlockInSnapshot) + 1,
+      }
+    },
+    blocks: (from, end, signal) => blocksOf(client, from, end, signal),
+    [Symbol.dispose]: () => client[Symbol.dispose](),
+  }
+}
+
+async function* blocksOf(
+  { gateway, channel, peer, askPeer }: NetworkClient,
+  from: number,
+  end: number,
+  signal?: AbortSignal,
+): AsyncGenerator<Block, void, undefined> {
+  if (from >= end) return
+  const events = await gateway.getNetwork(channel).getBlockEvents({ startBlock: BigInt(from) })
+  signal?.addEventListener('abort', () => events.close(), { once: true })
+  try {
+    if (signal?.aborted) return
+    let next = from
+    for await (const message of events) {
+      yield Block.decode(message.serializeBinary())
+      if (++next >= end) return
+    }
+  } catch (error) {
+    if (signal?.aborted) return
+    // The client library has no error class for the status that ends a block stream. It reports only the number.
+    const status = Number(/^Unexpected status response: ([0-9]{3})$/.exec((error as Error).message)?.[1])
+    if (Number.isNaN(status)) throw error
+    const refusal = deliverError(status, peer, channel, error)
+    if (status !== 404) throw refusal
+    // The stream reports only a status, but qscc says where a pruned chain starts.
+    const response = await askPeer('qscc', 'GetBlockByNumber', [channel, `${from}`])
+    throw response?.status === 500 ? new CommandError('COMMAND_REFUSED', `${peer}: ${response.message}`, refusal.data) : refusal
+  } finally {
+    events.close()
+  }
+}

@@ -1,0 +1,57 @@
+// How the options of a command select an organization and a channel from network.yaml.
+
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { NetworkConfig } from '@heddle/core'
+import { type OrganizationKind, organizationPath } from '@heddle/core/host'
+import { CommandError } from '../errors.ts'
+
+/** An organization in network.yaml, with its nodes of one kind. One that runs peers and orderers appears twice. */
+export interface LocalOrganization {
+  readonly kind: OrganizationKind
+  readonly name: string
+  readonly mspId: string
+  readonly nodes: readonly string[]
+}
+
+/** Returns the organizations with peers, and then those with orderers. */
+export function organizationsOf({ organizations, orderers }: NetworkConfig): readonly LocalOrganization[] {
+  return [
+    ...organizations.map(({ name, mspId, peers }) => ({ kind: 'peer' as const, name, mspId, nodes: peers })),
+    ...orderers.map(({ name, mspId, nodes }) => ({ kind: 'orderer' as const, name, mspId, nodes })),
+  ]
+}
+
+/**
+ * Returns the organization with a name or MSP ID, or by default the first one whose users are in the data folder.
+ *
+ * @throws CommandError COMMAND_BAD_ARGUMENT
+ */
+export function organizationOf(network: NetworkConfig, wanted: string | undefined): LocalOrganization {
+  const all = organizationsOf(network)
+  const hasUsers = ({ kind, name }: LocalOrganization) =>
+    existsSync(join(organizationPath(network.folder ?? '', kind, name), 'users'))
+  if (wanted === undefined) return all.find(hasUsers) ?? all[0]!
+  // In Fabric's test network, Org1 has the name org1.example.com and the MSP ID Org1MSP.
+  const found = all.find(({ name }) => name === wanted) ?? all.find(({ mspId }) => mspId === wanted || mspId === `${wanted}MSP`)
+  if (found !== undefined) return found
+  throw unknownChoice(
+    'organization',
+    wanted,
+    all.map(({ name }) => name),
+  )
+}
+
+/** Returns the name of a channel, by default the first. @throws CommandError COMMAND_BAD_ARGUMENT */
+export function channelOf({ channels }: NetworkConfig, wanted: string | undefined): string {
+  const names = channels.map(({ name }) => name)
+  if (names.length === 0)
+    throw new CommandError('COMMAND_BAD_ARGUMENT', 'the organization is on no channel yet; run `heddle channel join` first')
+  if (wanted === undefined || names.includes(wanted)) return wanted ?? names[0]!
+  throw unknownChoice('channel', wanted, names)
+}
+
+export function unknownChoice(option: string, given: string, names: readonly string[]): CommandError {
+  const expected = names.length === 0 ? 'network.yaml has none' : `expected one of ${[...new Set(names)].join(', ')}`
+  return new CommandError('COMMAND_BAD_ARGUMENT', `--${option} ${given}: ${expected}`, { [option]: given })
+}
