@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import process from 'node:process'
 import { Command, CommanderError } from 'commander'
+import { backupCommands } from './commands/backup.ts'
 import { benchCommand } from './commands/bench.ts'
 import { blocksCommand } from './commands/blocks.ts'
 import { caCommand } from './commands/ca.ts'
@@ -48,6 +49,7 @@ export function commandLine(output: Output): Command {
   privateDataCommand(program, output)
   caCommand(program, output)
   snapshotCommand(program, output)
+  backupCommands(program, output)
   verifyCommand(program, output)
   benchCommand(program, output)
   configCommand(program, output)

@@ -130,7 +130,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'raft core: incarnations of the log not compared',
     file: `${raft}/core/raft-core.ts`,
-    find: 'incarnationOf(log.membership, from) ?? incarnations.get(from)',
+    find: 'this.incarnationOf(from)',
     replace: 'incarnations.get(from)',
     focus: { faults: ['membership', 'amnesia'], options: { electionTimeout: 500, heartbeat: 80 } },
   },
@@ -161,7 +161,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'raft: heartbeats queued behind envelopes',
-    file: `${raft}/ordering/raft-ordering.ts`,
+    file: `${raft}/ordering/cluster-link.ts`,
     find: "return message.message.type !== 'append' && message.message.type !== 'snapshot'",
     replace: 'return false',
     focus: { lasting: 'narrow network', options: { electionTimeout: 400, heartbeat: 80 } },

@@ -51,9 +51,10 @@ const subject: OrderingSubject = {
           world.violate('messages', `${node} sends a message that is ${read}`)
           return undefined
         }
-        if (read.kind !== 'raft') return undefined
-        checker.sent(node, read.message)
-        return read.message
+        const carried = read.kind === 'relay' || read.kind === 'relayed' ? read.message : read
+        if (carried.kind !== 'raft') return undefined
+        if (read.kind !== 'relayed') checker.sent(node, carried.message)
+        return read.kind === 'relay' ? undefined : carried.message
       },
       isRare: (message) => message !== undefined && RARE.includes((message as Message).type),
       delivered(_node, message) {

@@ -54,7 +54,12 @@ function resolveOptions({ founding, ...options }: RaftOptions): ResolvedRaftOpti
   if (founding !== undefined && options.bootstrap !== undefined)
     throw new RaftError('RAFT_BAD_OPTIONS', "'bootstrap' and its deprecated alias 'founding' are both set; remove 'founding'")
   const bootstrap = options.bootstrap ?? (founding === undefined ? DEFAULTS.bootstrap : BOOTSTRAP_BY_FOUNDING[founding])
-  const all = { ...DEFAULTS, ...options, bootstrap, batching: resolveBatching(options) }
+  const all = {
+    ...DEFAULTS,
+    ...options,
+    bootstrap: bootstrap === 'blocks' ? 'probe' : bootstrap,
+    batching: resolveBatching(options),
+  }
   const { electionTimeout, heartbeat, submitTimeout, outcomeTimeout } = all
   if (heartbeat >= electionTimeout)
     throw new RaftError(

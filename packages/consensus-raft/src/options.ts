@@ -18,17 +18,19 @@ export interface RaftOptions extends BatchingConfig {
   readonly maxForwardedBytes?: number
   /** Size in bytes at which the write-ahead log starts a new segment file. */
   readonly segmentBytes?: number
-  /** How a consenter without a log starts: `probe` checks for a lost disk, `trust` does not, `blocks` rebuilds the log. */
-  readonly bootstrap?: BootstrapMode
-  /** @deprecated Use `bootstrap`: `survey` is `probe`, `assured` is `trust`, and `blocks` is unchanged. */
+  /** How a consenter without a log starts: `probe` checks for a lost disk, and `trust` does not. `blocks` is deprecated and means `probe`. */
+  readonly bootstrap?: BootstrapMode | 'blocks'
+  /** @deprecated Use `bootstrap`: `survey` is `probe`, and `assured` is `trust`. */
   readonly founding?: keyof typeof BOOTSTRAP_BY_FOUNDING
 }
 
-export type BootstrapMode = 'probe' | 'trust' | 'blocks'
+export type BootstrapMode = 'probe' | 'trust'
 
 export const BOOTSTRAP_BY_FOUNDING = { survey: 'probe', assured: 'trust', blocks: 'blocks' } as const
 
-type ScalarOptions = Required<Omit<RaftOptions, keyof BatchingConfig | 'founding'>>
+type ScalarOptions = Required<Omit<RaftOptions, keyof BatchingConfig | 'founding' | 'bootstrap'>> & {
+  readonly bootstrap: BootstrapMode
+}
 export type ResolvedRaftOptions = ScalarOptions & { readonly batching: BatchingOptions }
 
 export const DEFAULTS: ScalarOptions = {
@@ -91,7 +93,7 @@ export const optionsSchema: OptionsSchema = {
     bootstrap: {
       enum: Object.values(BOOTSTRAP_BY_FOUNDING),
       description:
-        'probe (default): the initial consenters start once all have contacted each other, which detects a lost disk. trust: skip that check. blocks: after a majority of Raft logs is lost, all consenters start new logs from their blocks.',
+        'probe (default): the initial consenters start once all have contacted each other, which detects a lost disk. trust: skip that check. blocks: deprecated, and the same as probe; use `heddle channel recover`.',
     },
     founding: { enum: Object.keys(BOOTSTRAP_BY_FOUNDING), deprecated: true, description: 'Deprecated alias of bootstrap.' },
     ...batchingProperties,

@@ -1,5 +1,5 @@
 import { type Block, ConfigUpdate, type EtcdRaftConsenter, type EtcdRaftOptions, SerializedIdentity } from '@heddle/core/model'
-import type { Clock, Consenter, Ordered, Plugin } from '@heddle/core/plugin'
+import type { Clock, Consenter, Ordered, Plugin, Recovery } from '@heddle/core/plugin'
 import { etcdraftMetadata, type OrderError, readEtcdraftMetadata } from '@heddle/core/plugin'
 import {
   type BatchLimits,
@@ -65,6 +65,8 @@ export class ClusterNode {
   disk: FaultyDisk
   /** Name in its certificate. */
   certificate: string
+  /** What the node must recover from at its next start. */
+  recovery: Pick<Recovery, 'isRestored' | 'lost'> | undefined
   private readonly cluster: Cluster
   private instance: Instance | undefined
   private starts = 0
@@ -108,6 +110,9 @@ export class ClusterNode {
       signatures: undefined as never,
     }
     const consenter = await (raft as Plugin<'ordering', RaftOptions>).create(context, this.cluster.options)
+    const clear = async (): Promise<void> => {
+      this.recovery = undefined
+    }
     try {
       await consenter.start()
       const host = await openOrdererChannel({
@@ -118,6 +123,7 @@ export class ClusterNode {
         signer,
         environment,
         members: () => names,
+        recovery: this.recovery && { ...this.recovery, clear },
       })
       host.failed.catch(() => {})
       this.instance = { host, consenter, store, stopTransport: () => transport.stop() }

@@ -78,10 +78,15 @@ describe('hostile messages', () => {
               encodeMessage(cluster.genesis.hash(), { kind: 'raft', message: forged({ from, to: node.raft.node, type }) }),
             )
         const forward = { kind: 'forward', term: node.raft.term, session: 1, first: 1, rejectionsSeen: 0, envelopes: [] } as const
-        stranger.send(node, encodeMessage(cluster.genesis.hash(), forward))
+        const others = [
+          { kind: 'relay', to: 1, message: forward },
+          { kind: 'relayed', from: 1, message: forward },
+          { kind: 'excluded', nextId: 99 },
+        ] as const
+        for (const message of [forward, ...others]) stranger.send(node, encodeMessage(cluster.genesis.hash(), message))
       }
     })
-    for (const { metrics } of cluster.nodes.values()) expect(dropped(metrics, 'wrong-sender')).toBe(36)
+    for (const { metrics } of cluster.nodes.values()) expect(dropped(metrics, 'wrong-sender')).toBe(39)
     await stranger.stop()
   })
 

@@ -191,49 +191,6 @@ describe('a lost disk', () => {
     expect(cluster.up.map(({ raft }) => raft.role)).not.toContain('leader')
   })
 
-  it('consenters that lost their logs bootstrap from their blocks once all have the same chain', async () => {
-    cluster = new Cluster(3, { options: { bootstrap: 'blocks' } })
-    const [first, second, late] = [...cluster.nodes.values()]
-    await cluster.start()
-    await cluster.submit(first!, 'before')
-    await late!.stop()
-    await cluster.submit(first!, 'meanwhile')
-    await first!.stop()
-    await second!.stop()
-    for (const { disk } of [first!, second!, late!]) for (const name of await disk.list('raft')) await disk.remove(`raft/${name}`)
-    // The lagging node and one other would form a majority.
-    await late!.start()
-    await second!.start()
-    expect((await cluster.attempt(late!, 'too early')).error).toMatchObject({ code: 'ORDER_UNAVAILABLE' })
-    await first!.start()
-    await until(WAIT_TIMEOUT_MS, () => late!.raft.leader !== 0, 'a leader again')
-    await cluster.submit(late!, 'after')
-    expect(await cluster.agree()).toEqual(['before', 'meanwhile', 'after'])
-    // They then behave like any other consenters.
-    await cluster.stop()
-    await cluster.start()
-    await first!.kill()
-    await cluster.submit(late!, 'later')
-    await first!.start()
-    expect(await cluster.agree()).toHaveLength(4)
-  })
-
-  it('a consenter that lost its log does not bootstrap from its blocks while the others have their logs', async () => {
-    cluster = new Cluster(3, { options: { bootstrap: 'blocks' } })
-    await cluster.start()
-    const victim = await cluster.follower()
-    await cluster.submit(victim, 'before')
-    await victim.stop()
-    for (const name of await victim.disk.list('raft')) await victim.disk.remove(`raft/${name}`)
-    await victim.start()
-    await until(
-      WAIT_TIMEOUT_MS,
-      () => victim.raft.silent === 'disowned',
-      () => `the loss to be detected: ${cluster.describe()}`,
-    )
-    await rejoin(victim)
-  })
-
   it('a consenter restored to an older log is detected and rejoins under a new id', async () => {
     await started()
     const victim = await cluster.follower()

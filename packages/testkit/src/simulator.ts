@@ -11,7 +11,13 @@ export {
 export { byzantineMinimum } from './simulator/byzantine/coverage.ts'
 export type { AgreedBlock, Violation } from './simulator/chain-checker.ts'
 export type { EnvelopeRecord } from './simulator/envelope.ts'
-export { type FailoverOptions, measureFailovers } from './simulator/failover.ts'
+export {
+  type FailoverOptions,
+  type LinkCutOptions,
+  type MeasureOptions,
+  measureFailovers,
+  measureLinkCut,
+} from './simulator/failover.ts'
 export type { MessagePosition, Phase, SubjectHooks, World } from './simulator/hooks.ts'
 export {
   type ByzantinePlan,

@@ -3,12 +3,15 @@ import type { CreateOptions, FetchOptions, JsonChainOptions } from '../actions/c
 import type { UpdateOptions } from '../actions/channel-update.ts'
 import type { FoundOptions, JoinOptions } from '../actions/founding.ts'
 import type { MigrateCommandOptions } from '../actions/migrate.ts'
+import type { RecoverCommandOptions } from '../actions/recover.ts'
 import type { Output } from '../output.ts'
 import { CONFIG, collect, example, withChain } from './options.ts'
 
 /** `heddle channel ...` */
 export function channelCommand(program: Command, output: Output): void {
-  const channel = program.command('channel').description('found, join, create, list, inspect, update and migrate channels')
+  const channel = program
+    .command('channel')
+    .description('found, join, create, list, inspect, update, migrate and recover channels')
   withChain(channel.command('list'))
     .description('list the channels of a running node with their heights and last block hashes')
     .option('--json', 'print one JSON object')
@@ -146,4 +149,16 @@ ${example(
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle channel create audit --organizations Org1'))
     .action(async (name: string, options: CreateOptions) => (await import('../actions/channel.ts')).create(name, options, output))
+  channel
+    .command('recover')
+    .description('make stopped orderers continue from the longest remaining chain, after a majority was lost or restored')
+    .option(...CONFIG)
+    .option('--channel <name>', 'channel (default: the only one)')
+    .option('--lost <nodes>', 'orderers and peers that are permanently lost, separated by commas', collect)
+    .option('--node <name>', 'orderer that recovers (repeatable; default: the remaining ones on this machine)', collect)
+    .option('--cancel', 'withdraw a recovery that has not completed')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .option('--json', 'print one JSON object')
+    .addHelpText('after', example('heddle channel recover --channel main --lost orderer0.seller,orderer0.carrier'))
+    .action(async (options: RecoverCommandOptions) => (await import('../actions/recover.ts')).recover(options, output))
 }

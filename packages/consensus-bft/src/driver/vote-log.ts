@@ -85,7 +85,7 @@ export class VoteLog {
     return { log, records: records.filter(({ height }) => height >= log.firstHeight) }
   }
 
-  /** The lowest height for which the log has all votes. It exceeds the next block only if the chain has lost blocks. */
+  /** The lowest height for which the log has all votes. It exceeds the next block only after lost blocks or a restore. */
   get firstHeight(): number {
     return this.#segments[0]?.base ?? 0
   }
@@ -97,6 +97,16 @@ export class VoteLog {
     if (this.#queued.length === 0) this.#flushed = this.#mutex.run(() => this.#flush())
     this.#queued.push(...records)
     return this.#flushed
+  }
+
+  /** Replaces the log with an empty one that knows nothing below `height`. A crash meanwhile may leave no log at all. */
+  startAt(height: number): Promise<void> {
+    return this.#mutex.run(async () => {
+      await this.#closeSegment()
+      for (const { index } of this.#segments.splice(0)) await this.#options.environment.disk.remove(this.#path(index))
+      this.#nextBase = height
+      await this.#rotate()
+    })
   }
 
   close(): Promise<void> {

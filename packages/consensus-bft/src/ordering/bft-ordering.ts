@@ -10,6 +10,7 @@ import {
   type Ordered,
   type OrderingConfig,
   type OrderingService,
+  type Recovery,
   type Submission,
   systemClock,
   type Timer,
@@ -28,6 +29,7 @@ import { CensorshipMonitor } from './censorship-monitor.ts'
 import { ClusterLink } from './cluster-link.ts'
 import { EnvelopePool } from './envelope-pool.ts'
 import { Proposer } from './proposer.ts'
+import { firstSafeHeight } from './restore.ts'
 
 /** Orders one channel on one node: as a consenter if the configuration lists the node, and otherwise as a chain follower. */
 export class BftOrdering implements OrderingService {
@@ -51,6 +53,8 @@ export class BftOrdering implements OrderingService {
   #replica: Replica | undefined
   #leader: number | undefined
   #timer: Timer | undefined
+  readonly #stopping = new AbortController()
+  #recovering: Promise<void> | undefined
   #state: 'new' | 'serving' | 'stopped' = 'new'
 
   constructor(host: ChannelHost, batching: BatchingOptions) {
@@ -99,10 +103,12 @@ export class BftOrdering implements OrderingService {
     this.#log = log
     this.#records = records
     this.#state = 'serving'
-    if (log.firstHeight > this.#host.tip.number + 1)
+    const { recovery } = this.#host
+    if (recovery !== undefined) this.#recovering = this.#recover(recovery, log).catch((error) => this.#fail(error))
+    else if (log.firstHeight > this.#host.tip.number + 1)
       this.#logger.warn(
         { height: log.firstHeight },
-        'the chain has lost blocks that this consenter voted on; it fetches them before it votes',
+        'this consenter may have voted on blocks that its chain lacks; it does not vote before it has them',
       )
     this.#follow(this.#host.tip)
     this.#tick()
@@ -112,6 +118,7 @@ export class BftOrdering implements OrderingService {
     this.#replica?.resign()
     this.#shutDown('the orderer stopped before the envelope was ordered')
     await this.#fetcher.stop()
+    await this.#recovering
     await this.#log?.close()
   }
 
@@ -186,9 +193,23 @@ export class BftOrdering implements OrderingService {
 
   get #inactiveReason(): string {
     if (this.#state !== 'serving') return 'the orderer is stopped'
-    return this.#ownId === undefined
-      ? 'this orderer is not a consenter of the channel'
-      : 'this orderer is fetching blocks that it has lost'
+    if (this.#ownId === undefined) return 'this orderer is not a consenter of the channel'
+    const { recovery } = this.#host
+    if (recovery !== undefined) return `this orderer is recovering, and waits for the blocks of ${recovery.waitingFor.join(', ')}`
+    return `this orderer has lost blocks or votes, and votes again from block ${this.#log!.firstHeight}`
+  }
+
+  async #recover(recovery: Recovery, log: VoteLog): Promise<void> {
+    const height = await firstSafeHeight(this.#host, recovery, this.#stopping.signal)
+    if (this.#state !== 'serving') return
+    // A consenter that has all its votes keeps them.
+    if (recovery.isRestored || log.firstHeight > this.#host.tip.number + 1) {
+      this.#records = []
+      await log.startAt(height)
+      this.#logger.info({ height }, 'this consenter has caught up, and votes from the given height')
+    }
+    await recovery.complete()
+    if (this.#state === 'serving') this.#follow(this.#host.tip)
   }
 
   /** Continues after a new tip, with a new replica if the configuration has changed. */
@@ -205,7 +226,7 @@ export class BftOrdering implements OrderingService {
     if (config !== this.#config) this.#timeouts = readTimeouts(config.consensusMetadata)
     this.#config = config
     const self = this.#ownId
-    if (self === undefined || this.#log!.firstHeight > tip.number + 1) {
+    if (self === undefined || this.#host.recovery !== undefined || this.#log!.firstHeight > tip.number + 1) {
       if (wasVoting) this.#logger.warn({ block: tip.number }, 'this node is no longer a consenter; following the chain')
       this.#pool.abandonAll('this orderer is no longer a consenter of the channel')
       this.#metrics.isLeader.set(0)
@@ -308,6 +329,7 @@ export class BftOrdering implements OrderingService {
 
   #shutDown(reason: string): void {
     this.#state = 'stopped'
+    this.#stopping.abort()
     this.#timer?.cancel()
     this.#replica?.stop()
     this.#replica = undefined

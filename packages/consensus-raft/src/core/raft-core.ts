@@ -102,6 +102,11 @@ export class RaftCore {
     }
   }
 
+  /** Returns the only incarnation that this node accepts for a member, if it has settled on one. */
+  incarnationOf(id: MemberId): number | undefined {
+    return incarnationOf(this.#node.log.membership, id) ?? this.#node.incarnations.get(id)
+  }
+
   /** Returns the entry at an index, unless it has been compacted. */
   entryAt(index: number): Entry | undefined {
     return this.#node.log.entryAt(index)
@@ -160,7 +165,7 @@ export class RaftCore {
    */
   #hasWrongIncarnation({ from, incarnation }: Message): boolean {
     const { log, incarnations } = this.#node
-    const known = incarnationOf(log.membership, from) ?? incarnations.get(from)
+    const known = this.incarnationOf(from)
     if (known !== undefined) return known !== incarnation
     if (isMember(log.membership, from)) incarnations.set(from, incarnation)
     return false

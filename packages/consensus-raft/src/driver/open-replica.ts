@@ -1,5 +1,5 @@
 import { sha256 } from '@heddle/core/model'
-import type { Environment, OrdererChannelInfo, OrdererCluster, Tip } from '@heddle/core/plugin'
+import type { Environment, OrdererChannelInfo, OrdererCluster } from '@heddle/core/plugin'
 import { RaftCore } from '../core/raft-core.ts'
 import type { Restored, Snapshot } from '../core/types.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
@@ -7,7 +7,7 @@ import { initialConsenterIds, readBlockMetadata } from '../membership/consenters
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import type { BootstrapMode } from '../options.ts'
 import { RaftError } from '../ordering/errors.ts'
-import { decodeSnapshotData, encodeSnapshotData } from '../ordering/snapshot-data.ts'
+import { decodeSnapshotData } from '../ordering/snapshot-data.ts'
 
 export interface OpenReplicaDeps {
   readonly host: OrdererChannelInfo & OrdererCluster
@@ -22,8 +22,6 @@ export interface OpenReplicaDeps {
   readonly bootstrap: BootstrapMode
   /** Whether another orderer's chain is known or assumed to be no longer than this node's. */
   readonly isNotAhead: (orderer: string) => boolean
-  /** Whether every other consenter has reported a chain no longer than this node's. */
-  readonly noneIsAhead: () => boolean
 }
 
 /** The position of a restored log. */
@@ -40,18 +38,16 @@ export interface LogExtent {
  * - `older-chain`: the log belongs to a later id than the chain knows; the chain must catch up first.
  * - `log-in-use`: this process has already opened the log; it is read again when the node restarts.
  * - `awaiting-heights`: this node appears to be the only initial consenter, but other orderers have not confirmed that.
- * - `awaiting-equal-chains`: with `bootstrap: blocks`, not every consenter has reported a chain no longer than this
- * node's.
  * - `missing-blocks`: the log starts after blocks that the chain lacks; blocks up to `number` must be pulled first.
  */
 export type OpenResult =
   | (LogExtent & { readonly core: RaftCore })
-  | { readonly blockedBy: 'lost-log' | 'older-chain' | 'log-in-use' | 'awaiting-heights' | 'awaiting-equal-chains' }
+  | { readonly blockedBy: 'lost-log' | 'older-chain' | 'log-in-use' | 'awaiting-heights' }
   | { readonly blockedBy: 'missing-blocks'; readonly number: number }
 
 /** Opens or creates this node's log for a channel, and creates the core that continues from it. */
 export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
-  const { host, log, stored, id, lastId, options, bootstrap, isNotAhead, noneIsAhead } = deps
+  const { host, log, stored, id, lastId, options, bootstrap, isNotAhead } = deps
   const { channel, environment } = host
   const initialIds = initialConsenterIds(host.genesisConfig).ids
   const isInitialMember = initialIds.includes(id)
@@ -64,13 +60,6 @@ export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
     // The log belongs to an earlier id of this node that was removed, so it is no longer needed.
     if (log.channels.includes(channel)) await log.remove(channel)
     known = undefined
-  }
-  if (known === undefined && bootstrap === 'blocks' && metadata !== undefined && lastKnown === 0) {
-    if (!noneIsAhead()) return { blockedBy: 'awaiting-equal-chains' }
-    const identity = { channel, genesis: host.genesisHash, member: id, incarnation: uniqueNumber(environment) }
-    const snapshot = snapshotOfChain(host.tip, metadata)
-    await log.create(identity, { snapshot })
-    known = { identity, hardState: undefined, snapshot, entries: [] }
   }
   if (known === undefined) {
     if (isInitialMember && metadata !== undefined) return { blockedBy: 'lost-log' }
@@ -87,7 +76,7 @@ export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
   if (missing !== undefined && missing.number > host.tip.number) return { blockedBy: 'missing-blocks', number: missing.number }
   const snapshot = known.snapshot ?? (isInitialMember ? initialSnapshot(initialIds) : undefined)
   const appliedIndex = Math.max(metadata?.raftIndex ?? 0, known.snapshot?.index ?? 0)
-  // Only a log bootstrapped from blocks has a snapshot but no hard state.
+  // Only the log of a majority recovery has a snapshot but no hard state.
   const bootstrapSnapshot = known.hardState === undefined ? known.snapshot : undefined
   const restored: Restored = {
     ...(known.hardState === undefined ? {} : { hardState: known.hardState, restarted: true }),
@@ -121,11 +110,6 @@ export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
   let bytes = 0
   for (const { index, payload } of known.entries) if (index <= appliedIndex) bytes += payload.length
   return { core, appliedIndex, snapshotIndex: known.snapshot?.index ?? 0, bytes }
-}
-
-/** Returns the snapshot of the current chain from which all consenters restart after their logs were lost. */
-function snapshotOfChain(tip: Tip, { ids, raftIndex }: NonNullable<ReturnType<typeof readBlockMetadata>>): Snapshot {
-  return { index: raftIndex, term: 1, membership: { voters: ids.ids, outgoing: [], learners: [] }, data: encodeSnapshotData(tip) }
 }
 
 /** Returns the empty snapshot from which all initial consenters start. */

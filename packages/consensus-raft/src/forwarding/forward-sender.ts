@@ -32,7 +32,7 @@ interface Session {
   rejectionsSeen: number
   /** Envelopes up to this sequence number were lost and are resent one message at a time. */
   recoverTo: number
-  /** When a message was last sent or received. */
+  /** When a response last arrived, or the wait for one last started. */
   lastActivityAt: number
   /** When the first message since the last response was sent. */
   awaitingSince: number | undefined
@@ -159,6 +159,7 @@ export class ForwardSender {
     // No caller is waiting, so start an empty session that only checks whether the leader is reachable again.
     if (session.outstanding.size === 0)
       session = this.#session = this.#newSession(session.leader, session.term, session.awaitingSince)
+    session.lastActivityAt = this.#deps.now()
     if (session.unacked.length > 0) this.#resend(session)
     else this.#send(session, session.base, [])
   }
@@ -176,8 +177,8 @@ export class ForwardSender {
   }
 
   #send(session: Session, first: number, batch: readonly PendingSubmission[]): void {
-    session.lastActivityAt = this.#deps.now()
-    session.awaitingSince ??= session.lastActivityAt
+    // Further envelopes must not postpone a retransmission: the leader ignores a session whose first message was lost.
+    if (session.awaitingSince === undefined) session.awaitingSince = session.lastActivityAt = this.#deps.now()
     const envelopes = batch.map(({ submission, isConfig }) => ({
       bytes: submission.envelope.bytes,
       configSequence: submission.configSequence,

@@ -2,6 +2,9 @@ import { EtcdRaftBlockMetadata, type EtcdRaftConfigMetadata, SerializedIdentity 
 import { OrderError, type OrderingConfig, presentedCertificate, readEtcdraftMetadata, type Tip } from '@heddle/core/plugin'
 import type { ConsenterIds } from '../ordering/entry-payload.ts'
 
+/** The id of a consenter that the configuration still lists, but that a recovery has declared lost. It does not participate. */
+export const EXCLUDED = 0
+
 /** A consenter of the channel configuration with its id. */
 export interface Consenter {
   readonly id: number
@@ -71,7 +74,9 @@ export function initialConsenterIds(config: OrderingConfig): ConsenterIds {
 }
 
 /** Returns the consenter ids and Raft index of the last block, or undefined if this plugin did not order it. */
-export function readBlockMetadata(tip: Tip): { readonly ids: ConsenterIds; readonly raftIndex: number } | undefined {
+export function readBlockMetadata(
+  tip: Pick<Tip, 'consenterMetadata'>,
+): { readonly ids: ConsenterIds; readonly raftIndex: number } | undefined {
   if (tip.consenterMetadata.length === 0) return undefined
   const { consenterIds, nextConsenterId, raftIndex } = EtcdRaftBlockMetadata.decode(tip.consenterMetadata)
   return { ids: { ids: consenterIds.map(Number), next: Number(nextConsenterId) }, raftIndex: Number(raftIndex) }

@@ -1,6 +1,6 @@
 import { BoundedMap, type OrdererCluster } from '@heddle/core/plugin'
 import { MAX_CACHED_CERTIFICATES } from '../limits.ts'
-import { type ConsenterSet, certificateOf, idOf } from './consenters.ts'
+import { type ConsenterSet, certificateOf } from './consenters.ts'
 
 /** Maps consenter ids to transport node names by matching configured certificates to authenticated ones. */
 export class MemberNames {
@@ -36,16 +36,6 @@ export class MemberNames {
     if (certificate === '' || this.#nameByCertificate.get(certificate) === name) return
     this.#nameByCertificate.set(certificate, name)
     this.#names = new Map()
-  }
-
-  /**
-   * Whether an authenticated node may send as consenter `id`. A configured certificate is valid only for its own id. An
-   * unknown certificate may belong to a later configuration that this node has not received yet.
-   */
-  maySendAs(name: string, identity: Uint8Array, id: number): boolean {
-    if (id === 0 || idOf(this.#set, certificateOf(identity)) !== id) return false
-    this.recordIdentity(name, identity)
-    return true
   }
 
   #search(id: number): string | undefined {

@@ -149,29 +149,14 @@ describe('member names', () => {
   it('come from known certificates, authenticated identities and the configuration', () => {
     const map = names({ 'node-a': 'a' })
     expect([1, 2, 3].map((id) => map.nameOf(id))).toEqual(['node-a', 'host-b', undefined])
-    expect(map.maySendAs('node-c', identity('c'), 3)).toBe(true)
+    map.recordIdentity('node-c', identity('c'))
     expect(map.nameOf(3)).toBe('node-c')
-  })
-
-  it('a certificate is valid only for its own id', () => {
-    const map = names()
-    expect(map.maySendAs('node-a', identity('a'), 2)).toBe(false)
-    expect(map.maySendAs('node-x', identity('x'), 1)).toBe(false)
-    expect(map.maySendAs('node-x', Uint8Array.of(0xff), 3)).toBe(false)
-    expect(map.maySendAs('node-a', identity('a'), 1)).toBe(true)
-  })
-
-  it('no node may send as an id that is not in the configuration', () => {
-    const map = names()
-    expect(map.maySendAs('node-d', identity('d'), 4)).toBe(false)
-    expect(map.maySendAs('node-a', identity('a'), 5)).toBe(false)
-    expect(map.maySendAs('node-a', identity('a'), 0)).toBe(false)
   })
 
   it('a member that authenticates from another node is reached there', () => {
     const map = names({ 'node-a': 'a' })
     expect(map.nameOf(1)).toBe('node-a')
-    expect(map.maySendAs('node-d', identity('a'), 1)).toBe(true)
+    map.recordIdentity('node-d', identity('a'))
     expect(map.nameOf(1)).toBe('node-d')
   })
 })

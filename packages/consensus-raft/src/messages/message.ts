@@ -1,6 +1,7 @@
 import { ByteReader, ByteWriter, MalformedError } from '@heddle/core/plugin'
 import type { Message } from '../core/types.ts'
 import { readRaftMessage, sizeOfMessage, writeRaftMessage } from './raft-message.ts'
+import { type Excluded, readStateReport, type StateReport, type StateRequest, writeStateReport } from './recovery-message.ts'
 
 /** An envelope that a follower forwards to the leader. */
 export interface ForwardedEnvelope {
@@ -44,7 +45,7 @@ export interface ForwardAck {
   readonly rejections: readonly Rejection[]
 }
 
-/** Requests a node's chain height. Sent by nodes that are not consenters or have no leader. */
+/** Requests a node's chain height. Sent by nodes that are not consenters or have no leader, and to test a link. */
 export interface HeightRequest {
   readonly kind: 'height-request'
 }
@@ -55,34 +56,78 @@ export interface HeightResponse {
   readonly height: number
 }
 
+/** The messages that consenters exchange to order envelopes. */
+export type ConsensusMessage = { readonly kind: 'raft'; readonly message: Message } | Forward | ForwardAck
+
+/** Asks a consenter to pass a message on to another. */
+export interface Relay {
+  readonly kind: 'relay'
+  readonly to: number
+  readonly message: ConsensusMessage
+}
+
+/** A message that the sender passes on for another consenter. */
+export interface Relayed {
+  readonly kind: 'relayed'
+  readonly from: number
+  readonly message: ConsensusMessage
+}
+
 /** A message between the ordering nodes of a channel. */
 export type WireMessage =
-  | { readonly kind: 'raft'; readonly message: Message }
-  | Forward
-  | ForwardAck
+  | ConsensusMessage
+  | Relay
+  | Relayed
   | HeightRequest
   | HeightResponse
+  | StateRequest
+  | StateReport
+  | Excluded
 
 /** Why a message could not be decoded. */
 export type DecodeFailure = 'malformed' | 'oversized' | 'unknown-version' | 'foreign-channel'
 
 const VERSION = 2
-const KINDS: readonly WireMessage['kind'][] = ['raft', 'forward', 'forward-ack', 'height-request', 'height']
+/** The index is the kind's number on the wire. Never reorder; only append. */
+const KINDS: readonly WireMessage['kind'][] = [
+  'raft',
+  'forward',
+  'forward-ack',
+  'height-request',
+  'height',
+  'relay',
+  'relayed',
+  'state-request',
+  'state',
+  'excluded',
+]
 /** Every message carries this many bytes of the genesis hash, which separates networks that use the same names. */
 const CLUSTER_ID_BYTES = 16
 const MAX_CODE_BYTES = 64
 const MAX_TEXT_BYTES = 4096
 
 export function encodeMessage(genesisHash: Uint8Array, message: WireMessage): Uint8Array {
-  const size =
-    message.kind === 'raft' ? sizeOfMessage(message.message) : message.kind === 'forward' ? sizeOfForward(message) : 256
-  const writer = new ByteWriter(size + CLUSTER_ID_BYTES)
-  writer.u8(VERSION).raw(genesisHash.subarray(0, CLUSTER_ID_BYTES)).u8(KINDS.indexOf(message.kind))
+  const writer = new ByteWriter(sizeOf(message) + CLUSTER_ID_BYTES)
+  write(writer.u8(VERSION).raw(genesisHash.subarray(0, CLUSTER_ID_BYTES)), message)
+  return writer.done()
+}
+
+function sizeOf(message: WireMessage): number {
+  if (message.kind === 'relay' || message.kind === 'relayed') return sizeOf(message.message) + 16
+  return message.kind === 'raft' ? sizeOfMessage(message.message) : message.kind === 'forward' ? sizeOfForward(message) : 256
+}
+
+function write(writer: ByteWriter, message: WireMessage): void {
+  writer.u8(KINDS.indexOf(message.kind))
   if (message.kind === 'raft') writeRaftMessage(writer, message.message)
   else if (message.kind === 'forward') writeForward(writer, message)
   else if (message.kind === 'forward-ack') writeForwardAck(writer, message)
   else if (message.kind === 'height') writer.varint(message.height)
-  return writer.done()
+  else if (message.kind === 'relay') write(writer.varint(message.to), message.message)
+  else if (message.kind === 'relayed') write(writer.varint(message.from), message.message)
+  else if (message.kind === 'state-request') writer.varint(message.nonce)
+  else if (message.kind === 'state') writeStateReport(writer, message)
+  else if (message.kind === 'excluded') writer.varint(message.nextId)
 }
 
 /** Decodes a message of at most `limit` bytes. Returns the reason instead of throwing if it is invalid. */
@@ -103,19 +148,30 @@ export function decodeMessage(genesisHash: Uint8Array, bytes: Uint8Array, limit:
 
 function read(kind: WireMessage['kind'] | undefined, reader: ByteReader): WireMessage {
   switch (kind) {
-    case 'raft':
-      return { kind, message: readRaftMessage(reader) }
-    case 'forward':
-      return readForward(reader)
-    case 'forward-ack':
-      return readForwardAck(reader)
     case 'height-request':
       return { kind }
     case 'height':
       return { kind, height: reader.varint() }
+    case 'relay':
+      return { kind, to: reader.varint(), message: readConsensusMessage(KINDS[reader.u8()], reader) }
+    case 'relayed':
+      return { kind, from: reader.varint(), message: readConsensusMessage(KINDS[reader.u8()], reader) }
+    case 'state-request':
+      return { kind, nonce: reader.varint() }
+    case 'state':
+      return readStateReport(reader)
+    case 'excluded':
+      return { kind, nextId: reader.varint() }
     default:
-      throw new MalformedError('unknown message kind')
+      return readConsensusMessage(kind, reader)
   }
+}
+
+function readConsensusMessage(kind: WireMessage['kind'] | undefined, reader: ByteReader): ConsensusMessage {
+  if (kind === 'raft') return { kind, message: readRaftMessage(reader) }
+  if (kind === 'forward') return readForward(reader)
+  if (kind === 'forward-ack') return readForwardAck(reader)
+  throw new MalformedError('unknown message kind')
 }
 
 function sizeOfForward({ envelopes }: Forward): number {

@@ -113,12 +113,12 @@ function readMembership(reader: ByteReader): Membership {
   return membershipOf(ids(), ids(), ids(), pairs())
 }
 
-function writeSnapshot(writer: ByteWriter, { index, term, membership, data }: Snapshot): void {
+export function writeSnapshot(writer: ByteWriter, { index, term, membership, data }: Snapshot): void {
   writer.varint(index).varint(term)
   writeMembership(writer, membership)
   writer.bytes(data)
 }
 
-function readSnapshot(reader: ByteReader): Snapshot {
+export function readSnapshot(reader: ByteReader): Snapshot {
   return { index: reader.varint(), term: reader.varint(), membership: readMembership(reader), data: reader.bytes().slice() }
 }

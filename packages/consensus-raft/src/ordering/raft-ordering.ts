@@ -7,14 +7,15 @@ import type {
   Ordered,
   OrderingConfig,
   OrderingService,
+  Recovery,
   Submission,
   Tip,
 } from '@heddle/core/plugin'
 import type { RaftCore } from '../core/raft-core.ts'
-import type { Message, PeerStatus, RoleState } from '../core/types.ts'
+import type { RoleState } from '../core/types.ts'
 import { type LogExtent, openReplica } from '../driver/open-replica.ts'
 import { Timers } from '../driver/timers.ts'
-import { HEIGHT_POLL_HEARTBEATS, LEADERLESS_TIMEOUTS, MAX_MESSAGE_BYTES } from '../limits.ts'
+import { HEIGHT_POLL_HEARTBEATS, LEADERLESS_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
 import {
   type ConsenterSet,
@@ -25,18 +26,23 @@ import {
   metadataOf,
   readBlockMetadata,
 } from '../membership/consenters.ts'
-import { MemberNames } from '../membership/member-names.ts'
 import { type ChannelOptions, channelOptions } from '../membership/metadata-rules.ts'
-import { decodeMessage, encodeMessage, type WireMessage } from '../messages/message.ts'
 import type { ResolvedRaftOptions } from '../options.ts'
+import { haltIfDiverged, isExcludedOnPeers } from '../recovery/exclusion.ts'
+import { LogRecovery } from '../recovery/log-recovery.ts'
 import { BlockFollower } from './block-follower.ts'
+import { ClusterLink } from './cluster-link.ts'
 import { EnvelopeRouter } from './envelope-router.ts'
 import { RaftError } from './errors.ts'
+import { MessageDispatcher } from './message-dispatcher.ts'
 import { RaftMetrics } from './raft-metrics.ts'
 import { RunningConsenter } from './running-consenter.ts'
+import { decodeSnapshotData, type SnapshotData } from './snapshot-data.ts'
 import { unavailable } from './submissions.ts'
 
 const NO_LEADER: RoleState = { role: 'follower', term: 0, leader: 0 }
+
+type RetirementReason = 'lost-log' | 'disowned' | 'excluded'
 
 /** Dependencies of {@link RaftOrdering}. All channels of a node share the log. */
 export interface RaftOrderingDeps {
@@ -56,10 +62,16 @@ export class RaftOrdering implements OrderingService {
   readonly #metrics: RaftMetrics
   readonly #router: EnvelopeRouter
   readonly #follower: BlockFollower
-  readonly #names: MemberNames
+  readonly #link: ClusterLink
+  readonly #stopping = new AbortController()
   #consenters: ConsenterSet
   #options: ChannelOptions
   #stored: StoredLog | undefined
+  /** The block at which the stored log starts. */
+  #logStart: SnapshotData | undefined
+  #recovery: LogRecovery | undefined
+  /** The recovery or the check for an exclusion, whichever the start began. */
+  #startup: Promise<void> | undefined
   /** The id under which this node last participated. */
   #lastId = 0
   /** The configuration from which `#consenters` and `#options` were read. */
@@ -67,7 +79,7 @@ export class RaftOrdering implements OrderingService {
   #running: RunningConsenter | undefined
   #role: RoleState = NO_LEADER
   /** Why this node does not participate although it is configured, and under which id. */
-  #silent: { readonly reason: 'lost-log' | 'disowned'; readonly id: number } | undefined
+  #silent: { readonly reason: RetirementReason; readonly id: number } | undefined
   #joining: Promise<void> | undefined
   /** For each orderer that reported its height, whether its chain is no longer than this node's. */
   readonly #notAhead = new Map<string, boolean>()
@@ -88,14 +100,22 @@ export class RaftOrdering implements OrderingService {
     this.#config = host.config
     this.#consenters = this.#readConsenters()
     this.#options = channelOptions(metadataOf(host.config))
-    this.#names = new MemberNames(host, this.#consenters)
+    this.#link = new ClusterLink({
+      host,
+      logger: this.#logger,
+      metrics: this.#metrics,
+      options: this.#options,
+      consenters: this.#consenters,
+      ownId: () => this.#ownId,
+      handle: (sender, message) => dispatcher.handle(sender, message),
+    })
     this.#router = new EnvelopeRouter({
       host,
       options,
       timers: this.#timers,
       heartbeat: this.#options.heartbeat,
       maxInflightBlocks: () => this.#options.maxInflightBlocks,
-      send: (member, message) => this.#send(member, message),
+      send: (member, message) => this.#link.send(member, message),
       propose: (batch) => {
         const proposed = this.#running?.duties.propose(batch) ?? { reason: 'not-leader' }
         if ('index' in proposed) this.#metrics.proposed(proposed.index, environment.clock.monotonic())
@@ -106,8 +126,19 @@ export class RaftOrdering implements OrderingService {
     this.#follower = new BlockFollower({
       host,
       timers: this.#timers,
-      requestHeight: (member) => this.#sendTo(member, { kind: 'height-request' }),
+      requestHeight: (member) => this.#link.sendTo(member, { kind: 'height-request' }),
       interval: HEIGHT_POLL_HEARTBEATS * this.#options.heartbeat,
+    })
+    const dispatcher: MessageDispatcher = new MessageDispatcher({
+      host,
+      link: this.#link,
+      router: this.#router,
+      follower: this.#follower,
+      consenters: () => this.#consenters,
+      running: () => this.#running,
+      recovery: () => this.#recovery,
+      onHeight: (orderer, height) => this.#handleHeight(orderer, height),
+      onExcluded: (survivor, nextId) => this.#handleExcluded(survivor, nextId),
     })
   }
 
@@ -117,8 +148,12 @@ export class RaftOrdering implements OrderingService {
     // A channel that has migrated back to Raft starts a new log. The earlier one ended at a handover block, which the chain has.
     if (genesisNumber > 0 && log.isForeign(channel, genesisHash)) await log.remove(channel)
     if (this.#state !== 'new') return
-    this.#stored = log.stored(channel, genesisHash)
+    this.#useLog(log.stored(channel, genesisHash))
     this.#state = 'serving'
+    const { recovery } = this.#host
+    this.#startup = (recovery === undefined ? this.#checkExclusion() : this.#recover(recovery)).catch((error) =>
+      this.#fail(error),
+    )
     await this.#join()
   }
 
@@ -130,6 +165,7 @@ export class RaftOrdering implements OrderingService {
     this.#shutDown()
     await this.#joining
     await this.#follower.stop()
+    await this.#startup
   }
 
   submit(submission: Submission, signal?: AbortSignal): Promise<Ordered> {
@@ -141,16 +177,15 @@ export class RaftOrdering implements OrderingService {
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
-    if (this.#state !== 'serving' && this.#state !== 'leaving') return
-    const message = decodeMessage(this.#host.genesisHash, bytes, MAX_MESSAGE_BYTES)
-    const dropped = typeof message === 'string' ? message : this.#dispatch(from, identity, message)
-    if (dropped !== undefined) this.#metrics.dropped(dropped)
+    if (this.#state === 'serving' || this.#state === 'leaving') this.#link.receive(from, bytes, identity)
   }
 
   adopted(tip: Tip, block: Block, durable: Promise<void>): void {
     const metadata = readBlockMetadata(tip)
     if (metadata !== undefined) this.#running?.adopted(metadata.raftIndex, durable)
     this.#router.decided(block.data, block.number, durable)
+    // A majority recovery changes the ids without a config block.
+    if (metadata?.ids.next !== this.#consenters.ids.next || tip.number === this.#logStart?.number) this.#updateConsenters()
     this.#applyConfig()
   }
 
@@ -166,7 +201,7 @@ export class RaftOrdering implements OrderingService {
   status(): Readonly<Record<string, unknown>> {
     const core = this.#running?.status()
     const { role, term, leader } = this.#role
-    const leaderNode = leader === this.#running?.id ? this.#host.node : this.#names.nameOf(leader)
+    const leaderNode = leader === this.#running?.id ? this.#host.node : this.#link.names.nameOf(leader)
     return {
       node: this.#running?.id ?? 0,
       role: this.#running === undefined ? 'none' : role,
@@ -178,25 +213,16 @@ export class RaftOrdering implements OrderingService {
       lastIndex: core?.lastIndex ?? 0,
       firstIndex: core?.firstIndex ?? 0,
       snapshotIndex: core?.snapshotIndex ?? 0,
-      silent: this.#silent?.reason ?? core?.silent ?? 'no',
+      silent: this.#silent?.reason ?? core?.silent ?? (this.#recovery === undefined ? 'no' : 'recovering'),
       changing: core?.changing ?? false,
       members: this.#consenters.consenters.map(({ id, host }) => ({
         id,
         host,
         votes: core?.membership.voters.includes(id) ?? false,
-        ...this.#peerStatus(id, core?.peers),
+        ...this.#running?.progressOf(id),
       })),
       ...this.#router.status(),
     }
-  }
-
-  /** Returns the leader's view of a consenter. */
-  #peerStatus(id: number, peers: readonly PeerStatus[] = []) {
-    const peer = peers.find((each) => each.id === id)
-    const running = this.#running
-    return peer === undefined || running === undefined
-      ? {}
-      : { match: peer.match, alive: id === running.id || running.isAlive(id) }
   }
 
   #submit(submission: Submission, isConfig: boolean, signal: AbortSignal | undefined): Promise<Ordered> {
@@ -208,61 +234,61 @@ export class RaftOrdering implements OrderingService {
     if (this.#state !== 'serving') return unavailable('the orderer is stopped')
     if (this.#ownId === 0) return unavailable('this orderer is not a consenter of the channel')
     if (this.#silent?.id === this.#ownId)
-      return unavailable('this orderer lost its Raft log and cannot participate until it has a new id')
-    return undefined
+      return unavailable(`this orderer ${causeOf(this.#silent.reason)} and cannot participate until it has a new id`)
+    return this.#recovery && unavailable(this.#recovery.reason)
   }
 
   get #ownId(): number {
     return idOf(this.#consenters, certificateOf(this.#host.identity))
   }
 
-  #dispatch(from: string, identity: Uint8Array, message: WireMessage): string | undefined {
-    this.#names.recordIdentity(from, identity)
-    switch (message.kind) {
-      case 'raft':
-        if (!this.#names.maySendAs(from, identity, message.message.from)) {
-          if (idOf(this.#consenters, certificateOf(identity)) === 0) this.#follower.hint(from)
-          return 'wrong-sender'
-        }
-        return this.#running === undefined ? 'no-consenter' : this.#handleRaftMessage(this.#running, from, message.message)
-      case 'height-request':
-        this.#sendTo(from, { kind: 'height', height: this.#host.tip.number + 1 - this.#host.load.blocks })
-        return undefined
-      case 'height':
-        this.#follower.handleHeight(message.height)
-        this.#notAhead.set(from, message.height <= this.#host.tip.number + 1)
-        if (this.#bootstrapDeadline !== undefined && this.#running === undefined) void this.#join()
-        return undefined
-      default: {
-        const member = idOf(this.#consenters, certificateOf(identity))
-        if (member === 0 || !this.#names.maySendAs(from, identity, member)) return 'wrong-sender'
-        if (message.kind === 'forward') return this.#router.handleForward(member, message) ? undefined : 'not-leader'
-        this.#router.handleAck(member, message)
-        return undefined
-      }
-    }
+  #handleHeight(orderer: string, height: number): void {
+    this.#notAhead.set(orderer, height <= this.#host.tip.number + 1)
+    if (this.#bootstrapDeadline !== undefined && this.#running === undefined) void this.#join()
   }
 
-  #handleRaftMessage(running: RunningConsenter, from: string, message: Message): string | undefined {
-    const dropped = running.receive(message)
-    // The message is for an id that this node is assigned in a block that it does not have yet.
-    if (dropped === 'wrong-receiver') this.#follower.hint(from)
-    return dropped
+  #handleExcluded(survivor: string, nextId: number): void {
+    const id = this.#ownId
+    if (id === 0 || id >= nextId) return
+    this.#exclude(id)
+    haltIfDiverged(this.#host, survivor, this.#stopping.signal).catch((error) => this.#fail(error))
   }
 
-  #send(member: number, message: WireMessage): void {
-    const name = this.#names.nameOf(member)
-    if (name === undefined) this.#metrics.dropped('no-address')
-    else this.#sendTo(name, message)
+  #exclude(id: number): void {
+    if (this.#state === 'serving' && this.#ownId === id && this.#silent?.reason !== 'excluded') this.#retireId('excluded', id)
   }
 
-  #sendTo(name: string, message: WireMessage): void {
-    try {
-      this.#host.send(name, encodeMessage(this.#host.genesisHash, message), isUrgent(message))
-    } catch (err) {
-      this.#metrics.dropped('not-sent')
-      this.#logger.warn({ err, to: name }, 'failed to send a message')
-    }
+  async #checkExclusion(): Promise<void> {
+    const id = this.#ownId
+    if (id === 0 || this.#stored === undefined || this.#consenters.consenters.length === 1) return
+    if (await isExcludedOnPeers(this.#host, id, this.#leaderlessTimeout, this.#stopping.signal)) this.#exclude(id)
+  }
+
+  /** Replaces the log, if necessary, and then joins consensus. */
+  async #recover(recovery: Recovery): Promise<void> {
+    this.#recovery = new LogRecovery({
+      host: this.#host,
+      recovery,
+      log: this.#deps.log(),
+      link: this.#link,
+      follower: this.#follower,
+      logger: this.#logger,
+      options: this.#options,
+      consenters: () => this.#consenters,
+      ownId: () => this.#ownId,
+    })
+    this.#follower.follow()
+    const stored = await this.#recovery.run(this.#stopping.signal)
+    if (this.#state !== 'serving') return
+    if (stored !== undefined) this.#useLog(stored)
+    this.#recovery = undefined
+    await this.#join()
+  }
+
+  #useLog(stored: StoredLog | undefined): void {
+    this.#stored = stored
+    this.#logStart = stored?.snapshot && decodeSnapshotData(stored.snapshot.data)
+    this.#updateConsenters()
   }
 
   /** Joins consensus if this node is a configured consenter with an intact log, and otherwise follows the chain. */
@@ -278,7 +304,7 @@ export class RaftOrdering implements OrderingService {
   async #open(): Promise<void> {
     const { host, log, options } = this.#deps
     const id = this.#ownId
-    if (this.#running !== undefined || this.#state !== 'serving') return
+    if (this.#running !== undefined || this.#recovery !== undefined || this.#state !== 'serving') return
     if (id === 0 || id === this.#silent?.id) {
       this.#follower.follow()
       return
@@ -292,18 +318,13 @@ export class RaftOrdering implements OrderingService {
       lastId: this.#lastId,
       options: this.#options,
       bootstrap,
-      noneIsAhead: () =>
-        this.#consenters.consenters.every(
-          (each) => each.id === id || this.#notAhead.get(this.#names.nameOf(each.id) ?? '') === true,
-        ),
       isNotAhead: (orderer) =>
         this.#notAhead.get(orderer) ?? host.environment.clock.monotonic() >= (this.#bootstrapDeadline ?? Infinity),
     })
     if (this.#state !== 'serving') return
     if ('blockedBy' in opened) {
       if (opened.blockedBy === 'lost-log') this.#retireId('lost-log', id)
-      else if (opened.blockedBy === 'awaiting-heights') this.#awaitHeights(LEADERLESS_TIMEOUTS * this.#options.electionTimeout)
-      else if (opened.blockedBy === 'awaiting-equal-chains') this.#awaitHeights(Number.POSITIVE_INFINITY)
+      else if (opened.blockedBy === 'awaiting-heights') this.#awaitHeights()
       // `adopted` retries when the blocks arrive.
       else this.#logger.warn({ ...opened, consenter: id }, 'pulling missing blocks before joining consensus')
       this.#follower.follow()
@@ -319,12 +340,15 @@ export class RaftOrdering implements OrderingService {
   }
 
   /** Waits for the other orderers' heights. After the timeout the node starts anyway, since they may be down or unrelated. */
-  #awaitHeights(timeout: number): void {
+  #awaitHeights(): void {
     if (this.#bootstrapDeadline !== undefined) return
-    this.#bootstrapDeadline = this.#host.environment.clock.monotonic() + timeout
+    this.#bootstrapDeadline = this.#host.environment.clock.monotonic() + this.#leaderlessTimeout
     this.#timers.set('bootstrap', this.#bootstrapDeadline, () => void this.#join())
-    if (timeout < Number.POSITIVE_INFINITY) this.#logger.info({}, 'asking other orderers whether the channel is new')
-    else this.#logger.warn({}, 'waiting for all consenters to have the same blocks before bootstrapping a new Raft log')
+    this.#logger.info({}, 'asking other orderers whether the channel is new')
+  }
+
+  get #leaderlessTimeout(): number {
+    return LEADERLESS_TIMEOUTS * this.#options.electionTimeout
   }
 
   #run(opened: LogExtent & { readonly core: RaftCore }): void {
@@ -341,7 +365,7 @@ export class RaftOrdering implements OrderingService {
       logger: this.#logger,
       consenters: () => this.#consenters,
       options: () => this.#options,
-      send: (message) => this.#send(message.to, { kind: 'raft', message }),
+      send: (message) => this.#link.send(message.to, { kind: 'raft', message }),
       role: (role) => this.#roleChanged(role),
       configured: () => this.#applyConfig(),
       disowned: () => this.#retireId('disowned', id),
@@ -372,27 +396,10 @@ export class RaftOrdering implements OrderingService {
       this.#follower.pause()
       return
     }
-    const after = LEADERLESS_TIMEOUTS * this.#options.electionTimeout
-    this.#timers.set('leaderless', this.#host.environment.clock.monotonic() + after, () => {
-      this.#logLeaderlessCause()
+    this.#timers.set('leaderless', this.#host.environment.clock.monotonic() + this.#leaderlessTimeout, () => {
+      this.#running?.logLeaderlessCause()
       this.#follower.follow()
     })
-  }
-
-  /** Logs why there may be no leader. A chain ahead of the log is normal after a pull, but here it suggests lost logs. */
-  #logLeaderlessCause(): void {
-    if (this.#running === undefined) return
-    const { lastIndex, applied, silent } = this.#running.status()
-    if (silent === 'survey')
-      this.#logger.warn(
-        {},
-        'this consenter has no Raft log yet; waiting for all other consenters to respond with the same blocks',
-      )
-    if (lastIndex >= applied) return
-    this.#logger.error(
-      { code: 'RAFT_LOG_BEHIND_CHAIN', lastIndex, applied },
-      'there is no leader and the Raft log ends before the chain; either the orderers with the remaining entries are down or older Raft folders were restored',
-    )
   }
 
   /** Picks up configuration changes after a block was committed or pulled. */
@@ -400,9 +407,7 @@ export class RaftOrdering implements OrderingService {
     const running = this.#running
     if (this.#host.config !== this.#config) {
       this.#config = this.#host.config
-      const before = this.#consenters
-      this.#consenters = this.#readConsenters()
-      if (!sameSet(before, this.#consenters)) this.#names.update(this.#consenters)
+      this.#updateConsenters()
       this.#options = channelOptions(metadataOf(this.#config))
       this.#router.recheckConfigs()
     }
@@ -427,17 +432,18 @@ export class RaftOrdering implements OrderingService {
     this.#follower.follow()
   }
 
-  /** Permanently stops using an id whose log was lost, because this node no longer knows what that id promised. */
-  #retireId(reason: 'lost-log' | 'disowned', id: number): void {
+  /** Permanently stops using an id, because this node no longer knows what that id promised or the channel has continued without it. */
+  #retireId(reason: RetirementReason, id: number): void {
     this.#silent = { reason, id }
+    const cause = causeOf(reason)
     this.#logger.error(
       { reason, consenter: id },
-      'this consenter lost its Raft log and is not participating; remove it from the channel and add it again in a separate update to give it a new id',
+      `this consenter ${cause} and is not participating; remove it from the channel and add it again in a separate update to give it a new id`,
     )
-    this.#leave('this orderer lost its Raft log')
-    if (reason === 'lost-log') return
+    this.#leave(`this orderer ${cause}`)
     // Other members may forget this after a restart. Removing the log lets this node detect the loss on its own.
     const { log, host } = this.#deps
+    if (reason === 'lost-log' || !log().channels.includes(host.channel)) return
     log()
       .remove(host.channel)
       .catch((error) => this.#fail(error))
@@ -445,7 +451,15 @@ export class RaftOrdering implements OrderingService {
 
   #readConsenters(): ConsenterSet {
     const { tip, config } = this.#host
-    return consenterSet(config, readBlockMetadata(tip)?.ids ?? initialConsenterIds(config))
+    // Until the first block after a majority recovery, only the log has the new ids.
+    const source = this.#logStart?.number === tip.number ? this.#logStart : tip
+    return consenterSet(config, readBlockMetadata(source)?.ids ?? initialConsenterIds(config))
+  }
+
+  #updateConsenters(): void {
+    const before = this.#consenters
+    this.#consenters = this.#readConsenters()
+    if (!sameSet(before, this.#consenters)) this.#link.update(this.#consenters)
   }
 
   #fail(cause: unknown): void {
@@ -458,22 +472,17 @@ export class RaftOrdering implements OrderingService {
   }
 
   #shutDown(): void {
+    this.#stopping.abort()
     this.#running?.stop()
     this.#timers.stop()
     this.#router.close()
   }
 }
 
-/** Messages without envelopes are urgent: heartbeats queued behind a large envelope would trigger an election. */
-function isUrgent(message: WireMessage): boolean {
-  if (message.kind !== 'raft') return message.kind !== 'forward'
-  return message.message.type !== 'append' && message.message.type !== 'snapshot'
+function causeOf(reason: RetirementReason): string {
+  return reason === 'excluded' ? 'was excluded by a recovery' : 'lost its Raft log'
 }
 
 function sameSet(a: ConsenterSet, b: ConsenterSet): boolean {
-  const other = new Map(b.consenters.map((each) => [each.id, each]))
-  return (
-    a.consenters.length === b.consenters.length &&
-    a.consenters.every(({ id, host, certificate }) => other.get(id)?.host === host && other.get(id)?.certificate === certificate)
-  )
+  return JSON.stringify(a.consenters) === JSON.stringify(b.consenters)
 }

@@ -1,4 +1,5 @@
 import { type ChannelHost, type Logger, OrderError, type Tip } from '@heddle/core/plugin'
+import { allMembers } from '../core/membership.ts'
 import type { RaftCore } from '../core/raft-core.ts'
 import type { DropReason, Entry, Message, RoleState, Snapshot } from '../core/types.ts'
 import type { LogExtent } from '../driver/open-replica.ts'
@@ -8,6 +9,7 @@ import { STOP_TRANSFER_HEARTBEATS } from '../limits.ts'
 import type { WriteAheadLog } from '../log/write-ahead-log.ts'
 import type { ConsenterSet } from '../membership/consenters.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
+import type { LogReport } from '../messages/recovery-message.ts'
 import { Applier, type DecidedBlock } from './applier.ts'
 import type { BlockFollower } from './block-follower.ts'
 import type { EnvelopeRouter } from './envelope-router.ts'
@@ -148,10 +150,48 @@ export class RunningConsenter {
     this.#applier.skipTo(raftIndex, durable)
   }
 
+  /** Returns what a restored consenter must know of this one. A node that is still probing cannot vouch for its own state. */
+  report(asker: number): LogReport | undefined {
+    const { core, host } = this.#deps
+    const { id, term, lastIndex, lastTerm, applied, membership, silent } = core.status
+    if (silent !== 'no') return undefined
+    // The chain may be ahead of the applied entries, as it is after any pull.
+    const snapshot = applied === 0 ? undefined : core.snapshotAt(applied, encodeSnapshotData(host.tip))
+    return {
+      id,
+      term,
+      lastIndex,
+      lastTerm,
+      members: allMembers(membership),
+      incarnation: core.incarnationOf(asker) ?? 0,
+      applied: snapshot,
+    }
+  }
+
+  /** Returns the leader's view of a consenter. */
+  progressOf(id: number): { readonly match: number; readonly alive: boolean } | undefined {
+    const peer = this.#replica.status.peers.find((each) => each.id === id)
+    return peer && { match: peer.match, alive: id === this.id || this.isAlive(id) }
+  }
+
+  /** Logs why there may be no leader. A chain ahead of the log is normal after a pull, but here it suggests lost logs. */
+  logLeaderlessCause(): void {
+    const { logger } = this.#deps
+    const { lastIndex, applied, silent } = this.status()
+    if (silent === 'survey')
+      logger.warn({}, 'this consenter has no Raft log yet; waiting for all other consenters to respond with the same blocks')
+    if (lastIndex >= applied) return
+    logger.error(
+      { code: 'RAFT_LOG_BEHIND_CHAIN', lastIndex, applied },
+      'there is no leader and the Raft log ends before the chain; either the orderers with the remaining entries are down or older Raft folders were restored',
+    )
+  }
+
   status() {
-    const { term, commit, lastIndex, firstIndex, silent, membership, membershipIndex, peers } = this.#replica.status
+    const { term, leader, commit, lastIndex, firstIndex, silent, membership, membershipIndex, peers } = this.#replica.status
     return {
       term,
+      leader,
       commit,
       applied: this.#applier.appliedIndex,
       lastIndex,

@@ -1,4 +1,6 @@
+import { sha256 } from '@heddle/core/model'
 import { ByteReader, ByteWriter, MalformedError } from '@heddle/core/plugin'
+import type { ConsenterIds } from './entry-payload.ts'
 
 /** The chain position stored in a snapshot. The blocks themselves are pulled separately. */
 export interface SnapshotData {
@@ -12,6 +14,11 @@ const VERSION = 1
 
 export function encodeSnapshotData({ number, headerHash, consenterMetadata }: SnapshotData): Uint8Array {
   return new ByteWriter().u8(VERSION).varint(number).bytes(headerHash).bytes(consenterMetadata).done().slice()
+}
+
+/** Returns a number by which nodes check that they continue from the same block with the same consenters. */
+export function fingerprintOf({ headerHash }: Pick<SnapshotData, 'headerHash'>, { ids }: Pick<ConsenterIds, 'ids'>): number {
+  return Buffer.from(sha256(Buffer.concat([headerHash, Buffer.from(ids.join())]))).readUIntBE(0, 6)
 }
 
 /** Returns undefined if the bytes are malformed. */

@@ -1,6 +1,7 @@
 import { withLabels } from '../adapters/environment/metrics.ts'
 import { Retrier, RetrierToken } from '../concurrency/retrier.ts'
 import type { WireEnvironment } from '../node/rpc/tcp-wire.ts'
+import { lockNodeFolder } from '../node/staged-restore.ts'
 import { signerOf } from '../pki/external-key.ts'
 import { RotatingSigner } from '../pki/rotating-signer.ts'
 import { coreToken } from '../ports/tokens.ts'
@@ -34,7 +35,7 @@ export const NODE_PROVIDERS: readonly Provider[] = [
   useFactory(RetrierToken, [BaseEnvironment], { create: (base) => new Retrier(base) }),
   useFactory(Disk, [Resources, NodeName], { create: ({ disks }, name) => disks.open(name) }),
   // Two processes that write the same ledger would corrupt it.
-  useFactory(DiskLock, [Disk], { create: (disk) => disk.lock(''), stop: (lock) => lock.release() }),
+  useFactory(DiskLock, [Disk], { create: lockNodeFolder, stop: (lock) => lock.release() }),
   useFactory(Transport, [Resources, Hub, Member, BaseEnvironment], {
     create: ({ wire }, hub, member, base) =>
       wire?.node(member, { ...base, logger: base.logger.child({ subsystem: 'transport' }) }) ??

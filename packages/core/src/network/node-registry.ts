@@ -82,7 +82,7 @@ export class NodeRegistry {
       // Orderers that derive blocks from a log may still be rebuilding them.
       if (now > height) since = clock.monotonic()
       else if (clock.monotonic() - since > ORDERER_RECOVERY_TIMEOUT_MS) {
-        const message = `channel ${channel}: the peers have ${committed} blocks, the orderers ${now}; restore the orderers' latest data, or replace their ledgers/${channel}/blocks with a peer's copy and remove their blocks-index`
+        const message = `channel ${channel}: the peers have ${committed} blocks, the orderers ${now}; run \`heddle channel recover --channel ${channel}\`, after which the orderers fetch the missing blocks from the peers`
         throw new NetworkError('NETWORK_ORDERERS_BEHIND', message, { channel, peers: committed, orderers: now })
       }
       height = now

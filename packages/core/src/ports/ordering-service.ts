@@ -3,6 +3,7 @@ import type { EnvelopeView } from '../model/envelope-view.ts'
 import type { Environment } from './environment.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import type { OrderedLogProvider } from './ordered-log.ts'
+import type { Recovery } from './recovery.ts'
 
 /** The result of ordering an envelope: the durable block that contains it. */
 export interface Ordered {
@@ -191,6 +192,8 @@ export interface OrdererChannelInfo {
   readonly genesisHash: Uint8Array
   /** The configuration in block `genesisNumber`. */
   readonly genesisConfig: OrderingConfig
+  /** Set while the node must recover the channel, for example after a restore. */
+  readonly recovery?: Recovery | undefined
 }
 
 /** Turns ordered envelopes into blocks. Every ordering plugin needs this role. */
@@ -209,7 +212,7 @@ export interface BlockProducer {
    * @throws OrderError ORDER_DECISION_GAP, ORDER_BAD_DECISION, ORDER_HALTED, or ORDER_HANDED_OVER after a migration
    */
   decide(decision: Decision): Decided
-  /** Stops the channel on this node. Use it for broken invariants and disk failures. */
+  /** Stops the channel on this node. Use it for broken invariants and disk failures. With ORDER_CHAIN_DIVERGED, it also stops serving blocks. */
   halt(reason: Error): void
 }
 

@@ -22,7 +22,7 @@ import { PrivateStoreError } from './errors.ts'
 const BLOCKS_PER_FILE = 128
 const MAX_OPEN_FILES = 4
 
-const FORMAT: SegmentFormat = {
+export const PRIVATE_FILE_FORMAT: SegmentFormat = {
   magic: Buffer.from('HDLPRIVD'),
   version: 1,
   versionError: (text, data) => new PrivateStoreError('PRIVATE_STORE_FORMAT_UNKNOWN', text, data),
@@ -104,7 +104,7 @@ export class PrivateFileStore implements PrivateDataStore {
     const { disk } = this
     const old = (await this.open(base)) ?? (await this.create(base))
     const path = this.pathOf(base)
-    const next = await createSegmentFile(disk, temporaryPath(path), FORMAT, base, this.random)
+    const next = await createSegmentFile(disk, temporaryPath(path), PRIVATE_FILE_FORMAT, base, this.random)
     try {
       for (let blockNumber = base; blockNumber < base + BLOCKS_PER_FILE; blockNumber++) {
         const sets = replacements.get(blockNumber)
@@ -137,7 +137,7 @@ export class PrivateFileStore implements PrivateDataStore {
       this.absent = base
       return undefined
     }
-    const opened = await openSegmentFile(this.disk, path, FORMAT, displayPath(this.disk, path))
+    const opened = await openSegmentFile(this.disk, path, PRIVATE_FILE_FORMAT, displayPath(this.disk, path))
     if (opened === 'torn') return undefined
     if (opened === 'corrupt') throw this.corrupt(base, 0)
     const { file, salt } = opened
@@ -166,7 +166,7 @@ export class PrivateFileStore implements PrivateDataStore {
     await this.disk.makeFolder(this.folder)
     await this.disk.syncFolder(folderOf(this.folder))
     return this.remember({
-      ...(await createSegmentFile(this.disk, this.pathOf(base), FORMAT, base, this.random)),
+      ...(await createSegmentFile(this.disk, this.pathOf(base), PRIVATE_FILE_FORMAT, base, this.random)),
       offsets: new Map(),
     })
   }

@@ -9,6 +9,7 @@ import type { ChannelRecord } from '../../node/channel-record.ts'
 import { OrdererChannels } from '../../node/orderer/orderer-channels.ts'
 import { type OrdererNode, OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import type { OrdererComponents } from '../../node/orderer/participation.ts'
+import { readRecovery } from '../../node/orderer/recovery-file.ts'
 import { checkTakeover, LocalTakeover, remoteTakeover, type TakeoverEndpoint } from '../../node/orderer/takeover.ts'
 import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-transport.ts'
 import type { Member } from '../../pki/identities.ts'
@@ -134,6 +135,7 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
     scope.set(OrderingOptionsToken, {
       // An orderer that was removed keeps following the chain until it is stopped.
       members: () => [...new Set([...directory.orderers(channel).map(({ name }) => name), this.name])],
+      recovery: await readRecovery(components.disk, channel),
       peers: (config) =>
         directory
           .peers(channel)

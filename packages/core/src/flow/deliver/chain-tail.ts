@@ -23,6 +23,7 @@ export class ChainTail {
   private readonly readers = new Set<{ next: number }>()
   private readonly waiters = new Set<() => void>()
   private closeReason: Error | undefined
+  private isWithdrawn = false
 
   constructor(store: BlockStore) {
     this.store = store
@@ -65,6 +66,12 @@ export class ChainTail {
     this.wake()
   }
 
+  /** Like `close`, but readers get no further block, because the stored ones must not spread. */
+  withdraw(error: Error): void {
+    this.isWithdrawn = true
+    this.close(error)
+  }
+
   /**
    * Yields blocks `from` to `to` in order, waiting for those that do not exist yet. It returns without an error when
    * aborted or closed.
@@ -79,7 +86,7 @@ export class ChainTail {
     signal?.addEventListener('abort', leave)
     try {
       for (let number = from; number <= to; number++) {
-        while (number >= this.height) {
+        while (number >= this.height || this.isWithdrawn) {
           if (signal?.aborted === true || this.closeReason === CLOSED) return
           if (this.closeReason !== undefined) throw this.closeReason
           await this.nextChange(signal)

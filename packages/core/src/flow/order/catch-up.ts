@@ -20,6 +20,7 @@ import {
   CATCH_UP_MAX_PENDING_BLOCKS,
   CATCH_UP_ROUNDS,
   CATCH_UP_SOURCE_TIMEOUT_MS,
+  RECOVERY_PROBE_TIMEOUT_MS,
 } from './limits.ts'
 import type { OrderedChain } from './ordered-chain.ts'
 import { SourceDeadline } from './source-deadline.ts'
@@ -103,11 +104,37 @@ export class CatchUp {
     return chain.tip.number > before
   }
 
+  /** Asks each node once for all its blocks beyond the tip, and returns those that are known to have no more. */
+  async pullFromEach(nodes: readonly string[], signal: AbortSignal): Promise<string[]> {
+    // Unreachable nodes time out together here, instead of one after the other in a pull.
+    const ahead = await Promise.all(nodes.map((node) => this.isAhead(node, signal)))
+    const exhausted: string[] = []
+    for (const [i, node] of nodes.entries())
+      if (ahead[i] === false || (ahead[i] === true && (await this.pullRest(node, 0, signal)))) exhausted.push(node)
+    return exhausted
+  }
+
+  /** Returns undefined if the node does not respond. */
+  private async isAhead(node: string, signal: AbortSignal): Promise<boolean | undefined> {
+    const { chain, environment, channel } = this.deps
+    const next = chain.tip.number + 1
+    const timeout = new AbortController()
+    const timer = environment.clock.setTimer(RECOVERY_PROBE_TIMEOUT_MS, () => timeout.abort())
+    const bounded = AbortSignal.any([signal, timeout.signal])
+    try {
+      for await (const _ of fetchBlocks(environment.transport, node, { channel, from: next, to: next }, bounded)) return true
+    } catch (error) {
+      if (isNotFound(error)) return false
+    } finally {
+      timer.cancel()
+    }
+    return undefined
+  }
+
   /** Only orderers are expected to respond, and any of them may be behind. Other failures are logged at debug level. */
   private logFailure(node: string, fields: { readonly err: unknown; readonly from: number; readonly to?: number }): void {
     const { members, environment } = this.deps
-    const isBehind = fields.err instanceof HeddleError && fields.err.code === 'ORDER_BLOCK_NOT_FOUND'
-    const level = members().includes(node) && !isBehind ? 'warn' : 'debug'
+    const level = members().includes(node) && !isNotFound(fields.err) ? 'warn' : 'debug'
     environment.logger[level]({ ...fields, node }, 'failed to fetch missing blocks from node')
   }
 
@@ -124,7 +151,7 @@ export class CatchUp {
       await this.pullFrom(member, from, Number.MAX_SAFE_INTEGER, round, signal)
     } catch (error) {
       // This is the normal end of the stream, because the requested range exceeds any chain.
-      if (error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND') return true
+      if (isNotFound(error)) return true
       this.logFailure(member, { err: error, from })
     }
     return false
@@ -181,6 +208,10 @@ export class CatchUp {
     this.slow.add(member)
     throw new OrderError('ORDER_CATCH_UP_FAILED', `${member} did not send block ${number} in time`, { from: number, to })
   }
+}
+
+function isNotFound(error: unknown): boolean {
+  return error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND'
 }
 
 /** Returns the block without the metadata that a peer adds at commit. */

@@ -13,6 +13,7 @@ import { DEFAULT_IN_FLIGHT_LIMITS } from './limits.ts'
 import type { MigrationSupport } from './migration/epoch.ts'
 import { OrderedChain, type OrderedChainEvents } from './ordered-chain.ts'
 import { PluginHost } from './plugin-host.ts'
+import { ChannelRecovery, type RecoveryRecord } from './recovery.ts'
 
 /** What an orderer's channel knows about the other nodes, and its limits. */
 export interface OrderingOptions {
@@ -27,6 +28,8 @@ export interface OrderingOptions {
   /** Default: the orderer has one plugin, and rejects a change of consensus type. */
   readonly migration?: MigrationSupport
   readonly limits?: InFlightLimits
+  /** Set if the channel must be recovered before this node orders it. */
+  readonly recovery?: RecoveryRecord | undefined
   /** Called when a config block was decided or fetched, before the next decision. */
   readonly onConfig?: (next: ChannelConfig) => void
 }
@@ -75,6 +78,8 @@ export class ChainSupport {
     const catchUp = new CatchUp({ ...deps, chain, members, adopted: (...adopted) => this.listener?.adopted(...adopted) })
     const furthestPeer = new FurthestPeerFinder({ ...deps, chain, peers: deps.peers ?? (() => []) })
     const identityOf = deps.identityOf ?? (() => undefined)
+    const nodes = (): readonly string[] => [...members(), ...(deps.peers?.(chain.config) ?? [])]
+    const recovery = deps.recovery && new ChannelRecovery({ ...deps, record: deps.recovery, chain, catchUp, nodes })
     const support = this
     const load = {
       get ingress() {
@@ -100,6 +105,7 @@ export class ChainSupport {
       configs,
       catchUp,
       furthestPeer,
+      recovery,
       members,
       identityOf,
     })

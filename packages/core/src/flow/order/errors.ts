@@ -61,6 +61,11 @@ export class OrderError extends errorFamily('OrderError', {
     duty: 'tell-operator',
     meaning: 'Ordering of the channel has halted on this node. The cause gives the reason.',
   },
+  ORDER_CHAIN_DIVERGED: {
+    duty: 'tell-operator',
+    meaning:
+      'The channel was recovered without this orderer, which has blocks that the new chain lacks. It serves none of its blocks. Keep its folder, since those blocks may hold acknowledged transactions, and add the orderer again with an empty one.',
+  },
   ORDER_HANDED_OVER: {
     duty: 'retry',
     meaning:

@@ -29,6 +29,13 @@ export const CATCH_UP_BYTES_PER_MS = 1000
 /** Catch-up stops fetching while more blocks than this are not yet durable. */
 export const CATCH_UP_MAX_PENDING_BLOCKS = 64
 
+/** How often a recovering orderer asks the nodes that have not responded, and how often it logs their names. */
+export const RECOVERY_RETRY_INTERVAL_MS = 250
+export const RECOVERY_FIRST_WARNING_MS = 3_000
+export const RECOVERY_WARNING_INTERVAL_MS = 30_000
+/** The time allowed for a node to tell whether it has a block beyond the tip. */
+export const RECOVERY_PROBE_TIMEOUT_MS = 5_000
+
 export const ONBOARDING_INITIAL_BACKOFF_MS = 200
 export const ONBOARDING_MAX_BACKOFF_MS = 30_000
 /** The time allowed for fetching a single block from an orderer. */

@@ -218,7 +218,8 @@ export class OrderedChain {
     if (this.stopped !== undefined) return
     this.stopped = reason
     void this.writer.stop(reason)
-    this.tail.close(reason)
+    if (reason instanceof OrderError && reason.code === 'ORDER_CHAIN_DIVERGED') this.tail.withdraw(reason)
+    else this.tail.close(reason)
     this.events.halted(reason)
   }
 

@@ -20,10 +20,12 @@ import type {
   Submission,
   Tip,
 } from '../../ports/ordering-service.ts'
+import type { Recovery } from '../../ports/recovery.ts'
 import { BatchCutter } from './block-cutter.ts'
 import type { CatchUp } from './catch-up.ts'
 import { type CompareChainsDeps, compareChains } from './compare-chains.ts'
 import type { FurthestPeerFinder } from './furthest-peer.ts'
+import type { ChannelRecovery } from './recovery.ts'
 import { type VerifyBatchDeps, verifyBatch } from './verify-batch.ts'
 
 export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {
@@ -31,6 +33,7 @@ export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {
   readonly load: OrderingLoad
   readonly catchUp: CatchUp
   readonly furthestPeer: FurthestPeerFinder
+  readonly recovery: ChannelRecovery | undefined
   readonly signer: Signer
   readonly environment: Environment
   readonly members: () => readonly string[]
@@ -80,6 +83,11 @@ export class PluginHost implements ChannelHost {
 
   get genesisConfig(): OrderingConfig {
     return this.deps.chain.epoch.config
+  }
+
+  get recovery(): Recovery | undefined {
+    const { recovery } = this.deps
+    return recovery?.isComplete === true ? undefined : recovery
   }
 
   identityOf(member: string): Uint8Array | undefined {

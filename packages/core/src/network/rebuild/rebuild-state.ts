@@ -15,6 +15,7 @@ import { type HostedContext, RETRIER } from '../../compose/plugins/plugin-faults
 import { Retrier } from '../../concurrency/retrier.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
+import { lockNodeFolder } from '../../node/staged-restore.ts'
 import type { StateDB, StateDBProvider } from '../../ports/state-db.ts'
 import { RebuildError } from './errors.ts'
 import { type RebuildProgress, type RebuiltChannel, rebuildChannel } from './rebuild-channel.ts'
@@ -60,7 +61,7 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
     throw new RebuildError('REBUILD_SOURCE_MISSING', message, { node })
   }
   // Fails while the peer is running, and keeps it from starting.
-  const lock = await disk.lock('')
+  const lock = await lockNodeFolder(disk)
   const context = await offlineContext(config, node, organization.mspId, disk)
   const { environment } = context
   const cleanups: (() => Promise<void>)[] = [() => lock.release()]

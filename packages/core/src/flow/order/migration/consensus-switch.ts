@@ -57,6 +57,8 @@ export class ConsensusSwitch implements OrderingService {
   private confirmBy: number | undefined
   /** Whether another orderer has responded since the start, or since the last announcement. */
   private isInformed = false
+  /** Whether this node has been in the newest epoch at some time since its start. */
+  private hasBeenCurrent = false
   private takeoverError: string | undefined
   /** Why the last attempt to fetch blocks failed. */
   private followError: string | undefined
@@ -184,7 +186,9 @@ export class ConsensusSwitch implements OrderingService {
   private handOver({ block, durable, previous }: Handover): void {
     this.logger.info({ block: block.number, from: previous.consensusType, to: this.consensusType }, 'consensus handed over')
     this.retire(previous, durable)
-    this.epochStored = durable.then(
+    // A restored node has no forgotten votes in an epoch that begins after the restore. The old plugin may have ignored the recovery.
+    const recovery = this.hasBeenCurrent ? this.base.recovery : undefined
+    this.epochStored = (recovery === undefined ? durable : durable.then(() => recovery.complete())).then(
       () => {
         this.storedEpoch = block.number
         if (this.migration !== undefined && !this.stopped.signal.aborted) this.positions.announce()
@@ -271,6 +275,7 @@ export class ConsensusSwitch implements OrderingService {
     const ahead = positions.find(isAhead)
     if (ahead === undefined) {
       this.isInformed = positions.length > 0 || this.positions.others.length === 0
+      this.hasBeenCurrent ||= positions.length > 0
       if (this.confirmBy === undefined || (!this.isInformed && this.base.environment.clock.monotonic() < this.confirmBy))
         return false
       this.confirmBy = undefined

@@ -1,0 +1,61 @@
+import { type RecoveryPlan, recoverChannel } from '@heddle/core/host'
+import { confirm } from '../channel/confirm.ts'
+import { CommandError } from '../errors.ts'
+import { loadNetwork } from '../network/load-network.ts'
+import type { Output } from '../output.ts'
+
+export interface RecoverCommandOptions {
+  readonly config: string
+  readonly channel?: string
+  readonly node?: readonly string[]
+  readonly lost?: readonly string[]
+  readonly cancel?: true
+  readonly yes?: true
+  readonly json?: true
+}
+
+/** `heddle channel recover`. */
+export async function recover(options: RecoverCommandOptions, output: Output): Promise<void> {
+  const { cancel = false, json = false } = options
+  const config = await loadNetwork(options.config)
+  const channel = options.channel ?? (config.channels.length === 1 ? config.channels[0]!.name : undefined)
+  if (channel === undefined)
+    throw new CommandError('COMMAND_BAD_ARGUMENT', 'name the channel with --channel; each is recovered separately')
+  const plan = await recoverChannel(config, channel, {
+    orderers: options.node,
+    lost: cancel ? undefined : (options.lost ?? []).flatMap((names) => names.split(',')),
+    async confirm(plan) {
+      if (cancel) return
+      if (!json) output.print(consequences(plan))
+      await confirm(options, `Recover ${channel}?`)
+    },
+  })
+  if (json) output.json({ event: cancel ? 'recovery-canceled' : 'recovery-requested', ...plan })
+  else output.print(cancel ? `${namesOf(plan)} will start without recovering ${channel}\n` : nextSteps(plan))
+}
+
+function namesOf({ orderers }: RecoveryPlan): string {
+  return orderers.map(({ name }) => name).join(', ')
+}
+
+function consequences({ channel, consensusType, orderers, lost }: RecoveryPlan): string {
+  return `${channel} (${consensusType}) will continue from the longest chain that any of its orderers or peers has.
+
+${orderers.map(({ name, height }) => `  recovers  ${name}, which has ${height} blocks\n`).join('')}  lost      ${lost.join(', ') || 'none'}
+
+Transactions that only lost nodes have are gone, even if they were acknowledged.
+If the lost orderers are in fact running, and merely unreachable from here, this forks the channel.
+`
+}
+
+function nextSteps(plan: RecoveryPlan): string {
+  const { channel, consensusType, lost, otherConsenters } = plan
+  const isRaft = consensusType === 'etcdraft'
+  const command = ['heddle channel recover --channel', channel, ...(lost.length > 0 ? ['--lost', lost.join(',')] : [])].join(' ')
+  const steps = [
+    ...(isRaft && otherConsenters.length > 0 ? [`stop ${otherConsenters.join(', ')}, and run \`${command}\` there too`] : []),
+    `start ${namesOf(plan)}; ordering resumes when all nodes that are not lost have responded`,
+    ...(lost.length > 0 ? ['remove the lost nodes from the channel with `heddle channel update`'] : []),
+  ]
+  return `\nnext:\n${steps.map((step, i) => `  ${i + 1}. ${step}\n`).join('')}`
+}

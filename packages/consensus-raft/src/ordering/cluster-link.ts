@@ -1,0 +1,141 @@
+import type { ChannelHost, Logger } from '@heddle/core/plugin'
+import { MAX_MESSAGE_BYTES } from '../limits.ts'
+import { type Consenter, type ConsenterSet, certificateOf, EXCLUDED } from '../membership/consenters.ts'
+import { MemberNames } from '../membership/member-names.ts'
+import type { ChannelOptions } from '../membership/metadata-rules.ts'
+import {
+  type ConsensusMessage,
+  decodeMessage,
+  encodeMessage,
+  type Relay,
+  type Relayed,
+  type WireMessage,
+} from '../messages/message.ts'
+import { Detours } from './detours.ts'
+import type { RaftMetrics } from './raft-metrics.ts'
+
+/** The authenticated origin of a message. */
+export interface Sender {
+  /** The node to which a response goes. */
+  readonly name: string
+  /** Undefined if the sender is not in the configuration. */
+  readonly consenter: Consenter | undefined
+}
+
+export interface ClusterLinkDeps {
+  readonly host: ChannelHost
+  readonly logger: Logger
+  readonly metrics: RaftMetrics
+  readonly options: ChannelOptions
+  readonly consenters: ConsenterSet
+  readonly ownId: () => number
+  /** Handles a message, and returns the reason if it was dropped. */
+  readonly handle: (sender: Sender, message: Exclude<WireMessage, Relay | Relayed>) => string | undefined
+}
+
+/** Exchanges the channel's messages with other orderers: it encodes them, identifies their senders, and routes around broken links. */
+export class ClusterLink {
+  readonly names: MemberNames
+  readonly #deps: ClusterLinkDeps
+  readonly #detours: Detours
+  /** The consenters whose broken link has been logged. */
+  readonly #reported = new Set<number>()
+  #set: ConsenterSet
+
+  constructor(deps: ClusterLinkDeps) {
+    this.#deps = deps
+    this.#set = deps.consenters
+    this.names = new MemberNames(deps.host, deps.consenters)
+    this.#detours = new Detours(deps.options, () => this.#set.ids.ids.filter((id) => id !== EXCLUDED && id !== deps.ownId()))
+  }
+
+  /** Switches to other consenters. */
+  update(set: ConsenterSet): void {
+    this.#set = set
+    this.names.update(set)
+    this.#detours.prune()
+    this.#reported.clear()
+  }
+
+  /** Sends a message to a consenter, through another one if the direct link is broken. */
+  send(member: number, message: ConsensusMessage): void {
+    const { via, probe } = this.#detours.route(member, this.#now)
+    if (probe) this.sendDirect(member, { kind: 'height-request' })
+    if (via !== undefined) this.sendDirect(via, { kind: 'relay', to: member, message })
+    // The relay may be the one that is unreachable, and small messages are cheap to send twice.
+    if (via === undefined || isUrgent(message)) this.sendDirect(member, message)
+  }
+
+  sendDirect(member: number, message: WireMessage): void {
+    const name = this.names.nameOf(member)
+    if (name === undefined) this.#deps.metrics.dropped('no-address')
+    else this.sendTo(name, message)
+  }
+
+  sendTo(name: string, message: WireMessage): void {
+    const { host, metrics, logger } = this.#deps
+    try {
+      host.send(name, encodeMessage(host.genesisHash, message), isUrgent(message))
+    } catch (err) {
+      metrics.dropped('not-sent')
+      logger.warn({ err, to: name }, 'failed to send a message')
+    }
+  }
+
+  receive(name: string, bytes: Uint8Array, identity: Uint8Array): void {
+    const message = decodeMessage(this.#deps.host.genesisHash, bytes, MAX_MESSAGE_BYTES)
+    const dropped = typeof message === 'string' ? message : this.#dispatch(name, identity, message)
+    if (dropped !== undefined) this.#deps.metrics.dropped(dropped)
+  }
+
+  get #now(): number {
+    return this.#deps.host.environment.clock.monotonic()
+  }
+
+  #dispatch(name: string, identity: Uint8Array, message: WireMessage): string | undefined {
+    this.names.recordIdentity(name, identity)
+    const certificate = certificateOf(identity)
+    const consenter = this.#set.consenters.find((each) => each.certificate === certificate)
+    const id = consenter?.id ?? EXCLUDED
+    if (id !== EXCLUDED) this.#detours.heard(id, this.#now)
+    if (id !== EXCLUDED && message.kind === 'height') this.#confirm(id)
+    if (message.kind !== 'relay' && message.kind !== 'relayed') return this.#deps.handle({ name, consenter }, message)
+    if (id === EXCLUDED) return 'wrong-sender'
+    if (message.kind === 'relayed') return this.#handleRelayed(id, message)
+    if (this.#other(message.to) === undefined) return 'wrong-receiver'
+    this.sendDirect(message.to, { kind: 'relayed', from: id, message: message.message })
+    return undefined
+  }
+
+  /** The relay vouches for the origin. That adds no trust: in Raft, any consenter may become the leader. */
+  #handleRelayed(via: number, { from, message }: Relayed): string | undefined {
+    const consenter = this.#other(from)
+    const name = this.names.nameOf(from)
+    if (consenter === undefined || name === undefined || from === via) return 'wrong-sender'
+    if (this.#detours.relayed(from, via, this.#now) && !this.#reported.has(from)) {
+      this.#reported.add(from)
+      this.#deps.logger.warn(
+        { orderer: name, via: this.names.nameOf(via) },
+        'the link to an orderer is broken; relaying through another',
+      )
+    }
+    return this.#deps.handle({ name, consenter }, message)
+  }
+
+  #confirm(id: number): void {
+    this.#detours.confirmed(id, this.#now)
+    if (this.#reported.delete(id))
+      this.#deps.logger.info({ orderer: this.names.nameOf(id) }, 'the link to an orderer works again')
+  }
+
+  #other(id: number): Consenter | undefined {
+    return id === EXCLUDED || id === this.#deps.ownId() ? undefined : this.#set.consenters.find((each) => each.id === id)
+  }
+}
+
+/** Messages without envelopes are urgent: heartbeats queued behind a large envelope would trigger an election. */
+function isUrgent(message: WireMessage): boolean {
+  if (message.kind === 'relay' || message.kind === 'relayed') return isUrgent(message.message)
+  if (message.kind !== 'raft') return message.kind !== 'forward'
+  return message.message.type !== 'append' && message.message.type !== 'snapshot'
+}

@@ -1,0 +1,97 @@
+import type { ChannelHost } from '@heddle/core/plugin'
+import { type ConsenterSet, EXCLUDED } from '../membership/consenters.ts'
+import type { Relay, Relayed, WireMessage } from '../messages/message.ts'
+import type { StateReport } from '../messages/recovery-message.ts'
+import type { LogRecovery } from '../recovery/log-recovery.ts'
+import type { BlockFollower } from './block-follower.ts'
+import type { ClusterLink, Sender } from './cluster-link.ts'
+import type { EnvelopeRouter } from './envelope-router.ts'
+import type { RunningConsenter } from './running-consenter.ts'
+import { fingerprintOf } from './snapshot-data.ts'
+
+export interface MessageDispatcherDeps {
+  readonly host: ChannelHost
+  readonly link: ClusterLink
+  readonly router: EnvelopeRouter
+  readonly follower: BlockFollower
+  readonly consenters: () => ConsenterSet
+  readonly running: () => RunningConsenter | undefined
+  readonly recovery: () => LogRecovery | undefined
+  readonly onHeight: (orderer: string, height: number) => void
+  /** A survivor reports that a recovery has retired all ids below `nextId` that it did not keep. */
+  readonly onExcluded: (survivor: string, nextId: number) => void
+}
+
+/** Passes each message to the component that handles it, if its sender may send it. */
+export class MessageDispatcher {
+  readonly #deps: MessageDispatcherDeps
+
+  constructor(deps: MessageDispatcherDeps) {
+    this.#deps = deps
+  }
+
+  /** Returns the reason if the message was dropped. */
+  handle({ name, consenter }: Sender, message: Exclude<WireMessage, Relay | Relayed>): string | undefined {
+    const { host, link, router, follower, running, recovery, onHeight, onExcluded } = this.#deps
+    const isExcluded = consenter?.id === EXCLUDED
+    if (isExcluded && (message.kind === 'raft' || message.kind === 'height-request')) this.#announceExclusion(name)
+    if (message.kind === 'height-request') {
+      link.sendTo(name, { kind: 'height', height: host.tip.number + 1 - host.load.blocks })
+      return undefined
+    }
+    if (isExcluded) return 'excluded-sender'
+    if (message.kind === 'height') {
+      follower.handleHeight(message.height)
+      onHeight(name, message.height)
+      return undefined
+    }
+    if (consenter === undefined) {
+      // The sender may be a consenter in a configuration that this node does not have yet.
+      if (message.kind === 'raft') follower.hint(name)
+      return 'wrong-sender'
+    }
+    switch (message.kind) {
+      case 'raft': {
+        if (message.message.from !== consenter.id) return 'wrong-sender'
+        const dropped = running() === undefined ? 'no-consenter' : running()!.receive(message.message)
+        // The message is for an id that this node is assigned in a block that it does not have yet.
+        if (dropped === 'wrong-receiver') follower.hint(name)
+        return dropped
+      }
+      case 'forward':
+        return router.handleForward(consenter.id, message) ? undefined : 'not-leader'
+      case 'forward-ack':
+        router.handleAck(consenter.id, message)
+        break
+      case 'state-request':
+        link.sendTo(name, this.#report(consenter.id, message.nonce))
+        break
+      case 'state':
+        recovery()?.handleReport(consenter, message)
+        break
+      case 'excluded':
+        onExcluded(name, message.nextId)
+    }
+    return undefined
+  }
+
+  #report(asker: number, nonce: number): StateReport {
+    const { host, consenters, running, recovery } = this.#deps
+    const core = running()?.status()
+    return {
+      kind: 'state',
+      nonce,
+      fingerprint: fingerprintOf(host.tip, recovery()?.plan ?? consenters().ids),
+      hasLeader: core !== undefined && core.leader !== 0,
+      isNew: core?.term === 0 && core.lastIndex === 0,
+      log: running()?.report(asker),
+    }
+  }
+
+  /** A recovery takes effect only when all survivors have started their new logs. */
+  #announceExclusion(to: string): void {
+    const { link, consenters, running } = this.#deps
+    const silent = running()?.status().silent
+    if (silent !== undefined && silent !== 'survey') link.sendTo(to, { kind: 'excluded', nextId: consenters().ids.next })
+  }
+}

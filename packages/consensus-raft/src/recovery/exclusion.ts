@@ -1,0 +1,34 @@
+// A consenter that was declared lost may come back with its disk. Together with other such consenters it could elect a leader and fork the
+// chain, so it must learn of the recovery first: from any survivor that it contacts, or from the newest block of a peer.
+
+import { type ChannelHost, OrderError } from '@heddle/core/plugin'
+import { EXCLUDED, readBlockMetadata } from '../membership/consenters.ts'
+
+/** Returns whether a peer has a block from after a recovery that retired this id. */
+export async function isExcludedOnPeers(
+  host: ChannelHost,
+  id: number,
+  retryForMs: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const found = await host.furthestPeer(signal, retryForMs)
+  try {
+    const { ids = [], next = 0 } = (found && readBlockMetadata(found.tip)?.ids) ?? {}
+    return ids.includes(EXCLUDED) && id < next && !ids.includes(id)
+  } catch {
+    // The block is from another consensus plugin.
+    return false
+  }
+}
+
+/**
+ * Halts the channel if this excluded node has blocks from before the recovery that a survivor lacks. The survivors reuse their numbers, so
+ * no peer may receive them.
+ */
+export async function haltIfDiverged(host: ChannelHost, survivor: string, signal: AbortSignal): Promise<void> {
+  const { number } = host.tip
+  const comparison = (await host.compareChains(signal)).find(({ orderer }) => orderer === survivor)
+  if (comparison === undefined || (comparison.agrees && comparison.compared >= number)) return
+  const message = `channel ${host.channel} was recovered without this orderer, whose block ${number} is not in the chain of ${survivor}`
+  host.halt(new OrderError('ORDER_CHAIN_DIVERGED', message, { block: number }))
+}

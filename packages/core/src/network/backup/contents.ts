@@ -1,0 +1,74 @@
+import { join } from 'node:path'
+import type { NetworkConfig } from '../../config/definition.ts'
+import { suggestion } from '../../config/nearest.ts'
+import { BackupError } from './errors.ts'
+
+/** What a backup says about itself. */
+export interface BackupInfo {
+  readonly network: string
+  readonly node: string
+  readonly role: 'peer' | 'orderer'
+  readonly mspId: string
+  /** In ISO 8601. */
+  readonly createdAt: string
+  /** Whether the backup contains the node's `msp` and `tls` folders, with their private keys. */
+  readonly hasKeys: boolean
+  readonly channels: readonly BackedUpChannel[]
+}
+
+export interface BackedUpChannel {
+  readonly name: string
+  readonly height: number
+  /** In hex. It is absent if the peer started from a snapshot, and its machine does not have the genesis block. */
+  readonly genesisHash?: string
+}
+
+/** A file of a backup. Its content must be read before the next file is requested. */
+export interface BackupFile {
+  /** Relative to the node's folder, and separated by `/`. */
+  readonly path: string
+  readonly size: number
+  readonly content: AsyncIterable<Uint8Array>
+}
+
+export const KEY_FOLDERS: readonly string[] = ['msp', 'tls']
+
+/**
+ * The files that a backup may contain. State, history and indexes are derived from them when the node starts. The logs of consensus
+ * plugins are left out on purpose: an old log would let an orderer contradict its later votes.
+ */
+const PATHS: readonly RegExp[] = [
+  /^joined\/[^/]+\.(block|join|snap|left)$/,
+  /^ledgers\/[^/]+\/blocks\/(blocks-\d{6,}|chain-start)$/,
+  /^ledgers\/[^/]+\/private\/\d+\.private$/,
+  /^ledgers\/[^/]+\/base\/\d+\/[^/]+$/,
+  /^chaincodes\/[0-9a-f]{64}\.tar\.gz$/,
+  /^services\/[^/]+@[^/]+\.json$/,
+  /^state-owner$/,
+  /^(msp|tls)\/.+$/,
+]
+
+/** Returns whether a backup may contain a file. This excludes every path that leads out of the node's folder. */
+export function isBackupPath(path: string): boolean {
+  const isPlain = path.split('/').every((name) => name !== '.' && name !== '..' && /^[^\\:\p{Cc}]+$/u.test(name))
+  return isPlain && PATHS.some((pattern) => pattern.test(path))
+}
+
+/** Returns the role, the organization and the folder of a configured node. @throws BackupError */
+export function locateNode(
+  config: NetworkConfig,
+  node: string,
+  code: 'BACKUP_NOT_POSSIBLE' | 'BACKUP_FOREIGN' | 'RECOVERY_NOT_POSSIBLE',
+) {
+  const nodes = [
+    ...config.organizations.flatMap(({ peers, mspId }) => peers.map((name) => ({ name, mspId, role: 'peer' as const }))),
+    ...config.orderers.flatMap(({ nodes, mspId }) => nodes.map((name) => ({ name, mspId, role: 'orderer' as const }))),
+  ]
+  const found = nodes.find(({ name }) => name === node)
+  if (found === undefined) {
+    const names = nodes.map(({ name }) => name)
+    throw new BackupError(code, `${node} is not a peer or an orderer of this configuration${suggestion(node, names)}`, { node })
+  }
+  if (config.folder === undefined) throw new BackupError('BACKUP_NOT_POSSIBLE', `network ${config.name} has no data folder`)
+  return { role: found.role, mspId: found.mspId, dataFolder: config.folder, folder: join(config.folder, 'nodes', node) }
+}

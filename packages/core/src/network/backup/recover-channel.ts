@@ -1,0 +1,121 @@
+import { join } from 'node:path'
+import { fileDisk } from '../../adapters/disk/file-disk.ts'
+import { ledgerFolder } from '../../adapters/disk/ledger-folder.ts'
+import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
+import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
+import { lastConfigOf } from '../../channel/block/block-acceptance.ts'
+import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
+import { RETRIER } from '../../compose/plugins/plugin-faults.ts'
+import type { NetworkConfig } from '../../config/definition.ts'
+import { suggestion } from '../../config/nearest.ts'
+import type { Block } from '../../model/block.ts'
+import { nodesOf } from '../../node/channel-nodes.ts'
+import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { lockNodeFolder } from '../../node/staged-restore.ts'
+import { findGenesis } from '../../pki/stored-genesis.ts'
+import type { Disk } from '../../ports/disk.ts'
+import { offlineContext } from '../rebuild/rebuild-state.ts'
+import { locateNode } from './contents.ts'
+import { BackupError } from './errors.ts'
+
+/** What a recovery is going to do, as far as the orderers on this machine know the channel. */
+export interface RecoveryPlan {
+  readonly channel: string
+  readonly consensusType: string
+  /** The orderers on this machine that recover, with the heights of their chains. */
+  readonly orderers: readonly { readonly name: string; readonly height: number }[]
+  readonly lost: readonly string[]
+  /** The other consenters that are not lost. With Raft, each must start the same recovery. */
+  readonly otherConsenters: readonly string[]
+}
+
+/** The options of `recoverChannel`. */
+export interface RecoverOptions {
+  /** Default: the configured orderers that are not lost and have a folder on this machine. */
+  readonly orderers?: readonly string[] | undefined
+  /** The orderers and peers that are permanently lost. Undefined cancels a recovery that has not completed. */
+  readonly lost: readonly string[] | undefined
+  /** Called before anything is written. It throws to abort. */
+  readonly confirm: (plan: RecoveryPlan) => Promise<void>
+}
+
+/**
+ * Makes stopped orderers continue a channel from the longest remaining chain when they start; see `Recovery`. It needs no key, and changes
+ * no block and no log.
+ *
+ * @throws BackupError RECOVERY_NOT_POSSIBLE, DiskError DISK_LOCKED if one of the orderers is running
+ */
+export async function recoverChannel(config: NetworkConfig, channel: string, options: RecoverOptions): Promise<RecoveryPlan> {
+  const { lost = [] } = options
+  const impossible = (reason: string) => new BackupError('RECOVERY_NOT_POSSIBLE', reason, { channel })
+  const configured = config.orderers.flatMap(({ nodes }) => nodes)
+  const present = config.folder === undefined ? [] : await fileDisk(join(config.folder, 'nodes')).list('')
+  const names = [...new Set(options.orderers ?? configured.filter((name) => present.includes(name) && !lost.includes(name)))]
+  if (names.length === 0) throw impossible('no remaining orderer has its folder on this machine')
+  for (const name of names) {
+    if (!configured.includes(name))
+      throw impossible(`${name} is not an orderer of this configuration${suggestion(name, configured)}`)
+    if (lost.includes(name)) throw impossible(`${name} cannot both recover and be lost`)
+  }
+  const locks: { release(): Promise<void> }[] = []
+  try {
+    const orderers = []
+    for (const name of names) {
+      const { folder, mspId } = locateNode(config, name, 'RECOVERY_NOT_POSSIBLE')
+      const disk = fileDisk(folder)
+      locks.push(await lockNodeFolder(disk))
+      orderers.push({ name, disk, ...(await readChainEnd(config, name, mspId, disk, channel)) })
+    }
+    const block = orderers.toSorted((a, b) => b.height - a.height)[0]!.configBlock ?? (await findGenesis(config.folder!, channel))
+    if (block === undefined) throw impossible(`this machine has no block of channel ${channel}`)
+    const channelConfig = channelConfigFromBlock(block, new X509IdentityProvider(new InlineSignaturePool()))
+    const { consensusType } = channelConfig.ordering
+    if (consensusType === 'kafka') throw impossible(`the orderers of ${channel} recover from Kafka by themselves`)
+    const nodes = nodesOf(channelConfig)
+    const known = [...nodes.map(({ name }) => name), ...configured, ...config.organizations.flatMap(({ peers }) => peers)]
+    for (const name of lost)
+      if (!known.includes(name)) throw impossible(`${name} is not a node of ${channel}${suggestion(name, known)}`)
+    const plan = {
+      channel,
+      consensusType,
+      orderers: orderers.map(({ name, height }) => ({ name, height })),
+      lost,
+      otherConsenters: nodes.flatMap(({ name, isConsenter }) => (isConsenter && ![...names, ...lost].includes(name) ? name : [])),
+    }
+    await options.confirm(plan)
+    for (const { disk } of orderers) {
+      const { isRestored = false } = (await readRecovery(disk, channel)) ?? {}
+      await writeRecovery(disk, channel, { isRestored, lost: options.lost })
+    }
+    return plan
+  } finally {
+    for (const lock of locks) await lock.release()
+  }
+}
+
+async function readChainEnd(
+  config: NetworkConfig,
+  node: string,
+  mspId: string,
+  disk: Disk,
+  channel: string,
+): Promise<{ readonly height: number; readonly configBlock?: Block | undefined }> {
+  const plugin = await loadPlugin('blockStore', config.blockStore, config.base)
+  // Opening the store would create the ledger of a mistyped channel.
+  if (!(await disk.list(ledgerFolder(''))).includes(channel)) return { height: 0 }
+  const context = await offlineContext(config, node, mspId, disk)
+  const stores = await plugin.create({ ...context, role: 'orderer' })
+  try {
+    const store = await stores.open(channel)
+    try {
+      const last = await store.get(store.height - 1)
+      return { height: store.height, configBlock: last && (await store.get(lastConfigOf(last))) }
+    } finally {
+      await store.close()
+    }
+  } finally {
+    context[RETRIER]!.stop()
+    await stores.close()
+  }
+}

@@ -1,0 +1,40 @@
+import type { RecoveryRecord } from '../../flow/order/recovery.ts'
+import type { Disk } from '../../ports/disk.ts'
+import { NetworkError } from '../../ports/network-errors.ts'
+import { readFile } from '../../storage/read-file.ts'
+import { displayPath } from '../../storage/segment-file.ts'
+import { writeAtomic } from '../../storage/write-atomic.ts'
+
+const FOLDER = 'recovery'
+const VERSION = 1
+
+/** Returns the pending recovery of a channel on an orderer, if there is one. @throws NetworkError NETWORK_DATA_CORRUPT */
+export async function readRecovery(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
+  const path = `${FOLDER}/${channel}`
+  if (!(await disk.exists(path))) return undefined
+  const { version, isRestored, lost } = parse((await readFile(disk, path)).toString())
+  if (version !== VERSION || typeof isRestored !== 'boolean' || !(lost === undefined || Array.isArray(lost)))
+    throw new NetworkError('NETWORK_DATA_CORRUPT', `${displayPath(disk, path)} is damaged, or from another release`, { path })
+  return { isRestored, lost, clear: () => writeRecovery(disk, channel, { isRestored: false, lost: undefined }) }
+}
+
+/** Durably records what a channel must recover from, and removes the record if that is nothing. */
+export async function writeRecovery(
+  disk: Disk,
+  channel: string,
+  { isRestored, lost }: Omit<RecoveryRecord, 'clear'>,
+): Promise<void> {
+  const path = `${FOLDER}/${channel}`
+  if (isRestored || lost !== undefined)
+    return writeAtomic(disk, path, Buffer.from(`${JSON.stringify({ version: VERSION, isRestored, lost })}\n`))
+  await disk.remove(path)
+  if (await disk.exists(FOLDER)) await disk.syncFolder(FOLDER)
+}
+
+function parse(text: string): Record<string, unknown> {
+  try {
+    return { ...JSON.parse(text) }
+  } catch {
+    return {}
+  }
+}
