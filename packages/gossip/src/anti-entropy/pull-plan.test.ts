@@ -36,7 +36,35 @@ it('requests the blocks that a response omitted again', () => {
   pulls.setHeight('a', 20)
   const [first] = pulls.due(0, 0)
   pulls.recordResponse(first!, 4)
-  expect(spans(pulls.due(4, 0))).toContain('4+6')
+  expect(spans(pulls.due(4, 0))).toEqual(['4+4'])
+})
+
+/** Catches up from a neighbor that answers faster than the chain advances. `fitting` is the number of blocks per response. */
+function catchUpSlowly(height: number, fitting: (from: number) => number) {
+  const pulls = plan()
+  pulls.setHeight('a', height)
+  let [requests, mostWaiting] = [0, 0]
+  for (let next = 0; next < height; next++) {
+    for (let due = pulls.due(next, 0); due.length > 0; due = pulls.due(next, 0))
+      for (const pull of due) {
+        requests++
+        pulls.recordResponse(pull, Math.min(pull.count, fitting(pull.from)))
+      }
+    mostWaiting = Math.max(mostWaiting, pulls.waiting)
+  }
+  return { requests, mostWaiting }
+}
+
+it('requests whole windows, although the chain advances one block at a time', () => {
+  expect(catchUpSlowly(3_000, () => LIMITS.blocks)).toEqual({ requests: 300, mostWaiting: 40 })
+})
+
+it('buffers fewer blocks if few fit in a response', () => {
+  expect(catchUpSlowly(300, () => 1).mostWaiting).toBeLessThanOrEqual(2 * LIMITS.windows)
+})
+
+it('returns to whole windows after a run of large blocks', () => {
+  expect(catchUpSlowly(3_000, (from) => (from < 20 ? 1 : LIMITS.blocks)).requests).toBeLessThan(330)
 })
 
 it('requests a postponed block and its successors once it is the next block', () => {

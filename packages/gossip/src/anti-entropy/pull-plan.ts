@@ -6,7 +6,7 @@ export interface PullLimits {
   readonly parallel: number
   /** The maximum number of requests in flight to one neighbor. More than one allows pipelining. */
   readonly perSource: number
-  /** The number of blocks per request. */
+  /** The maximum number of blocks per request. */
   readonly blocks: number
   /** The maximum size of a response. */
   readonly bytes: number
@@ -54,11 +54,14 @@ export class PullPlan {
   private readonly received = new Map<number, number>()
   /** Blocks that did not fit in memory. Nothing from such a block onward is requested until it is the next block. */
   private readonly barriers = new Set<number>()
+  /** The number of blocks per request. It shrinks to what fits in a response, so that `windows` bounds bytes as well as blocks. */
+  private windowBlocks: number
   private ids = 0
 
   constructor(limits: PullLimits, random: Random) {
     this.limits = limits
     this.random = random
+    this.windowBlocks = limits.blocks
   }
 
   /** Records the height that a neighbor advertises. */
@@ -117,13 +120,11 @@ export class PullPlan {
   due(next: number, now: number): Pull[] {
     const pulls: Pull[] = []
     for (const start of this.received.keys()) if (start + this.received.get(start)! <= next) this.received.delete(start)
-    let far = next + this.limits.windows * this.limits.blocks
-    for (const barrier of this.barriers) {
-      if (barrier <= next) this.barriers.delete(barrier)
-      else far = Math.min(far, barrier)
-    }
+    for (const barrier of this.barriers) if (barrier <= next) this.barriers.delete(barrier)
+    const barrier = Math.min(...this.barriers)
+    const horizon = next + this.limits.windows * this.windowBlocks
     let from = next
-    while (this.inFlight.size < this.limits.parallel && from < far) {
+    while (this.inFlight.size < this.limits.parallel && from < barrier) {
       const taken = this.covering(from)
       if (taken !== undefined) {
         from = taken
@@ -132,7 +133,9 @@ export class PullPlan {
       const source = this.pick(from, now)
       if (source === undefined) break
       const [peer, { height }] = source
-      const to = Math.min(from + this.limits.blocks, height, this.nextCovered(from), far)
+      const to = Math.min(from + this.windowBlocks, height, this.nextCovered(from), barrier)
+      // The horizon advances one block at a time. Cutting the window off there would cause one request per block.
+      if (to > horizon) break
       pulls.push(this.request(peer, from, to - from, 0))
       from = to
     }
@@ -158,6 +161,7 @@ export class PullPlan {
     const source = this.release(pull)
     if (got > 0) {
       this.received.set(pull.from, got)
+      this.windowBlocks = got < pull.count ? got : Math.min(this.limits.blocks, Math.max(this.windowBlocks, 2 * got))
       if (source !== undefined) source.failures = 0
     }
   }
