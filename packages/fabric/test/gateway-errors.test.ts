@@ -159,6 +159,28 @@ describe('Endorse', () => {
     await expectStatus(contract().submit('write', named), ABORTED, OTHERS, { Org1: REFUSAL })
   })
 
+  it('reports a needed peer that is overloaded as unavailable', async () => {
+    const limits = { concurrentEndorsements: 1 }
+    await using small = await createNetwork({
+      organizations: ['Org1', 'Org2'],
+      chaincodes: { probe: { chaincode: probe } },
+      limits,
+    })
+    await using served = await serveFabric(small)
+    const to = new grpc.Client(served.address('peer0.org1')!, grpc.credentials.createInsecure())
+    const { mspId, certificate, privateKey } = small.organization('Org1').identity('client')
+    const signer = signers.newPrivateKeySigner(createPrivateKey(privateKey))
+    const busy = contract('probe', 'main', { client: to, identity: { mspId, credentials: Buffer.from(certificate) }, signer })
+    held.length = 0
+    const holding = small.gateway('Org2').contract('probe').evaluate('hold')
+    await expect.poll(() => held.length).toBe(1)
+    await expectStatus(busy.submitTransaction('write'), UNAVAILABLE, OTHERS)
+    held[0]!()
+    await holding
+    await busy.submitTransaction('write')
+    to.close()
+  })
+
   it('reports results that differ, and explains the difference', () =>
     expectStatus(contract().submitTransaction('differ'), ABORTED, OTHERS, {
       Org2: 'ProposalResponsePayloads do not match: endorsers of',

@@ -304,6 +304,16 @@ it('reports disagreeing endorsers before the deadline, even if one does not repo
   await expect(later(endorsing)).rejects.toMatchObject({ code: 'ENDORSERS_DISAGREE' })
 })
 
+it('lets the client retry if endorsers read different versions and one does not report its height', async () => {
+  const contract = network.gateway('Org1').contract('asset')
+  await contract.submit('put', 'hot', '1')
+  stale = 1
+  const disagreed = disagreement(() => new Promise(() => {}))
+  const endorsing = contract.newProposal('add', 'hot', '1', { endorsingOrganizations: ['Org1MSP', 'Org2MSP'] }).endorse()
+  await disagreed
+  await expect(later(endorsing)).rejects.toMatchObject({ code: 'ENDORSE_UNAVAILABLE', duty: 'retry' })
+})
+
 it('does not wait for a remote peer that lost its ledger if another peer of its organization can endorse', async () => {
   const honest = PeerNode.prototype.endorserEndpoint
   const distant = new Map<EndorserEndpoint, EndorserEndpoint>()

@@ -45,6 +45,9 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
   private responded = false
   private ended = false
   private holds = false
+  /** Whether a unary handler is running. It keeps its slot even if the client gives up, because the work goes on. */
+  private isHandling = false
+  private isClosed = false
   private waiting: (() => void)[] = []
 
   /** @param closed called once, when the call has released all its resources */
@@ -75,7 +78,7 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
   get signal(): AbortSignal {
     // Created lazily, because most unary calls never use it.
     this.controller ??= new AbortController()
-    if (this.stream.closed && !this.controller.signal.aborted) this.controller.abort(canceledError())
+    if ((this.ended || this.stream.closed) && !this.controller.signal.aborted) this.controller.abort(canceledError())
     return this.controller.signal
   }
 
@@ -191,10 +194,23 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
       this.onEvicted()
       return
     }
-    method.handle(message, this).then(
-      (answer) => this.answer(answer),
-      (error) => this.end(error),
+    const handling = method.handle(message, this)
+    this.isHandling = true
+    handling.then(
+      (answer) => {
+        this.handled()
+        this.answer(answer)
+      },
+      (error) => {
+        this.handled()
+        this.end(error)
+      },
     )
+  }
+
+  private handled(): void {
+    this.isHandling = false
+    if (this.isClosed) this.context.limiter?.release(this)
   }
 
   /** Replaces the request timeout with the client's deadline, if there is one. */
@@ -245,7 +261,8 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
   private close(): void {
     clearTimeout(this.deadline)
     this.releaseMemory()
-    this.context.limiter?.release(this)
+    this.isClosed = true
+    if (!this.isHandling) this.context.limiter?.release(this)
     const broken = !this.ended
     this.ended = true
     if (broken || this.stream.rstCode === NGHTTP2_CANCEL) this.controller?.abort(canceledError())

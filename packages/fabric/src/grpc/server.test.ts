@@ -8,7 +8,7 @@ import { silentLogger } from '@heddle/core/plugin'
 import { afterEach, describe, expect, it } from 'vitest'
 import { TlsFolder } from '../tls/tls-folder.ts'
 import type { ServerLimits } from './limits.ts'
-import type { Methods, StreamCall } from './method.ts'
+import type { Methods, StreamCall, UnaryMethod } from './method.ts'
 import { GrpcServer } from './server.ts'
 import { GrpcStatus, Status } from './status.ts'
 
@@ -174,6 +174,23 @@ describe('unary calls', () => {
     })
     expect(server!.load.calls).toBe(2)
     for (const call of slow) call.cancel()
+  })
+
+  it('counts a call against the limit until its handler ends, even if the client has given up', async () => {
+    const [started, aborted, work] = [Promise.withResolvers<void>(), Promise.withResolvers(), Promise.withResolvers<Uint8Array>()]
+    const handle: UnaryMethod['handle'] = (_request, { signal }) => {
+      signal.addEventListener('abort', aborted.resolve)
+      started.resolve()
+      return work.promise
+    }
+    const from = await listen({ '/test.Echo/Slow': { kind: 'unary', concurrency: 1, handle } })
+    const call = from.makeUnaryRequest('/test.Echo/Slow', same, same, Buffer.alloc(1), () => {})
+    await started.promise
+    call.cancel()
+    await aborted.promise
+    await expect(unary(from, '/test.Echo/Slow', Buffer.alloc(1))).rejects.toThrow('too many requests')
+    work.resolve(Buffer.from('done'))
+    expect(String(await unary(from, '/test.Echo/Slow', Buffer.alloc(1)))).toBe('done')
   })
 
   it('does not let a client starve others by waiting forever or by never sending its request', async () => {

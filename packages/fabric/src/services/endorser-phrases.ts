@@ -17,6 +17,11 @@ export function isSimulationFailure({ code = '' }: Failure): boolean {
   return /^(CHAINCODE|PRIVATE_DATA|TRANSIENT_STORE)_/.test(code)
 }
 
+/** Returns whether the peer had no capacity for the proposal. */
+export function isOverload({ code = '' }: Failure): boolean {
+  return /_(OVERLOADED|BUSY)$|^(STATE_TOO_MANY_SNAPSHOTS|TRANSIENT_STORE_FULL)$/.test(code)
+}
+
 /** Returns whether the peer does not run the chaincode. Fabric's gateway learns that from discovery, and never calls such a peer. */
 export function lacksChaincode({ code = '' }: Failure): boolean {
   return ['CHAINCODE_NOT_DEFINED', 'CHAINCODE_NOT_APPROVED', 'CHAINCODE_NOT_INSTALLED'].includes(code)

@@ -13,7 +13,7 @@ import {
 import { ErrorDetail as DetailMessage, Status as FabricStatus, RpcStatus } from '@heddle/core/model'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { broadcastStatus } from './broadcast.ts'
-import { fabricMessage, isRejection, isSimulationFailure, lacksChaincode } from './endorser-phrases.ts'
+import { fabricMessage, isOverload, isRejection, isSimulationFailure, lacksChaincode } from './endorser-phrases.ts'
 import type { ProposalFacts } from './proposal-facts.ts'
 
 /** Returns the `host:port` of a node. */
@@ -46,7 +46,7 @@ export function evaluateStatus(error: unknown, proposal: ProposalFacts, isTarget
     const status = isRejection(last) ? Status.FAILED_PRECONDITION : Status.UNKNOWN
     return withDetails(status, `evaluate call to endorser returned error: ${last.message}`, details, addressOf)
   }
-  const status = isSimulationFailure(last) ? Status.ABORTED : Status.UNAVAILABLE
+  const status = isSimulationFailure(last) && !details.some(isOverload) ? Status.ABORTED : Status.UNAVAILABLE
   return withDetails(status, `failed to evaluate transaction, ${SEE_DETAILS}`, details, addressOf)
 }
 
@@ -67,7 +67,10 @@ export function endorseStatus(error: unknown, proposal: ProposalFacts, named: re
   const details = endorserFailures(error, proposal)
   if (details.length > 0) {
     const message = stage === 'first' ? 'failed to endorse transaction' : 'failed to collect enough transaction endorsements'
-    return withDetails(Status.ABORTED, `${message}, ${SEE_DETAILS}`, details, addressOf)
+    // Fabric answers ABORTED in every case, so its clients cannot tell a busy peer from a refusal. An error without a stage is
+    // from the gateway's wait for a lagging peer.
+    const isBusy = error.code === 'ENDORSE_UNAVAILABLE' && (stage === undefined || details.some(isOverload))
+    return withDetails(isBusy ? Status.UNAVAILABLE : Status.ABORTED, `${message}, ${SEE_DETAILS}`, details, addressOf)
   }
   // What remains are the cases in which Fabric's gateway finds no peer to call.
   if (named.length > 0) {

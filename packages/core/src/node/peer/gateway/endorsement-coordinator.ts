@@ -10,7 +10,7 @@ import type { PeerChannel } from '../peer-channel.ts'
 import { CandidateSelector } from './candidate-selector.ts'
 import { EndorsementCollector } from './endorsement-collector.ts'
 import { type EndorsementDifference, endorsementDifference } from './endorsement-difference.ts'
-import { disagreementError, heightMismatchError, rejectedBy } from './endorsement-failures.ts'
+import { disagreementError, heightMismatchError, rejectedBy, unsettledError } from './endorsement-failures.ts'
 import { type Collected, EndorsementPlanner } from './endorsement-planner.ts'
 import type { Endorsed } from './endorser-outcome.ts'
 import { evaluateAtAny } from './evaluation.ts'
@@ -114,13 +114,16 @@ export class EndorsementCoordinator {
       if (difference === undefined) return prepared(proposal, collected.endorsed)
       const endpoints = endorsed.map(({ candidate }) => candidate.endpoint)
       if (skipFarBehind(endpoints)) continue
+      const sawOtherState = difference.kind === 'version' || difference.kind === 'range'
       // A peer that is committing a block may have read its writes while still reporting the previous height.
-      await barrier.settle(endpoints, () => disagreementError(call, endorsed, difference))
+      await barrier.settle(endpoints, () =>
+        sawOtherState ? unsettledError(call, endpoints) : disagreementError(call, endorsed, difference),
+      )
       // Rich queries and history reads record no versions, so any height difference is enough to justify a retry.
       const wereAtSameHeight =
         (round > 1 || lag === undefined) && endpoints.every(({ height = committed }) => height === committed)
       // One peer had committed a block that another had not. Wait for it and retry with the same proposal.
-      if ((difference.kind === 'version' || difference.kind === 'range' || !wereAtSameHeight) && round < MAX_ENDORSE_ROUNDS) {
+      if ((sawOtherState || !wereAtSameHeight) && round < MAX_ENDORSE_ROUNDS) {
         await this.reach(barrier, call, endpoints, Math.max(...endpoints.map(({ height = 0 }) => height)))
         continue
       }

@@ -93,6 +93,13 @@ export function heightMismatchError(
   return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details })
 }
 
+/** Returns the error for endorsers that read different versions, and then did not all report their height in time. */
+export function unsettledError({ transactionId }: ProposalCall, peers: readonly EndorserEndpoint[]): EndorseError {
+  const details = peers.map(({ node, mspId, height = 0 }) => ({ node, mspId, message: `last reported ${height} blocks` }))
+  const message = 'endorsers read different versions of the state, and one of them is too slow to report its height'
+  return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details })
+}
+
 const DIFFERS: Readonly<Record<EndorsementDifference['kind'], string>> = {
   proposal: 'the proposal',
   response: 'the response',
