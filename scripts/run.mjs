@@ -68,6 +68,7 @@ const tasks = {
   bench: { about: 'run a benchmark: npm run bench -- NAME [--json]', steps: bench },
   fuzz: { about: 'feed the decoders a million mutated inputs', steps: () => [['packages/core/fuzz/main.ts', args]] },
   sim: { about: 'test ordering plugins in the deterministic simulator', steps: () => [['packages/testkit/sim/main.ts', args]] },
+  soak: { about: 'run a network under load for 30 minutes, and then overload it', steps: () => [['test/soak/main.ts', args]] },
   verify: {
     about: 'validate a folder of blocks from block 0',
     steps: () => [['packages/cli/dist/main.js', ['verify', ...args]]],

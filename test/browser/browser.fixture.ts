@@ -1,42 +1,16 @@
 // Drives a real Chromium. Every window fails its test on a console error, a request to another host, or a serious accessibility finding.
-import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
 import axe from 'axe-core'
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import { type Browser, type BrowserContextOptions, type Page } from 'playwright-core'
 import { afterAll, expect, onTestFinished } from 'vitest'
+import { launchChromium } from './chromium.ts'
 
 /** It only catches hangs. */
 const STEP_TIMEOUT_MS = 120_000
-/** Without these, Chromium tries to reach Google's servers. */
-const OFFLINE = [
-  '--disable-background-networking',
-  '--disable-component-update',
-  '--disable-sync',
-  '--disable-quic',
-  '--disable-gpu',
-]
 
 let browser: Promise<Browser> | undefined
 afterAll(async () => (await browser)?.close())
-
-function findChromium(): string | undefined {
-  const folders = (process.env.PATH ?? '').split(delimiter)
-  const names = ['chromium', 'chromium-browser', 'google-chrome']
-  return process.env.HEDDLE_CHROMIUM ?? names.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync)
-}
-
-/** Returns the path of Chromium. As root on Debian, as in CI, it installs the package if necessary. */
-function installedChromium(): string {
-  if (findChromium() === undefined && process.getuid?.() === 0 && existsSync('/etc/debian_version')) {
-    const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
-    for (const args of [['update'], ['install', '-y', '--no-install-recommends', 'chromium', 'fonts-liberation']])
-      execFileSync('apt-get', ['-qq', ...args], { env })
-  }
-  const path = findChromium()
-  if (path === undefined) throw new Error('Chromium was not found: install it, or set HEDDLE_CHROMIUM to its path')
-  return path
-}
 
 export interface WindowOptions extends BrowserContextOptions {
   /** Console errors that the test provokes. Chromium logs one for each failed request. */
@@ -45,7 +19,7 @@ export interface WindowOptions extends BrowserContextOptions {
 
 /** Opens a window with storage of its own, for the rest of the test. */
 export async function openWindow(url: string, { expectedErrors, ...options }: WindowOptions = {}): Promise<Page> {
-  browser ??= chromium.launch({ executablePath: installedChromium(), args: OFFLINE })
+  browser ??= launchChromium()
   const context = await (await browser).newContext({
     viewport: { width: 1280, height: 800 },
     locale: 'en-US',

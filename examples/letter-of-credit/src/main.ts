@@ -50,6 +50,7 @@ interface Summary {
   /** For how many milliseconds each migration paused writes. */
   readonly writePausesMs: readonly number[]
   readonly dissemination: string
+  readonly stateDb: string
   readonly chaincodeRuntime: string
   readonly ledger: string
 }
@@ -84,8 +85,7 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
   const network = await startNetwork(config)
   try {
     const status = network.status()
-    const { use } = config.chaincodes.find(({ name }) => name === CHAINCODE)?.runtime ?? config.chaincodeRuntime
-    const chaincodeRuntime = typeof use === 'string' ? use : use.name
+    const chaincodeRuntime = runtimeOf(config)
     reporter.facts([
       ['organizations', network.organizations.join(', ')],
       ['peers', status.peers.map(({ name }) => name).join(', ')],
@@ -132,6 +132,7 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
       migrations: handovers,
       writePausesMs: migrations.pauses,
       dissemination: status.dissemination,
+      stateDb: status.stateDb,
       chaincodeRuntime,
       ledger,
     }
@@ -149,6 +150,14 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
   } finally {
     await network.stop()
   }
+}
+
+/** Returns the name of the runtime that runs the chaincode. */
+function runtimeOf(config: NetworkConfig): string {
+  const { server, project, runtime } = config.chaincodes.find(({ name }) => name === CHAINCODE) ?? {}
+  if (server !== undefined) return 'external'
+  const { use } = runtime ?? (project === undefined ? config.chaincodeRuntime : config.processChaincode)
+  return typeof use === 'string' ? use : use.name
 }
 
 /** Serves the web application until the process is told to stop. */

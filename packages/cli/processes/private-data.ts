@@ -8,7 +8,8 @@ import { createHash, randomBytes } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import type { PrivateDataWrite } from '@heddle/core'
 import { Checks } from '../../testkit/processes/checks.ts'
-import { eventually, ORDERER, PrivateNetwork } from './private-network.ts'
+import { eventually } from './node-processes.ts'
+import { ORDERER, PrivateNetwork } from './private-network.ts'
 
 const { values } = parseArgs({
   options: {

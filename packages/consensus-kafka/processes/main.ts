@@ -1,11 +1,14 @@
 /**
  * `npm run test:kafka -- [--full] [--only PATTERN]` tests ordering on Apache Kafka, which it starts on loopback ports
- * and stops afterwards. HEDDLE_KAFKA_BROKERS selects an existing cluster instead, without the fault campaigns. Exits
- * with status 2 if Java or Maven is missing.
+ * and stops afterwards. HEDDLE_KAFKA_BROKERS selects an existing cluster instead, without the fault campaigns. The
+ * combinations of features run here too, because Kafka is the slowest of their servers to start. Exits with status 2
+ * if Java or Maven is missing, or a database server cannot be installed.
  */
 import process from 'node:process'
 import { parseArgs } from 'node:util'
+import { combinationChecks } from '../../../test/combinations/combination-checks.ts'
 import { Checks } from '../../testkit/processes/checks.ts'
+import { ServerUnavailableError } from '../../testkit/processes/state/install.ts'
 import { ClusterAdmin } from './cluster-admin.ts'
 import { Campaign } from './fault-campaign.ts'
 import { KafkaCluster } from './kafka-cluster.ts'
@@ -17,8 +20,9 @@ import { securityChecks } from './security-checks.ts'
 
 const log = (line: string): void => void process.stderr.write(`kafka: ${line}\n`)
 
+const { values } = parseArgs({ options: { full: { type: 'boolean', default: false }, only: { type: 'string' } } })
+
 async function main(): Promise<void> {
-  const { values } = parseArgs({ options: { full: { type: 'boolean' }, only: { type: 'string' } } })
   const checks = new Checks(values.only === undefined ? undefined : new RegExp(values.only, 'i'))
   const given = (process.env.HEDDLE_KAFKA_BROKERS ?? '').split(',').flatMap((address) => address.trim() || [])
   if (given.length > 0) {
@@ -27,7 +31,7 @@ async function main(): Promise<void> {
     const classPath = kafkaClassPath(log)
     await onOneBroker(checks, classPath)
     await securityChecks(checks, classPath, log)
-    await onThreeBrokers(checks, classPath, values.full === true ? 40 : 10)
+    await onThreeBrokers(checks, classPath, values.full ? 40 : 10)
   }
   checks.end()
 }
@@ -81,12 +85,13 @@ async function onOneCluster(checks: Checks, target: TestCluster, replicas: numbe
   await compressions(checks, target)
   await conformance(checks, target, name, [1, 3])
   await migrationCheck(checks, target)
+  await combinationChecks(checks, { ...target.options, brokers: target.brokers }, values.full)
 }
 
 try {
   await main()
 } catch (error) {
-  if (!(error instanceof KafkaUnavailableError)) throw error
+  if (!(error instanceof KafkaUnavailableError || error instanceof ServerUnavailableError)) throw error
   process.stdout.write(`${error.message}\n`)
   process.exitCode = 2
 }

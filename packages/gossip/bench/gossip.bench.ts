@@ -1,5 +1,5 @@
 // Measures gossip: latency to all peers, duplicates, orderer load and catch-up rate. The baseline is plain libp2p
-// gossipsub.
+// gossipsub, and direct deliver for catch-up. `--catch-up` measures only that.
 import { type BenchmarkRow, percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
 import { measureCatchUp } from './catch-up.ts'
 import { BenchOrderer, startHeddle } from './heddle-peer.ts'
@@ -150,7 +150,10 @@ async function uplink(peers: number): Promise<number> {
 
 await runBenchmark('gossip', async (log) => {
   const share = argument('share', 1)
-  const rows: BenchmarkRow[] = []
+  const blocks = argument('blocks', 5_000)
+  log(`catching up ${blocks} blocks`)
+  const rows = await measureCatchUp(blocks, log)
+  if (process.argv.includes('--catch-up')) return rows
   log('five processes')
   rows.push(...rowsOf(await measureBoth(5, 'processes', { share, bursts: true }, log), ''))
   const crowd = argument('crowd', 50)
@@ -160,9 +163,5 @@ await runBenchmark('gossip', async (log) => {
     log(`load on the orderer with ${peers} peers`)
     rows.push(row(`orderer-uplink-${peers}`, 'copies', await uplink(peers), { name: 'direct deliver', value: peers }))
   }
-  const blocks = argument('blocks', 10_000)
-  log(`catching up ${blocks} blocks`)
-  const { pulled, local } = await measureCatchUp(blocks, log)
-  rows.push(row('throughput-catch-up', 'blocks/s', pulled, { name: 'local commit', value: local }))
   return rows
 })
