@@ -69,6 +69,11 @@ const tasks = {
   fuzz: { about: 'feed the decoders a million mutated inputs', steps: () => [['packages/core/fuzz/main.ts', args]] },
   sim: { about: 'test ordering plugins in the deterministic simulator', steps: () => [['packages/testkit/sim/main.ts', args]] },
   soak: { about: 'run a network under load for 30 minutes, and then overload it', steps: () => [['test/soak/main.ts', args]] },
+  image: {
+    about: 'build the container image, and commit a transaction in it',
+    build: false,
+    steps: () => [['scripts/image/main.ts', args]],
+  },
   verify: {
     about: 'validate a folder of blocks from block 0',
     steps: () => [['packages/cli/dist/main.js', ['verify', ...args]]],
@@ -120,6 +125,10 @@ const tasks = {
   'test:state': {
     about: 'keep the state in a real CouchDB and a real PostgreSQL while killing servers and peers',
     steps: () => [['packages/testkit/processes/state/main.ts', args]],
+  },
+  'test:compose': {
+    about: 'validate generated Compose projects, and run their containers in Linux namespaces',
+    steps: () => [['packages/cli/processes/compose.ts', args]],
   },
   'test:hsm': {
     about: 'run nodes and CAs with their keys in SoftHSM',

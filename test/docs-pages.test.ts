@@ -82,7 +82,7 @@ it('every error code in the docs exists', () => {
     ...sources.flatMap(({ text }) => [...text.matchAll(declared)].map(([, member, constant]) => member ?? constant)),
     ...Object.keys(TxValidationCode),
     // Environment variables, and an error code of Node.js.
-    ...['HTTPS_PROXY', 'JAVA_HOME', 'CORE_CHAINCODE_ID_NAME', 'CORE_CHAINCODE_LOGGING_LEVEL'],
+    ...['HTTPS_PROXY', 'JAVA_HOME', 'CORE_CHAINCODE_ID_NAME', 'CORE_CHAINCODE_LOGGING_LEVEL', 'HEDDLE_HOST'],
     'ERR_ACCESS_DENIED',
   ])
   const named = ['README.md', ...docs.filter((path) => path !== 'docs/errors.md')].flatMap((page) =>

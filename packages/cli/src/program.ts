@@ -9,6 +9,7 @@ import { chaincodeCommand } from './commands/chaincode.ts'
 import { channelCommand } from './commands/channel.ts'
 import { completionCommand } from './commands/completion.ts'
 import { configCommand } from './commands/config.ts'
+import { deployCommand } from './commands/deploy.ts'
 import { devCommand } from './commands/dev.ts'
 import { exploreCommands } from './commands/explore.ts'
 import { initCommand } from './commands/init.ts'
@@ -38,6 +39,7 @@ export function commandLine(output: Output): Command {
   initCommand(program, output)
   devCommand(program, output)
   upCommands(program, output)
+  deployCommand(program, output, `heddle:${packageVersion()}`)
   statusCommand(program, output)
   transactCommands(program, output)
   blocksCommand(program, output)
@@ -163,6 +165,10 @@ function inherit(command: Command, path = command.name()): void {
 }
 
 function version(): string {
+  return `heddle ${packageVersion()} (node ${process.version})`
+}
+
+function packageVersion(): string {
   const manifest = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as { version: string }
-  return `heddle ${manifest.version} (node ${process.version})`
+  return manifest.version
 }

@@ -31,6 +31,8 @@ export type {
 export { editorSchema, type SchemaPlugin } from './config/editor-schema.ts'
 export { serviceHosts } from './config/listeners.ts'
 export { readConfigFile } from './config/load-file.ts'
+export { resolveConfig } from './config/resolve-config.ts'
+export { variablesIn } from './config/variables.ts'
 export type { CollectionRecord } from './flow/commit/collection-history.ts'
 export {
   STATE_CHAINCODE,

@@ -1,13 +1,14 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { installDebianPackages } from '../../testkit/processes/install.ts'
 
 export const LIBRARY = '/usr/lib/softhsm/libsofthsm2.so'
 export const PIN = '123456'
 
 /** Installs Debian's SoftHSM if necessary, and creates tokens in a folder. The library reads that folder once, when it is loaded. */
 export function createTokens(folder: string, labels: readonly string[]): void {
-  if (!existsSync(LIBRARY) || spawnSync('softhsm2-util', ['--version']).status !== 0) install()
+  if (!existsSync(LIBRARY) || spawnSync('softhsm2-util', ['--version']).status !== 0) installDebianPackages('softhsm2')
   mkdirSync(join(folder, 'tokens'))
   process.env.SOFTHSM2_CONF = join(folder, 'softhsm.conf')
   writeFileSync(process.env.SOFTHSM2_CONF, `directories.tokendir = ${join(folder, 'tokens')}\n`)
@@ -21,16 +22,4 @@ export function importKey(token: string, file: string, id: string): void {
 
 function util(...args: string[]): void {
   execFileSync('softhsm2-util', [...args, '--pin', PIN], { stdio: 'pipe' })
-}
-
-function install(): void {
-  process.stderr.write('hsm: installing softhsm2 with apt-get\n')
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
-  const apt = (...args: string[]) =>
-    spawnSync('apt-get', ['-qy', '-o', 'DPkg::Lock::Timeout=300', ...args], { env, encoding: 'utf8' })
-  if (apt('install', 'softhsm2').status === 0) return
-  // A new machine has no package lists.
-  apt('update')
-  const { status, stderr, error } = apt('install', 'softhsm2')
-  if (status !== 0) throw new Error(`SoftHSM is missing: run \`apt-get install softhsm2\` as root\n${error?.message ?? stderr}`)
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Child } from '../../src/child.ts'
 import { freePorts } from '../../src/free-ports.ts'
-import { couchDbRelease, postgresPrograms } from './install.ts'
+import { couchDbRelease, postgresPrograms } from '../install.ts'
 
 const START_TIMEOUT_MS = 180_000
 const POLL_INTERVAL_MS = 50

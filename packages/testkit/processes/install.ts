@@ -11,7 +11,7 @@ export class ServerUnavailableError extends Error {}
 
 /** Returns the folder of a CouchDB release, which contains `bin/couchdb` and `etc/default.ini`. */
 export function couchDbRelease(): string {
-  return join(condaPackage('couchdb', '3.3', 'HEDDLE_TEST_COUCHDB_URL'), 'lib/couchdb')
+  return join(condaPackage('couchdb', '3.3', orServer('HEDDLE_TEST_COUCHDB_URL')), 'lib/couchdb')
 }
 
 /** Returns the folder of `initdb` and `postgres`: that of Debian's newest server package, or else conda-forge's. */
@@ -20,19 +20,40 @@ export function postgresPrograms(): string {
     .sort((a, b) => Number(b) - Number(a))
     .map((version) => join(DEBIAN_POSTGRES, version, 'bin'))
     .find((folder) => existsSync(join(folder, 'postgres')))
-  return installed ?? join(condaPackage('postgresql', '17', 'HEDDLE_TEST_POSTGRES_URL'), 'bin')
+  return installed ?? join(condaPackage('postgresql', '17', orServer('HEDDLE_TEST_POSTGRES_URL')), 'bin')
+}
+
+/** Returns the path of Docker Compose, which validates files without an engine. */
+export function dockerCompose(): string {
+  if (spawnSync('docker-compose', ['version', '--short'], { encoding: 'utf8' }).stdout?.match(/^v?[2-9]\./))
+    return 'docker-compose'
+  return join(condaPackage('docker-compose', '5', 'or put docker-compose 2 or later on the PATH'), 'bin/docker-compose')
+}
+
+const orServer = (variable: string): string => `or set ${variable} to the URL of a running server`
+
+/** Installs packages with apt-get, which needs root. */
+export function installDebianPackages(...names: string[]): void {
+  process.stderr.write(`installing ${names.join(', ')} with apt-get\n`)
+  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
+  const apt = (...args: string[]) =>
+    spawnSync('apt-get', ['-qy', '-o', 'DPkg::Lock::Timeout=300', ...args], { env, encoding: 'utf8' })
+  if (apt('install', ...names).status === 0) return
+  // A new machine has no package lists.
+  apt('update')
+  const { status, stderr, error } = apt('install', ...names)
+  if (status !== 0) throw new Error(`run \`apt-get install ${names.join(' ')}\` as root\n${error?.message ?? stderr}`)
 }
 
 /** Installs a package from conda-forge unless it is cached, and returns its prefix. */
-function condaPackage(name: string, version: string, variable: string): string {
+function condaPackage(name: string, version: string, advice: string): string {
   const prefix = join(cacheFolder(), `${name}-${version}`)
   // A prefix cannot be renamed, so a stamp tells a complete installation from an interrupted one.
   const stamp = join(prefix, '.complete')
   if (existsSync(stamp)) return prefix
-  const advice = `or set ${variable} to the URL of a running server`
   const client = CONDA_CLIENTS.find((each) => spawnSync(each, ['--version']).status === 0)
   if (client === undefined) throw new ServerUnavailableError(`${name} comes from conda-forge: install micromamba, ${advice}`)
-  process.stderr.write(`state: installing ${name} ${version} from conda-forge into ${prefix}\n`)
+  process.stderr.write(`installing ${name} ${version} from conda-forge into ${prefix}\n`)
   rmSync(prefix, { recursive: true, force: true })
   const args = ['create', '-y', '-q', '-p', prefix, '--override-channels', '-c', 'conda-forge', `${name}=${version}`]
   const { status, stdout, stderr } = spawnSync(client, args, { encoding: 'utf8' })
