@@ -18,7 +18,7 @@ const BY_CODE: Readonly<Record<string, string>> = {
   NETWORK_MIGRATION_REFUSED: 'remove the cause, then run `heddle channel migrate` again',
   NETWORK_NOT_PREPARED: 'run `heddle node prepare` once on the machine with the CAs, and copy the folders that it lists',
   DISK_LOCKED: 'another process uses this folder: stop it first, or use its services',
-  LEDGER_DIFFERS: 'keep a copy of the folder, then remove the ledger and let the peer fetch the chain again',
+  LEDGER_DIFFERS: "move the node's data aside and run `heddle restore`, or let the peer fetch the chain again",
 }
 
 const BY_DUTY: Readonly<Record<string, string>> = {
@@ -36,7 +36,10 @@ const NOT_APPROVED = /definition for '([^']+)' at sequence \d+ on channel '([^']
  * Returns the advice to print below an error, or undefined if the message is sufficient. For operator errors this is
  * the catalog's explanation, because the user of the CLI is usually the operator.
  */
-export function hintOf({ code, duty, meaning, data }: HintInput): string | undefined {
+export function hintOf({ code, duty, message, meaning, data }: HintInput): string | undefined {
+  // OpenSSL's text, which gRPC passes on without a code.
+  if (code === 'COMMAND_UNREACHABLE' && message?.includes('certificate has expired'))
+    return "renew the node's TLS certificate with `heddle node prepare` at its organization, and restart the node"
   if (code === 'CONFIG_DIFFERS_FROM_LEDGER') {
     const aboutMember = memberDiffers(data)
     if (aboutMember !== undefined) return aboutMember
@@ -75,6 +78,7 @@ function approvalMissing(details: unknown): string | undefined {
 interface HintInput {
   readonly code: string
   readonly duty: string
+  readonly message?: string
   readonly meaning?: string | undefined
   readonly data?: Readonly<Record<string, unknown>>
 }

@@ -206,7 +206,7 @@ export class NodeRenewals implements NetworkCertificates {
     if (known !== undefined) return known
     const trusted = at === undefined ? undefined : this.deps.organizations.store.tlsRoot(at.organization)
     if (at === undefined || trusted === undefined) {
-      const message = `cannot renew certificates of ${mspId} in this process: it has neither the CA key nor the address and TLS root of a CA service`
+      const message = `cannot renew certificates of ${mspId} in this process: it has neither the CA key nor the address and TLS root of a CA service. To replace a missing or expired certificate, run \`heddle node prepare\` on the machine with the CA, and copy the node's folder here`
       throw new NetworkError('NETWORK_NOT_HERE', message, { mspId })
     }
     this.service ??= authorityService(this.deps)

@@ -144,6 +144,7 @@ export class NetworkError extends errorFamily('NetworkError', {
   },
   NETWORK_DATA_CORRUPT: {
     duty: 'tell-operator',
-    meaning: "One of the network's own files in the data folder cannot be read. Restore it, or remove the folder to start over.",
+    meaning:
+      "One of the network's own files in the data folder cannot be read. Restore it from a backup, or start a new network in another folder.",
   },
 }) {}

@@ -61,7 +61,7 @@ export class CertificateFiles {
 
   private unusable(cause: unknown): ServiceError {
     const { folder: path } = this
-    const message = `${path} cannot be used: ${(cause as Error).message}; restore it from a backup, or remove it to have it recreated`
+    const message = `${path} cannot be used: ${(cause as Error).message}; restore it from a backup, or move it aside to have it recreated`
     return new ServiceError('SERVICE_BAD_CERTIFICATE', message, { path }, { cause })
   }
 }

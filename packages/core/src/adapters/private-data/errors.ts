@@ -5,7 +5,7 @@ export class PrivateStoreError extends errorFamily('PrivateStoreError', {
   PRIVATE_STORE_CORRUPT: {
     duty: 'tell-operator',
     meaning:
-      'A private data file is corrupt. Restore it from a backup, or remove it together with the state folder, so that the peer fetches the data from other members.',
+      'A private data file is corrupt. Restore it from a backup, or move it and the state folder aside, so that the peer fetches the data from other members.',
   },
   PRIVATE_STORE_FORMAT_UNKNOWN: {
     duty: 'tell-operator',

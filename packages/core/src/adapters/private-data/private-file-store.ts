@@ -190,7 +190,7 @@ export class PrivateFileStore implements PrivateDataStore {
 
   private corrupt(base: number, offset: number): PrivateStoreError {
     const path = displayPath(this.disk, this.pathOf(base))
-    const text = `${path} is corrupt at byte ${offset}: restore it from a backup, or remove it and the state folder so that the peer fetches the data again`
+    const text = `${path} is corrupt at byte ${offset}: restore it from a backup, or move it and the state folder aside so that the peer fetches the data again`
     return new PrivateStoreError('PRIVATE_STORE_CORRUPT', text, { path, offset })
   }
 }

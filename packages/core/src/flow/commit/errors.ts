@@ -15,12 +15,12 @@ export class PeerLedgerError extends errorFamily('PeerLedgerError', {
   PEER_LEDGER_NOT_VALIDATED: {
     duty: 'tell-operator',
     meaning:
-      "The blocks have no validation codes, so they come from an ordering node. Remove the peer's folder for the channel so that it fetches the chain from the orderers and validates it.",
+      "The blocks have no validation codes, so they come from an ordering node. Move the peer's folder for the channel aside so that it fetches the chain from the orderers and validates it.",
   },
   PEER_LEDGER_NO_SNAPSHOT: {
     duty: 'tell-operator',
     meaning:
-      "The ledger lacks the snapshot that its chain starts after. Restore the folder `base` of the ledger, or remove the peer's folder for the channel and join again.",
+      "The ledger lacks the snapshot that its chain starts after. Restore the folder `base` of the ledger, or move the peer's folder for the channel aside and join again.",
   },
   PEER_LEDGER_NOT_NEXT: { duty: 'tell-operator', meaning: 'A block was committed out of order.' },
   PEER_LEDGER_COMMIT_FAILED: {

@@ -378,7 +378,7 @@ export class PeerLedger {
 function checkValidated(block: Block, label: string): void {
   const codes = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER).length
   if (block.number === 0 || codes === block.data.length) return
-  const message = `${label}: block ${block.number} has ${block.data.length} transactions and ${codes} validation codes, like the blocks of an ordering node; remove the peer's folder for the channel so that it fetches the chain again`
+  const message = `${label}: block ${block.number} has ${block.data.length} transactions and ${codes} validation codes, like the blocks of an ordering node; move the peer's folder for the channel aside so that it fetches the chain again`
   throw new PeerLedgerError('PEER_LEDGER_NOT_VALIDATED', message, { block: block.number })
 }
 

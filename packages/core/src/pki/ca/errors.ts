@@ -2,13 +2,7 @@ import { errorFamily } from '../../model/errors.ts'
 
 /** Errors of the CA and of MSP folders. */
 export class CaError extends errorFamily('CaError', {
-  CA_UNKNOWN_REGISTRATION: { duty: 'fix-input', meaning: 'The enrollment ID is not registered. Register it first.' },
   CA_ALREADY_REGISTERED: { duty: 'fix-input', meaning: 'The enrollment ID is already in use. Choose another one.' },
-  CA_WRONG_SECRET: { duty: 'fix-input', meaning: 'The enrollment secret does not match the registration.' },
-  CA_ENROLMENTS_EXHAUSTED: {
-    duty: 'fix-input',
-    meaning: 'The registration has reached its enrollment limit. Register with a higher limit.',
-  },
   CA_KEY_UNAVAILABLE: {
     duty: 'fix-config',
     meaning: "The CA's key is in an HSM or a key service and could not sign. The message has the reason.",

@@ -27,8 +27,7 @@ export class StateError extends errorFamily('StateError', {
   },
   STATE_DB_FOREIGN: {
     duty: 'fix-config',
-    meaning:
-      'The database belongs to another peer or application, and was not changed. Set another prefix, or drop the database.',
+    meaning: 'The database belongs to another peer or application, and was not changed. Set another prefix.',
   },
   STATE_DB_DIVERGED: {
     duty: 'tell-operator',

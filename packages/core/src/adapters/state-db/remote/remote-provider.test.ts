@@ -98,7 +98,9 @@ describe('the state of a remote store', () => {
 
   it('fails a read that waited for an interrupted commit with a retryable error', async () => {
     const { db, store } = await peer().channel('a')
-    store.commit = () => Promise.reject(new StateError('STATE_DB_OUTCOME_UNKNOWN', 'connection refused'))
+    store.commit = () => {
+      throw new StateError('STATE_DB_OUTCOME_UNKNOWN', 'connection refused')
+    }
     const [commit, read] = await Promise.allSettled([put(db, 1, 'k', 'v'), text(db, 'k')])
     expect(commit).toMatchObject({ reason: { duty: 'ask-status' } })
     expect(read).toMatchObject({ reason: { code: 'STATE_DB_UNAVAILABLE', duty: 'retry', message: 'connection refused' } })
