@@ -87,13 +87,12 @@ test('migrates nodes in separate processes from Raft to BFT under load, with kil
   }
   await configure('raft', layout([0, 1, 2]))
   await run('node', 'prepare')
-  const [oldPeer] = await Promise.all([startNode('peer0.org1'), restartOrderers([0, 1, 2])])
+  await Promise.all([startNode('peer0.org1'), restartOrderers([0, 1, 2])])
 
-  // orderer0 retires, and two are new. The peer restarts once, before the migration, to learn their addresses.
+  // orderer0 retires, and two are new. The peer keeps running, and learns of them from the channel.
   await configure('bft', layout([1, 2, 3, 4]))
   await run('node', 'prepare')
-  await oldPeer.kill()
-  await Promise.all([startNode('peer0.org1'), restartOrderers([0, 1, 2, 3, 4])])
+  await restartOrderers([0, 1, 2, 3, 4])
   await using operator = await createNetworkFromFile(file, { only: [] })
   await operator.deploy()
   const contract = operator.gateway('Org1').contract('store')

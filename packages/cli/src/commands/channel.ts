@@ -51,7 +51,7 @@ export function channelCommand(program: Command, output: Output): void {
       collect,
     )
     .option('--authority <organization>', 'apply the CA certificates written by `ca renew-authority`', collect)
-    .option('--addresses <organization>', 'apply the orderer or anchor peer addresses from network.yaml', collect)
+    .option('--addresses <organization>', "publish an organization's peers and orderers as network.yaml has them", collect)
     .option(
       '--add <name>',
       'add an organization from its bundle file or from network.yaml, or an orderer as a Raft or BFT consenter',

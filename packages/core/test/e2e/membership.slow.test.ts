@@ -120,3 +120,23 @@ it('an organization takes over the ordering, and one that slept through it or re
   )
   expect(carrier.network.peers[0]!.height(CHANNEL)).toBeLessThan(buyer.network.peers[0]!.height(CHANNEL))
 })
+
+it('orderers that are added for a migration only follow a solo channel, and then take over', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  await using consortium = await Consortium.create('solo')
+  const buyer = await consortium.member('Buyer', 'peer0')
+  const seller = await consortium.member('Seller', 'peer0', 'orderer0')
+  await consortium.found()
+  await seller.place('orderer1', 'orderer2')
+  await seller.start()
+  await joinChannel(seller.config, consortium.genesis, { configBlock: await consortium.publish(seller) })
+  await seller.start()
+  const roles = () => seller.network.orderers.map((orderer) => orderer.status().channels[0]!.consensus.role)
+  expect(roles().map((role) => role === 'none')).toEqual([false, true, true])
+  await commit(buyer, 'a', seller)
+
+  await seller.network.channel(CHANNEL).migrate({ ordering: 'raft' })
+  await seller.network.orderer('orderer0.seller').stop()
+  await commit(buyer, 'b', seller)
+})

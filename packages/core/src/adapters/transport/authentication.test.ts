@@ -198,6 +198,18 @@ describe('the TCP transport rejects', () => {
     expect(metrics.value(REFUSED, { node: 'a', side: 'outgoing', reason: 'WRONG_NAME' })).toBe(1)
   })
 
+  it('to call a node on a channel whose MSP of the same name does not accept it', async () => {
+    const { heard } = await server()
+    const admission = network.admission()
+    admission.setChannel('other', network.membership())
+    const elsewhere = new TestNetwork()
+    elsewhere.enroll('Org1MSP', 'b')
+    admission.setChannel('c', elsewhere.membership(['Org1MSP']))
+    const a = await network.node('a', { admission })
+    await expect(a.request(route, bytes('x'))).rejects.toMatchObject({ data: { reason: 'NO_MEMBER' } })
+    expect(heard).toEqual([])
+  })
+
   it('the name of a node that it does not know yet, and treats that node as a client', async () => {
     const { heard } = await server()
     const a = await network.node('a')

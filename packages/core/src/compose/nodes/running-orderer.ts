@@ -1,10 +1,12 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import { OrderingOptionsToken } from '../../flow/order/chain-support.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import { TAKEOVER_CHECK_TIMEOUT_MS } from '../../flow/order/limits.ts'
 import type { MigrationSupport } from '../../flow/order/migration/epoch.ts'
 import { type OrderingHost, OrderingHostToken } from '../../flow/order/ordering-host.ts'
+import { nodesOf } from '../../node/channel-nodes.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { OrdererChannels } from '../../node/orderer/orderer-channels.ts'
 import { type OrdererNode, OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
@@ -133,8 +135,8 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
       directory.follow(config, this.name)
     }
     scope.set(OrderingOptionsToken, {
-      // An orderer that was removed keeps following the chain until it is stopped.
-      members: () => [...new Set([...directory.orderers(channel).map(({ name }) => name), this.name])],
+      // The configured orderers remain members after a handover drops them from the config, because they may alone have its block.
+      members: () => [...new Set([...record.orderers, ...directory.orderers(channel).map(({ name }) => name)])],
       recovery: await readRecovery(components.disk, channel),
       peers: (config) =>
         directory
@@ -165,7 +167,7 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
     const consenters = scope.get(ConsenterSetToken)
     const { transport, clock } = scope.get(Tokens.Environment)
     return {
-      runs: (type) => consenters.runs(type),
+      runs: (type) => consenters.runs(type) && !this.wouldFork(scope, type),
       // Which plugin an orderer runs is known only if the configuration has that orderer.
       isOrderer: (node, type) => setups.includes(type, node) || !ordererNames(setups).includes(node),
       isNewcomer: (type) =>
@@ -184,6 +186,17 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
         await checkTakeover(next, endpoints, { clock, timeoutMs: TAKEOVER_CHECK_TIMEOUT_MS, preflight: false })
       },
     }
+  }
+
+  /**
+   * Returns whether another orderer already runs a plugin that allows only one. No configuration of a consortium has all orderers, so this
+   * is the one in the genesis block, or after a migration the only one. The others follow the chain.
+   */
+  private wouldFork(scope: Scope, type: string): boolean {
+    if (!scope.get(Context.Config).consortium || scope.get(Context.Setups).get(type)?.faultModel !== 'none') return false
+    const genesis = channelConfigFromBlock(scope.get(Context.Genesis), scope.get(Tokens.IdentityProvider))
+    const config = genesis.ordering.consensusType === type ? genesis : (this.deps.directory.config(genesis.channel) ?? genesis)
+    return nodesOf(config).some(({ role, name, mspId }) => role === 'orderer' && (name !== this.name || mspId !== this.mspId))
   }
 
   /** Returns the orderers that run a plugin once a config is in effect: its consenters, or else the channel's configured ones. */

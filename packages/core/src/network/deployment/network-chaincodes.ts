@@ -193,13 +193,14 @@ export class NetworkChaincodes {
 
   /**
    * Deploys a definition through peers in other processes, for the organizations whose administrator keys this process has. An
-   * organization without configured peers approves on its own.
+   * organization without peers on the channel approves on its own.
    */
   private defineRemotely(channel: string, chaincode: ChaincodeConfig): Promise<DeploymentResult> {
     const { channels, organizations, gateways, environment } = this.deps
     const names = channels.members.find(({ name }) => name === channel)!.organizations
+    const hasPeers = (mspId: string): boolean => channels.directory.peers(channel).some((peer) => peer.mspId === mspId)
     const own = organizations.configs.filter(
-      ({ name, peers }) => names.includes(name) && peers.length > 0 && organizations.get(name).hasCaKey,
+      ({ name, mspId }) => names.includes(name) && hasPeers(mspId) && organizations.get(name).hasCaKey,
     )
     const approvers = own.map(({ name, mspId }) => new LifecycleClient(mspId, gateways.admin(name), channel, true))
     const runners = own.filter(({ name }) => chaincode.organizations?.includes(name) ?? true).map(({ mspId }) => mspId)

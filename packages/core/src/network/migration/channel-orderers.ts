@@ -1,6 +1,7 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { type OrderingSetup, ordererNames } from '../../compose/plugins/ordering-setup.ts'
+import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { Config } from '../../model/messages/configtx.ts'
 import { NodeError } from '../../node/errors.ts'
@@ -29,7 +30,7 @@ export class ChannelOrderers {
   /** Returns the orderers that run a setup's plugin on the channel. In a consortium they are the same for every plugin. */
   of(setup: OrderingSetup): readonly string[] {
     const { config, directory } = this.deps
-    if (!config.consortium) return ordererNames(setup)
+    if (!config.consortium) return ordererNames(nodesOnChannel({ ...config, orderers: setup.orderers }, this.channel))
     const consenters = directory.consenters(directory.config(this.channel)!)
     return consenters.length > 0 ? consenters : directory.orderers(this.channel).map(({ name }) => name)
   }

@@ -4,7 +4,9 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { checkConsenters } from '../../channel/update/check-consenters.ts'
 import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { configUpdateEnvelope, signConfigUpdate } from '../../channel/update/sign-update.ts'
+import { checkOrderers } from '../../compose/plugins/network-plugins.ts'
 import { type OrderingSetup, ordererNames } from '../../compose/plugins/ordering-setup.ts'
+import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import { resolveOrdering } from '../../config/resolve-config.ts'
 import { describeMissing, missingInAny, previewUpdate, type UpdatePreview } from '../../inspect/update-preview.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
@@ -131,12 +133,14 @@ export class Migration {
   private async goal(current: ChannelConfig, from: OrderingSetup, to: OrderingSetup, abandoned = to): Promise<MigrationGoal> {
     const { setups, organizations, config } = this.deps
     if (config.consortium) return to === from ? { consensus: undefined, leaving: [] } : consortiumGoal(setups, to, current)
-    const staying = to.orderers.map(({ group }) => group)
+    const chosen = nodesOnChannel({ ...config, orderers: to.orderers }, this.channel)
+    const staying = chosen.orderers.map(({ group }) => group)
     const known = new Set([...setups.orderers, ...abandoned.orderers].map(({ group }) => group))
     const leaving = [...known].filter((group) => !staying.includes(group))
     if (to === from) return { consensus: undefined, leaving }
     const plugin = await setups.load(to)
-    const target = { ...config, orderers: to.orderers, ordering: { use: plugin.plugin, options: to.reference.options! } }
+    checkOrderers(chosen, plugin, `channel ${this.channel}`)
+    const target = { ...chosen, ordering: { use: plugin.plugin, options: to.reference.options! } }
     const tlsRoots = await organizations.ordererTlsRoots(to.orderers)
     return { consensus: consensusDefinition(target, plugin, organizations.byName, tlsRoots), leaving }
   }
@@ -184,7 +188,8 @@ export class Migration {
         setups.add(to)
         // Before the handover, or a restart could find a ledger whose plugin is unknown.
         await setups.save()
-        for (const record of channels.records.values()) for (const name of names) record.orderers.add(name)
+        for (const [channel, record] of channels.records)
+          for (const name of new ChannelOrderers(this.deps, channel, this.clock).of(to)) record.orderers.add(name)
         await launcher.startOrderers()
       }
       const next = (): readonly PlannedStep[] => planSteps(config, goal, organizations.provider)

@@ -9,6 +9,7 @@ import {
   setConsenterMapping,
   setEndpoints,
   setMaintenance,
+  setNodes,
 } from '../../channel/update/edit-config.ts'
 import { type Config, type ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
@@ -66,10 +67,11 @@ function nextStep(current: ChannelConfig, goal: MigrationGoal): { step: Migratio
   }
 }
 
-/** Sets the type, metadata, endpoints, consenter mapping and block validation policy in one update, as Fabric does. */
+/** Sets the type, metadata, orderers, consenter mapping and block validation policy in one update, as Fabric does. */
 function handOver(config: Config, { type, metadata, consenters, organizations }: ConsensusDefinition): Config {
   let edited = setConsensusType(config, type, metadata ?? new Uint8Array(0))
-  for (const { name, endpoints = [] } of organizations) edited = setEndpoints(edited, name, endpoints)
+  for (const { name, nodes = [], endpoints = [] } of organizations)
+    edited = setEndpoints(setNodes(edited, 'orderer', name, nodes), name, endpoints)
   return setConsenterMapping(edited, consenters ?? [])
 }
 

@@ -40,6 +40,7 @@ export class Member {
   constructor(
     readonly name: string,
     private readonly folder: string,
+    private readonly ordering: string,
   ) {}
 
   get network(): Network {
@@ -58,7 +59,7 @@ export class Member {
       consortium: true,
       organizations: labels('peer').length === 0 ? [] : [{ name, peers: labels('peer') }],
       ...(labels('orderer').length === 0 ? {} : { orderers: { organization: name, nodes: labels('orderer') } }),
-      ordering: '@heddle/consensus-raft',
+      ordering: this.ordering,
       nodes: Object.fromEntries([...this.nodes].map(([label, address]) => [`${label}.${name.toLowerCase()}`, address])),
       chaincodes: {
         notes: {
@@ -105,14 +106,17 @@ export class Consortium implements AsyncDisposable {
   genesis!: Block
   private readonly members: Member[] = []
 
-  private constructor(private readonly root: string) {}
+  private constructor(
+    private readonly root: string,
+    private readonly ordering: string,
+  ) {}
 
-  static async create(): Promise<Consortium> {
-    return new Consortium(await mkdtemp(join(tmpdir(), 'heddle-consortium-')))
+  static async create(ordering = 'raft'): Promise<Consortium> {
+    return new Consortium(await mkdtemp(join(tmpdir(), 'heddle-consortium-')), ordering)
   }
 
   async member(name: string, ...nodes: readonly string[]): Promise<Member> {
-    const member = new Member(name, join(this.root, name))
+    const member = new Member(name, join(this.root, name), this.ordering)
     this.members.push(member)
     await member.place(...nodes)
     return member
@@ -122,7 +126,7 @@ export class Consortium implements AsyncDisposable {
   async found(): Promise<void> {
     const { members } = this
     const bundles = await Promise.all(members.map((member) => member.bundle()))
-    this.genesis = await foundChannel({ name: CHANNEL, bundles, ordering: '@heddle/consensus-raft', base: import.meta.url })
+    this.genesis = await foundChannel({ name: CHANNEL, bundles, ordering: this.ordering, base: import.meta.url })
     for (const member of members) await joinChannel(member.config, this.genesis)
     await Promise.all(members.map((member) => member.start()))
     await Promise.all(members.filter(({ network }) => network.peers.length > 0).map(({ network }) => network.deploy()))
@@ -151,7 +155,7 @@ export class Consortium implements AsyncDisposable {
     await eventually(async () => {
       if (channel.config.sequence > sequence) return
       const nodes = await peer.host.nodes(CHANNEL)
-      const { name } = nodes.find(({ isLeader }) => isLeader)!
+      const { name } = nodes.find(({ isLeader }) => isLeader) ?? nodes.find(({ role }) => role === 'orderer')!
       const orderer = await through.network.remoteOrderer(
         name,
         CHANNEL,
