@@ -2,10 +2,12 @@
 import module from 'node:module'
 import process from 'node:process'
 import { watchPipes } from './exit.ts'
+import { restartWithSmallerHeap } from './network/engine.ts'
 import { installedNode, isSupportedVersion, reexecute } from './node-version.ts'
 import { terminal } from './output.ts'
 
 if (isSupportedVersion(process.versions.node)) {
+  if (process.argv[2] === 'node' && process.argv[3] === 'start') restartWithSmallerHeap()
   // The compile cache speeds up the next start. Chaincode threads find it through the environment variable.
   const { directory } = module.enableCompileCache()
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE ??= directory

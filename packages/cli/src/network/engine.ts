@@ -2,21 +2,48 @@ import process from 'node:process'
 import { setFlagsFromString } from 'node:v8'
 
 /**
- * Thousands of in-flight transactions would outlive V8's default 16 MiB young generation and be copied twice. It grows
- * to this size only under load.
+ * Node 24 lets the young generation grow to 128 MiB. The objects of in-flight transactions outlive it at either size, so
+ * a quarter of that costs a node no CPU time. V8 reads this flag only when the process starts.
  */
-const COMMON_FLAGS = ['--max-semi-space-size=64']
-/**
- * Flags for Node 24 and later. Much of a node's memory is outside the V8 heap. Unless it counts toward the heap limit,
- * every 64 MB of it triggers a full collection. Also, much of the code runs once per transaction and would be optimized
- * only after 3,000 of them.
- */
-const NODE_24_FLAGS = ['--external-memory-accounted-in-global-limit', '--invocation-count-for-turbofan=500']
+const SEMI_SPACE = '--max-semi-space-size=16'
 
-/** Tunes V8 for a process that runs nodes, unless the user has set the semi-space size. */
+const FLAGS = [
+  // Much of a node's memory is outside the V8 heap. Unless it counts toward the heap limit, every 64 MB of it triggers a
+  // full collection.
+  '--external-memory-accounted-in-global-limit',
+  // By default the old generation may grow to four times its live objects before it is collected.
+  '--heap-growing-percent=50',
+  // Most code runs once per transaction, and Maglev compiles it well enough. At the default of 3,000 calls, TurboFan
+  // would compile all of it again just when a new node is slowest.
+  '--invocation-count-for-turbofan=30000',
+]
+
+/** Heaps are sized when their thread starts, so this affects only workers, which keep little alive. */
+const WORKER_SEMI_SPACE = '--max-semi-space-size=4'
+
+const isNode24OrLater = (): boolean => Number.parseInt(process.versions.node, 10) >= 24
+
+/** Returns whether the user has set a flag, on the command line or in NODE_OPTIONS. */
+function isGiven(flag: string): boolean {
+  const given = [...process.execArgv, process.env.NODE_OPTIONS ?? ''].join(' ').replaceAll('_', '-')
+  return given.includes(flag.slice('--'.length).split('=')[0]!)
+}
+
+/** Tunes V8 for a process that runs nodes, as far as that is possible after its start. */
 export function setUpEngine(): void {
-  const given = [...process.execArgv, process.env.NODE_OPTIONS ?? ''].join(' ')
-  if (given.includes('semi-space')) return
-  const major = Number(process.versions.node.split('.')[0])
-  for (const flag of major >= 24 ? [...COMMON_FLAGS, ...NODE_24_FLAGS] : COMMON_FLAGS) setFlagsFromString(flag)
+  if (!isNode24OrLater()) return
+  for (const flag of FLAGS) if (!isGiven(flag)) setFlagsFromString(flag)
+  if (process.execArgv.includes(SEMI_SPACE) || !isGiven(SEMI_SPACE)) setFlagsFromString(WORKER_SEMI_SPACE)
+}
+
+/**
+ * Replaces this process by one with a smaller young generation. The process ID and the standard streams stay the same. It
+ * returns if that is unnecessary or impossible.
+ */
+export function restartWithSmallerHeap(): void {
+  // An IPC channel would not survive, and the permission model may forbid the call.
+  const isPossible = process.platform !== 'win32' && process.send === undefined && process.permission === undefined
+  if (!isPossible || !isNode24OrLater() || isGiven(SEMI_SPACE)) return
+  const { execPath, execArgv, argv } = process
+  process.execve?.(execPath, [execPath, SEMI_SPACE, ...execArgv, ...argv.slice(1)], process.env)
 }

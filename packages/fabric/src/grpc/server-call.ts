@@ -1,10 +1,11 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
+import { setImmediate as nextImmediate } from 'node:timers/promises'
 import type { CallLimiter, LimitedCall, Waiter } from './call-limiter.ts'
 import { timeoutOf } from './deadline.ts'
 import { FrameReader, frame } from './frame-reader.ts'
 import { HALF_CLOSE_LINGER_MS, type ServerLimits } from './limits.ts'
 import type { MemoryHolder, MessageMemory } from './message-memory.ts'
-import type { Method, StreamCall, StreamReceiver } from './method.ts'
+import type { Method, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
 import { encodeMessage, GrpcStatus, Status } from './status.ts'
 
 /** What a call needs from its server and connection. */
@@ -24,6 +25,19 @@ export interface CallContext {
 
 const CONTENT_TYPE = 'application/grpc'
 const { NGHTTP2_NO_ERROR, NGHTTP2_CANCEL } = constants
+
+let readsDone: Promise<void> | undefined
+
+/**
+ * Resolves when the event loop has read all sockets. The requests that arrived together then proceed together, and share
+ * their messages to orderers, chaincode threads and signature workers.
+ */
+function afterReads(): Promise<void> {
+  readsDone ??= nextImmediate().then(() => {
+    readsDone = undefined
+  })
+  return readsDone
+}
 
 /** One call on one HTTP/2 stream. It handles framing and the deadline, and sends exactly one final status. */
 export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
@@ -194,21 +208,18 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
       this.onEvicted()
       return
     }
-    const handling = method.handle(message, this)
-    this.isHandling = true
-    handling.then(
-      (answer) => {
-        this.handled()
-        this.answer(answer)
-      },
-      (error) => {
-        this.handled()
-        this.end(error)
-      },
-    )
+    void this.handle(method, message)
   }
 
-  private handled(): void {
+  private async handle(method: UnaryMethod, request: Buffer): Promise<void> {
+    await afterReads()
+    if (this.ended) return
+    this.isHandling = true
+    try {
+      this.answer(await method.handle(request, this))
+    } catch (error) {
+      this.end(error)
+    }
     this.isHandling = false
     if (this.isClosed) this.context.limiter?.release(this)
   }

@@ -25,7 +25,7 @@ export class JobRing {
   readonly #copier: Buffer
   readonly #jobs: (RingJob | undefined)[]
   readonly #mask: number
-  /** Monotonic positions in the byte ring. The offset is the position modulo the ring's size. */
+  /** Positions in the byte ring. The offset is the position modulo the ring's size. */
   #written = 0
   #freed = 0
   #tail = 0
@@ -67,6 +67,8 @@ export class JobRing {
     const length = (ring.MESSAGE_AT + message.length + 7) & ~7
     const size = bytes.length
     if (length > size >> 2) return false
+    // An empty ring starts over, so that only the pages that the load needs become resident.
+    if (this.outstanding === 0) this.#written = this.#freed = 0
     let start = this.#written
     const position = start % size
     // A record never wraps around. The rest of the ring is skipped, and freed with this job.

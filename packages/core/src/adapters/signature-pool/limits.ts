@@ -9,6 +9,8 @@ export const MAIN_THREAD_JOBS_PER_TICK = 8
 export const BUSY_WINDOW_MS = 10
 /** The number of jobs in one busy period after which the workers are started. */
 export const START_WORKERS_AFTER_JOBS = 256
+/** The pause that ends such a period. It is long, because a node that is slow or overloaded takes a while between bursts. */
+export const START_WORKERS_GAP_MS = 1000
 /** The number of private keys that are sent to the workers. Further keys are used on the main thread. */
 export const MAX_PRIVATE_KEYS = 4096
 /**

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { setImmediate as turn } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { CryptoProvider, SignaturePool, VerifyJob } from '../../ports/crypto-provider.ts'
 import { nobleCrypto } from '../crypto/noble-crypto.ts'
 import { opensslCrypto } from '../crypto/openssl-crypto.ts'
@@ -72,6 +72,15 @@ describe('a signature pool', () => {
       await turn()
     }
     expect(pool.threads).toBe(0)
+  })
+
+  it('starts workers on a node that is slow between its bursts of jobs', async () => {
+    const pool = threaded()
+    const burst = jobs(100)
+    let now = performance.now()
+    using _ = vi.spyOn(performance, 'now').mockImplementation(() => now)
+    for (let i = 0; i < 3; i++, now += 200) await pool.verifyAll(burst)
+    expect(pool.threads).toBeGreaterThan(0)
   })
 
   it('accepts more jobs than the ring has slots, and messages larger than the ring', async () => {

@@ -13,6 +13,7 @@ import {
   MAX_INLINE_JOBS,
   MAX_PRIVATE_KEYS,
   START_WORKERS_AFTER_JOBS,
+  START_WORKERS_GAP_MS,
 } from './limits.ts'
 import { SIGN, VERIFY } from './ring.ts'
 import { type SpawnThread, WorkerGroup } from './worker-group.ts'
@@ -255,7 +256,7 @@ export class ThreadedSignaturePool implements SignaturePool {
     }
     if (this.#jobsThisTick > MAX_INLINE_JOBS) {
       const now = performance.now()
-      if (now > this.#busyUntil) this.#queuedWhileBusy = 0
+      if (now > this.#busyUntil + START_WORKERS_GAP_MS) this.#queuedWhileBusy = 0
       this.#busyUntil = now + BUSY_WINDOW_MS
     } else if (this.#ring.outstanding === 0 && (!this.#started || performance.now() > this.#busyUntil)) return true
     this.#queuedWhileBusy += jobs

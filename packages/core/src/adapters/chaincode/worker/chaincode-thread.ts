@@ -9,7 +9,8 @@ import type { Awaitable } from '../../../ports/lifecycle.ts'
 import { compact, type LedgerOperation, type LedgerReply, plainError, restoredError } from '../../../shim/ledger-messages.ts'
 import { forEachLine } from './console-lines.ts'
 import { HARD_LIMIT_FACTOR, MemoryMonitor } from './memory-monitor.ts'
-import { EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
+import { packInvocation } from './packed-invocation.ts'
+import { batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
 /** The timeout for loading a module, equal to Fabric's for an invocation. A module may have an endless loop at its top level. */
 const LOAD_TIMEOUT_MS = 30_000
@@ -45,6 +46,7 @@ export class ChaincodeThread {
   private readonly name: string
   private readonly running = new Map<number, Running>()
   private readonly pings = new Set<() => void>()
+  private readonly post = batching<ToWorker>((messages) => this.postBatch(messages))
   private count = 0
   private readonly progress = new Int32Array(new SharedArrayBuffer(8))
   /** The number of abandoned invocations, which may still hold memory in the thread. */
@@ -148,7 +150,7 @@ export class ChaincodeThread {
       this.memory.start()
     }
     this.running.set(id, { ...task, failure: undefined })
-    this.post(['invoke', id, portable(task.invocation)])
+    this.post(['invoke', id, packInvocation(task.invocation)])
     return {
       abandon: () => {
         if (!this.running.has(id)) return
@@ -188,6 +190,7 @@ export class ChaincodeThread {
       this.pings.clear()
     } else if (message[0] === 'operations') this.operate(message[1], message[2])
     else if (message[0] === 'done') this.finish(message[1], message[2], message[3], message[4])
+    else if (message[0] === 'batch') for (const each of message[1]) this.dispatch(each)
   }
 
   private finish(
@@ -282,8 +285,13 @@ export class ChaincodeThread {
     return reason.code === 'CHAINCODE_CRASHED' ? interrupted(this.name) : reason
   }
 
-  private post(message: ToWorker): void {
-    this.worker.postMessage(message)
+  private postBatch(messages: readonly ToWorker[]): void {
+    try {
+      this.worker.postMessage(messages)
+    } catch (cause) {
+      const message = `a reply to chaincode ${this.name} could not be sent to its worker`
+      void this.terminate(new ChaincodeError('CHAINCODE_CRASHED', message, {}, { cause }))
+    }
   }
 }
 
@@ -335,19 +343,6 @@ const LEDGER_METHODS: ReadonlySet<string> = new Set<keyof LedgerAccess>([
 
 function toFailure(error: unknown): Outcome {
   return [false, plainError(error)]
-}
-
-function portable(invocation: Invocation): Invocation {
-  const map = (values: ReadonlyMap<string, Uint8Array>) => new Map([...values].map(([name, value]) => [name, compact(value)]))
-  return {
-    ...invocation,
-    args: invocation.args.map(compact),
-    creator: compact(invocation.creator),
-    nonce: compact(invocation.nonce),
-    signedProposal: compact(invocation.signedProposal),
-    transient: map(invocation.transient),
-    decorations: map(invocation.decorations),
-  }
 }
 
 function portableValue(value: unknown): unknown {

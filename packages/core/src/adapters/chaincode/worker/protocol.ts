@@ -1,10 +1,12 @@
-import type { ChaincodeResponse, Invocation } from '../../../ports/chaincode.ts'
+import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { LedgerOperation, LedgerReply, PlainError } from '../../../shim/ledger-messages.ts'
+import type { PackedInvocation } from './packed-invocation.ts'
 
 /** The messages between the host and a worker. They are tuples of plain data, which are the cheapest to clone. */
 
+// The host always posts an array of these.
 export type ToWorker =
-  | readonly ['invoke', id: number, invocation: Invocation]
+  | readonly ['invoke', id: number, invocation: PackedInvocation]
   | readonly ['answers', id: number, answers: readonly LedgerReply[]]
   | readonly ['ping']
 
@@ -20,6 +22,23 @@ export type FromWorker =
       error: PlainError | undefined,
     ]
   | readonly ['pong']
+  | readonly ['batch', messages: readonly FromWorker[]]
+
+/**
+ * Returns a function that collects messages and passes them to `send` together, in a microtask. A message between threads
+ * costs far more than its content, and under load invocations proceed in groups.
+ */
+export function batching<T>(send: (messages: readonly T[]) => void): (message: T) => void {
+  let queued: T[] = []
+  const flush = (): void => {
+    const messages = queued
+    queued = []
+    send(messages)
+  }
+  return (message) => {
+    if (queued.push(message) === 1) void Promise.resolve().then(flush)
+  }
+}
 
 /** The index in `progress` of the last invocation that the thread started. */
 export const LAST_STARTED = 0

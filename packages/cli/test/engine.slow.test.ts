@@ -1,0 +1,30 @@
+import { describe, expect, it } from 'vitest'
+import { Child, type NodeOptions } from '../../testkit/src/child.ts'
+
+const MAIN = new URL('../dist/main.js', import.meta.url)
+const REPORT = 'data:text/javascript,console.log(JSON.stringify([process.pid,process.execArgv[0]]))'
+
+/** Returns the first option of each Node instance that a command runs in. All must have the process ID that was spawned. */
+async function starts(args: readonly string[], { execArgv = [], ...options }: NodeOptions = {}): Promise<string[]> {
+  const child = Child.node('heddle', MAIN, [...args, '--help'], { ...options, execArgv: [...execArgv, '--import', REPORT] })
+  const output = await child.output()
+  expect(output).toContain(`Usage: heddle ${args.join(' ')}`)
+  const reports = output.match(/^\[\d+,.*\]$/gm)!.map((line) => JSON.parse(line) as [number, string])
+  for (const [pid] of reports) expect(pid).toBe(child.pid)
+  return reports.map(([, option]) => option)
+}
+
+describe('the young generation', () => {
+  it('is made smaller for `node start`, in the same process', async () => {
+    expect(await starts(['node', 'start'])).toEqual(['--import', '--max-semi-space-size=16'])
+  })
+
+  it.each<[string, string[], NodeOptions]>([
+    ['for other commands', ['status'], {}],
+    ['if an option sets it', ['node', 'start'], { execArgv: ['--max_semi_space_size=32'] }],
+    ['if NODE_OPTIONS sets it', ['node', 'start'], { env: { NODE_OPTIONS: '--max-semi-space-size=32' } }],
+    ['if the parent has an IPC channel', ['node', 'start'], { ipc: 'json' }],
+  ])('is left alone %s', async (_, args, options) => {
+    expect(await starts(args, options)).toHaveLength(1)
+  })
+})
