@@ -9,7 +9,7 @@ import { dirname, join, resolve } from 'node:path'
 import process from 'node:process'
 import { Child } from '../../testkit/src/child.ts'
 import { imageOf } from './compose-images.ts'
-import { eventually } from './private-network.ts'
+import { eventually } from './node-processes.ts'
 
 /** A service as `docker-compose config --format json` prints it. */
 export interface ComposeService {

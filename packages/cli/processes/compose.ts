@@ -15,7 +15,7 @@ import { dockerCompose } from '../../testkit/processes/install.ts'
 import { Child } from '../../testkit/src/child.ts'
 import { imageOf } from './compose-images.ts'
 import { type ComposeServices, ComposeStack } from './compose-stack.ts'
-import { eventually } from './private-network.ts'
+import { eventually } from './node-processes.ts'
 
 const HEDDLE = new URL('../dist/main.js', import.meta.url)
 const CHECK_TIMEOUT_MS = 900_000
@@ -141,6 +141,8 @@ async function consortium(): Promise<void> {
   ])
   for (const { cwd } of both)
     writeFileSync(join(cwd, 'network.yaml'), 'chaincodes: { kv: { module: ./kv.mjs } }\n', { flag: 'a' })
+  const file = join(buyer.cwd, 'network.yaml')
+  writeFileSync(file, readFileSync(file, 'utf8').replace('    admin:', '    mutualTls: true\n    admin:'))
   await Promise.all(both.map(({ heddle }) => heddle('org', 'export', '-o', 'bundle.json')))
   const names = ['buyer.example.com', 'seller.example.com']
   writeFileSync('/run/hosts', `127.0.0.1 localhost ${names.join(' ')}\n`)
@@ -152,12 +154,16 @@ async function consortium(): Promise<void> {
   await using sellers = seller.stack(await seller.generate(), ['buyer.example.com'])
   await Promise.all([buyers.up(), sellers.up()])
   assert.match(await seller.heddle('channel', 'join', '../buyer/main.block'), /serves it now/)
+  // A peer loads the chaincodes of its file when it starts, for the channels that it has then.
   assert.equal(await sellers.stop('peer0.seller'), 0)
   await sellers.start('peer0.seller')
   await Promise.all(both.map(({ heddle }) => heddle('chaincode', 'deploy')))
   await eventually('a transaction commits', async () =>
     (await seller.heddle('submit', 'kv', 'put', 'a', '1', '--json')).includes('"VALID"'),
   )
+  // Buyer's orderer knows the TLS root of Seller's administrator only from the channel config.
+  assert.match(readFileSync(file, 'utf8'), /mutualTls/)
+  await seller.heddle('channel', 'update', '--set', "Application/Seller/Readers=OR('SellerMSP.member')", '--yes')
   for (const node of ['orderer0.buyer', 'peer0.buyer']) await assertOwnKeysOnly(buyers, node)
 }
 

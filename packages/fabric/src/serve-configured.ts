@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { Network } from '@heddle/core'
 import { type NetworkCertificates, serviceHosts } from '@heddle/core/host'
@@ -37,7 +38,12 @@ export async function serveConfigured(network: Network, options: Omit<ServeOptio
       return { ...service.listen, advertised: service.address, ...(tls === undefined ? {} : { tls }) }
     },
   })
-  for (const [node, listener] of listeners)
+  for (const [node, listener] of listeners) {
+    if (listener.tls.clientAuthorities !== undefined)
+      certificates?.followMemberTlsRoots(node, (roots) => {
+        listener.memberRoots = roots.filter(isCertificate)
+        services.rotate(node, listener.tls)
+      })
     certificates?.manage({
       node,
       kind: 'tls',
@@ -47,11 +53,24 @@ export async function serveConfigured(network: Network, options: Omit<ServeOptio
         services.rotate(node, listener.tls)
       },
     })
+  }
   return services
+}
+
+/** One member's malformed TLS root must not keep the listener from accepting the others. */
+function isCertificate(pem: string): boolean {
+  try {
+    new X509Certificate(pem)
+    return true
+  } catch {
+    return false
+  }
 }
 
 /** The key and certificate of a node's listener, stored in the node's folder. */
 class ServiceCertificate {
+  /** The client CAs that the configs of the node's channels add. */
+  memberRoots: readonly string[] = []
   private readonly certificates: NetworkCertificates
   private readonly files: CertificateFiles
   private readonly node: string
@@ -99,7 +118,8 @@ class ServiceCertificate {
   }
 
   get tls(): ServerTls {
-    return this.current!
+    const { clientAuthorities } = this.trust
+    return { ...this.current!, ...(clientAuthorities && { clientAuthorities: [...clientAuthorities, ...this.memberRoots] }) }
   }
 
   async renew(signal?: AbortSignal): Promise<void> {

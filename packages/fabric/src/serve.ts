@@ -132,9 +132,16 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
       // Imported lazily, because node:http also loads Node's whole HTTP client, which slows startup.
       const { AdminServer } = await import('./participation/admin-server.ts')
       const security = tls === undefined ? {} : { tls: administratorsOnly(tls) }
+      const hasClients = network.config.organizations.some(({ mspId }) => mspId === orderer.mspId)
       admins.set(orderer.name, {
         host: admin.host,
-        server: await AdminServer.listen({ orderer, ...admin, ...security, logger }),
+        server: await AdminServer.listen({
+          orderer,
+          ...admin,
+          ...security,
+          refusedUnits: hasClients ? ['client', 'peer'] : [],
+          logger,
+        }),
       })
     }
   } catch (error) {

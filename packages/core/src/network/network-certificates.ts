@@ -23,6 +23,11 @@ export interface NetworkCertificates {
   certifyTls(node: string, request: string, hosts: readonly string[], signal?: AbortSignal): Promise<string>
   /** Returns an organization's TLS root certificate (PEM), if this machine has it. */
   tlsRoot(organization: string): Promise<string | undefined>
+  /**
+   * Calls the listener with the TLS root and intermediate certificates (PEM) of the members of a node's channels: now, and whenever a
+   * channel config may have changed. The list is empty in a network that runs in one process.
+   */
+  followMemberTlsRoots(node: string, listener: (roots: readonly string[]) => void): void
   /** Returns the folder for a node's TLS files on this machine. */
   tlsFolder(node: string): Promise<string>
   /** Resolves when no renewal is in progress. */

@@ -10,10 +10,11 @@ import { hasTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls
 import type { AuthorityClient, AuthorityService, RenewalRequest } from '../ports/certificate-authority.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { type AuthorityDeps, authorityService } from './authority-services.ts'
+import { memberGroups } from './consortium/config-block.ts'
 import type { NetworkCertificates, RenewableCertificate } from './network-certificates.ts'
 import type { NetworkComponents } from './open-network.ts'
 
-export type NodeRenewalsDeps = Pick<NetworkComponents, 'nodes'> & AuthorityDeps
+export type NodeRenewalsDeps = Pick<NetworkComponents, 'nodes' | 'directory'> & AuthorityDeps
 
 /** A node in this process whose certificate can be replaced while it runs. */
 export interface RenewableNode {
@@ -101,6 +102,22 @@ export class NodeRenewals implements NetworkCertificates {
   async tlsRoot(organization: string): Promise<string | undefined> {
     const storedTls = await this.localTlsCa(organization)
     return storedTls?.authority.certificate ?? this.deps.organizations.store.tlsRoot(organization)
+  }
+
+  followMemberTlsRoots(node: string, listener: (roots: readonly string[]) => void): void {
+    const { directory, scope } = this.deps
+    const report = (): void => {
+      const configs = directory.channels.flatMap((name) =>
+        directory.isOnChannel(node, name) ? (directory.config(name) ?? []) : [],
+      )
+      const msps = configs.flatMap((config) => memberGroups(config)).flatMap(({ msp }) => msp ?? [])
+      const roots = msps
+        .flatMap((msp) => [...msp.tlsRootCerts, ...msp.tlsIntermediateCerts])
+        .map((pem) => Buffer.from(pem).toString())
+      listener([...new Set(roots)])
+    }
+    scope.own(`TLS roots of ${node}`, directory.onChange(report))
+    report()
   }
 
   async tlsFolder(node: string): Promise<string> {

@@ -20,6 +20,11 @@ export interface AdminServerOptions {
    * address.
    */
   readonly tls?: ServerTls
+  /**
+   * Certificates with one of these organizational units are refused. An organization that also runs peers has one TLS CA for
+   * administrators and ordinary clients, and its CA service writes the type of an identity there.
+   */
+  readonly refusedUnits?: readonly string[]
   readonly logger: Logger
 }
 
@@ -36,12 +41,14 @@ const REQUEST_TIMEOUT_MS = 20_000
 export class AdminServer {
   private readonly orderer: Orderer
   private readonly logger: Logger
+  private readonly refusedUnits: readonly string[]
   private readonly server: Server | SecureServer
   /** All sockets, including those still in the handshake, which node:http does not track yet. */
   private readonly sockets = new Set<Socket>()
 
-  private constructor({ orderer, logger, tls }: AdminServerOptions) {
+  private constructor({ orderer, logger, tls, refusedUnits = [] }: AdminServerOptions) {
     this.orderer = orderer
+    this.refusedUnits = refusedUnits
     this.logger = logger.child({ subsystem: 'admin', node: orderer.name })
     const limits = {
       maxHeaderSize: MAX_ADMIN_HEADER_BYTES,
@@ -108,6 +115,8 @@ export class AdminServer {
     const by = nameOf(request)
     let answer: HttpResponse
     try {
+      const unit = unitsOf(request).find((each) => this.refusedUnits.includes(each))
+      if (unit !== undefined) throw new HttpError(403, `the TLS certificate belongs to a ${unit}; use that of an administrator`)
       answer = await participation(this.orderer, request)
     } catch (error) {
       if (!(error instanceof HttpError))
@@ -136,6 +145,10 @@ function nameOf({ socket }: IncomingMessage): string | undefined {
   if (!(socket instanceof TLSSocket)) return socket?.remoteAddress
   const { CN: name } = socket.getPeerCertificate()?.subject ?? {}
   return Array.isArray(name) ? name.join() : name
+}
+
+function unitsOf({ socket }: IncomingMessage): readonly string[] {
+  return socket instanceof TLSSocket ? [socket.getPeerCertificate()?.subject?.OU ?? []].flat() : []
 }
 
 /** Returns TLS options that always require a client certificate. */

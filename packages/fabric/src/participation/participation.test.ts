@@ -313,6 +313,20 @@ describe('channel participation over TLS', () => {
     expect((await list(own)).status).toBe(200)
   })
 
+  it('refuses the clients and peers of an organization that runs both peers and orderers', async () => {
+    const { privateKey: key, certificate } = own!.issueTls('orderer0.org1', ['localhost'])
+    const endpoint = { tls: { key: key!, certificate, authority: own!.certificate }, admin: { host: '127.0.0.1', port: 0 } }
+    await using network = await createNetwork({ organizations: ['Org1'], orderers: { organization: 'Org1' } })
+    await using fabric = await serveFabric(network, { endpoint: (_node, role) => (role === 'orderer' ? endpoint : undefined) })
+    const port = Number(fabric.adminAddress('orderer0.org1')!.split(':')[1])
+    const statusOf = async (role: 'client' | 'peer' | 'admin') => {
+      const { privateKey, certificate: cert } = own!.renew({ enrollmentId: role, role })
+      const options = { host: 'localhost', port, path: CHANNELS, ca: own!.certificate, agent: false, key: privateKey!, cert }
+      return (await reply(httpsRequest(options))).status
+    }
+    expect([await statusOf('client'), await statusOf('peer'), await statusOf('admin')]).toEqual([403, 403, 200])
+  })
+
   it('does not listen where anyone could connect', async () => {
     await using network = await createNetwork(definition)
     const open = (host: string, tls?: { key: string; certificate: string }) =>
