@@ -1,7 +1,7 @@
 // The checks of relations between options, which the schema cannot express.
 
 import { isElementName } from '../channel/config/names.ts'
-import { formatAddress } from './address.ts'
+import { formatAddress } from '../model/address.ts'
 import { channelRuleProblems } from './channel-rules.ts'
 import { type Problem } from './check-shape.ts'
 import type { Address, ChaincodeConfig, ChaincodeServerConfig, NetworkConfig, OrganizationConfig } from './definition.ts'

@@ -1,10 +1,11 @@
+import type { Address } from '../model/address.ts'
 import type { CertificateSubjects } from '../ports/certificate-authority.ts'
 import type { Plugin, PluginKind, PluginReference } from '../ports/plugin.ts'
 import type { IndexDefinition } from '../ports/state-db.ts'
 import type { ChaincodeValue } from './chaincode-value.ts'
 import type { CollectionDefinition } from './collections.ts'
 
-export type { PluginReference }
+export type { Address, PluginReference }
 
 /** A plugin with its options. `O` is the type of the options, which is inferred if `use` is the plugin itself. */
 export interface PluginWithOptions<K extends PluginKind = PluginKind, O = never> {
@@ -347,12 +348,6 @@ export interface ChaincodeConfig {
 /** An external chaincode process. Exactly one of `address` and `listen` is set. */
 export interface ChaincodeServerConfig extends Omit<ChaincodeServerDefinition, 'dialTimeout'> {
   readonly dialTimeout: number
-}
-
-/** A network address. */
-export interface Address {
-  readonly host: string
-  readonly port: number
 }
 
 /** A resolved {@link ListenerDefinition}. */

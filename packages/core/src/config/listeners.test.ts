@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { formatAddress } from './address.ts'
+import { formatAddress } from '../model/address.ts'
 import type { Listener } from './definition.ts'
 import { serviceHosts } from './listeners.ts'
 import { resolveConfig } from './resolve-config.ts'

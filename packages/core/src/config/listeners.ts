@@ -1,6 +1,6 @@
 // The advertised and listen addresses of a network's listeners.
 
-import { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from './address.ts'
+import { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '../model/address.ts'
 import type { Problem } from './check-shape.ts'
 import { DEFAULTS } from './defaults.ts'
 import type {

@@ -1,7 +1,7 @@
 import { Context } from '../compose/context.ts'
 import { loadPlugin } from '../compose/plugins/load-plugin.ts'
-import { isWildcardAddress } from '../config/address.ts'
 import type { AuthorityConfig } from '../config/definition.ts'
+import { isWildcardAddress } from '../model/address.ts'
 import { newTlsAuthority, openTlsAuthority } from '../pki/tls-authority.ts'
 import type { AuthorityEndpoint, AuthorityKeys, AuthorityServer, AuthorityService } from '../ports/certificate-authority.ts'
 import type { NetworkComponents } from './open-network.ts'

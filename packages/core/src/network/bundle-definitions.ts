@@ -2,7 +2,7 @@
 
 import type { ListedNode } from '../channel/config/channel-config.ts'
 import type { ApplicationOrganizationDefinition, OrdererOrganizationDefinition } from '../channel/genesis/definition.ts'
-import { parseAddress } from '../config/address.ts'
+import { parseAddress } from '../model/address.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import type { BundleNode, OrganizationBundle } from '../pki/bundle.ts'
 import { mspConfig } from '../pki/ca/msp-definition.ts'

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { LogLevels } from '../adapters/environment/log-levels.ts'
-import { isLoopbackAddress } from '../config/address.ts'
+import { isLoopbackAddress } from '../model/address.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'

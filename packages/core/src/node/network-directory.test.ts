@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { plainChannel } from '../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../test/support/channel/plain-identity.fixture.ts'
+import { silentLogger } from '../adapters/environment/silent-logger.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { removeOrganization, setNodes } from '../channel/update/edit-config.ts'
-import { silentLogger } from '../ports/logger.ts'
 import { type ConfiguredNode, NetworkDirectory } from './network-directory.ts'
 
 const genesis = plainChannel()

@@ -1,4 +1,5 @@
 import { BoundedMap } from '../../concurrency/bounded-map.ts'
+import { errorCatalog } from '../../model/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { MAX_TRACKED_REJECTIONS, REJECTION_LOG_INTERVAL_MS } from './limits.ts'
 
@@ -25,4 +26,24 @@ export class RejectionLog {
     this.#logged.set(what, { at: now, again: 0 })
     return known?.again ?? 0
   }
+}
+
+/** The reasons that get their own metric label. Any other reason, which a remote side could invent, is counted as OTHER. */
+const REASONS: ReadonlySet<string> = new Set([
+  'NO_CERTIFICATE',
+  'WRONG_NAME',
+  'WRONG_TLS',
+  'WRONG_PROTOCOL',
+  'SESSION_REUSED',
+  'EXPIRED',
+  'NOT_GREETED',
+  'TOO_MANY_FAILURES',
+  'TOO_MANY_FROM_ADDRESS',
+  'BUSY',
+  'PROTOCOL',
+  ...[...errorCatalog.keys()].filter((code) => code.startsWith('IDENTITY_')),
+])
+
+export function knownReason(reason: string): string {
+  return REASONS.has(reason) ? reason : 'OTHER'
 }

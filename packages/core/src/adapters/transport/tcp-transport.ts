@@ -1,5 +1,5 @@
 import type { TLSSocket } from 'node:tls'
-import { errorCatalog, messageOf } from '../../model/errors.ts'
+import { messageOf } from '../../model/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Logger } from '../../ports/logger.ts'
 import type { Metrics } from '../../ports/metrics.ts'
@@ -18,9 +18,10 @@ import { handshake } from './handshake.ts'
 import type { Budget } from './inbox.ts'
 import { MAX_CONNECTIONS_PER_NODE_LANE, TCP_LIMITS, type TcpLimits } from './limits.ts'
 import { Link, type LinkCounts } from './link.ts'
+import { linkCounts } from './link-counts.ts'
 import { type Endpoint, Listener } from './listener.ts'
 import type { RouteName } from './outbox.ts'
-import { RejectionLog } from './rejection-log.ts'
+import { knownReason, RejectionLog } from './rejection-log.ts'
 
 export interface TcpTransportOptions {
   /** The node's name, as in its certificate. */
@@ -96,7 +97,7 @@ export class TcpTransport implements Transport {
         left += bytes
       },
     }
-    this.#counts = this.#counters()
+    this.#counts = linkCounts(options.self, options.metrics, options.logger)
     this.#stopWatching = options.admission.onChange(() => this.recheck())
   }
 
@@ -456,53 +457,6 @@ export class TcpTransport implements Transport {
       .gauge('heddle_transport_connections', 'Inbound connections to this node.', { node: this.self })
       .set(this.#links.size)
   }
-
-  #counters(): LinkCounts {
-    const { metrics, logger } = this.#options
-    const labels = { node: this.self }
-    const received = metrics.counter(
-      'heddle_transport_received_bytes_total',
-      'Bytes received from other nodes and clients.',
-      labels,
-    )
-    const violations = metrics.counter(
-      'heddle_transport_violations_total',
-      'Connections closed because of a protocol violation.',
-      labels,
-    )
-    const dropped = metrics.counter(
-      'heddle_transport_dropped_messages_total',
-      'One-way messages dropped because the receiver was slow',
-    )
-    return {
-      received: (bytes) => received.add(bytes),
-      dropped: () => dropped.add(),
-      violation: ({ name }, err) => {
-        violations.add()
-        logger.warn({ err, peer: name }, 'remote side violated the protocol')
-      },
-    }
-  }
-}
-
-/** The reasons that get their own metric label. Any other reason, which a remote side could invent, is counted as OTHER. */
-const REASONS: ReadonlySet<string> = new Set([
-  'NO_CERTIFICATE',
-  'WRONG_NAME',
-  'WRONG_TLS',
-  'WRONG_PROTOCOL',
-  'SESSION_REUSED',
-  'EXPIRED',
-  'NOT_GREETED',
-  'TOO_MANY_FAILURES',
-  'TOO_MANY_FROM_ADDRESS',
-  'BUSY',
-  'PROTOCOL',
-  ...[...errorCatalog.keys()].filter((code) => code.startsWith('IDENTITY_')),
-])
-
-function knownReason(reason: string): string {
-  return REASONS.has(reason) ? reason : 'OTHER'
 }
 
 function peerKey({ name }: Admitted, lane: Lane): string {

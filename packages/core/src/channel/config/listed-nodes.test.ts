@@ -1,13 +1,12 @@
+import { common, peer } from '@hyperledger/fabric-protos'
 import { describe, expect, it } from 'vitest'
 import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
 import type { Config } from '../../model/messages/configtx.ts'
-import { OrdererAddresses } from '../../model/messages/configuration.ts'
 import { PeerList } from '../../model/messages/node-list.ts'
-import { AnchorPeers } from '../../model/messages/peer-configuration.ts'
 import { editConfig, setAnchorPeers, setEndpoints, setNodes } from '../update/edit-config.ts'
 import type { ListedNode } from './channel-config.ts'
-import { MAX_LISTED_NODES } from './listed-nodes.ts'
+import { listProblems, MAX_LISTED_NODES } from './listed-nodes.ts'
 import { channelConfigFrom } from './load-config.ts'
 
 const genesis = plainChannel().config
@@ -26,11 +25,11 @@ describe('the nodes that an organization lists', () => {
     orderer,
   ])
 
-  it("are in values that Fabric's messages decode", () => {
-    expect(AnchorPeers.decode(valueAt(listed, 'Application', 'Org2', 'AnchorPeers').value).anchorPeers).toEqual([
-      node('a').address,
-    ])
-    expect(OrdererAddresses.decode(valueAt(listed, 'Orderer', 'Orderers', 'Endpoints').value).addresses).toEqual(['[::1]:2'])
+  it("are in values that Fabric's own messages decode", () => {
+    const anchors = peer.AnchorPeers.deserializeBinary(valueAt(listed, 'Application', 'Org2', 'AnchorPeers').value)
+    expect(anchors.toObject()).toEqual({ anchorPeersList: [node('a').address] })
+    const endpoints = common.OrdererAddresses.deserializeBinary(valueAt(listed, 'Orderer', 'Orderers', 'Endpoints').value)
+    expect(endpoints.toObject()).toEqual({ addressesList: ['[::1]:2'] })
   })
 
   it('survive changes of the anchor peers and endpoints', () => {
@@ -53,6 +52,8 @@ describe('the nodes that an organization lists', () => {
     expect(nodes[0]).toEqual(node('a'))
     expect(nodes).toHaveLength(MAX_LISTED_NODES - 2)
     // Field 7050 with one byte that is not a message.
-    expect(read(withValue(Uint8Array.of(0xd2, 0xb8, 0x03, 1, 0xff))).application[0]!.nodes).toEqual([])
+    const malformed = withValue(Uint8Array.of(0xd2, 0xb8, 0x03, 1, 0xff))
+    expect(read(malformed).application[0]!.nodes).toEqual([])
+    expect([malformed, listed].map(listProblems)).toEqual([[{ organization: 'Org1', problem: 'the list cannot be decoded' }], []])
   })
 })

@@ -2,19 +2,18 @@ import { expect, it, vi } from 'vitest'
 import { admin1, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { envelope, type TestOrderer, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
+import { silentLogger } from '../../adapters/environment/silent-logger.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { setNodes } from '../../channel/update/edit-config.ts'
 import { Block } from '../../model/block.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { silentLogger } from '../../ports/logger.ts'
 import type { Transport } from '../../ports/transport.ts'
 import { NetworkDirectory } from '../network-directory.ts'
 import { ConfigHistory, DirectoryRequest, pullConfigs } from './config-history.ts'
 
 /** Orders three moves of one peer in blocks 2, 4 and 6, with transactions around them. */
 async function orderMoves({ host, consensus }: TestOrderer): Promise<void> {
-  const order = async (view: EnvelopeView): Promise<void> => {
-    const ordered = host.broadcast(view)
+  const order = async (bytes: Uint8Array): Promise<void> => {
+    const ordered = host.broadcast(bytes)
     await vi.waitUntil(() => consensus.waiting.length + consensus.configs.length > 0, { timeout: 30_000, interval: 1 })
     if (consensus.configs.length > 0) consensus.decideConfig()
     else consensus.decideAll()
@@ -25,7 +24,7 @@ async function orderMoves({ host, consensus }: TestOrderer): Promise<void> {
     const moved = setNodes(host.config.config, 'application', 'Org1', [
       { name: 'a', address: { host: 'a', port }, certificate: '' },
     ])
-    await order(new EnvelopeView(await updateTo(host.config, moved, admin1)))
+    await order(await updateTo(host.config, moved, admin1))
   }
   await order(await envelope('last'))
 }

@@ -1,1 +1,0 @@
-export { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '../model/address.ts'
