@@ -19,6 +19,7 @@ const RUN_NODES = 'docs/guides/run-nodes.md'
 const SNAPSHOTS = 'docs/guides/use-snapshots.md'
 const SERVICE = 'docs/guides/plugins/service.md'
 const TEST_CHAINCODE = 'docs/guides/test-chaincode.md'
+const FOUNDING = 'docs/reference/founding.md'
 const CORE = 'packages/core/README.md'
 const TESTKIT = 'packages/testkit/README.md'
 
@@ -36,6 +37,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [RUN_NODES]: ['network.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
   [TEST_CHAINCODE]: ['rent.test.ts'],
+  [FOUNDING]: ['found.ts'],
   [CORE]: ['compose.ts'],
   [TESTKIT]: ['conformance.test.ts'],
 }
@@ -98,6 +100,7 @@ describe('snippets', () => {
     [QUERY, 'indexed.ts'],
     [PRIVATE_DATA, 'prices.ts'],
     [RECOVER, 'verify.ts'],
+    [FOUNDING, 'found.ts'],
     [SNAPSHOTS, 'join-by-snapshot.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {
     const [, promised] = /It prints `([^`]+)`/.exec(read(page).split(`\`\`\`ts ${name}\n`)[1]!)!

@@ -4,10 +4,16 @@
  * combinations of features run here too, because Kafka is the slowest of their servers to start. Exits with status 2
  * if Java or Maven is missing, or a database server cannot be installed.
  */
+
+import { randomUUID } from 'node:crypto'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import process from 'node:process'
 import { parseArgs } from 'node:util'
 import { combinationChecks } from '../../../test/combinations/combination-checks.ts'
 import { Checks } from '../../testkit/processes/checks.ts'
+import { foundAndCommit } from '../../testkit/processes/founding.ts'
 import { ServerUnavailableError } from '../../testkit/processes/install.ts'
 import { ClusterAdmin } from './cluster-admin.ts'
 import { Campaign } from './fault-campaign.ts'
@@ -86,6 +92,12 @@ async function onOneCluster(checks: Checks, target: TestCluster, replicas: numbe
   await conformance(checks, target, name, [1, 3])
   await migrationCheck(checks, target)
   await combinationChecks(checks, { ...target.options, brokers: target.brokers }, values.full)
+  await checks.check('organizations found a channel from bundles, and their orderers share its topic', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'heddle-founding-'))
+    const options = { ...target.options, brokers: target.brokers, topicPrefix: `${randomUUID()}.` }
+    const ordering = { use: '@heddle/consensus-kafka', options }
+    await foundAndCommit({ folder, ordering, orderers: [1, 1] }).finally(() => rm(folder, { recursive: true }))
+  })
 }
 
 try {

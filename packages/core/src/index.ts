@@ -98,6 +98,7 @@ export type {
 } from './config/definition.ts'
 export { ConfigError } from './config/errors.ts'
 export { loadConfigFile } from './config/load-file.ts'
+export { type ConfigOrigin, resolveConfig } from './config/resolve-config.ts'
 export { EndorserError } from './flow/endorse/errors.ts'
 export { OrderError } from './flow/order/errors.ts'
 export type { OrderingStatus } from './flow/order/ordering-host.ts'
@@ -111,6 +112,7 @@ export { type Duty, type ErrorData, HeddleError } from './model/errors.ts'
 export { serializeIdentity } from './model/messages/identities.ts'
 export { TxValidationCode, validationCodeName } from './model/validation-code.ts'
 export { NetworkChannel, type UpdateOptions, type UpdateResult } from './network/channel-handle.ts'
+export { adoptMspFolder } from './network/consortium/adopt-msp-folder.ts'
 export {
   type CertificateSummary,
   type ConfigBlockSummary,

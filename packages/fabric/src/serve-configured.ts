@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import type { Network } from '@heddle/core'
+import { type Network, NetworkError } from '@heddle/core'
 import { type NetworkCertificates, serviceHosts } from '@heddle/core/host'
 import { newKeyFor, presentedCertificate } from '@heddle/core/plugin'
 import { ServiceError } from './errors.ts'
@@ -113,7 +113,14 @@ class ServiceCertificate {
     const stored = await files.read()
     // A certificate that is merely close to expiry is renewed once the node is running.
     if (stored !== undefined && files.isValid(stored, hosts, authority, now(), 0)) found.use(stored.key, stored.certificate)
-    else await found.renew()
+    else
+      await found.renew().catch((error: unknown) => {
+        // The certificate of a CA that is out of reach only has to be valid for the advertised host.
+        const isOutOfReach = error instanceof NetworkError && error.code === 'NETWORK_NOT_HERE'
+        if (!isOutOfReach || stored === undefined || !files.isValid(stored, [service.address.host], undefined, now(), 0))
+          throw error
+        found.use(stored.key, stored.certificate)
+      })
     return found
   }
 

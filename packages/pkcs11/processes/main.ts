@@ -16,6 +16,7 @@ import { gossip } from '@heddle/gossip'
 import { type Pkcs11Options, pkcs11 } from '@heddle/pkcs11'
 import { freePorts } from '@heddle/testkit'
 import { Checks } from '../../testkit/processes/checks.ts'
+import { foundAndCommit } from '../../testkit/processes/founding.ts'
 import { createTokens, importKey, LIBRARY, PIN } from './soft-hsm.ts'
 
 const TRANSACTIONS = process.argv.includes('--full') ? 500 : 20
@@ -98,6 +99,11 @@ const CHECKS: Record<string, (folder: string) => Promise<void>> = {
       await network.stop()
     }
     assert.deepEqual(signingKeys(folder), [])
+  },
+
+  async 'an organization whose nodes and CA have their keys in the token founds a channel with others'(folder) {
+    await foundAndCommit({ folder, ordering: raft, orderers: [1, 2], buyer: { identity: hsm() } })
+    assert.deepEqual(signingKeys(join(folder, 'Buyer')), [])
   },
 
   async 'BFT orderers recognize each other behind delegated TLS keys, also after renewal'(folder) {

@@ -1,8 +1,15 @@
 import { access, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import process from 'node:process'
-import { exportBundle, loadConfigFile, type OrganizationBundle, parseBundle, prepareNetwork } from '@heddle/core'
-import { createFileAtomic, isLoopbackAddress, isWildcardAddress, summarizeCertificate, writeFileAtomic } from '@heddle/core/host'
+import { adoptMspFolder, exportBundle, loadConfigFile, type OrganizationBundle, parseBundle, prepareNetwork } from '@heddle/core'
+import {
+  createFileAtomic,
+  isLoopbackAddress,
+  isWildcardAddress,
+  listMspMembers,
+  summarizeCertificate,
+  writeFileAtomic,
+} from '@heddle/core/host'
 import { parse } from 'yaml'
 import { CommandError } from '../errors.ts'
 import { type OrganizationAnswers, organizationText } from '../init/organization-text.ts'
@@ -57,6 +64,7 @@ export async function init(name: string, options: OrgInitOptions, output: Output
   try {
     await writeFile(temporary, text)
     const config = await loadNetwork(temporary)
+    if (options.msp !== undefined) await adoptMspFolder(config, options.msp)
     await prepareNetwork(config)
     bundle = await exportBundle(config)
   } finally {
@@ -80,7 +88,18 @@ async function answersOf(name: string, options: OrgInitOptions): Promise<Organiz
   if (isWildcardAddress(host)) throw bad(`--host ${host}: other organizations cannot connect to it; use --listen for a wildcard`)
   const { mspId, ordering = 'raft', brokers } = options
   if (brokers !== undefined && ordering !== 'kafka') throw bad('--brokers requires --ordering kafka')
-  const members = { peers: numbered('peer', 1), orderers: numbered('orderer', 0), clients: undefined }
+  const existing = options.msp === undefined ? undefined : await listMspMembers(options.msp, name)
+  const nodes = (role: 'peer' | 'orderer', fallback: number): readonly string[] => {
+    if (existing === undefined) return numbered(role, fallback)
+    const found = existing.filter((each) => each.role === role).map((each) => each.name.slice(0, -name.length - 1))
+    // A count selects the first of the nodes that exist, or adds numbered ones.
+    const count = integer(`${role}s`, found.length, 0, 100)
+    return [...new Set([...found, ...numbered(role, 0)])].slice(0, count)
+  }
+  const clients = existing
+    ?.filter((each) => each.role === 'client' && /^[A-Za-z][\w.-]{0,63}$/.test(each.name))
+    .map((each) => each.name)
+  const members = { peers: nodes('peer', 1), orderers: nodes('orderer', 0), clients: clients?.length === 0 ? ['admin'] : clients }
   if (options.ordering !== undefined && members.orderers.length === 0) throw bad('--ordering requires --orderers')
   return {
     name,

@@ -19,6 +19,7 @@ export function orgCommand(program: Command, output: Output): void {
     .option('--ordering <plugin>', "the orderers' plugin, such as raft, bft, kafka or solo (default: raft)")
     .option('--brokers <addresses>', 'with --ordering kafka, the brokers, such as kafka1:9092,kafka2:9092')
     .option('--msp-id <id>', 'MSP ID (default: the name followed by MSP)')
+    .option('--msp <folder>', 'adopt the folder of an organization from cryptogen or Fabric CA, with the nodes in it')
     .option('--identity <file>', "YAML or JSON file with the 'identity' section, such as the PKCS#11 plugin and its options")
     .option('--json', 'print one JSON object')
     .addHelpText(
@@ -26,6 +27,7 @@ export function orgCommand(program: Command, output: Output): void {
       example(
         'heddle org init Buyer --host buyer.example.com --peers 2 --orderers 1',
         'heddle org init Notary --host notary.example.com --peers 0 --orderers 1',
+        'heddle org init Org1 --host org1.example.com --msp organizations/peerOrganizations/org1.example.com',
       ),
     )
     .action(async (name: string, options: OrgInitOptions) => (await import('../actions/org.ts')).init(name, options, output))

@@ -6,7 +6,7 @@ import { formatAddress } from '@heddle/core/host'
 import { BroadcastResponse } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
-import type { UserTls } from './endpoint.ts'
+import { nodeIdentityCheck, type UserTls } from './endpoint.ts'
 
 /** A gRPC message starts with a compression flag and a 4-byte length. */
 const PREFIX_BYTES = 5
@@ -14,9 +14,10 @@ const MAX_BROADCAST_RESPONSE_BYTES = 1024 * 1024
 
 /** An orderer's gRPC service. */
 export interface OrdererService {
-  /** A name in its TLS certificate. */
   readonly node: string
   readonly address: { readonly host: string; readonly port: number }
+  /** Default: the host of `address`. */
+  readonly advertisedHost?: string
   /** The root of its TLS certificate. */
   readonly authority: Buffer
   readonly user?: UserTls
@@ -45,13 +46,14 @@ export async function callBroadcast(
  * @throws CommandError COMMAND_UNREACHABLE if the envelope was not sent
  */
 export async function* callOrderer(
-  { node, address, authority, user }: OrdererService,
+  { node, address, advertisedHost = address.host, authority, user }: OrdererService,
   method: 'Broadcast' | 'Deliver',
   envelope: Uint8Array,
   { signal, maxBytes }: { readonly signal: AbortSignal; readonly maxBytes: number },
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const name = net.isIP(node) === 0 ? { servername: node } : {}
-  const socket = tls.connect({ ...address, ...user, ...name, ca: authority, ALPNProtocols: ['h2'] })
+  const checkServerIdentity = nodeIdentityCheck(node, advertisedHost)
+  const socket = tls.connect({ ...address, ...user, ...name, checkServerIdentity, ca: authority, ALPNProtocols: ['h2'] })
   try {
     const connecting = AbortSignal.any([signal, AbortSignal.timeout(NODE_REQUEST_TIMEOUT_MS)])
     await once(socket, 'secureConnect', { signal: connecting }).catch((cause: Error) => {

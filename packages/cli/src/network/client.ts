@@ -1,9 +1,9 @@
-import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { readdir, readFile } from 'node:fs/promises'
+import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { loadConfigFile, type NetworkConfig, type Signer, serializeIdentity, validationCodeName } from '@heddle/core'
-import { formatAddress, organizationPath, readTlsRoot } from '@heddle/core/host'
+import { formatAddress, memberPath, organizationPath, readMspFolder, readTlsRoot } from '@heddle/core/host'
 import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/core/model'
 import {
   CommitError,
@@ -18,7 +18,7 @@ import {
 } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
 import { EVALUATE_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
-import { reachableAddress, userTls } from './endpoint.ts'
+import { nodeIdentityCheck, reachableAddress, userTls } from './endpoint.ts'
 import { channelOf, type LocalOrganization, organizationOf, unknownChoice } from './selection.ts'
 
 const PROCESS_PROPOSAL = '/protos.Endorser/ProcessProposal'
@@ -104,12 +104,13 @@ export async function connectTo(options: ClientOptions): Promise<NetworkClient> 
     throw new CommandError('COMMAND_NO_IDENTITY', message, { peer, user })
   }
   const address = await reachableAddress(service, { ...tls, servername: peer, ca: authority })
-  const client = new grpc.Client(formatAddress(address), grpc.credentials.createSsl(authority, tls.key, tls.cert), {
+  const verify = { checkServerIdentity: nodeIdentityCheck(peer, service.address.host) }
+  const client = new grpc.Client(formatAddress(address), grpc.credentials.createSsl(authority, tls.key, tls.cert, verify), {
     'grpc.ssl_target_name_override': peer,
     'grpc.max_receive_message_length': -1,
     'grpc.enable_channelz': 0,
   })
-  const signer = signers.newPrivateKeySigner(createPrivateKey(key))
+  const signer = signers.newPrivateKeySigner(key)
   const gateway = connect({
     client,
     identity: { mspId: organization.mspId, credentials: certificate },
@@ -181,7 +182,7 @@ export async function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organi
 /** Returns a signer with a user's key. @throws CommandError COMMAND_NO_IDENTITY */
 export async function signerOf(folder: string, { kind, name, mspId }: LocalOrganization, user: string): Promise<Signer> {
   const { certificate, key } = await userOf(folder, kind, name, user)
-  const sign = signers.newPrivateKeySigner(createPrivateKey(key))
+  const sign = signers.newPrivateKeySigner(key)
   return { mspId, identity: serializeIdentity(mspId, certificate.toString()), sign: (bytes) => sign(hash.sha256(bytes)) }
 }
 
@@ -191,32 +192,33 @@ async function userOf(
   kind: 'peer' | 'orderer',
   organization: string,
   user: string,
-): Promise<{ readonly certificate: Buffer; readonly key: Buffer }> {
-  const name = `${user.charAt(0).toUpperCase()}${user.slice(1)}@${organization.toLowerCase()}`
-  const msp = join(organizationPath(folder, kind, organization), 'users', name, 'msp')
-  const [certificate, key] = await Promise.all([
-    readFirstFile(join(msp, 'signcerts'), user),
-    readFirstFile(join(msp, 'keystore'), user),
-  ])
-  return { certificate, key }
+): Promise<{ readonly certificate: Buffer; readonly key: KeyObject }> {
+  const msp = join(memberPath(organizationPath(folder, kind, organization), organization, 'user', user), 'msp')
+  const { certificate, privateKey } = await readIdentity(msp, user)
+  if (privateKey === undefined) throw noIdentity(join(msp, 'keystore'), user)
+  return { certificate, key: createPrivateKey({ key: Buffer.from(privateKey), format: 'der', type: 'pkcs8' }) }
 }
 
 /** Reads a node's certificate. @throws CommandError COMMAND_NO_IDENTITY */
-export function certificateOf(folder: string, kind: 'peer' | 'orderer', organization: string, node: string): Promise<Buffer> {
-  return readFirstFile(join(organizationPath(folder, kind, organization), `${kind}s`, node, 'msp', 'signcerts'), node)
+export async function certificateOf(
+  folder: string,
+  kind: 'peer' | 'orderer',
+  organization: string,
+  node: string,
+): Promise<Buffer> {
+  const path = memberPath(organizationPath(folder, kind, organization), organization, kind, node)
+  return (await readIdentity(join(path, 'msp'), node)).certificate
 }
 
-async function readFirstFile(folder: string, user: string): Promise<Buffer> {
-  const missing = (cause?: unknown) =>
-    new CommandError(
-      'COMMAND_NO_IDENTITY',
-      `${folder} is missing or empty: there is no user ${user}`,
-      { folder, user },
-      { cause },
-    )
-  const [file] = await readdir(folder).catch((cause: unknown) => Promise.reject(missing(cause)))
-  if (file === undefined) throw missing()
-  return readFile(join(folder, file))
+/** A keystore may hold several keys, as after a reenrollment. This returns the one that matches the certificate. */
+async function readIdentity(msp: string, member: string) {
+  const { certificate, privateKey } = existsSync(msp) ? await readMspFolder(msp, '') : {}
+  if (certificate === undefined) throw noIdentity(join(msp, 'signcerts'), member)
+  return { certificate: Buffer.from(certificate), privateKey }
+}
+
+function noIdentity(folder: string, user: string): CommandError {
+  return new CommandError('COMMAND_NO_IDENTITY', `${folder} is missing or empty: there is no user ${user}`, { folder, user })
 }
 
 const UNAVAILABLE = 14

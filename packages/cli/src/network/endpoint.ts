@@ -1,7 +1,7 @@
 // How the CLI reaches a node's listener: at which address, and with which TLS certificates.
 
 import { once } from 'node:events'
-import { connect } from 'node:tls'
+import { checkServerIdentity, connect, type PeerCertificate } from 'node:tls'
 import { type Address, type NetworkConfig, systemClock, systemRandom } from '@heddle/core'
 import { formatAddress, isWildcardAddress, type Listener, type OrganizationKind, openClientTls } from '@heddle/core/host'
 import { LOCAL_PROBE_TIMEOUT_MS } from '../limits.ts'
@@ -32,6 +32,18 @@ export async function administratorTls({ folder, organizations, orderers }: Netw
 }
 
 /**
+ * Returns the check of a node's TLS certificate, for `checkServerIdentity`. Heddle's certificates have the node's name, which tells the
+ * nodes of one machine apart. A certificate from another CA only has to be for the advertised host.
+ */
+export function nodeIdentityCheck(node: string, host: string): (name: string, certificate: PeerCertificate) => Error | undefined {
+  return (_, certificate) => {
+    const isOfSibling = String(certificate.subject?.CN).endsWith(node.slice(node.indexOf('.')))
+    const error = checkServerIdentity(node, certificate)
+    return error === undefined || isOfSibling ? error : checkServerIdentity(host, certificate)
+  }
+}
+
+/**
  * Returns the listen address if the node answers there, and otherwise the advertised address. On the node's own machine, the advertised
  * address often does not resolve, or belongs to a router that does not send connections back inside.
  *
@@ -43,7 +55,7 @@ export async function reachableAddress(
 ): Promise<Address> {
   if (formatAddress(address) === formatAddress(listen)) return address
   const local = { host: isWildcardAddress(listen.host) ? '127.0.0.1' : listen.host, port: listen.port }
-  const socket = connect({ ...local, ...tls })
+  const socket = connect({ ...local, ...tls, checkServerIdentity: nodeIdentityCheck(tls.servername, address.host) })
   try {
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(LOCAL_PROBE_TIMEOUT_MS) })
     return local

@@ -4,7 +4,7 @@ import type { Listener } from '@heddle/core/host'
 import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import type { Output } from '../output.ts'
 import { type ClientOptions, connectTo, tlsRootOf } from './client.ts'
-import { reachableAddress, userTls } from './endpoint.ts'
+import { nodeIdentityCheck, reachableAddress, userTls } from './endpoint.ts'
 
 /** The result of joining a node to a channel. `refused` is the reason if it failed. */
 export interface JoinOutcome {
@@ -83,6 +83,7 @@ async function joinOrderer(
     const call = httpsRequest({
       ...address,
       ...tls,
+      checkServerIdentity: nodeIdentityCheck(node, admin.address.host),
       method: 'POST',
       path: '/participation/v1/channels',
       agent: false,

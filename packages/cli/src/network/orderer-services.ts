@@ -27,7 +27,7 @@ export async function localOrderer(
     throw new CommandError('COMMAND_NO_SERVICE', `${node} serves no clients: give it an address under 'services'`, { node })
   const authority = await tlsRootOf(network.folder, 'orderer', organization, node)
   const address = await reachableAddress(service, { ...user, servername: node, ca: authority })
-  return { node, address, authority, user }
+  return { node, address, advertisedHost: service.address.host, authority, user }
 }
 
 /** Returns the orderers of the channel's organizations: first those in network.yaml, then those that only the channel config names. */

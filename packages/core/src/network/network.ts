@@ -1,3 +1,4 @@
+import { channelConfigFromBlock } from '../channel/config/load-config.ts'
 import type { Gateway } from '../client/gateway.ts'
 import type { ClientIdentity, GatewayOptions, UserIdentity } from '../client/options.ts'
 import { Tokens } from '../compose/tokens.ts'
@@ -126,8 +127,10 @@ export class Network {
    * network is started again.
    */
   async joinChannel(genesis: Block, options: JoinChannelOptions = {}): Promise<JoinedChannel> {
-    const { config, nodes } = this.components
+    const { config, nodes, channels, organizations } = this.components
     const joined = await (await import('./consortium/join-channel.ts')).joinChannel(config, genesis, options)
+    for (const block of [genesis, options.configBlock ?? genesis])
+      channels.directory.follow(channelConfigFromBlock(block, organizations.provider))
     for (const orderer of this.orderers)
       if (orderer.running && joined.orderers.includes(orderer.name) && !orderer.channels.includes(joined.channel))
         await orderer.join(genesis)

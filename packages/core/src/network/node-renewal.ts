@@ -4,6 +4,7 @@ import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
 import { type NewKey, newKeyFor, requestFor } from '../pki/ca/own-key.ts'
 import { presentedCertificate } from '../pki/ca/presented-certificate.ts'
 import { type CertificateExpiry, CertificateRenewal, type RenewalDeps } from '../pki/certificate-renewal.ts'
+import { hasForeignCaKey } from '../pki/existing-material.ts'
 import { delegateTls, requestWith } from '../pki/external-key.ts'
 import type { Member } from '../pki/identities.ts'
 import { hasTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls-authority.ts'
@@ -121,11 +122,12 @@ export class NodeRenewals implements NetworkCertificates {
   }
 
   async tlsFolder(node: string): Promise<string> {
-    const { mspId } = this.memberOf(node)
+    const { mspId, role } = this.memberOf(node)
     const storedTls = await this.localTlsCa(this.organizationOf(mspId))
-    return storedTls === undefined
+    // The TLS files in an adopted folder stay as another tool wrote them.
+    return storedTls === undefined || (await hasForeignCaKey(storedTls.path))
       ? join(this.deps.config.folder ?? '', 'nodes', node, 'tls')
-      : join(storedTls.path, `${this.kindOf(mspId)}s`, node, 'tls')
+      : join(storedTls.path, `${role}s`, node, 'tls')
   }
 
   /** Opens an organization's TLS CA, if this machine has its key. */

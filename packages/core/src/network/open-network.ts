@@ -14,7 +14,9 @@ import type { NetworkConfig } from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
 import { consenterLookup } from '../node/consenter-nodes.ts'
 import { LocalDirectory } from '../node/rpc/local-directory.ts'
+import { hasKey } from '../pki/identities.ts'
 import { openIdentities, openPreparedIdentities } from '../pki/identity-store.ts'
+import { NetworkError } from '../ports/network-errors.ts'
 import { ChannelRegistry } from './channel-registry.ts'
 import { checkOnly } from './check-only.ts'
 import { NetworkChaincodes } from './deployment/network-chaincodes.ts'
@@ -129,6 +131,9 @@ async function prepare(network: NetworkComponents): Promise<void> {
   else if (ordererNames(config).some((name) => only.includes(name)))
     await setups.saveOptions().catch((err: unknown) => environment.logger.warn({ err }, 'failed to record the ordering options'))
   if (!ownsFolder || config.folder === undefined) return
+  for (const identities of byName.values())
+    if (!identities.hasCaKey)
+      await (await import('../pki/adopted-nodes.ts')).installAdoptedNodes(config.folder, identities, config.services)
   if (config.services.length > 0)
     await (await import('../pki/client-tls.ts')).writeAdministratorTls(config.folder, config, environment)
   if (config.nodes.length === 0 && !config.consortium) return
@@ -143,6 +148,7 @@ export async function startNodes(network: NetworkComponents, allowMigration: boo
   const missed = config.consortium && joinedChannelNames(config.folder).find((name) => !network.channels.records.has(name))
   if (missed)
     throw new ConfigError('CONFIG_INVALID', `channel ${missed} was joined after the configuration was loaded; load it again`)
+  checkKeys(network)
   // A faulty gateway override should fail the start, not the first client.
   for (const { mspId } of config.organizations) gateways.ofOrganization(mspId)
   scope.own('orderers', () => stopAll(nodes.orderers.values()))
@@ -158,6 +164,21 @@ export async function startNodes(network: NetworkComponents, allowMigration: boo
   await Promise.all(
     config.chaincodes.flatMap((chaincode) => chaincode.channels.map((channel) => chaincodes.define(channel, chaincode))),
   )
+}
+
+/** Fails before any node starts if the process should run a node of an organization that it has only public files of. */
+function checkKeys({ config, ownsFolder, organizations }: NetworkComponents): void {
+  if (!ownsFolder) return
+  for (const { name, nodes } of [
+    ...config.orderers,
+    ...config.organizations.map(({ name, peers }) => ({ name, nodes: peers })),
+  ]) {
+    const identities = organizations.get(name)
+    const node = nodes.find((each) => [identities.find(each)].some((member) => member === undefined || !hasKey(member)))
+    if (node === undefined || identities.hasCaKey) continue
+    const message = `the key of ${node} is not in the folder of ${name} on this machine; restore that folder, or run only the local nodes with \`heddle node start\``
+    throw new NetworkError('NETWORK_NOT_HERE', message, { node, organization: name })
+  }
 }
 
 /**

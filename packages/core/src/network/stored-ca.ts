@@ -12,6 +12,7 @@ import type { CertificateAuthority } from '../pki/ca/certificate-authority.ts'
 import type { Enrollment, EnrollmentRole } from '../pki/ca/certification.ts'
 import { CaError } from '../pki/ca/errors.ts'
 import { writeMspFolder } from '../pki/ca/msp-folder.ts'
+import { listFolder } from '../pki/existing-material.ts'
 import type { Member, MemberOptions, OrganizationIdentities } from '../pki/identities.ts'
 import { openIdentities } from '../pki/identity-store.ts'
 import { OrganizationFolder, readJson } from '../pki/organization-folder.ts'
@@ -130,15 +131,15 @@ async function openExternalKeys(
  * @throws NetworkError NETWORK_DATA_CORRUPT
  */
 export async function readTlsRoot(folder: string, kind: 'peer' | 'orderer', organization: string): Promise<string | undefined> {
-  const file = join(organizationPath(folder, kind, organization), 'tlsca', `tlsca.${organization.toLowerCase()}-cert.pem`)
-  const own = await readFile(file, 'utf8').catch(() => undefined)
-  if (own !== undefined) return own
-  const { readPublic } = await import('../pki/prepared-folder.ts')
-  const members = await readPublic(folder).catch((error: unknown) => {
-    if (error instanceof NetworkError && error.code === 'NETWORK_NOT_PREPARED') return undefined
-    throw error
-  })
-  return members?.organizations.find(({ name }) => name === organization)?.tlsRoot
+  const path = organizationPath(folder, kind, organization)
+  // On a shared machine, the organization's folder may belong to another user.
+  const readable = (name: string) => listFolder(join(path, name)).catch(() => [])
+  const listed = [...(await readable('msp/tlscacerts')), ...(await readable('msp/tlsintermediatecerts'))]
+  const files = listed.length > 0 ? listed : (await readable('tlsca')).filter((file) => file.endsWith('-cert.pem'))
+  const own = await Promise.all(files.map(async (file) => `${(await readFile(file, 'utf8')).trim()}\n`))
+  if (own.length > 0) return own.join('')
+  const { findPublic } = await import('../pki/prepared-folder.ts')
+  return (await findPublic(folder))?.organizations.find(({ name }) => name === organization)?.tlsRoot
 }
 
 interface StoredCaDeps {

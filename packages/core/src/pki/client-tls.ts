@@ -6,8 +6,9 @@ import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { NetworkConfig } from '../config/definition.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import type { Environment } from '../ports/environment.ts'
+import { readTlsPair } from './adopted-folder.ts'
 import { readCertificate } from './existing-material.ts'
-import { type OrganizationKind, organizationPath } from './organization-path.ts'
+import { memberPath, type OrganizationKind, organizationPath } from './organization-path.ts'
 import { hasTlsAuthority, openTlsAuthority } from './tls-authority.ts'
 
 /** A TLS client certificate and its key, in PEM. */
@@ -35,10 +36,10 @@ export async function openClientTls(
   environment: Pick<Environment, 'clock' | 'random'>,
 ): Promise<ClientTls | undefined> {
   const name = `${user.charAt(0).toUpperCase()}${user.slice(1)}@${organization.toLowerCase()}`
-  const path = join(organizationPath(folder, kind, organization), 'users', name, 'tls')
+  const path = join(memberPath(organizationPath(folder, kind, organization), organization, 'user', user), 'tls')
+  if (!(await hasTlsAuthority(folder, kind, organization))) return readTlsPair(path, 'client')
   const [certificate, key] = await Promise.all(['client.crt', 'client.key'].map((file) => readPem(join(path, file))))
   const stored = certificate === undefined || key === undefined ? undefined : { certificate, key }
-  if (!(await hasTlsAuthority(folder, kind, organization))) return stored
   const { authority } = await openTlsAuthority(folder, kind, organization, environment)
   if (stored !== undefined) {
     const parsed = await readCertificate(join(path, 'client.crt'))

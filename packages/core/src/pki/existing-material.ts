@@ -2,6 +2,8 @@
 
 import { readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { encodePem } from '../adapters/crypto/pem.ts'
+import { privateKeyFromPem } from '../adapters/crypto/private-key.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { fileName } from './ca/msp-folder.ts'
@@ -36,17 +38,38 @@ export async function findMspMaterial(msp: string): Promise<string | undefined> 
 }
 
 /**
- * Checks that writing to an MSP folder on behalf of a CA (`root`, PEM) replaces nothing from another CA. The folder may hold further roots
- * beside that of the CA.
+ * Checks that writing to an MSP folder on behalf of some CAs (`authorities`, PEM) replaces nothing from another CA. The folder may hold further roots
+ * beside theirs.
  *
  * @throws NetworkError NETWORK_DATA_CORRUPT
  */
-export async function checkMspOwner(msp: string, mspId: string, root: string): Promise<void> {
+export async function checkMspOwner(msp: string, mspId: string, authorities: readonly string[]): Promise<void> {
   const roots = await listFolder(join(msp, 'cacerts'))
   const own = roots.filter((path) => basename(path) === fileName('roots', mspId, 0))
   for (const path of [...(own.length > 0 ? own : roots), ...(await listFolder(join(msp, 'signcerts')))]) {
-    if ((await readCertificate(path))?.isIssuedBy(root) !== false) continue
+    const found = await readCertificate(path)
+    if (found === undefined || authorities.some((authority) => found.isIssuedBy(authority))) continue
     const message = `${path} was not issued by the CA of ${mspId} in this data folder and will not be overwritten; restore the CA that issued it, or move ${msp} away`
     throw new NetworkError('NETWORK_DATA_CORRUPT', message, { path })
   }
+}
+
+/** Returns the key of a certificate as PKCS#8 PEM if one of the files has it. Files with other content are skipped. @throws DiskError */
+export async function findKeyOf(certificate: string, files: readonly string[]): Promise<string | undefined> {
+  for (const path of files) {
+    const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) =>
+      error.code === 'EISDIR' ? '' : Promise.reject(diskError(error, 'read', path)),
+    )
+    try {
+      if (presentedCertificate(certificate).belongsTo(text)) return encodePem('PRIVATE KEY', privateKeyFromPem(text))
+    } catch {
+      // The file is not a P-256 key.
+    }
+  }
+  return undefined
+}
+
+/** Returns whether an organization's folder has a key file of another tool's CA. */
+export async function hasForeignCaKey(path: string): Promise<boolean> {
+  return (await listFolder(join(path, 'ca'))).some((file) => file.endsWith('_sk'))
 }

@@ -108,6 +108,11 @@ export function privateKeyOf(member: Member): Uint8Array {
   return pemBlock(member.privateKey).bytes
 }
 
+/** Returns whether this process can sign as a member. */
+export function hasKey({ privateKey, isKeyExternal }: Member): boolean {
+  return privateKey !== '' || isKeyExternal === true
+}
+
 /** Returns the common name of an organization's CA. */
 export function authorityName(organization: string): string {
   return `ca.${organization.toLowerCase()}`
@@ -182,6 +187,12 @@ export class OrganizationIdentities {
    */
   renewAuthority(): void {
     this.ca = this.authority.renewed()
+  }
+
+  /** The TLS root and intermediate certificates (PEM) in the definition of an organization whose CA is elsewhere, if it has any. */
+  get externalTlsChain(): string | undefined {
+    const { tlsRoots = [], tlsIntermediates = [] } = this.definition ?? {}
+    return tlsRoots.length === 0 ? undefined : [...tlsRoots, ...tlsIntermediates].map((pem) => `${pem.trim()}\n`).join('')
   }
 
   /** Whether the CA key is available, which enrollment requires. */

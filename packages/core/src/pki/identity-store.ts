@@ -82,13 +82,19 @@ export async function openPreparedIdentities(
         throw new NetworkError('NETWORK_NOT_PREPARED', message, { organization: name })
       }
       if (identities !== undefined) folders.set(name, organizationFolder)
+      else
+        identities = await (await import('./external-organization.ts')).openExternal(
+          folder,
+          organizationFolder,
+          { name, mspId },
+          environment,
+        )
     }
     const { clock, random } = environment
     identities ??= new OrganizationIdentities(name, mspId, { clock, random, deterministic: false }, definition)
     for (const node of nodes) {
       if (node.mspId !== mspId || identities.find(node.name) !== undefined) continue
-      if (only.includes(node.name))
-        identities.add(await readNodeMember(folder, node.name, mspId, node.role, environment.externalKeys !== undefined))
+      if (only.includes(node.name)) identities.add(await readNodeMember(folder, node, environment.externalKeys !== undefined))
       else identities.add({ ...node, privateKey: '', identity: serializeIdentity(mspId, node.certificate) })
     }
     if (identities.hasCaKey) identities.issuedByService = readService.bind(undefined, config, environment, identities)
@@ -172,11 +178,18 @@ export async function openIdentities(
     let identities: OrganizationIdentities | undefined
     if (files !== undefined && folder !== undefined) {
       const organizationFolder = new files.OrganizationFolder(folder, kind, name)
+      const { adoptAuthorities, openExternal } = await import('./external-organization.ts')
+      await adoptAuthorities(folder, organizationFolder, { name, mspId }, environment)
+      const external = await openExternal(folder, organizationFolder, { name, mspId }, environment)
+      if (external !== undefined) {
+        organizations.set(name, external)
+        return external
+      }
       identities = await organizationFolder.load(name, mspId, environment, async () => {
         founders ??= ledgers!.foundingMspIds(folder)
         return (await founders).has(mspId)
       })
-      if (identities === undefined) await organizationFolder.checkUnused(name, mspId, nodes)
+      if (identities === undefined) await organizationFolder.checkUnused(name, nodes)
       else await renewUsers(identities, organizationFolder, environment.clock.now(), config.certificates.renewBeforeFraction)
       folders.set(name, organizationFolder)
     }
@@ -191,9 +204,18 @@ export async function openIdentities(
     return identities
   }
 
+  /** A file that lists several organizations may know some of them by their MSP alone. The nodes of a consortium member are its own. */
+  const checkEnrolled = (identities: OrganizationIdentities, role: 'peer' | 'orderer', nodes: readonly string[]) => {
+    const missing = nodes.find((node) => identities.find(node)?.role !== role)
+    if (missing === undefined || !config.consortium) return identities
+    const message = `${missing} has no certificate, and the CA of ${identities.name} is not on this machine; enroll it into ${role}s/${missing}/msp in the organization's folder`
+    throw new NetworkError('NETWORK_NOT_HERE', message, { node: missing })
+  }
+
   const add = async (organization: OrganizationConfig): Promise<OrganizationIdentities> => {
     const { peers, clients } = organization
     const identities = organizations.get(organization.name) ?? (await openOrganization('peer', organization, peers))
+    if (!identities.hasCaKey) return checkEnrolled(identities, 'peer', peers)
     for (const peer of peers) await identities.node(peer, 'peer', environment.externalKeys)
     identities.member('admin', { role: 'admin' })
     for (const client of clients) identities.member(client)
@@ -208,6 +230,7 @@ export async function openIdentities(
       (await (withPeers === undefined
         ? openOrganization('orderer', organization, nodes)
         : openOrganization('peer', { ...organization, ...withPeers }, [...nodes, ...withPeers.peers])))
+    if (!identities.hasCaKey) return void checkEnrolled(identities, 'orderer', nodes)
     for (const node of nodes) await identities.node(node, 'orderer', environment.externalKeys)
     identities.member('admin', { role: 'admin' })
   }
@@ -235,6 +258,6 @@ export async function openIdentities(
     },
     publish: async (organization, list) => folders.get(organization)?.publish(list),
     registry: async (organization) => organizations.get(organization)!.registry(),
-    tlsRoot: () => undefined,
+    tlsRoot: (organization) => organizations.get(organization)?.externalTlsChain,
   }
 }

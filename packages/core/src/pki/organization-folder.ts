@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { encodePem, pemBlock } from '../adapters/crypto/pem.ts'
@@ -13,11 +14,12 @@ import { NetworkError } from '../ports/network-errors.ts'
 import { CertificateAuthority } from './ca/certificate-authority.ts'
 import type { AuthorityRecord } from './ca/certification.ts'
 import { CaError } from './ca/errors.ts'
+import type { MspDefinition } from './ca/msp-definition.ts'
 import { type LocalMsp, readMspFolder, replaceMspIdentity, writeMspFolder } from './ca/msp-folder.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
-import { checkMspOwner, findMspMaterial, listFolder, readCertificate } from './existing-material.ts'
+import { checkMspOwner, findMspMaterial, hasForeignCaKey, listFolder, readCertificate } from './existing-material.ts'
 import { type KeyEnvironment, type Member, OrganizationIdentities } from './identities.ts'
-import { type OrganizationKind, organizationPath } from './organization-path.ts'
+import { memberPath, type OrganizationKind, organizationPath } from './organization-path.ts'
 
 /** The CRL of the organization's CA service. It is stored where readers of the MSP folder find it. */
 const SERVICE_CRL_FILE = join('msp', 'crls', 'service.pem')
@@ -35,14 +37,21 @@ interface MembersFile {
  * `users/USER@DOMAIN/msp`, ...), which Fabric's tools and clients can read. The CA key is in `ca/`.
  */
 export class OrganizationFolder {
-  private readonly path: string
+  readonly path: string
   private readonly dataFolder: string
   private readonly written = new Set<string>()
+  /** The folder of each member by name, relative to `path`. */
+  private readonly folders = new Map<string, string>()
   private readonly saveMutex = new Mutex()
 
   constructor(folder: string, kind: OrganizationKind, name: string) {
     this.dataFolder = folder
     this.path = organizationPath(folder, kind, name)
+  }
+
+  /** Returns whether Heddle has stored a CA here. Otherwise the folder is empty, was made by another tool, or has only public files. */
+  isOwn(): boolean {
+    return existsSync(join(this.path, 'members.json')) || existsSync(join(this.path, 'ca', 'authority.json'))
   }
 
   /**
@@ -126,6 +135,7 @@ export class OrganizationFolder {
         identity: serializeIdentity(mspId, certificate),
       })
       this.written.add(member)
+      this.folders.set(member, folder)
     }
     await this.recoverUnlisted(identities, new Set(list.members.map(({ folder }) => join(this.path, folder, 'msp'))))
     return identities
@@ -154,7 +164,12 @@ export class OrganizationFolder {
   }
 
   private mspOf(member: Member, organization: string): string {
-    return join(this.path, folderOf(member, organization), 'msp')
+    return join(this.path, this.folderOf(member, organization), 'msp')
+  }
+
+  private folderOf({ name, role }: Member, organization: string): string {
+    const kind = role === 'peer' || role === 'orderer' ? role : 'user'
+    return this.folders.get(name) ?? relative(this.path, memberPath(this.path, organization, kind, name))
   }
 
   /**
@@ -162,13 +177,10 @@ export class OrganizationFolder {
    *
    * @throws NetworkError NETWORK_NOT_HERE
    */
-  async checkUnused(name: string, mspId: string, nodes: readonly string[]): Promise<void> {
+  async checkUnused(name: string, nodes: readonly string[]): Promise<void> {
     const { dataFolder, path } = this
     const nodeMsps = nodes.map((node) => join(dataFolder, 'nodes', node, 'msp'))
     const found = await Promise.all([join(path, 'msp'), ...(await this.memberMsps()), ...nodeMsps].map(findMspMaterial))
-    const publicFile = join(dataFolder, 'public', 'members.json')
-    const prepared = await readJson<{ organizations?: { definition: { mspId: string } }[] }>(publicFile)
-    if (prepared?.organizations?.some(({ definition }) => definition.mspId === mspId) === true) found.push(publicFile)
     const file = [...(await listFolder(join(path, 'ca'))), ...found].find((each) => each !== undefined)
     if (file === undefined) return
     const message = `${name} already has identity material (${relative(dataFolder, file)}), but its CA key is not in ${join(path, 'ca', 'authority.json')}; a new CA would replace that material. Run this command where the CA key is, or restore the file`
@@ -212,10 +224,10 @@ export class OrganizationFolder {
     const { all } = identities
     const unwritten = all.filter(({ name }) => !this.written.has(name))
     const { mspId, authority } = identities
-    await checkMspOwner(join(this.path, 'msp'), mspId, authority.certificate)
+    await checkMspOwner(join(this.path, 'msp'), mspId, [authority.certificate])
     for (const member of unwritten) {
       const msp = this.mspOf(member, identities.name)
-      await checkMspOwner(msp, mspId, authority.certificate)
+      await checkMspOwner(msp, mspId, [authority.certificate])
       for (const path of await listFolder(join(msp, 'signcerts'))) {
         const existing = await readCertificate(path)
         if (existing === undefined || (member.isKeyExternal !== true && existing.belongsTo(member.privateKey))) continue
@@ -226,7 +238,7 @@ export class OrganizationFolder {
     const members = all.map((member) => ({
       name: member.name,
       role: member.role,
-      folder: folderOf(member, identities.name),
+      folder: this.folderOf(member, identities.name),
     }))
     // The CA key is written first, because certificates without it look like those of a foreign organization.
     await writeFileAtomic(
@@ -235,10 +247,18 @@ export class OrganizationFolder {
       0o600,
     )
     await writeFileAtomic(join(this.path, 'ca', 'ca-cert.pem'), identities.authority.certificate)
-    await writeMspFolder(join(this.path, 'msp'), definition)
+    if (!(await this.isAdoptedAs(definition))) await writeMspFolder(join(this.path, 'msp'), definition)
     for (const member of unwritten) await writeMspFolder(this.mspOf(member, identities.name), definition, member)
     await writeFileAtomic(join(this.path, 'members.json'), JSON.stringify({ version: FORMAT, members }))
     for (const { name } of unwritten) this.written.add(name)
+    for (const { name, folder } of members) this.folders.set(name, folder)
+  }
+
+  /** Returns whether `msp/` is still as another tool wrote it, and needs no change. */
+  private async isAdoptedAs({ mspId, roots, revocationLists = [] }: MspDefinition): Promise<boolean> {
+    if (revocationLists.length > 0 || !(await hasForeignCaKey(this.path))) return false
+    const { definition } = await readMspFolder(join(this.path, 'msp'), mspId)
+    return definition.revocationLists?.length === 0 && definition.roots.includes(roots[0]!)
   }
 }
 
@@ -267,13 +287,6 @@ export function checkKeyPair(
 /** Returns the fields of a member for the key (PKCS#8 DER) in its MSP folder, or for an external key if the folder has none. */
 export function memberKey(privateKey: Uint8Array | undefined): Pick<Member, 'privateKey' | 'isKeyExternal'> {
   return privateKey === undefined ? { privateKey: '', isKeyExternal: true } : { privateKey: encodePem('PRIVATE KEY', privateKey) }
-}
-
-function folderOf({ name, role }: Member, organization: string): string {
-  if (role === 'peer') return `peers/${name}`
-  if (role === 'orderer') return `orderers/${name}`
-  const user = `${name.charAt(0).toUpperCase()}${name.slice(1)}`
-  return `users/${user}@${organization.toLowerCase()}`
 }
 
 /** Returns undefined if the file does not exist. @throws DiskError */

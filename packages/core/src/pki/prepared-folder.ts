@@ -1,6 +1,4 @@
-import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { NetworkConfig } from '../config/definition.ts'
@@ -10,6 +8,7 @@ import { serializeIdentity } from '../model/messages/identities.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import type { Environment } from '../ports/environment.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import { coversHost } from './adopted-nodes.ts'
 import type { EnrollmentRole } from './ca/certification.ts'
 import { type MspDefinition } from './ca/msp-definition.ts'
 import { readMspFolder, replaceMspIdentity, writeMspFolder } from './ca/msp-folder.ts'
@@ -19,7 +18,7 @@ import { checkMspOwner, readCertificate } from './existing-material.ts'
 import { type Member, type OrganizationIdentities, sameKey } from './identities.ts'
 import { checkKeyPair, memberKey, readJson } from './organization-folder.ts'
 import { readGenesis } from './stored-genesis.ts'
-import { openTlsAuthority, tlsRoots } from './tls-authority.ts'
+import { hasAuthority, openTlsAuthority, tlsRoots } from './tls-authority.ts'
 
 /** The format version of `public/members.json`. */
 const FORMAT = 1
@@ -62,16 +61,20 @@ export async function writePrepared(
   save: () => Promise<void>,
 ): Promise<void> {
   const all = [...organizations]
-  for (const { all: members, mspId, authority } of all)
+  for (const { all: members, mspId, authority } of all.filter(({ hasCaKey }) => hasCaKey))
     for (const { name, role } of members)
       if (role === 'peer' || role === 'orderer')
-        await checkMspOwner(join(folder, 'nodes', name, 'msp'), mspId, authority.certificate)
+        await checkMspOwner(join(folder, 'nodes', name, 'msp'), mspId, [authority.certificate])
   const roots = await tlsRoots(folder, config, environment)
   const nodes: PublicNode[] = []
   for (const identities of all) {
     const definition = identities.mspDefinition()
     for (const { name, mspId, role, certificate: first, privateKey, isKeyExternal = false } of identities.all) {
       if (role !== 'peer' && role !== 'orderer') continue
+      if (!identities.hasCaKey) {
+        nodes.push({ name, mspId, role, certificate: first })
+        continue
+      }
       const path = join(folder, 'nodes', name, 'msp')
       const renewed = await readRenewedIdentity(path, identities, first, isKeyExternal)
       await writeMspFolder(path, definition)
@@ -97,7 +100,7 @@ export async function writePrepared(
     organizations: all.map((identities) => ({
       name: identities.name,
       definition: identities.mspDefinition(),
-      tlsRoot: roots.get(identities.name),
+      tlsRoot: roots.get(identities.name) ?? identities.externalTlsChain,
     })),
     nodes,
   }
@@ -117,7 +120,7 @@ async function writeTls(
   ]
   for (const { kind, name, nodes } of kinds) {
     const services = config.services.filter((each) => nodes.includes(each.name))
-    if (services.length === 0) continue
+    if (services.length === 0 || !hasAuthority(folder, kind, name)) continue
     const { authority, save } = await openTlsAuthority(folder, kind, name, environment)
     for (const service of services) {
       const node = service.name
@@ -141,10 +144,8 @@ async function hasUsableTlsCertificate(path: string, hosts: readonly string[], n
   try {
     const pem = await readFile(join(path, 'server.crt'), 'utf8')
     const { notBefore, notAfter } = presentedCertificate(pem)
-    const parsed = new X509Certificate(pem)
     // The certificate of a node that has moved lacks the new address.
-    const isFor = (host: string): boolean => (isIP(host) === 0 ? parsed.checkHost(host) : parsed.checkIP(host)) !== undefined
-    return hosts.every(isFor) && notAfter - now > (notAfter - notBefore) / 3
+    return hosts.every((host) => coversHost(pem, host)) && notAfter - now > (notAfter - notBefore) / 3
   } catch {
     return false
   }
@@ -183,6 +184,13 @@ export async function persistNodeMember(folder: string, member: Member): Promise
   await replaceMspIdentity(join(folder, 'nodes', member.name, 'msp'), member)
 }
 
+/** Like `readPublic`, but returns undefined if the folder was never prepared. */
+export function findPublic(folder: string): Promise<PublicMembers | undefined> {
+  return readPublic(folder).catch((error: unknown) =>
+    error instanceof NetworkError && error.code === 'NETWORK_NOT_PREPARED' ? undefined : Promise.reject(error),
+  )
+}
+
 /** @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT */
 export async function readPublic(folder: string): Promise<PublicMembers> {
   const path = join(folder, 'public', 'members.json')
@@ -212,9 +220,7 @@ export async function readPublicGenesis(folder: string, channel: string): Promis
  */
 export async function readNodeMember(
   folder: string,
-  name: string,
-  mspId: string,
-  role: EnrollmentRole,
+  { name, mspId, role, certificate: prepared }: PublicNode,
   mayBeExternal: boolean,
 ): Promise<Member> {
   const path = join(folder, 'nodes', name, 'msp')
@@ -234,7 +240,7 @@ export async function readNodeMember(
   checkKeyPair(path, certificate, privateKey, [...definition.roots, ...(definition.intermediates ?? [])])
   // Nodes are identified by the name in their certificate, so the node would start but all others would reject it.
   const { commonName } = presentedCertificate(certificate)
-  if (commonName !== name) {
+  if (commonName !== presentedCertificate(prepared).commonName) {
     const message = `${path} has the certificate of ${commonName}: copy the folder of ${name} here`
     throw new NetworkError('NETWORK_NOT_PREPARED', message, { path, node: name, found: commonName })
   }

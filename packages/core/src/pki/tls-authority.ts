@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createFileAtomic, writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { NetworkConfig } from '../config/definition.ts'
@@ -45,6 +46,10 @@ export async function openTlsAuthority(
     const message = `${existing[0]} belongs to a TLS CA whose key is not in ${file}; a new CA would replace it. Run this command where the key is, or restore the file`
     throw new NetworkError('NETWORK_NOT_HERE', message, { organization, path: existing[0] })
   }
+  if (stored === undefined && !hasAuthority(folder, kind, organization) && existsSync(join(path, 'msp', 'cacerts'))) {
+    const message = `the CA of ${organization} is not in ${path}, so no TLS CA is created in its name; copy its TLS root to msp/tlscacerts`
+    throw new NetworkError('NETWORK_NOT_HERE', message, { organization, path })
+  }
   let authority = stored === undefined ? newTlsAuthority(organization, environment) : restore(file, stored, environment)
   const serialize = (): string => JSON.stringify({ version: FORMAT, ...authority.record() })
   const publish = async (): Promise<void> => {
@@ -72,7 +77,7 @@ export async function openTlsAuthority(
   return found
 }
 
-/** Returns the TLS root certificates (PEM) by organization, creating any missing TLS CAs. */
+/** Returns the TLS root certificates (PEM) of the organizations whose CAs are in a data folder, creating any missing TLS CAs. */
 export async function tlsRoots(
   folder: string,
   { organizations, orderers }: Pick<NetworkConfig, 'organizations' | 'orderers'>,
@@ -80,11 +85,17 @@ export async function tlsRoots(
 ): Promise<Map<string, string>> {
   const roots = new Map<string, string>()
   const add = async (kind: OrganizationKind, name: string) => {
-    roots.set(name, (await openTlsAuthority(folder, kind, name, environment)).authority.certificate)
+    if (hasAuthority(folder, kind, name))
+      roots.set(name, (await openTlsAuthority(folder, kind, name, environment)).authority.certificate)
   }
   for (const { name } of orderers) await add('orderer', name)
   for (const { name } of organizations) await add('peer', name)
   return roots
+}
+
+/** Returns whether a data folder holds an organization's enrollment CA. Only then may Heddle create anything in its name. */
+export function hasAuthority(folder: string, kind: OrganizationKind, organization: string): boolean {
+  return existsSync(join(organizationPath(folder, kind, organization), 'ca', 'authority.json'))
 }
 
 /** Returns whether a data folder holds the key of an organization's TLS CA. */
@@ -111,7 +122,7 @@ function restore(
     if (version !== FORMAT) throw new Error(`format version ${version}, this release knows ${FORMAT}`)
     return CertificateAuthority.restoreRoot(record, environment)
   } catch (cause) {
-    const message = `${path} cannot be used: ${(cause as Error).message}; restore it from a backup, or remove tlsca, msp/tlscacerts and the tls folders of the organization's nodes to create a new TLS CA`
+    const message = `${path} cannot be used: ${(cause as Error).message}; restore it from a backup`
     throw new NetworkError('NETWORK_DATA_CORRUPT', message, { path }, { cause })
   }
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
-import { prepareNetwork } from '../../src/index.ts'
+import { prepareNetwork, startNetwork } from '../../src/index.ts'
 
 const BETA = 'organizations/peerOrganizations/beta'
 
@@ -13,7 +13,7 @@ beforeEach(async () => {
 })
 afterEach(() => rm(root, { recursive: true }))
 
-function prepare(machine: string, organizations: string[], members = organizations): Promise<void> {
+function configOf(machine: string, organizations: string[], members = organizations) {
   const names = ['orderer0.orderer', ...organizations.map((name) => `peer0.${name.toLowerCase()}`)]
   const definition = {
     organizations,
@@ -22,8 +22,10 @@ function prepare(machine: string, organizations: string[], members = organizatio
     nodes: Object.fromEntries(names.map((name, i) => [name, `127.0.0.1:${7000 + i}`])),
     services: Object.fromEntries(names.map((name, i) => [name, `127.0.0.1:${7050 + i}`])),
   }
-  return prepareNetwork(resolveConfig(definition, { from: 'code', base: import.meta.url }))
+  return resolveConfig(definition, { from: 'code', base: import.meta.url })
 }
+
+const prepare = (...network: Parameters<typeof configOf>) => prepareNetwork(configOf(...network))
 
 async function contents(path: string): Promise<Record<string, string>> {
   const entries = await readdir(join(root, path), { recursive: true, withFileTypes: true })
@@ -36,7 +38,7 @@ async function copyFromBeta(path: string): Promise<void> {
   await cp(join(root, 'beta', path), join(root, 'alpha', path), { recursive: true })
 }
 
-it.each([`${BETA}/msp`, `${BETA}/peers`, `${BETA}/users`, 'nodes/peer0.beta/msp'])(
+it.each([`${BETA}/peers`, `${BETA}/users`, 'nodes/peer0.beta/msp'])(
   'creates no CA for an organization whose %s is already present',
   async (path) => {
     await copyFromBeta(path)
@@ -54,6 +56,32 @@ it.each([`${BETA}/msp`, 'nodes/peer0.beta/msp'])('does not overwrite a %s from a
   expect(await contents(`alpha/${path}`)).toEqual(before)
 })
 
+it('takes an organization by its public MSP, and keeps knowing it after that folder is gone', async () => {
+  await copyFromBeta(`${BETA}/msp`)
+  const given = await contents(`alpha/${BETA}`)
+  await prepare('alpha', ['Alpha', 'Beta'])
+  expect(await contents(`alpha/${BETA}`)).toEqual(given)
+  const known = await contents('alpha/public')
+  await rm(join(root, 'alpha', BETA), { recursive: true })
+  await prepare('alpha', ['Alpha', 'Beta'])
+  expect(await contents('alpha/public/channels')).toEqual(
+    Object.fromEntries(Object.entries(known).filter(([path]) => path.endsWith('.block'))),
+  )
+  expect(Object.keys(await contents('alpha')).filter((path) => path.slice(root.length).includes('beta'))).toEqual([])
+  await expect(startNetwork(configOf('alpha', ['Alpha', 'Beta']))).rejects.toMatchObject({ code: 'NETWORK_NOT_HERE' })
+})
+
+it('creates nothing for an organization that took its folder away, and refuses another root in its place', async () => {
+  await prepare('alpha', ['Alpha', 'Beta'])
+  await rm(join(root, 'alpha', BETA), { recursive: true })
+  const before = await contents('alpha/nodes')
+  await prepare('alpha', ['Alpha', 'Beta'])
+  expect(await readdir(join(root, 'alpha', BETA, '..'))).toEqual(['alpha'])
+  expect(await contents('alpha/nodes')).toEqual(before)
+  await copyFromBeta(`${BETA}/msp`)
+  await expect(prepare('alpha', ['Alpha', 'Beta'])).rejects.toMatchObject({ code: 'CONSORTIUM_CHANGED_ROOT' })
+})
+
 it('keeps a TLS certificate from another CA', async () => {
   await copyFromBeta('nodes/peer0.beta/tls')
   const before = await contents('alpha/nodes/peer0.beta/tls')
@@ -61,7 +89,7 @@ it('keeps a TLS certificate from another CA', async () => {
   expect(await contents('alpha/nodes/peer0.beta/tls')).toEqual(before)
 })
 
-it.each([BETA, `${BETA}/ca`, `${BETA}/tlsca`])('creates no replacement for a missing %s', async (path) => {
+it.each([`${BETA}/ca`, `${BETA}/tlsca`])('creates no replacement for a missing %s', async (path) => {
   await prepare('alpha', ['Alpha', 'Beta'], ['Alpha'])
   await rm(join(root, 'alpha', path), { recursive: true })
   const before = await contents('alpha')

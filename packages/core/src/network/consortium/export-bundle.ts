@@ -68,7 +68,7 @@ export async function nodeCertificates(folder: string, mspId: string): Promise<(
   }
 }
 
-/** @throws NetworkError NETWORK_UNKNOWN_NAME */
+/** Returns the named organization of a configuration, or else its only one. @throws NetworkError */
 export function chooseOrganization({ organizations, orderers }: NetworkConfig, wanted: string | undefined) {
   const all = [...organizations, ...orderers]
   const names = [...new Set(all.map(({ name }) => name))]

@@ -67,14 +67,11 @@ export class CertificateAuthority {
     this.#maxPathLength = maxPathLength
     this.#key = authorityKey(options, environment, record)
     const { point } = this.#key
-    this.#keyId = keyId(point)
-    this.#subject = encoding.encodeName({
-      ...options.subjects?.ca,
-      organization: options.organization,
-      commonName: options.commonName,
-    })
     if (record !== undefined) {
-      const { notBefore, notAfter } = parseCertificate(pemBlock(record.certificate).bytes)
+      // Taken from the certificate, which another tool may have created.
+      const { notBefore, notAfter, subject, subjectKeyId } = parseCertificate(pemBlock(record.certificate).bytes)
+      this.#keyId = subjectKeyId ?? keyId(point)
+      this.#subject = encoding.decodeName(subject.raw)
       this.#notBefore = notBefore
       this.#notAfter = notAfter
       this.#formerEnd = record.formerEnd
@@ -84,6 +81,12 @@ export class CertificateAuthority {
       this.#listNumber = record.listNumber
       return
     }
+    this.#keyId = keyId(point)
+    this.#subject = encoding.encodeName({
+      ...options.subjects?.ca,
+      organization: options.organization,
+      commonName: options.commonName,
+    })
     if (maxPathLength !== undefined && !(Number.isSafeInteger(maxPathLength) && maxPathLength >= 0))
       throw new CaError('CA_BAD_ARGUMENT', `the path length must be a non-negative integer, not ${maxPathLength}`, {
         maxPathLength,

@@ -91,6 +91,11 @@ export function encodeName(name: SubjectName): Name {
   ])
 }
 
+/** Returns the name in DER as the encoder takes it, with its string types unchanged. */
+export function decodeName(der: Uint8Array): Name {
+  return parseDer(der, Name, 'name')
+}
+
 /** X.509 v3 certificate (RFC 5280, 4.1). */
 export function encodeCertificate(certificate: CertificateToSign, sign: SignTbs): Uint8Array {
   const tbsCertificate = new TBSCertificate({

@@ -1,0 +1,172 @@
+// Three organizations with folders from Fabric's own tools found a channel by the command line.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join, relative } from 'node:path'
+import process from 'node:process'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { freePorts } from '@heddle/testkit'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { run } from '../src/program.ts'
+
+vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
+
+const program = fileURLToPath(new URL('../dist/main.js', import.meta.url))
+/** Org1 has its CA keys. Org2 has an intermediate CA, a peer and an orderer. Org3 has no NodeOUs. */
+const SOURCES = { Org1: 'cryptogen', Org2: 'fabric-ca', Org3: 'cryptogen-without-node-ous' }
+const NAMES = Object.keys(SOURCES)
+
+let root: string
+let fixture: Record<string, string>
+const children: ChildProcess[] = []
+
+const at = (...path: string[]) => join(root, ...path)
+const configOf = (organization: string) => ['-c', at(organization, 'network.yaml')]
+
+async function attempt(...args: string[]) {
+  let result: unknown
+  const status = await run([...args, '--json'], { print() {}, log() {}, json: (value) => (result = value) })
+  return { status, result }
+}
+
+async function heddle(...args: string[]): Promise<Record<string, unknown>> {
+  const { status, result } = await attempt(...args)
+  expect(status, JSON.stringify(result)).toBe(0)
+  return result as Record<string, unknown>
+}
+
+async function failure(...args: string[]): Promise<string> {
+  const { status, result } = await attempt(...args)
+  expect(status).not.toBe(0)
+  return JSON.stringify(result)
+}
+
+async function contents(folder: string): Promise<Record<string, string>> {
+  const entries = await readdir(folder, { recursive: true, withFileTypes: true })
+  const paths = entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name))
+  return Object.fromEntries(await Promise.all(paths.map(async (path) => [relative(folder, path), await readFile(path, 'utf8')])))
+}
+
+/** Returns the names of the nodes that started. */
+async function start(organization: string, ...args: string[]): Promise<string[]> {
+  const child = spawn(process.execPath, [program, 'node', 'start', '--json', ...configOf(organization), ...args], {
+    stdio: ['ignore', 'pipe', 'ignore'],
+  })
+  children.push(child)
+  const [line] = (await once(createInterface({ input: child.stdout }), 'line')) as [string]
+  expect(line).toContain('"ready"')
+  return (JSON.parse(line) as { nodes: { name: string }[] }).nodes.map(({ name }) => name).sort()
+}
+
+beforeAll(async () => {
+  root = await mkdtemp(join(tmpdir(), 'heddle-founding-'))
+  fixture = JSON.parse(await readFile(new URL('msp-folders.json', import.meta.url), 'utf8')).files
+  for (const [path, text] of Object.entries(fixture)) {
+    await mkdir(dirname(at('sources', path)), { recursive: true })
+    await writeFile(at('sources', path), text)
+  }
+})
+
+afterAll(async () => {
+  await Promise.all(children.map((child) => child.kill('SIGKILL') && once(child, 'close')))
+  await rm(root, { recursive: true })
+})
+
+it('adopts the folders with their roots and keys, and changes none of their files', async () => {
+  const ports = await freePorts(9)
+  for (const [name, source] of Object.entries(SOURCES)) {
+    const ordering = name === 'Org2' ? ['--ordering', 'solo'] : []
+    const { roots } = await heddle(
+      'org',
+      'init',
+      name,
+      ...configOf(name),
+      '--msp',
+      at('sources', source),
+      '--host',
+      'localhost',
+      ...ordering,
+    )
+    const [given] = Object.values(await contents(at('sources', source, 'msp/cacerts')))
+    expect(roots).toMatchObject([{ fingerprint: new X509Certificate(given!).fingerprint256 }])
+    const file = at(name, 'network.yaml')
+    await writeFile(
+      file,
+      (await readFile(file, 'utf8')).replace(/localhost:\d+/g, () => `localhost:${ports.pop()}`),
+    )
+    await heddle('node', 'prepare', ...configOf(name))
+    await heddle('org', 'export', ...configOf(name), '-o', at(`${name}.json`))
+
+    const original = await contents(at('sources', source))
+    const adopted = await contents(at(name, 'data/organizations/peerOrganizations', name.toLowerCase()))
+    const changed = Object.keys(original).filter((path) => adopted[path] !== original[path])
+    expect(changed.map(dirname).sort()).toEqual(name === 'Org2' ? ['msp/keystore', 'msp/signcerts'] : [])
+    // Without the CA's key, every key in the data folder is one that was given.
+    const keysIn = (files: object) => Object.values(files).filter((text) => text.includes('PRIVATE KEY'))
+    if (name !== 'Org1') expect(keysIn(original)).toEqual(expect.arrayContaining(keysIn(await contents(at(name, 'data')))))
+  }
+  expect(await contents(at('sources'))).toEqual(fixture)
+})
+
+it('refuses what would replace a file or an identity', async () => {
+  const init = (folder: string, ...args: string[]) => failure('org', 'init', 'Org2', ...configOf(folder), ...args)
+  const before = await contents(at('Org2'))
+  expect(await init('Org2')).toContain('already exists')
+  expect(await failure('org', 'export', ...configOf('Org1'), '-o', at('Org2', 'network.yaml'))).toContain(
+    'is not a bundle of Org1',
+  )
+  expect(await failure('ca', 'enroll', 'bob', ...configOf('Org2'))).toContain('NETWORK_NOT_HERE')
+  expect(await contents(at('Org2'))).toEqual(before)
+  expect(await init('new', '--msp', at('sources/fabric-ca'), '--host', 'other.example')).toContain('not other.example')
+  expect(await init('new', '--msp', at('sources/cryptogen'))).toContain('CONSORTIUM_CHANGED_ROOT')
+  expect(await init('new', '--msp', at('sources'))).toContain('has no msp/cacerts')
+  expect(await init('new', '--msp', at('sources/fabric-ca'), '--peers', '2')).toContain('peer1.org2 has no certificate')
+})
+
+it('founds a channel that stopped and running nodes join', async () => {
+  const found = [
+    'channel',
+    'found',
+    'main',
+    ...NAMES.map((name) => at(`${name}.json`)),
+    '--ordering',
+    'solo',
+    '-o',
+    at('main.block'),
+  ]
+  const { hash } = await heddle(...found)
+  expect(await failure(...found)).toContain('already exists')
+  expect(await heddle('channel', 'inspect', '--block', at('main.block'))).toMatchObject({ hash, consensusType: 'solo' })
+  expect(await failure('channel', 'inspect', '--block', at('Org1.json'))).toContain('is not a block')
+  const joinAs = async (name: string) =>
+    (await heddle('channel', 'join', at('main.block'), ...configOf(name), '--hash', String(hash))).nodes
+  expect(await joinAs('Org1')).toMatchObject([{ node: 'peer0.org1', isStopped: true }])
+  await joinAs('Org3')
+  const started = await Promise.all([
+    start('Org1'),
+    start('Org2', '--node', 'peer0.org2', '--node', 'orderer0.org2'),
+    start('Org3'),
+  ])
+  expect(started).toEqual([['peer0.org1'], ['orderer0.org2', 'peer0.org2'], ['peer0.org3']])
+  expect(await joinAs('Org2')).toEqual([{ node: 'orderer0.org2' }, { node: 'peer0.org2' }])
+})
+
+it("enrolls and revokes with cryptogen's CA, and all peers commit the revocation", async () => {
+  const list = (name: string) => ['channel', 'list', ...configOf(name)]
+  await heddle('ca', 'enroll', 'bob', ...configOf('Org1'))
+  await heddle('ca', 'revoke', 'user1', ...configOf('Org1'))
+  await heddle('channel', 'update', '--crl', 'Org1', '--yes', ...configOf('Org1'))
+  for (const name of NAMES)
+    await vi.waitFor(async () => expect(await heddle(...list(name))).toMatchObject({ channels: [{ height: 2 }] }), {
+      timeout: 120_000,
+      interval: 250,
+    })
+  const inspect = (name: string, user: string) => ['channel', 'inspect', ...configOf(name), '--as', user]
+  await heddle(...inspect('Org1', 'bob'))
+  await failure(...inspect('Org1', 'user1'))
+  // This user was reenrolled, so its keystore has two keys.
+  await heddle(...inspect('Org2', 'user1'))
+})

@@ -1,0 +1,59 @@
+// Organizations whose CA is not in the data folder. Heddle uses the certificates and keys that it finds, and creates none in their name.
+
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { OrganizationConfig } from '../config/definition.ts'
+import { serializeIdentity } from '../model/messages/identities.ts'
+import { checkSameRoot, importAuthorities, readAdopted } from './adopted-folder.ts'
+import { hasForeignCaKey } from './existing-material.ts'
+import { type KeyEnvironment, OrganizationIdentities } from './identities.ts'
+import type { OrganizationFolder } from './organization-folder.ts'
+import { findPublic } from './prepared-folder.ts'
+
+type Organization = Pick<OrganizationConfig, 'name' | 'mspId'>
+
+/** Continues the CAs of an organization's folder from cryptogen, if it has their keys and this has not been done yet. */
+export async function adoptAuthorities(
+  folder: string,
+  { path }: OrganizationFolder,
+  organization: Organization,
+  environment: KeyEnvironment,
+): Promise<void> {
+  if (existsSync(join(path, 'members.json')) || !(await hasForeignCaKey(path))) return
+  const { adopted } = await readSources(folder, path, organization, environment)
+  if (adopted !== undefined) await importAuthorities(path, organization.name, adopted)
+}
+
+/**
+ * Returns an organization that has an MSP folder from elsewhere, or that only `public/` knows because its folder was moved to another
+ * machine. Returns undefined if the data folder has its CA, or nothing of it.
+ *
+ * @throws ConsortiumError CONSORTIUM_CHANGED_ROOT; CaError CA_BAD_FOLDER
+ */
+export async function openExternal(
+  folder: string,
+  organizationFolder: OrganizationFolder,
+  organization: Organization,
+  environment: KeyEnvironment,
+): Promise<OrganizationIdentities | undefined> {
+  if (organizationFolder.isOwn()) return undefined
+  const { name, mspId } = organization
+  const { adopted, known, nodes } = await readSources(folder, organizationFolder.path, organization, environment)
+  const definition =
+    adopted?.definition ??
+    (known && { ...(known.tlsRoot === undefined ? {} : { tlsRoots: [known.tlsRoot] }), ...known.definition })
+  if (definition === undefined) return undefined
+  const identities = new OrganizationIdentities(name, mspId, { ...environment, deterministic: false }, definition)
+  for (const node of nodes) identities.add({ ...node, privateKey: '', identity: serializeIdentity(mspId, node.certificate) })
+  for (const member of adopted?.members ?? []) identities.add(member)
+  return identities
+}
+
+/** Reads what the organization's folder and `public/` have, and checks that they agree. */
+async function readSources(folder: string, path: string, { name, mspId }: Organization, { externalKeys }: KeyEnvironment) {
+  const adopted = await readAdopted(path, name, mspId, externalKeys !== undefined)
+  const prepared = await findPublic(folder)
+  const known = prepared?.organizations.find(({ definition }) => definition.mspId === mspId)
+  if (adopted !== undefined && known !== undefined) checkSameRoot(join(path, 'msp'), adopted.definition, known.definition)
+  return { adopted, known, nodes: prepared?.nodes.filter((node) => node.mspId === mspId) ?? [] }
+}

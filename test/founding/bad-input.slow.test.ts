@@ -1,0 +1,200 @@
+import { generateKeyPairSync } from 'node:crypto'
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { bft } from '@heddle/consensus-bft'
+import { solo } from '@heddle/consensus-solo'
+import {
+  configEdits,
+  exportBundle,
+  foundChannel,
+  inspectConfigBlock,
+  joinChannel,
+  type NetworkConfig,
+  type NetworkDefinition,
+  type OrganizationBundle,
+  parseBundle,
+  prepareNetwork,
+  resolveConfig,
+  startNetwork,
+} from '@heddle/core'
+import { Block, type Config, ConfigEnvelope, Envelope, Payload } from '@heddle/core/model'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { memberDefinition } from '../../packages/testkit/processes/founding.ts'
+
+const KEY = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'pkcs8', format: 'pem' }) as string
+
+let folder: string
+let definition: NetworkDefinition
+let config: NetworkConfig
+/** `impostor` has Buyer's name and MSP ID, with other keys. */
+let [buyer, seller, impostor] = [] as unknown as [OrganizationBundle, OrganizationBundle, OrganizationBundle]
+
+const resolve = (given: NetworkDefinition) => resolveConfig(given, { from: 'code', base: import.meta.url })
+const found = (name: string, ...bundles: OrganizationBundle[]) => foundChannel({ name, bundles, ordering: solo })
+const withMsp = (bundle: OrganizationBundle, msp: object) => ({ ...bundle, msp: { ...bundle.msp, ...msp } })
+const withPeer = (bundle: OrganizationBundle, node: object) => ({
+  ...bundle,
+  nodes: bundle.nodes.map((each) => (each.role === 'peer' ? { ...each, ...node } : each)),
+})
+const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) })
+
+async function prepared(given: NetworkDefinition): Promise<OrganizationBundle> {
+  await prepareNetwork(resolve(given))
+  return exportBundle(resolve(given))
+}
+
+async function files(): Promise<Record<string, string>> {
+  const entries = await readdir(config.folder!, { recursive: true, withFileTypes: true })
+  const paths = entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name))
+  return Object.fromEntries(await Promise.all(paths.map(async (path) => [path, await readFile(path, 'latin1')])))
+}
+
+/** Returns a config block as a dishonest founder could write it. */
+function edited(genesis: Block, edit: (config: Config) => Config, number = 0): Block {
+  const payload = Payload.decode(Envelope.decode(genesis.envelope(0).bytes).payload)
+  const data = ConfigEnvelope.encode({ config: edit(ConfigEnvelope.decode(payload.data).config!) })
+  return Block.create(number, new Uint8Array(0), [Envelope.encode({ payload: Payload.encode({ ...payload, data }) })])
+}
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'heddle-bundles-'))
+  definition = await memberDefinition(folder, 'Buyer', 1, 0)
+  config = resolve(definition)
+  buyer = await prepared(definition)
+  impostor = await prepared({ ...definition, storage: { folder: join(folder, 'impostor') } })
+  seller = await prepared({
+    ...(await memberDefinition(folder, 'Seller', 1, 1)),
+    nodes: { 'peer0.seller': 'seller.example:1', 'orderer0.seller': 'seller.example:2' },
+  })
+}, 120_000)
+
+afterAll(() => rm(folder, { recursive: true }))
+
+describe('a bundle', () => {
+  const text = (value: unknown) => () => JSON.stringify(typeof value === 'function' ? value() : value)
+
+  it.each<[string, () => string]>([
+    ['a root', text(() => withMsp(buyer, { roots: [buyer.msp.roots[0] + KEY] }))],
+    ['an unknown field', text(() => ({ ...buyer, key: KEY }))],
+    ['a name', text(() => ({ ...buyer, name: KEY }))],
+    ['escaped text', () => JSON.stringify({ ...buyer, name: KEY }).replaceAll('PRIVATE', '\\u0050RIVATE')],
+    ['a file that is not JSON', () => KEY],
+  ])('is refused with a private key in %s, which the error does not quote', (_, bundle) => {
+    const message = expect.not.stringContaining(KEY.split('\n')[1]!)
+    expect(() => parseBundle(bundle())).toThrow(expect.objectContaining({ code: 'BUNDLE_PRIVATE_KEY', message }))
+  })
+
+  it.each<[string, () => string]>([
+    ['not valid JSON', () => JSON.stringify(buyer).slice(0, -9)],
+    ['not valid JSON', () => '['.repeat(500_000)],
+    ['not an organization bundle', text(null)],
+    ['format version', text(() => ({ ...buyer, version: 2 }))],
+    ['larger than', () => JSON.stringify(buyer) + ' '.repeat(2 ** 21)],
+    ['msp.secret is unknown', text(() => withMsp(buyer, { secret: 'x' }))],
+    ['msp.roots[0]', text(() => withMsp(buyer, { roots: [KEY.replaceAll('PRIVATE KEY', 'CERTIFICATE')] }))],
+    ['exactly one CERTIFICATE', text(() => withMsp(buyer, { tlsRoots: [`${buyer.msp.roots[0]}secret`] }))],
+    ['more than 200', text(() => withMsp(buyer, { roots: Array(201).fill(buyer.msp.roots[0]) }))],
+    ['is not valid in BuyerMSP', text(() => withMsp(buyer, { roots: impostor.msp.roots }))],
+    ['does not have the orderer role', text(() => ({ ...withPeer(buyer, { role: 'orderer' }), sections: ['orderer'] }))],
+    ['does not end with .buyer', text(() => withPeer(buyer, { name: 'peer0.seller' }))],
+    ['cannot reach', text(() => withPeer(buyer, { address: '0.0.0.0:7050' }))],
+    ['repeats the name', text(() => ({ ...buyer, nodes: [buyer.nodes[0], buyer.nodes[0]] }))],
+  ])('is refused with the reason: %s', (reason, bundle) => {
+    expect(() => parseBundle(bundle())).toThrow(expect.objectContaining(refusal('BUNDLE_INVALID', reason)))
+  })
+})
+
+describe('founding', () => {
+  const renamed = (bundle: OrganizationBundle) => ({ ...bundle, name: 'Other', group: 'Other', nodes: [] })
+
+  it.each<[string, () => OrganizationBundle]>([
+    ['MSP ID BuyerMSP', () => renamed(impostor)],
+    ['name Buyer', () => withMsp(impostor, { mspId: 'OtherMSP' })],
+    ['CA key', () => renamed(withMsp(impostor, { mspId: 'OtherMSP', roots: [...impostor.msp.roots, ...buyer.msp.roots] }))],
+  ])('refuses a second bundle with the same %s', async (claim, other) => {
+    await expect(found('main', buyer, seller, other())).rejects.toMatchObject(refusal('BUNDLE_CONFLICT', claim))
+  })
+
+  it("refuses another organization's address, and a channel that cannot be ordered", async () => {
+    const squatter = withPeer(buyer, { address: 'SELLER.example:2' })
+    await expect(found('main', squatter, seller)).rejects.toMatchObject(refusal('BUNDLE_CONFLICT', 'address'))
+    await expect(found('main', buyer)).rejects.toMatchObject(refusal('NETWORK_BAD_ARGUMENT', 'orderers'))
+    await expect(foundChannel({ name: 'main', bundles: [buyer, seller], ordering: bft })).rejects.toMatchObject({
+      code: 'PLUGIN_NOT_SUITED',
+    })
+  })
+})
+
+describe('joining', () => {
+  const own = '/Channel/Application/Buyer'
+  const editOwn = async (edit: (config: Config) => Config) => edited(await found('main', buyer, seller), edit)
+  const withModPolicy = (given: Config): Config => {
+    const { values } = given.channelGroup!.groups.get('Application')!.groups.get('Buyer')!
+    values.set('MSP', { ...values.get('MSP')!, modPolicy: '/Channel/Application/Seller/Admins' })
+    return given
+  }
+  const changed = (msp: () => object) => () => found('main', withMsp(buyer, msp()), seller)
+
+  it.each<[string, string, () => Promise<Block>]>([
+    ['CONSORTIUM_FOREIGN_BLOCK', 'is not a member', () => found('main', seller)],
+    ['CONSORTIUM_CHANGED_ROOT', 'a root certificate that is not its own', () => found('main', impostor, seller)],
+    ['CONSORTIUM_CHANGED_ROOT', 'a root certificate', changed(() => ({ roots: [...buyer.msp.roots, ...impostor.msp.roots] }))],
+    ['CONSORTIUM_CHANGED_ROOT', 'a TLS root certificate', changed(() => ({ tlsRoots: impostor.msp.tlsRoots }))],
+    ['CONSORTIUM_CHANGED_ROOT', 'organizational units', changed(() => ({ nodeOus: { peer: 'peer', admin: 'client' } }))],
+    ['CONSORTIUM_CHANGED_MEMBER', 'evil.example:1', () => found('main', withPeer(buyer, { address: 'evil.example:1' }), seller)],
+    ['CONSORTIUM_CHANGED_MEMBER', 'peer9.buyer', () => found('main', withPeer(buyer, { name: 'peer9.buyer' }), seller)],
+    [
+      'CONSORTIUM_CHANGED_MEMBER',
+      `${own}/Admins`,
+      () => editOwn((given) => configEdits.setPolicy(given, `${own}/Admins`, "OR('BuyerMSP.admin', 'SellerMSP.admin')")),
+    ],
+    ['CONSORTIUM_CHANGED_MEMBER', `${own}/MSP`, () => editOwn(withModPolicy)],
+    [
+      'CHANNEL_NOT_A_CONFIG_BLOCK',
+      'not a genesis block',
+      async () => edited(await found('main', buyer, seller), (given) => given, 3),
+    ],
+  ])('stores nothing and fails with %s: %s', async (code, reason, block) => {
+    const before = await files()
+    await expect(joinChannel(config, await block())).rejects.toMatchObject(refusal(code, reason))
+    expect(await files()).toEqual(before)
+  })
+
+  it('keeps the first genesis block of a channel, and accepts it again', async () => {
+    const [first, second] = [await found('kept', buyer, seller), await found('kept', seller, withPeer(buyer, {}))]
+    const other = edited(second, (given) => configEdits.setBatchTimeout(given, 1))
+    const { hash } = inspectConfigBlock(first)
+    await expect(joinChannel(config, other, { hash })).rejects.toMatchObject(refusal('CONSORTIUM_FOREIGN_BLOCK', hash))
+    expect(await joinChannel(config, first, { hash })).toMatchObject({ isNew: true, peers: ['peer0.buyer'], warnings: [] })
+    const before = await files()
+    await expect(joinChannel(config, other)).rejects.toMatchObject(refusal('CONSORTIUM_FOREIGN_BLOCK', 'has joined channel kept'))
+    expect(await joinChannel(config, first)).toMatchObject({ isNew: false, hash })
+    expect(await files()).toEqual(before)
+    await expect(startNetwork(config)).rejects.toMatchObject(refusal('CONFIG_INVALID', 'load it again'))
+    expect(resolve(definition).channels.map(({ name }) => name)).toContain('kept')
+  })
+
+  it('checks the later config block of an organization that is not a founder', async () => {
+    const genesis = await found('later', seller)
+    const later = async (channel: string, bundle: OrganizationBundle) => ({
+      configBlock: edited(await found(channel, bundle, seller), (given) => ({ ...given, sequence: 1 }), 5),
+    })
+    await expect(joinChannel(config, genesis, await later('later', impostor))).rejects.toMatchObject({
+      code: 'CONSORTIUM_CHANGED_ROOT',
+    })
+    await expect(joinChannel(config, genesis, await later('other', buyer))).rejects.toMatchObject({
+      code: 'CONSORTIUM_FOREIGN_BLOCK',
+    })
+    expect(await joinChannel(config, genesis, await later('later', buyer))).toMatchObject({ isNew: true, peers: ['peer0.buyer'] })
+    expect(await joinChannel(config, genesis)).toMatchObject({ isNew: false, peers: ['peer0.buyer'] })
+  })
+})
+
+it.each<[string, object]>([
+  ['exactly one organization', { organizations: ['Buyer', 'Seller'] }],
+  ['has no effect in a consortium', { channels: { main: { batch: { timeout: 1 } } } }],
+  ["has the name 'buyer' twice", { orderers: { organization: 'Buyer', mspId: 'OtherMSP' } }],
+])('rejects the configuration of a member that %s', (reason, change) => {
+  expect(() => resolve({ ...definition, ...change })).toThrow(reason)
+})
