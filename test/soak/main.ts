@@ -119,7 +119,7 @@ async function steadyPhase(load: MixedLoad, sampler: Sampler, page: ExplorerPage
     await page.visitNext()
     if (sampler.samples.length % 6 !== 0) return
     const of = (series: string): string => nodes.map((name) => Math.round(values[name]![series] ?? 0)).join(' ')
-    const latency = `p50 ${values.clients!.submitP50Ms} ms`
+    const latency = `p50 ${values.clients!.submitP50Ms ?? "-"} ms`
     log(`minute ${Math.round(seconds / 60)}: ${latency}, CPU ms/tx ${of('cpuMsPerTransaction')}, MiB ${of('residentMiB')}`)
   }
   log(`${options.rate} calls per second for ${options.minutes} minutes; figures are for ${nodes.join(', ')}`)

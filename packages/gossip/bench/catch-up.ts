@@ -11,7 +11,7 @@ const [ORDERER, NEIGHBOR, LATECOMER] = ['orderer0.orderer', 'peer0.org1', 'peer1
 const IN_FLIGHT = 200
 const ROUNDS = 3
 /** Each poll costs the measured peer some CPU time. */
-const POLL_INTERVAL_MS = 100
+const POLL_INTERVAL_MS = 200
 const WAYS = ['deliver', 'gossip'] as const
 
 /** The cost of a catch-up, from the start of the peer's process. */
