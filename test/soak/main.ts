@@ -119,7 +119,7 @@ async function steadyPhase(load: MixedLoad, sampler: Sampler, page: ExplorerPage
     await page.visitNext()
     if (sampler.samples.length % 6 !== 0) return
     const of = (series: string): string => nodes.map((name) => Math.round(values[name]![series] ?? 0)).join(' ')
-    const latency = `p50 ${values.clients!.submitP50Ms ?? "-"} ms`
+    const latency = `p50 ${values.clients!.submitP50Ms ?? '-'} ms`
     log(`minute ${Math.round(seconds / 60)}: ${latency}, CPU ms/tx ${of('cpuMsPerTransaction')}, MiB ${of('residentMiB')}`)
   }
   log(`${options.rate} calls per second for ${options.minutes} minutes; figures are for ${nodes.join(', ')}`)
@@ -134,6 +134,7 @@ async function steadyPhase(load: MixedLoad, sampler: Sampler, page: ExplorerPage
     leveling[subject] = Object.fromEntries(judged)
     const figures = judged.map(([name, { thirds }]) => `${name} ${thirds.join(' → ')}`).join(', ')
     const complaints = judged.flatMap(([name, { isLevel, limit }]) => (isLevel ? [] : `${name} exceeds ${limit.toFixed(2)}`))
+    if (judged.length === 0) continue
     if (options.minutes >= MIN_LEVELING_MINUTES) checks.record({ name: `${subject} levels off: ${figures}`, complaints })
     else log(`${subject}, not judged in under ${MIN_LEVELING_MINUTES} minutes: ${figures}`)
   }
@@ -155,6 +156,7 @@ async function overloadPhase(load: MixedLoad, sampler: Sampler): Promise<void> {
     // The first measurement includes compilation.
     await measureCapacity()
     figures.capacity = await measureCapacity()
+    assert.ok(figures.capacity > 0, 'the machine is too busy to commit one transaction per second')
     log(`the capacity is ${figures.capacity} tx/s; offering ${OVERLOAD_FACTOR} times that for ${options.overload} s`)
     const [{ committed }, startedAt] = [journal, performance.now()]
     figures.offered = Math.round(await flood.offer(OVERLOAD_FACTOR * figures.capacity, options.overload))

@@ -8,6 +8,8 @@ import { pace } from './pace.ts'
 const MIX = ['create', 'owned', 'quote', 'create', 'read', 'transfer', 'owned', 'create', 'price', 'quote', 'transfer'] as const
 /** How long a connection of Fabric's client is used. Replacing it reveals what the peers keep of closed connections. */
 const SESSION_MS = 20_000
+/** Keeps conflicts rare at the start, when few assets exist. */
+const MIN_KEYS = 1000
 export const OWNERS = 50
 
 /** What the proposals of Heddle's and Fabric's client have in common. */
@@ -68,7 +70,10 @@ export class MixedLoad {
 
   private async call(propose: Propose, kind: (typeof MIX)[number]): Promise<void> {
     const { journal } = this
-    const args = [`asset${kind === 'create' ? this.assets++ : randomInt(this.assets)}`, `owner${randomInt(OWNERS)}`]
+    const args = [
+      `asset${kind === 'create' ? this.assets++ : randomInt(Math.max(this.assets, MIN_KEYS))}`,
+      `owner${randomInt(OWNERS)}`,
+    ]
     const isQuery = kind === 'read' || kind === 'price' || kind === 'owned'
     const startedAt = performance.now()
     let step = isQuery ? 'evaluate' : 'endorse'
