@@ -1,4 +1,5 @@
 // One round of `bench processes`: a new network is measured idle, cold, warm, one transaction at a time, and through the gateway.
+import { cpus } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentile } from '@heddle/testkit/benchmark'
 import type { LoadCommand, LoadRequest, LoadResult } from './load-process.ts'
@@ -53,7 +54,7 @@ export async function measureRound(layout: ProcessLayout, transactions: number, 
     return { rate, latencies, nodes: used, client: client!().total / count }
   }
 
-  const idle = await idlePercentages(nodes, transactions * IDLE_MS_PER_TRANSACTION)
+  const { idle, background } = await idlePercentages(nodes, transactions * IDLE_MS_PER_TRANSACTION)
   const idleMemory = Math.max(...ofPeers(nodes).map((node) => node.memory().current))
 
   await using direct = await startLoad({ plan, throughGateway: false })
@@ -90,7 +91,7 @@ export async function measureRound(layout: ProcessLayout, transactions: number, 
       'cpu-orderers': sum(ofOrderers(totals(warm))),
       'cpu-client': warm.client,
     }),
-    ...figures('% of a core', { 'cpu-idle': mean(idle) }),
+    ...figures('% of a core', { 'cpu-idle': mean(idle), 'background-load': background }),
     ...figures('MiB', {
       'peak-memory-peer': memory.peer,
       'peak-memory-gateway': peakMemory(ofPeers(nodes)),
@@ -101,13 +102,16 @@ export async function measureRound(layout: ProcessLayout, transactions: number, 
   ]
 }
 
-/** Returns the share of a core that each node uses without load. */
-async function idlePercentages(nodes: readonly MeasuredProcess[], milliseconds: number): Promise<number[]> {
+/** Returns the share of a core that each node uses without load, and that the machine's other processes use meanwhile. */
+async function idlePercentages(nodes: readonly MeasuredProcess[], milliseconds: number) {
   await sleep(milliseconds / 4)
-  const started = performance.now()
+  const busyMs = (): number => sum(cpus().map(({ times }) => times.user + times.nice + times.sys))
+  const [started, busyBefore] = [performance.now(), busyMs()]
   const timers = nodes.map((node) => node.startCpuTimer())
   await sleep(milliseconds)
-  return timers.map((used) => (100 * used().total) / 1000 / (performance.now() - started))
+  const percentage = (usedMs: number): number => (100 * usedMs) / (performance.now() - started)
+  const idle = timers.map((used) => percentage(used().total / 1000))
+  return { idle, background: Math.max(0, percentage(busyMs() - busyBefore) - sum(idle)) }
 }
 
 /** Returns the milliseconds from `kill -9` of the leader until both peers have committed a transaction that was sent after it. */

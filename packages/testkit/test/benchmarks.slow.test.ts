@@ -12,3 +12,12 @@ it('the `overhead` benchmark commits transactions and reports them', async () =>
   expect(rows.find(({ metric }) => metric === 'throughput')?.value).toBeGreaterThan(0)
   expect(rows.map(({ metric }) => metric)).toEqual(expect.arrayContaining(['throughput-to-hashes', 'time-model', 'time-rest']))
 })
+
+it('the `processes` benchmark goes through all its phases', async () => {
+  const processes = new URL('../../fabric/bench/processes.bench.ts', import.meta.url)
+  const stdout = await Child.node('the benchmark', processes, ['--transactions', '60', '--json']).output()
+  const { rows } = JSON.parse(stdout) as { rows: { metric: string; value: number }[] }
+  const measured = rows.filter(({ value }) => value > 0).map(({ metric }) => metric)
+  expect(measured).toEqual(expect.arrayContaining(['throughput', 'throughput-cold', 'throughput-gateway', 'p50-lone']))
+  if (process.platform === 'linux') expect(measured).toEqual(expect.arrayContaining(['cpu-main-thread', 'peak-memory-peer']))
+}, 300_000)

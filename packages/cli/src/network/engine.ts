@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8'
 
 /**
  * Node 24 lets the young generation grow to 128 MiB. The objects of in-flight transactions outlive it at either size, so
- * a quarter of that costs a node no CPU time. V8 reads this flag only when the process starts.
+ * a quarter of that costs a node little CPU time. V8 reads this flag only when the process starts.
  */
 const SEMI_SPACE = '--max-semi-space-size=16'
 
@@ -12,7 +12,7 @@ const FLAGS = [
   // full collection.
   '--external-memory-accounted-in-global-limit',
   // By default the old generation may grow to four times its live objects before it is collected.
-  '--heap-growing-percent=50',
+  '--heap-growing-percent=75',
   // Most code runs once per transaction, and Maglev compiles it well enough. At the default of 3,000 calls, TurboFan
   // would compile all of it again just when a new node is slowest.
   '--invocation-count-for-turbofan=30000',

@@ -55,7 +55,7 @@ export class Leader {
   }
 
   get deadline(): number {
-    let at = this.#heartbeatAt
+    let at = this.#replication.hasFollowers ? this.#heartbeatAt : this.#quorumCheckAt
     if (this.#node.options.checkQuorum && this.#quorumCheckAt < at) at = this.#quorumCheckAt
     if (this.#transferTo !== 0 && this.#transferAt < at) at = this.#transferAt
     return at

@@ -195,6 +195,11 @@ export class Replication {
     }
   }
 
+  /** Whether a heartbeat has a recipient. */
+  get hasFollowers(): boolean {
+    return this.#others.length > 0
+  }
+
   /** Broadcasts a heartbeat with a read confirmation round. */
   heartbeat(round: number): void {
     const { log } = this.#node

@@ -124,6 +124,16 @@ describe('section 6: cluster membership changes', () => {
     expect(learner.status.role).toBe('follower')
   })
 
+  it('a leader without followers has no heartbeat timer until it gets one', () => {
+    const node = new TestNode({ voters: [1] }).settle()
+    node.elapse(T)
+    expect(node.core.deadline - node.now).toBeCloseTo(T)
+    expect(change(node, [1], [2]).accepted).toBe(true)
+    node.elapse(T / 2)
+    expect(node.sent('heartbeat').map(({ to }) => to)).toContain(2)
+    expect(node.core.deadline - node.now).toBeLessThan(T / 2)
+  })
+
   it('a node that cannot campaign still forgets an unresponsive leader', () => {
     const learner = new TestNode({ id: 4, voters: [1, 2, 3], learners: [4] })
     learner.from(2, 'heartbeat', {}, 1)
