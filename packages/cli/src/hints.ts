@@ -40,6 +40,8 @@ export function hintOf({ code, duty, message, meaning, data }: HintInput): strin
   // OpenSSL's text, which gRPC passes on without a code.
   if (code === 'COMMAND_UNREACHABLE' && message?.includes('certificate has expired'))
     return "renew the node's TLS certificate with `heddle node prepare` at its organization, and restart the node"
+  if (message?.includes('EADDRNOTAVAIL'))
+    return "this machine does not have that address; behind NAT or a load balancer, write { address: HOST:PORT, listen: '0.0.0.0:PORT' }"
   if (code === 'CONFIG_DIFFERS_FROM_LEDGER') {
     const aboutMember = memberDiffers(data)
     if (aboutMember !== undefined) return aboutMember
