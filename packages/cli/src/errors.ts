@@ -21,6 +21,11 @@ export class CommandError extends errorFamily('CommandError', {
   COMMAND_NO_IDENTITY: { duty: 'fix-input', meaning: 'The data folder has no certificate and key for that user.' },
   COMMAND_NO_KEY: { duty: 'fix-input', meaning: 'The state of the chaincode has no value for that key on this peer.' },
   COMMAND_UNREACHABLE: { duty: 'retry', meaning: 'No node responds at the configured address. Check that it is running.' },
+  COMMAND_BLOCK_DAMAGED: {
+    duty: 'tell-operator',
+    meaning:
+      "A block on the peer's disk is damaged. Read from another peer with --peer, check this one with `heddle verify`, and restore its ledger.",
+  },
   COMMAND_REFUSED: {
     duty: 'fix-input',
     meaning: 'The network rejected the request. The message and `data.details` give the response of each node.',

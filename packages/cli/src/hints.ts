@@ -48,6 +48,9 @@ export function hintOf({ code, duty, message, meaning, data }: HintInput): strin
   }
   if (code === 'LEDGER_DIFFERS' && (data?.firstDifference as { readonly what?: string } | undefined)?.what === 'state')
     return 'keep a copy of the folder, then stop the peer and run `heddle node rebuild --node PEER`'
+  // A node that sends a status of 500 or above is running.
+  if (code === 'COMMAND_UNREACHABLE' && Number(data?.status) >= 500)
+    return "retry; if it fails again, see `heddle status` and the node's log"
   const advice = BY_CODE[code] ?? (duty === 'tell-operator' ? (meaning ?? BY_DUTY[duty]) : BY_DUTY[duty])
   return advice ?? approvalMissing(data?.details)
 }

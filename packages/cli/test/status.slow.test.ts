@@ -108,6 +108,9 @@ it('reports a damaged block once it is read', { timeout: 120_000 }, async () => 
   await expect(peer.block('main', height - 2)).rejects.toMatchObject({ code: 'LEDGER_BLOCK_CORRUPT' })
   await expectProblem('peer1.org1', 'block_damaged', /block is damaged/, /does not match its checksum/)
   await expect.poll(states, EVENTUALLY).toMatchObject({ 'peer0.org1': null, 'peer1.org1': 'damaged block' })
+  const { status, out } = await heddle('blocks', 'list', '--peer', 'peer1.org1')
+  expect(status).toBe(1)
+  expect(out).toMatch(RegExp(`COMMAND_BLOCK_DAMAGED.*block ${height - 2} .*heddle verify`, 's'))
 })
 
 it('asks the peer that --peer names, although its gateway rotates among the peers', { timeout: 120_000 }, async () => {

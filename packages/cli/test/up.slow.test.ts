@@ -140,6 +140,8 @@ describe('a running network', { timeout: 300_000 }, () => {
     })
     // A user may query another organization's peer.
     expect(await heddle(...to('query', 'store', 'get', 'a', '--peer', 'peer0.org2'))).toMatchObject({ status: 0 })
+    // Only Org2's administrator may read the state of its peer.
+    expect(await heddle(...to('state', 'get', 'store', 'a', '--peer', 'peer0.org2'))).toMatchObject({ status: 0 })
     expect(await heddle(...to('query', 'store', 'get', 'a', '--peer', 'peer9.org2'))).toMatchObject({
       status: 2,
       err: expect.stringContaining('peer0.org1, peer0.org2'),

@@ -20,7 +20,7 @@ import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.
 import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
 import { INSTALL_TIMEOUT_MS } from '../limits.ts'
-import { type ClientOptions, connectTo, type NetworkClient, withCommandErrors } from '../network/client.ts'
+import { type ClientOptions, connectAsAdministrator, type NetworkClient, withCommandErrors } from '../network/client.ts'
 import { type Output, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 import { readInput } from '../read-input.ts'
@@ -287,7 +287,7 @@ async function submit(
 /** Connects as the administrator unless another user is specified. */
 function asAdmin<T extends ClientOptions>(options: T, work: (client: NetworkClient) => Promise<void>): Promise<void> {
   return withCommandErrors(async () => {
-    using client = await connectTo({ as: 'admin', ...options })
+    using client = await connectAsAdministrator(options)
     await work(client)
   })
 }

@@ -74,8 +74,8 @@ export async function exportLedger(ledger: string, options: ExportOptions, outpu
 
 /** A peer may have joined channels that the configuration does not list, so the channel is not checked against it. */
 async function connect({ channel: _, ...options }: SnapshotOptions): Promise<NetworkClient> {
-  const { connectTo } = await import('../network/client.ts')
-  return connectTo({ as: 'admin', ...options })
+  const { connectAsAdministrator } = await import('../network/client.ts')
+  return connectAsAdministrator(options)
 }
 
 async function onChannel<T>(action: 'create' | 'list' | 'cancel' | 'prune', options: SnapshotOptions): Promise<T> {

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { STATE_CHAINCODE, type StateRecord, type StateRequest, type StateResponse } from '@heddle/core/host'
 import { CommandError } from '../errors.ts'
-import { type ClientOptions, connectTo } from '../network/client.ts'
+import { type ClientOptions, connectAsAdministrator } from '../network/client.ts'
 import { type Output, printable, shownKey, table } from '../output.ts'
 
 export interface StateOptions extends ClientOptions {
@@ -63,7 +63,7 @@ async function* pages({ read, ...target }: Read, options: StateOptions): AsyncGe
   const { limit = '1', collection } = options
   if (!/^([1-9]\d{0,14}|all)$/.test(limit))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--limit ${limit}: expected a positive integer or "all"`)
-  using client = await connectTo({ as: 'admin', ...options })
+  using client = await connectAsAdministrator(options)
   let remaining = limit === 'all' ? Number.MAX_SAFE_INTEGER : Number(limit)
   let { bookmark } = options
   do {

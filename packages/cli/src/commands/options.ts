@@ -19,7 +19,10 @@ export function withClient(command: Command, defaultUser = "the organization's f
       if (command.getOptionValueSource('config') !== 'default' || existsSync(CONFIG[2])) return
       command.setOptionValue('config', findDevConfig(process.cwd()) ?? CONFIG[2])
     })
-    .option('--organization <name>', 'organization to act as, by name or MSP ID (default: the first whose keys are here)')
+    .option(
+      '--organization <name>',
+      'organization to act as, by name or MSP ID (default: the first whose keys are here; for administrative commands, the owner of --peer)',
+    )
     .option('--as <user>', `user to act as (default: ${defaultUser})`)
     .option('--peer <name>', "peer to connect to (default: the organization's first peer that serves clients)")
     .option('--channel <name>', 'channel (default: the first)')

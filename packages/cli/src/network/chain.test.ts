@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest'
+import { hintOf } from '../hints.ts'
+import { deliverError } from './chain.ts'
 import type { NetworkClient } from './client.ts'
 import { peerChain } from './peer-chain.ts'
 
@@ -6,7 +8,8 @@ import { peerChain } from './peer-chain.ts'
 function refusing(error: Error): NetworkClient {
   const events = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }), close() {} }
   const gateway = { getNetwork: () => ({ getBlockEvents: async () => events }) }
-  return { gateway, channel: 'main', peer: 'peer0.org1' } as unknown as NetworkClient
+  const readPeer = () => Promise.reject(new Error('the peer is stopping'))
+  return { gateway, readPeer, channel: 'main', peer: 'peer0.org1' } as unknown as NetworkClient
 }
 
 it.each([
@@ -19,4 +22,8 @@ it.each([
       .blocks(0, 1)
       .next(),
   ).rejects.toMatchObject(expected)
+})
+
+it('does not advise starting a node that has answered', () => {
+  expect(hintOf(deliverError(503, 'orderer0.orderer', 'main'))).toContain('`heddle status`')
 })

@@ -67,7 +67,16 @@ export interface NetworkClient extends Disposable {
  */
 export async function connectTo(options: ClientOptions): Promise<NetworkClient> {
   const config = await loadConfigFile(options.config)
-  const selected = organizationOf(config, options.organization)
+  return connectAs(config, organizationOf(config, options.organization), options)
+}
+
+/** Like {@link connectTo}, for requests that a peer accepts only from its own administrators, which is therefore the default user. */
+export async function connectAsAdministrator(options: ClientOptions): Promise<NetworkClient> {
+  const config = await loadConfigFile(options.config)
+  return connectAs(config, organizationOf(config, options.organization, options.peer), { as: 'admin', ...options })
+}
+
+async function connectAs(config: NetworkConfig, selected: LocalOrganization, options: ClientOptions): Promise<NetworkClient> {
   const organization = config.organizations.find(({ name }) => name === selected.name)
   if (organization === undefined) {
     const message = `this command needs a peer, and ${selected.name} has only orderers; they serve \`heddle blocks\`, \`heddle channel\` and \`heddle status\``

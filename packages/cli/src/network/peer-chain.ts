@@ -1,5 +1,6 @@
 import { Block } from '@heddle/core'
 import { BlockchainInfo, ChannelQueryResponse } from '@heddle/core/model'
+import type { ChannelNode } from '@heddle/core/plugin'
 import { CommandError } from '../errors.ts'
 import { type Chain, deliverError } from './chain.ts'
 import type { NetworkClient } from './client.ts'
@@ -32,17 +33,18 @@ export function peerChain(client: NetworkClient): Chain {
 }
 
 async function* blocksOf(
-  { gateway, channel, peer, askPeer }: NetworkClient,
+  client: NetworkClient,
   from: number,
   end: number,
   signal?: AbortSignal,
 ): AsyncGenerator<Block, void, undefined> {
   if (from >= end) return
+  const { gateway, channel, peer, askPeer } = client
+  let next = from
   const events = await gateway.getNetwork(channel).getBlockEvents({ startBlock: BigInt(from) })
   signal?.addEventListener('abort', () => events.close(), { once: true })
   try {
     if (signal?.aborted) return
-    let next = from
     for await (const message of events) {
       yield Block.decode(message.serializeBinary())
       if (++next >= end) return
@@ -52,6 +54,10 @@ async function* blocksOf(
     // The client library has no error class for the status that ends a block stream. It reports only the number.
     const status = Number(/^Unexpected status response: ([0-9]{3})$/.exec((error as Error).message)?.[1])
     if (Number.isNaN(status)) throw error
+    if (status >= 500 && (await reportsDamage(client))) {
+      const message = `${peer} cannot read block ${next} of channel ${channel}, and reports a damaged block`
+      throw new CommandError('COMMAND_BLOCK_DAMAGED', message, { node: peer, channel, block: next }, { cause: error })
+    }
     const refusal = deliverError(status, peer, channel, error)
     if (status !== 404) throw refusal
     // The stream reports only a status, but qscc says where a pruned chain starts.
@@ -60,4 +66,12 @@ async function* blocksOf(
   } finally {
     events.close()
   }
+}
+
+/** A block stream ends with the same status for damage as for a temporary outage, so this asks for the peer's own state. */
+async function reportsDamage({ readPeer, channel, peer }: NetworkClient): Promise<boolean> {
+  const bytes = await readPeer(channel, 'qscc', 'GetChannelNodes', channel).catch(() => undefined)
+  if (bytes === undefined) return false
+  const nodes = JSON.parse(Buffer.from(bytes).toString()) as readonly ChannelNode[]
+  return nodes.some(({ name, problem }) => name === peer && problem === 'damaged block')
 }

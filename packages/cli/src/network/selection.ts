@@ -23,15 +23,19 @@ export function organizationsOf({ organizations, orderers }: NetworkConfig): rea
 }
 
 /**
- * Returns the organization with a name or MSP ID, or by default the first one whose users are in the data folder.
+ * Returns the organization with a name or MSP ID. The default is the owner of `node` or else the first one, among those whose users are in
+ * the data folder.
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export function organizationOf(network: NetworkConfig, wanted: string | undefined): LocalOrganization {
+export function organizationOf(network: NetworkConfig, wanted: string | undefined, node = ''): LocalOrganization {
   const all = organizationsOf(network)
   const hasUsers = ({ kind, name }: LocalOrganization) =>
     existsSync(join(organizationPath(network.folder ?? '', kind, name), 'users'))
-  if (wanted === undefined) return all.find(hasUsers) ?? all[0]!
+  if (wanted === undefined) {
+    const usable = all.filter(hasUsers)
+    return usable.find(({ nodes }) => nodes.includes(node)) ?? usable[0] ?? all[0]!
+  }
   // In Fabric's test network, Org1 has the name org1.example.com and the MSP ID Org1MSP.
   const found = all.find(({ name }) => name === wanted) ?? all.find(({ mspId }) => mspId === wanted || mspId === `${wanted}MSP`)
   if (found !== undefined) return found
