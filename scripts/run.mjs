@@ -146,6 +146,10 @@ const tasks = {
     about: 'share private data among three organizations as processes, and search the others for it',
     steps: () => [['packages/cli/processes/private-data.ts', args]],
   },
+  'test:consortium': {
+    about: 'execute the deployment guide: five organizations that keep their own keys, under load',
+    steps: () => [['packages/cli/processes/consortium/main.ts', args]],
+  },
   'test:histories': {
     about: 'check random histories of networks against a simple model',
     steps: () => [['packages/testkit/histories/main.ts', args]],

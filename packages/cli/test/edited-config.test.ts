@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, type Network } from '@heddle/core'
+import { createNetwork, loadConfigFile, type Network, prepareNetwork } from '@heddle/core'
 import { configDocument } from '@heddle/core/inspect'
 import { presentedCertificate } from '@heddle/core/plugin'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -53,11 +53,12 @@ it('updates the addresses of an organization from network.yaml on request', asyn
   const config = await file(
     'moved.yaml',
     `organizations: [Org1]
-storage: { folder: ./data }
+storage: { folder: ./moved }
 services: { orderer0.orderer: 'orderers.example.com:7050' }
 nodes: { orderer0.orderer: 'inside.example.com:8050', peer0.org1: 'peer.example.com:8051' }
 `,
   )
+  await prepareNetwork(await loadConfigFile(config))
   const { config: edited } = await editedConfig('main', current(), { config, addresses: ['Orderer', 'Org1'] })
   await network.channel('main').update(() => edited)
   const { ordererAddresses, organizations } = network.channel('main').config

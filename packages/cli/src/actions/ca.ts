@@ -97,7 +97,9 @@ export async function renew(name: string, options: AuthorityOptions, output: Out
       printCertificate('renewed', name, certificate, folder, options, output)
       if (!isNode || options.json === true) return
       if (role === 'orderer')
-        output.print(`with Raft, first update each channel: \`heddle channel update --remove ${name} --add ${name}\`\n`)
+        output.print(
+          `first update each channel with \`heddle channel update\`: \`--remove ${name} --add ${name}\` for Raft, \`--recertify ${name}\` for BFT\n`,
+        )
       output.print(
         `if the node runs in a separate process, run \`heddle node prepare\`, copy nodes/${name} to its machine and restart it\n`,
       )

@@ -81,7 +81,7 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
     for (const each of add)
       edited = isBundlePath(each, network)
         ? withBundle(edited, await readBundle(each), before)
-        : await withMember(edited, each, network)
+        : await withMember(edited, each, channel, network)
     const ordering = network.orderers.flatMap(({ nodes }) => nodes)
     checkReplaced(
       current,
@@ -89,7 +89,7 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
       ordering.filter((each) => remove.includes(each) && add.includes(each)),
     )
     for (const each of recertify) edited = await withBftConsenter(edited, 'recertify', each, network)
-    for (const each of addresses) edited = withAddressesOf(edited, each, network)
+    for (const each of addresses) edited = await withAddressesOf(edited, each, channel, network)
     for (const each of authority) edited = await withAuthorityOf(edited, each, network)
     for (const each of crl) edited = await withRevocations(edited, each, network)
   }
@@ -100,7 +100,7 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
 }
 
 /** A name in network.yaml takes precedence over a file of that name. */
-export function isBundlePath(given: string, network: NetworkConfig): boolean {
+function isBundlePath(given: string, network: NetworkConfig): boolean {
   const isName = organizationsOf(network).some(({ name, nodes }) => name === given || nodes.includes(given))
   return !isName && (given.endsWith('.json') || existsSync(given))
 }

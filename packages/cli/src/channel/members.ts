@@ -1,19 +1,38 @@
 import { join } from 'node:path'
-import { configEdits, mspConfig, type NetworkConfig, serializeIdentity } from '@heddle/core'
-import { channelAddresses, type OrganizationKind, organizationPath, readMspFolder } from '@heddle/core/host'
-import { Config, ConsensusType, EtcdRaftConfigMetadata } from '@heddle/core/model'
+import {
+  type ChannelConfig,
+  configEdits,
+  type ListedNode,
+  mspConfig,
+  type NetworkConfig,
+  nodeListEdit,
+  serializeIdentity,
+} from '@heddle/core'
+import {
+  channelAddresses,
+  listedNodes,
+  nodesOnChannel,
+  type OrdererOrganizationConfig,
+  type OrganizationKind,
+  organizationPath,
+  readChannelConfig,
+  readMspFolder,
+} from '@heddle/core/host'
+import { type Config, ConsensusType, EtcdRaftConfigMetadata } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import { certificateOf } from '../network/client.ts'
+import { organizationsOf, unknownChoice } from '../network/selection.ts'
 import { withBftConsenter } from './bft-consenters.ts'
+import { channelMembers, mspBytesOf } from './channel-members.ts'
 
-type Option = 'add' | 'authority' | 'addresses'
+type Option = 'add' | 'authority'
 
 /**
  * Adds an organization or orderer from network.yaml, using its certificates from the data folder.
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export async function withMember(config: Config, name: string, network: NetworkConfig): Promise<Config> {
+export async function withMember(config: Config, name: string, channel: string, network: NetworkConfig): Promise<Config> {
   const organization = network.organizations.find((each) => each.name === name)
   if (organization !== undefined) {
     const { group, mspId } = organization
@@ -21,25 +40,38 @@ export async function withMember(config: Config, name: string, network: NetworkC
     const { definition } = await mspOf(network, 'peer', { name, mspId }).catch((cause: Error) =>
       Promise.reject(bad('add', name, `${cause.message}; ${maker} creates its certificates`, cause)),
     )
-    return configEdits.addOrganization(config, {
-      name: group,
-      mspConfig: mspConfig(definition),
-      anchorPeers: channelAddresses(network, name).anchorPeers,
-    })
+    const added = configEdits.addOrganization(config, { name: group, mspConfig: mspConfig(definition) })
+    return withAddressesOf(added, name, channel, network)
   }
   const owner = network.orderers.find(({ nodes }) => nodes.includes(name))
   if (owner === undefined) {
     const names = [...network.organizations.map((each) => each.name), ...network.orderers.flatMap(({ nodes }) => nodes)]
     throw bad('add', name, `expected a bundle file, or one of ${names.join(', ')}`)
   }
-  if (configEdits.readConsenterMapping(config).length > 0) return withBftConsenter(config, 'add', name, network)
-  const address = network.nodes.find((each) => each.name === name)?.address
+  const certificate = (await certificateOf(network.folder ?? '', 'orderer', owner.name, name)).toString()
+  const listing = listedNodes(network, owner.name, 'orderer', () => certificate).find((each) => each.name === name)
+  const listed = listing === undefined ? config : withListing(readChannelConfig(channel, config), owner, listing)
+  if (configEdits.readConsenterMapping(config).length > 0) return withBftConsenter(listed, 'add', name, network)
   const { addConsenter } = await import('@heddle/consensus-raft')
-  const identity = serializeIdentity(
-    owner.mspId,
-    (await certificateOf(network.folder ?? '', 'orderer', owner.name, name)).toString(),
-  )
-  return addConsenter(config, { name, mspId: owner.mspId, identity, ...(address === undefined ? {} : { address }) })
+  const identity = serializeIdentity(owner.mspId, certificate)
+  return addConsenter(listed, { name, mspId: owner.mspId, identity, ...(listing && { address: listing.address }) })
+}
+
+/** Lists an orderer among its organization's nodes. With its first orderer, a member that has had only peers becomes an orderer organization. */
+function withListing(channel: ChannelConfig, { group, mspId }: OrdererOrganizationConfig, orderer: ListedNode): Config {
+  const { config } = channel
+  const entries = channelMembers(channel).filter((each) => each.mspId === mspId)
+  const ordering = entries.find(({ section }) => section === 'orderer')
+  if (ordering === undefined && entries[0] !== undefined)
+    return configEdits.addOrdererOrganization(config, {
+      name: group,
+      mspConfig: mspBytesOf(channel, entries[0]),
+      nodes: [orderer],
+    })
+  // A list with only this node would hide the orderers of an organization that has not published them.
+  if (ordering === undefined || ordering.nodes.length === 0 || ordering.nodes.some(({ name }) => name === orderer.name))
+    return config
+  return configEdits.setNodes(config, 'orderer', ordering.name, [...ordering.nodes, orderer])
 }
 
 /**
@@ -88,26 +120,25 @@ export async function withAuthorityOf(config: Config, name: string, network: Net
 }
 
 /**
- * Applies an organization's orderer or anchor peer addresses from network.yaml.
+ * Publishes an organization's peers and orderers as network.yaml has them.
  *
- * @throws CommandError COMMAND_BAD_ARGUMENT
+ * @throws CommandError COMMAND_BAD_ARGUMENT; NetworkError
  */
-export function withAddressesOf(config: Config, name: string, network: NetworkConfig): Config {
-  const { organizations, orderers } = network
-  const { anchorPeers, endpoints } = channelAddresses(network, name)
-  const ordering = orderers.find((each) => each.name === name)
-  if (ordering !== undefined) return configEdits.setEndpoints(config, ordering.group, endpoints)
-  const organization = organizations.find((each) => each.name === name)
-  if (organization !== undefined) return configEdits.setAnchorPeers(config, organization.group, anchorPeers)
-  throw bad('addresses', name, `expected one of ${[...organizations, ...orderers].map((each) => each.name).join(', ')}`)
+export async function withAddressesOf(config: Config, name: string, channel: string, network: NetworkConfig): Promise<Config> {
+  const names = organizationsOf(network).map((each) => each.name)
+  if (!names.includes(name)) throw unknownChoice('addresses', name, names)
+  return (await nodeListEdit(network, channel, name))(config)
 }
 
 /** Returns the orderer organizations whose addresses in the channel differ from those in network.yaml. */
-export function outdatedOrdererAddresses(config: Config, network: NetworkConfig): readonly string[] {
-  const before = Config.encode(config)
-  const known = config.channelGroup?.groups.get('Orderer')?.groups
-  const names = network.orderers.filter(({ group }) => known?.has(group) === true).map(({ name }) => name)
-  return names.filter((name) => Buffer.compare(Config.encode(withAddressesOf(config, name, network)), before) !== 0)
+export function outdatedOrdererAddresses({ channel, organizations }: ChannelConfig, network: NetworkConfig): readonly string[] {
+  const isOutdated = ({ name, mspId }: OrdererOrganizationConfig): boolean => {
+    const published = organizations.orderer.find((each) => each.mspId === mspId)?.endpoints
+    return (
+      published !== undefined && published.join() !== channelAddresses(nodesOnChannel(network, channel), name).endpoints.join()
+    )
+  }
+  return network.orderers.filter(isOutdated).map(({ name }) => name)
 }
 
 /** Reads an organization's MSP from the data folder. */

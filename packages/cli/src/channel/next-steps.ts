@@ -21,7 +21,7 @@ export async function nextSteps(
       `update ${file}: set \`organizations: [${members.join(', ')}]\` under channels.${channel}, and distribute the file to the nodes`,
     )
   const isOfOrderers = [...add, ...remove].some((name) => network.orderers.some(({ nodes }) => nodes.includes(name)))
-  for (const name of isOfOrderers ? outdatedOrdererAddresses(after.config, network) : [])
+  for (const name of isOfOrderers ? outdatedOrdererAddresses(after, network) : [])
     steps.push(
       `the addresses of ${name} that clients read from the channel differ from those in ${file}; run \`heddle channel update --channel ${channel} --addresses ${name}\``,
     )

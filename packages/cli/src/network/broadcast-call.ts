@@ -70,6 +70,8 @@ export async function* callOrderer(
       te: 'trailers',
     }
     const stream = session.request(headers, { signal })
+    // The signal may also abort after the caller has stopped reading.
+    stream.on('error', () => {})
     const prefix = Buffer.alloc(PREFIX_BYTES)
     prefix.writeUInt32BE(envelope.length, 1)
     stream.end(Buffer.concat([prefix, envelope]))
