@@ -9,7 +9,7 @@ interface Status {
   readonly node: number
   readonly leaderNode: string | null
   readonly changing: boolean
-  readonly silent: 'no' | 'survey' | 'disowned' | 'lost-log'
+  readonly silent: 'no' | 'survey' | 'disowned' | 'lost-log' | 'recovering'
   readonly members: readonly { readonly id: number; readonly host: string; readonly votes: boolean }[]
 }
 
@@ -196,7 +196,7 @@ export class Members {
 
   #isComplete(): boolean {
     const { nodes } = this.#world
-    if (this.#absent !== undefined) return false
+    if (this.#absent !== undefined || nodes.some((node) => node.isRestored)) return false
     return nodes.some((node) => {
       const status = statusOf(node)
       return status?.role === 'leader' && allVote(status, nodes.length)

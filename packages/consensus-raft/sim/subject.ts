@@ -42,6 +42,7 @@ const subject: OrderingSubject = {
   prepare(world) {
     const checker = new SafetyChecker(world)
     const members = new Members(world)
+    const restores = world.rng.fork('restores')
     const genesisHash = world.genesis.hash()
     world.network.probe = {
       sent(node, { service }, bytes): Message | undefined {
@@ -67,8 +68,14 @@ const subject: OrderingSubject = {
       leader: () => world.nodes.find((node) => statusOf(node)?.role === 'leader')?.name,
       act: (action, number) => members.act(action, number),
       restore: (node) => {
-        checker.lost(node)
-        members.restore(node)
+        if (restores.chance(0.5)) {
+          checker.lost(node)
+          return members.restore(node)
+        }
+        // The node keeps its id, so the checker holds it to all its earlier promises.
+        world.count('restored nodes')
+        node.isRestored = true
+        node.start()
       },
       backupRestored: (node) => checker.putBack(node),
       mayLoseDisk: () => members.toleratesFailure(),
@@ -90,6 +97,7 @@ const subject: OrderingSubject = {
       'torn writes': each,
       'disk faults': each,
       'disks lost': each,
+      'restored nodes': Math.floor(each / 4),
       'files damaged': each,
       'partitions healed': each,
       'lasting faults endured': each,

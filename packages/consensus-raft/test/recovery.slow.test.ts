@@ -43,8 +43,8 @@ describe('a restored consenter', () => {
     await leader.kill()
     await restore(victim)
     await lagging.start()
-    await waitFor(() => isWaitingFor(victim, leader))
     expect((await cluster.attempt(lagging, 'fork')).error).toMatchObject({ code: 'ORDER_UNAVAILABLE' })
+    await waitFor(() => isWaitingFor(victim, leader))
     await leader.start()
     await waitFor(() => victim.raft.leader !== 0)
     expect(victim.raft.node).toBe(Number(victim.name.at(-1)) + 1)
@@ -107,6 +107,7 @@ describe('recovery from a lost majority', () => {
     // They remember it without the survivor.
     await cluster.stop()
     for (const node of [first, second]) await node.start()
+    expect([first.raft.role, second.raft.role]).toEqual(['none', 'none'])
     expect((await cluster.attempt(first, 'fork')).error).toMatchObject({ code: 'ORDER_UNAVAILABLE' })
     await survivor.start()
     await cluster.submit(survivor, 'after')
@@ -115,7 +116,7 @@ describe('recovery from a lost majority', () => {
     await waitFor(() => survivor.raft.members.some(({ host, votes }) => host === first.name && votes))
     await cluster.submit(first, 'back')
     expect(await cluster.agree()).toEqual(['before', 'after', 'back'])
-    expect(second.raft).toMatchObject({ role: 'none' })
+    expect(second.host.status().notReadyReason).toMatch(/was excluded by a recovery/)
   })
 
   it('stops a returning orderer from serving blocks that the new chain lacks', async () => {

@@ -47,13 +47,13 @@ export async function backup({ config, node, output: file, withKeys, json }: Bac
   const write = (to: Writable): Promise<void> =>
     writeArchive(to, capture, (done) => {
       bytes = done
-      progress.show(`${megabytes(done)} of about ${megabytes(capture.bytes)}`)
+      progress.show(`${formatBytes(done)} of about ${formatBytes(capture.bytes)}`)
     })
   await (isPiped ? write(process.stdout) : writeDurably(file, write)).finally(progress.clear)
   if (json === true) return output.json({ event: 'backed-up', file, bytes, ...info, notIncluded: unknown })
   const lines = [
     `backed up ${describe(info)}`,
-    `${isPiped ? 'the archive' : file} has ${megabytes(bytes)}${info.role === 'peer' ? ", including the peer's private data" : ''}`,
+    `${isPiped ? 'the archive' : file} has ${formatBytes(bytes)}${info.role === 'peer' ? ", including the peer's private data" : ''}`,
     info.hasKeys
       ? "it contains the node's PRIVATE KEYS: protect it as you protect them"
       : 'it contains no keys; --with-keys adds them',
@@ -69,7 +69,7 @@ export async function restore(file: string, { config, node, check, json }: Resto
   const progress = progressLine()
   try {
     const source = file === STANDARD_STREAM ? 'the input' : file
-    const { info, files } = await openArchive(input, source, (done) => progress.show(`${megabytes(done)} read`))
+    const { info, files } = await openArchive(input, source, (done) => progress.show(`${formatBytes(done)} read`))
     if (node !== undefined && node !== info.node)
       throw new BackupError('BACKUP_FOREIGN', `the backup is of ${info.node}, not of ${node}`, { node: info.node })
     if (check === true) {
@@ -116,6 +116,6 @@ function describe({ node, network, createdAt, channels }: BackupInfo): string {
   return `${node} of ${network} as of ${createdAt}${channels.map(({ name, height }) => `\n  ${name}: ${height} blocks`).join('')}`
 }
 
-function megabytes(bytes: number): string {
-  return `${(bytes / 1e6).toFixed(1)} MB`
+function formatBytes(bytes: number): string {
+  return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`
 }

@@ -105,7 +105,8 @@ export function consenterSet(config: OrderingConfig, ids: ConsenterIds): Consent
   }
 }
 
-/** Returns the id of the consenter with a {@link certificateKey}, or 0. */
-export function idOf({ consenters }: ConsenterSet, certificate: string): number {
-  return certificate === '' ? 0 : (consenters.find((each) => each.certificate === certificate)?.id ?? 0)
+/** Returns the consenter that has the key of a SerializedIdentity. */
+export function consenterWith({ consenters }: ConsenterSet, identity: Uint8Array): Consenter | undefined {
+  const certificate = certificateOf(identity)
+  return certificate === '' ? undefined : consenters.find((each) => each.certificate === certificate)
 }

@@ -1,6 +1,6 @@
 import type { ChannelHost, Logger } from '@heddle/core/plugin'
 import { MAX_MESSAGE_BYTES } from '../limits.ts'
-import { type Consenter, type ConsenterSet, certificateOf, EXCLUDED } from '../membership/consenters.ts'
+import { type Consenter, type ConsenterSet, consenterWith, EXCLUDED } from '../membership/consenters.ts'
 import { MemberNames } from '../membership/member-names.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import {
@@ -94,8 +94,7 @@ export class ClusterLink {
 
   #dispatch(name: string, identity: Uint8Array, message: WireMessage): string | undefined {
     this.names.recordIdentity(name, identity)
-    const certificate = certificateOf(identity)
-    const consenter = this.#set.consenters.find((each) => each.certificate === certificate)
+    const consenter = consenterWith(this.#set, identity)
     const id = consenter?.id ?? EXCLUDED
     if (id !== EXCLUDED) this.#detours.heard(id, this.#now)
     if (id !== EXCLUDED && message.kind === 'height') this.#confirm(id)

@@ -18,10 +18,11 @@ import { Timers } from '../driver/timers.ts'
 import { HEIGHT_POLL_HEARTBEATS, LEADERLESS_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
 import {
+  type Consenter,
   type ConsenterSet,
-  certificateOf,
   consenterSet,
-  idOf,
+  consenterWith,
+  EXCLUDED,
   initialConsenterIds,
   metadataOf,
   readBlockMetadata,
@@ -191,7 +192,7 @@ export class RaftOrdering implements OrderingService {
 
   /** A node that is not a consenter only follows the chain and is always ready. */
   get notReadyReason(): string | undefined {
-    if (this.#ownId === 0) return undefined
+    if (this.#own === undefined) return undefined
     const error = this.#unavailableError()
     if (error !== undefined) return error.message
     if (this.#role.leader === 0) return 'there is no leader'
@@ -232,14 +233,19 @@ export class RaftOrdering implements OrderingService {
 
   #unavailableError(): OrderError | undefined {
     if (this.#state !== 'serving') return unavailable('the orderer is stopped')
-    if (this.#ownId === 0) return unavailable('this orderer is not a consenter of the channel')
-    if (this.#silent?.id === this.#ownId)
-      return unavailable(`this orderer ${causeOf(this.#silent.reason)} and cannot participate until it has a new id`)
+    if (this.#own === undefined) return unavailable('this orderer is not a consenter of the channel')
+    const retired = this.#ownId === EXCLUDED ? 'excluded' : this.#silent?.id === this.#ownId && this.#silent.reason
+    if (retired) return unavailable(`this orderer ${causeOf(retired)} and cannot participate until it has a new id`)
     return this.#recovery && unavailable(this.#recovery.reason)
   }
 
+  get #own(): Consenter | undefined {
+    return consenterWith(this.#consenters, this.#host.identity)
+  }
+
+  /** 0 if this node is not a consenter, or is excluded. */
   get #ownId(): number {
-    return idOf(this.#consenters, certificateOf(this.#host.identity))
+    return this.#own?.id ?? 0
   }
 
   #handleHeight(orderer: string, height: number): void {

@@ -112,13 +112,12 @@ export class LogRecovery {
   ): Promise<Outcome | undefined> {
     const { host, link, logger, options, ownId } = this.#deps
     const { clock } = host.environment
-    const startedAt = clock.monotonic()
     let logged = ''
-    while (!signal.aborted) {
+    // Counted in polls, so that a pause of this process does not pass for silence of the others.
+    for (let waited = options.heartbeat; !signal.aborted; waited += options.heartbeat) {
       if (ownId() !== 0) for (const { id } of this.#others()) link.sendDirect(id, { kind: 'state-request', nonce: this.#nonce })
       await sleep(clock, options.heartbeat, signal)
       // Consenters that are believed to be lost get an election timeout to report a leader.
-      const waited = clock.monotonic() - startedAt
       if (signal.aborted || (waited < options.electionTimeout && this.#others().length > 0)) continue
       const outcome = await evaluate()
       if (outcome !== undefined) return signal.aborted ? undefined : outcome

@@ -5,6 +5,8 @@ import type { SimNode } from './sim-node.ts'
 
 /** Starts a node from an older backup of its disk while all other nodes run. Some of them may just have restarted. */
 function startFromBackup(world: World, node: SimNode, backup: DiskCopy, { part }: LastingFault): void {
+  // The end of an earlier outage may have started it again.
+  node.end(true)
   world.trace.record(node.name, 'gets a backup of its disk')
   world.count('older disks put back')
   node.disk.restoreBackup(backup)

@@ -73,6 +73,8 @@ export class SimNode {
   impaired = false
   /** Called when the node sends a message whose content must be durable. A fault can wait for this. */
   onPromise: ((what: 'vote' | 'entry') => void) | undefined
+  /** Whether the node starts as `heddle restore` leaves it. This lasts until its plugin completes the recovery. */
+  isRestored = false
   incarnations = 0
   readonly #world: NodeContext
   #signer: ReturnType<typeof keyedHashSigner>
@@ -225,7 +227,11 @@ export class SimNode {
     const context = { node: this.name, mspId: 'OrdererMSP', identity: this.identity, environment, signatures: undefined as never }
     const consenter = await plugin.create(context, hooks.optionsOf?.(this) ?? plan.options)
     await consenter.start()
+    const clear = async (): Promise<void> => {
+      if (incarnation.alive) this.isRestored = false
+    }
     const host = await openOrdererChannel({
+      recovery: this.isRestored ? { isRestored: true, lost: undefined, clear } : undefined,
       channel: CHANNEL,
       store: recording,
       consenter: adversary?.consenter(this, consenter) ?? consenter,
