@@ -39,7 +39,12 @@ export function memberFolders(organizationFolder: string, organization: string):
 }
 
 /** Returns the folder that a node or user has in its organization's folder, or else the one that it gets. */
-export function memberPath(organizationFolder: string, organization: string, kind: MemberFolder['kind'], name: string): string {
+export function memberPath(
+  organizationFolder: string,
+  organization: string,
+  kind: 'peer' | 'orderer' | 'user',
+  name: string,
+): string {
   const entry = kind === 'user' ? `${name.charAt(0).toUpperCase()}${name.slice(1)}@${organization.toLowerCase()}` : name
   const path = join(organizationFolder, `${kind}s`, entry)
   if (existsSync(join(path, 'msp'))) return path

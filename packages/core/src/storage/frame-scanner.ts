@@ -6,8 +6,6 @@ export const MAX_FRAME_BODY_BYTES: number = 1 << 30
 /** The bytes per read when a file is scanned. */
 const READ_WINDOW_BYTES = 1 << 20
 
-type ReadableFile = Pick<DiskFile, 'size' | 'read'>
-
 /** The fields that every frame header has. */
 export interface FrameHeader {
   /** The length of the body, in bytes. */
@@ -63,7 +61,7 @@ export function decodeFrameHeader<Header extends FrameHeader>(
  * @param read how to get the file's bytes; the default reads the disk once for the header and once for the frame
  */
 export async function readFrame<Header extends FrameHeader>(
-  file: ReadableFile,
+  file: Pick<DiskFile, 'size' | 'read'>,
   layout: FrameLayout<Header>,
   offset: number,
   read: (offset: number, length: number) => Awaitable<Uint8Array> = (at, length) => file.read(at, length),
@@ -82,7 +80,7 @@ export async function readFrame<Header extends FrameHeader>(
 
 /** Yields consecutive frames from `offset` until the file ends or a frame is not intact. The file must not change meanwhile. */
 export async function* scanFrames<Header extends FrameHeader>(
-  file: ReadableFile,
+  file: Pick<DiskFile, 'size' | 'read'>,
   layout: FrameLayout<Header>,
   offset: number,
 ): AsyncGenerator<Frame<Header>, void, undefined> {
@@ -104,7 +102,7 @@ export async function* scanFrames<Header extends FrameHeader>(
  * @param position the log position of the bad frame, in the unit of `FrameHeader.durable`
  */
 export async function classifyTail(
-  file: ReadableFile,
+  file: Pick<DiskFile, 'size' | 'read'>,
   layout: FrameLayout<FrameHeader>,
   offset: number,
   position: number,
@@ -133,7 +131,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 }
 
 /** Returns whether a file contains only zeros from an offset on. */
-async function isUnwritten(file: ReadableFile, offset: number): Promise<boolean> {
+async function isUnwritten(file: Pick<DiskFile, 'size' | 'read'>, offset: number): Promise<boolean> {
   for (let at = offset; at < file.size; at += READ_WINDOW_BYTES) {
     const bytes = await file.read(at, Math.min(READ_WINDOW_BYTES, file.size - at))
     if (bytes.some((byte) => byte !== 0)) return false
@@ -145,7 +143,7 @@ async function isUnwritten(file: ReadableFile, offset: number): Promise<boolean>
  * Returns a buffered reader for sequential scans, so that small records do not each cost a read. The file must not
  * change meanwhile.
  */
-function windowedReader(file: ReadableFile): (offset: number, length: number) => Awaitable<Uint8Array> {
+function windowedReader(file: Pick<DiskFile, 'size' | 'read'>): (offset: number, length: number) => Awaitable<Uint8Array> {
   let start = 0
   let window: Uint8Array = new Uint8Array(0)
   const advance = async (offset: number, length: number): Promise<Uint8Array> => {

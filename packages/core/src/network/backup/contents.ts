@@ -16,6 +16,7 @@ export interface BackupInfo {
   readonly channels: readonly BackedUpChannel[]
 }
 
+/** A channel in a backup. `height` is the number of its blocks, including pruned ones. */
 export interface BackedUpChannel {
   readonly name: string
   readonly height: number
