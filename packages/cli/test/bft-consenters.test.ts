@@ -16,10 +16,13 @@ let bft: Config
 
 /** Writes a certificate for a new key to the node's folder. */
 async function enroll(node: string): Promise<Uint8Array> {
-  const { certificate } = network.organization('Orderer').authority.issue({ enrollmentId: node, role: 'orderer' })
-  const path = join(folder, 'data/organizations/ordererOrganizations/orderer/orderers', node, 'msp/signcerts')
-  await mkdir(path, { recursive: true })
-  await writeFile(join(path, 'cert.pem'), certificate)
+  const { authority } = network.organization('Orderer')
+  const { certificate } = authority.issue({ enrollmentId: node, role: 'orderer' })
+  const msp = join(folder, 'data/organizations/ordererOrganizations/orderer/orderers', node, 'msp')
+  for (const [name, pem] of Object.entries({ signcerts: certificate, cacerts: authority.certificate })) {
+    await mkdir(join(msp, name), { recursive: true })
+    await writeFile(join(msp, name, 'cert.pem'), pem)
+  }
   return serializeIdentity('OrdererMSP', certificate)
 }
 

@@ -266,7 +266,7 @@ describe('modified identities in the data folder', () => {
     const files = ['ca/authority.json', 'ca/ca-cert.pem', 'members.json'].map((path) => org(data, path))
     const contents = () => Promise.all(files.map((path) => readFile(path, 'utf8').catch(() => undefined)))
     const good = await contents()
-    for (const missing of [[0], [2], [0, 1, 2]]) {
+    for (const missing of [[0], [2]]) {
       for (const i of missing) await rm(files[i]!)
       const error = await start(data)
       expect(error).toMatchObject({
@@ -276,6 +276,11 @@ describe('modified identities in the data folder', () => {
       expect(await contents()).toEqual(good.map((text, i) => (missing.includes(i) ? undefined : text)))
       for (const i of missing) await writeFile(files[i]!, good[i]!)
     }
+    // Without all three, the folder is that of an organization whose CA is elsewhere.
+    for (const file of files) await rm(file)
+    await using network = await createNetwork({ organizations: ['A'], base: base(), storage: { folder: data } })
+    expect(network.channel('main').height).toBe(1)
+    expect(await contents()).toEqual([undefined, undefined, undefined])
   })
 
   it.runIf(process.platform === 'linux')(

@@ -24,5 +24,5 @@ it('accepts that another process has already passed an intermediate sequence', a
   const gateway = { channel: () => ({ contract: () => ({ evaluate }) }) } as unknown as Gateway
   const approvers = [new LifecycleClient('Org1MSP', gateway, 'main', true)]
   const peers = remotePeers('main', chaincode, approvers, ['Org1MSP'], { clock: new ManualClock(), logger: silentLogger })
-  expect(await deployChaincode('main', chaincode, peers, silentLogger)).toBe(true)
+  expect(await deployChaincode('main', chaincode, peers, silentLogger)).toEqual({ isNew: true })
 })
