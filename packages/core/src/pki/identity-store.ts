@@ -237,6 +237,12 @@ export async function openIdentities(
 
   for (const organization of config.orderers) await addOrderers(organization)
   for (const organization of config.organizations) await add(organization)
+  const hasKeys = ({ hasCaKey, all }: OrganizationIdentities): boolean =>
+    hasCaKey || all.some(({ privateKey, isKeyExternal }) => privateKey !== '' || isKeyExternal === true)
+  if (![...organizations.values()].some(hasKeys)) {
+    const message = `${folder} has the keys of no organization; run this command where they are, or restore organizations/ from a backup`
+    throw new NetworkError('NETWORK_DATA_CORRUPT', message, { path: folder })
+  }
 
   return {
     organizations,
