@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import process from 'node:process'
@@ -145,6 +145,10 @@ it('founds a channel that stopped and running nodes join', async () => {
     (await heddle('channel', 'join', at('main.block'), ...configOf(name), '--hash', String(hash))).nodes
   expect(await joinAs('Org1')).toMatchObject([{ node: 'peer0.org1', isStopped: true }])
   await joinAs('Org3')
+  for (const name of ['Org1', 'Org2']) {
+    await writeFile(at(name, 'notes.mjs'), "export default { invoke: (stub) => stub.putState('note', Buffer.from('set')) }")
+    await appendFile(at(name, 'network.yaml'), 'chaincodes: { notes: { module: ./notes.mjs } }\n')
+  }
   const started = await Promise.all([
     start('Org1'),
     start('Org2', '--node', 'peer0.org2', '--node', 'orderer0.org2'),
@@ -169,4 +173,10 @@ it("enrolls and revokes with cryptogen's CA, and all peers commit the revocation
   await failure(...inspect('Org1', 'user1'))
   // This user was reenrolled, so its keystore has two keys.
   await heddle(...inspect('Org2', 'user1'))
+})
+
+it('deploys chaincode without the key of the CA, to a peer that joined while it ran', async () => {
+  for (const name of ['Org1', 'Org2']) await heddle('chaincode', 'deploy', ...configOf(name))
+  // Org1's peer may not have the definition yet.
+  await vi.waitFor(() => heddle('submit', 'notes', 'put', ...configOf('Org2')), { timeout: 60_000, interval: 500 })
 })

@@ -139,7 +139,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
           orderer,
           ...admin,
           ...security,
-          refusedUnits: hasClients ? ['client', 'peer'] : [],
+          isCaShared: hasClients,
           logger,
         }),
       })

@@ -338,6 +338,8 @@ export interface ChaincodeConfig {
   readonly initRequired: boolean
   readonly collections: readonly CollectionDefinition[]
   readonly channels: readonly string[]
+  /** In a consortium, where `channels` has only joined channels: those on which it runs once they are joined. */
+  readonly intendedChannels?: readonly string[] | 'all'
   readonly organizations: readonly string[] | undefined
   readonly timeout: number
   readonly indexes: readonly ChaincodeIndex[]

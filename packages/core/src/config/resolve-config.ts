@@ -86,7 +86,11 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
   // A member of a consortium may configure a chaincode for a channel that it has not joined yet.
   if (consortium)
     for (const [index, each] of chaincodes.entries())
-      chaincodes[index] = { ...each, channels: each.channels.filter((name) => Object.hasOwn(given, name)) }
+      chaincodes[index] = {
+        ...each,
+        channels: each.channels.filter((name) => Object.hasOwn(given, name)),
+        intendedChannels: definition.chaincodes?.[each.name]?.channels ?? 'all',
+      }
   const operations = resolveOperations(definition.operations)
   const config: NetworkConfig = {
     name: definition.name ?? DEFAULTS.name.value,

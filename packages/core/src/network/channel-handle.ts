@@ -202,7 +202,7 @@ export class NetworkChannel {
     const update = ConfigUpdate.encode(computeConfigUpdate(this.name, config, edited))
     checkEditedConfig(current, edited, deps.organizations.provider, this.orderers)
     const members = new Set([...organizations.application, ...organizations.orderer].map(({ mspId }) => mspId))
-    const own = [...deps.organizations.byName.values()].filter(({ hasCaKey: isOwn }) => isOwn)
+    const own = [...deps.organizations.byName.values()].filter(({ hasAdminKey }) => hasAdminKey)
     if (own.length === 0)
       throw new NetworkError(
         'NETWORK_NOT_HERE',

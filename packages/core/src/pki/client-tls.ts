@@ -22,8 +22,8 @@ const TEMPORARY_LIFETIME_MS = 2 * 3_600_000
 
 /**
  * Returns a user's TLS client certificate. If the data folder has the key of the organization's TLS CA, a certificate that is missing or
- * in the last third of its lifetime is issued again. Only the administrator's is then stored, because an orderer's admin listener accepts
- * every certificate of that CA.
+ * in the last third of its lifetime is issued again. Only the administrator's is then stored, because an orderer's admin listener may
+ * accept every certificate of that CA.
  *
  * @returns undefined if the folder has neither a certificate nor the key of the CA
  * @throws DiskError; NetworkError NETWORK_DATA_CORRUPT

@@ -200,6 +200,12 @@ export class OrganizationIdentities {
     return this.ca !== undefined
   }
 
+  /** Whether the administrator can sign here. An organization with an external CA has that key without the CA's. */
+  get hasAdminKey(): boolean {
+    const admin = this.members.get('admin')
+    return this.hasCaKey || (admin !== undefined && hasKey(admin))
+  }
+
   /**
    * Returns the member with the given name, enrolling it first if necessary.
    *

@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createSecureServer, type Server as SecureServer } from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
-import { TLSSocket } from 'node:tls'
+import { type PeerCertificate, TLSSocket } from 'node:tls'
 import type { Orderer } from '@heddle/core'
 import { isLoopbackAddress } from '@heddle/core/host'
 import type { Logger } from '@heddle/core/plugin'
@@ -16,15 +16,15 @@ export interface AdminServerOptions {
   /** 0 selects any free port. */
   readonly port: number
   /**
-   * Any client with a certificate from one of the client CAs has full access. Without TLS, the host must be a loopback
-   * address.
+   * A client with a certificate from one of the client CAs has full access, unless its organizational unit is `client` or
+   * `peer`. Without TLS, the host must be a loopback address.
    */
   readonly tls?: ServerTls
   /**
-   * Certificates with one of these organizational units are refused. An organization that also runs peers has one TLS CA for
-   * administrators and ordinary clients, and its CA service writes the type of an identity there.
+   * Whether the client CAs also certify peers and their users, whose TLS certificates often have no organizational unit. A
+   * certificate must then name an administrator or this orderer.
    */
-  readonly refusedUnits?: readonly string[]
+  readonly isCaShared?: boolean
   readonly logger: Logger
 }
 
@@ -41,14 +41,14 @@ const REQUEST_TIMEOUT_MS = 20_000
 export class AdminServer {
   private readonly orderer: Orderer
   private readonly logger: Logger
-  private readonly refusedUnits: readonly string[]
+  private readonly isCaShared: boolean
   private readonly server: Server | SecureServer
   /** All sockets, including those still in the handshake, which node:http does not track yet. */
   private readonly sockets = new Set<Socket>()
 
-  private constructor({ orderer, logger, tls, refusedUnits = [] }: AdminServerOptions) {
+  private constructor({ orderer, logger, tls, isCaShared = false }: AdminServerOptions) {
     this.orderer = orderer
-    this.refusedUnits = refusedUnits
+    this.isCaShared = isCaShared
     this.logger = logger.child({ subsystem: 'admin', node: orderer.name })
     const limits = {
       maxHeaderSize: MAX_ADMIN_HEADER_BYTES,
@@ -115,8 +115,7 @@ export class AdminServer {
     const by = nameOf(request)
     let answer: HttpResponse
     try {
-      const unit = unitsOf(request).find((each) => this.refusedUnits.includes(each))
-      if (unit !== undefined) throw new HttpError(403, `the TLS certificate belongs to a ${unit}; use that of an administrator`)
+      if (request.socket instanceof TLSSocket) checkAdministrator(request.socket, this.isCaShared)
       answer = await participation(this.orderer, request)
     } catch (error) {
       if (!(error instanceof HttpError))
@@ -147,8 +146,21 @@ function nameOf({ socket }: IncomingMessage): string | undefined {
   return Array.isArray(name) ? name.join() : name
 }
 
-function unitsOf({ socket }: IncomingMessage): readonly string[] {
-  return socket instanceof TLSSocket ? [socket.getPeerCertificate()?.subject?.OU ?? []].flat() : []
+/**
+ * A CA service writes the type of an identity into the organizational unit, whereas cryptogen and Heddle name an administrator
+ * `Admin@DOMAIN`. The orderer's own certificate is accepted because Fabric's scripts pass it to `osnadmin`.
+ *
+ * @throws HttpError 403
+ */
+function checkAdministrator(socket: TLSSocket, isCaShared: boolean): void {
+  const { CN: name, OU = [] } = socket.getPeerCertificate()?.subject ?? {}
+  const units = [OU].flat()
+  const refused = units.find((unit) => unit === 'client' || unit === 'peer')
+  if (refused !== undefined) throw new HttpError(403, `the TLS certificate belongs to a ${refused}; use that of an administrator`)
+  if (!isCaShared || units.includes('admin')) return
+  const own = (socket.getCertificate() as Partial<PeerCertificate> | null)?.subject?.CN
+  if (typeof name === 'string' && (name === own || /^admin(@|$)/i.test(name))) return
+  throw new HttpError(403, "the TLS certificate is not an administrator's; use one with OU=admin or CN=Admin@DOMAIN")
 }
 
 /** Returns TLS options that always require a client certificate. */

@@ -319,12 +319,20 @@ describe('channel participation over TLS', () => {
     await using network = await createNetwork({ organizations: ['Org1'], orderers: { organization: 'Org1' } })
     await using fabric = await serveFabric(network, { endpoint: (_node, role) => (role === 'orderer' ? endpoint : undefined) })
     const port = Number(fabric.adminAddress('orderer0.org1')!.split(':')[1])
-    const statusOf = async (role: 'client' | 'peer' | 'admin') => {
-      const { privateKey, certificate: cert } = own!.renew({ enrollmentId: role, role })
+    const statusOf = async ({ privateKey, certificate: cert }: ReturnType<CertificateAuthority['issueTls']>) => {
       const options = { host: 'localhost', port, path: CHANNELS, ca: own!.certificate, agent: false, key: privateKey!, cert }
       return (await reply(httpsRequest(options))).status
     }
-    expect([await statusOf('client'), await statusOf('peer'), await statusOf('admin')]).toEqual([403, 403, 200])
+    for (const [role, status] of [
+      ['client', 403],
+      ['peer', 403],
+      ['admin', 200],
+    ] as const)
+      expect(await statusOf(own!.renew({ enrollmentId: `some-${role}`, role })), role).toBe(status)
+    expect(await statusOf(own!.renew({ enrollmentId: 'admin', role: 'client' }))).toBe(403)
+    // Like those of cryptogen, these certificates have no organizational unit.
+    const byName = { 'peer0.org1': 403, 'User1@org1': 403, 'Administrative@org1': 403, 'Admin@org1': 200, 'orderer0.org1': 200 }
+    for (const [name, status] of Object.entries(byName)) expect(await statusOf(own!.issueTls(name, [])), name).toBe(status)
   })
 
   it('does not listen where anyone could connect', async () => {

@@ -50,7 +50,9 @@ export class PeerChaincodes {
   /** Loads the configured chaincodes of a channel that the peer joined at run time, so that its organization can approve them. */
   async loadForChannel(channel: string, configured: readonly ChaincodeConfig[], loader: ChaincodeLoader): Promise<void> {
     for (const chaincode of configured) {
-      if (!chaincode.channels.includes(channel) || !this.needs(chaincode) || this.list.includes(chaincode)) continue
+      const { intendedChannels = chaincode.channels } = chaincode
+      if (intendedChannels !== 'all' && !intendedChannels.includes(channel)) continue
+      if (!this.needs({ ...chaincode, channels: [channel] }) || this.list.includes(chaincode)) continue
       await loader.load(chaincode)
       this.list.push(chaincode)
     }

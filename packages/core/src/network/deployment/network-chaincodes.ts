@@ -200,7 +200,7 @@ export class NetworkChaincodes {
     const names = channels.members.find(({ name }) => name === channel)!.organizations
     const hasPeers = (mspId: string): boolean => channels.directory.peers(channel).some((peer) => peer.mspId === mspId)
     const own = organizations.configs.filter(
-      ({ name, mspId }) => names.includes(name) && hasPeers(mspId) && organizations.get(name).hasCaKey,
+      ({ name, mspId }) => names.includes(name) && hasPeers(mspId) && organizations.get(name).hasAdminKey,
     )
     const approvers = own.map(({ name, mspId }) => new LifecycleClient(mspId, gateways.admin(name), channel, true))
     const runners = own.filter(({ name }) => chaincode.organizations?.includes(name) ?? true).map(({ mspId }) => mspId)

@@ -128,7 +128,7 @@ export class ChannelOrderers {
     const found = setups.orderers
       .filter(({ mspId }) => config?.organizations.orderer.some((each) => each.mspId === mspId) ?? true)
       .flatMap(({ name }) => organizations.byName.get(name) ?? [])
-      .flatMap((identities) => (identities.hasCaKey ? identities.member('admin', { role: 'admin' }) : []))
+      .flatMap((identities) => (identities.hasAdminKey ? identities.member('admin', { role: 'admin' }) : []))
     if (found.length > 0) return found
     const { channel } = this
     const message = `migrating ${channel} needs the administrator's key of one of its orderer organizations`

@@ -332,7 +332,7 @@ export class Migration {
     const given = collected.flatMap((each) => (Buffer.compare(each.update, update) === 0 ? each.signatures : []))
     const signers = given.map(({ signatureHeader }) => SignatureHeader.decode(signatureHeader).creator)
     const own =
-      signedBy?.map((name) => organizations.get(name)) ?? [...organizations.byName.values()].filter((each) => each.hasCaKey)
+      signedBy?.map((name) => organizations.get(name)) ?? [...organizations.byName.values()].filter((each) => each.hasAdminKey)
     const administrators = own
       .filter(({ mspId }) => before.membership.mspIds.includes(mspId))
       .map((identities) => identities.member('admin', { role: 'admin' }))
