@@ -55,7 +55,7 @@ describe('errors', () => {
 
   it.each([
     [['up', '--jsn', '--json'], 'Did you mean --json?'],
-    [['node', 'start', '--json'], '--node'],
+    [['node', 'rebuild', '--json'], '--node'],
     [['chanel', '--json'], 'chanel'],
     [['submit', '--json'], 'chaincode'],
   ])('reports %j as invalid usage, also in JSON', (args, output) => {
