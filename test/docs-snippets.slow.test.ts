@@ -27,14 +27,14 @@ const TESTKIT = 'packages/testkit/README.md'
 const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [README]: ['compose.ts', 'raft.yaml', 'memory-ordering.ts'],
   [GETTING_STARTED]: ['compose.ts', 'steps.ts', 'events.ts'],
-  [CONFIGURE]: ['network.yaml', 'ordering.yaml', 'typed.ts'],
+  [CONFIGURE]: ['network.yaml', 'variables.yaml', 'ordering.yaml', 'typed.ts'],
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
   [DEPLOY]: ['asset-contract.cjs', 'network.yaml', 'run-contract.ts'],
   [QUERY]: ['indexed.ts'],
   [PRIVATE_DATA]: ['prices.ts'],
   [RECOVER]: ['verify.ts'],
   [SNAPSHOTS]: ['join-by-snapshot.ts'],
-  [RUN_NODES]: ['network.yaml'],
+  [RUN_NODES]: ['network.yaml', 'regions.yaml', 'behind-a-proxy.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
   [TEST_CHAINCODE]: ['rent.test.ts'],
   [FOUNDING]: ['found.ts'],
@@ -126,7 +126,10 @@ describe('snippets', () => {
     [CONFIGURE, 'ordering.yaml', 'main', ['Org1', 'Org2']],
     [DEPLOY, 'network.yaml', 'main', ['Org1', 'Org2']],
     [SERVICE, 'network.yaml', 'main', ['Org1', 'Org2']],
+    [CONFIGURE, 'variables.yaml', 'main', ['Buyer']],
     [RUN_NODES, 'network.yaml', 'main', ['Buyer', 'Seller']],
+    [RUN_NODES, 'regions.yaml', 'europe', ['Bank']],
+    [RUN_NODES, 'behind-a-proxy.yaml', 'main', ['Buyer']],
   ])('%s: %s is a valid configuration', async (page, name, channel, organizations) => {
     const config = await loadConfigFile(join(folderOf(page), name))
     expect(config.organizations.map((each) => each.name)).toEqual(organizations)
