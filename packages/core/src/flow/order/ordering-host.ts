@@ -10,7 +10,7 @@ import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import type { Logger } from '../../ports/logger.ts'
-import type { Ordered, OrderingService } from '../../ports/ordering-service.ts'
+import type { Ordered, OrderingService, Tip } from '../../ports/ordering-service.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import type { RemoteNode } from '../../ports/transport.ts'
 import { DeliverService } from '../deliver/deliver-service.ts'
@@ -97,6 +97,11 @@ export class OrderingHost {
 
   get epoch(): Epoch {
     return this.chain.epoch
+  }
+
+  /** The last decided block, which may not be durable yet. */
+  get tip(): Tip {
+    return this.chain.tip
   }
 
   /** The number of durable blocks. */

@@ -28,6 +28,7 @@ const Response = message('heddle.TakeoverResponse', {
 
 /** An orderer's chain. In maintenance mode, remote peers get no blocks, so only orderers have the current configuration. */
 export interface OrdererChainStatus {
+  /** The number of blocks. It includes the block of `config`, even if that is not durable yet. */
   readonly height: number
   /** The encoded Config. */
   readonly config: Uint8Array
@@ -63,9 +64,9 @@ export class LocalTakeover implements TakeoverEndpoint {
   constructor(private readonly deps: LocalTakeoverDeps) {}
 
   async status(): Promise<OrdererChainStatus> {
-    const { height, config, epoch } = this.deps.host
+    const { height, tip, config, epoch } = this.deps.host
     return {
-      height,
+      height: Math.max(height, tip.lastConfig + 1),
       config: config.configBytes,
       epoch: epoch.number,
       isJustHandedOver: epoch.number > 0 && epoch.config.sequence === config.sequence,
