@@ -19,6 +19,9 @@ function typeOf(value) {
 
 const types = (object) => Object.entries(object).map(([name, value]) => `${name}: ${typeOf(value)}`)
 
+// Shims before 2.5 decode with protobufjs, where `nanos` is not an own property if the time is a whole second.
+const timestampTypes = ({ seconds, nanos }) => types({ seconds, nanos })
+
 async function all(query) {
   const found = []
   for await (const { key, value } of query) found.push([key, value])
@@ -49,7 +52,7 @@ const probes = {
   arguments: (stub) => [stub.getArgs(), stub.getStringArgs(), stub.getFunctionAndParameters(), stub.getChannelID()],
   fields: (stub) => [FIELDS.map((name) => typeof stub[name]), stub.txId === stub.getTxID(), stub.binding === stub.getBinding()],
   creator: (stub) => [types(stub.getCreator()), stub.getCreator().mspid, stub.getMspID()],
-  timestamp: (stub) => types(stub.getTxTimestamp()),
+  timestamp: (stub) => timestampTypes(stub.getTxTimestamp()),
   transient: (stub) => stub.getTransient().get('secret'),
   proposal(stub) {
     const { header, payload } = stub.getSignedProposal().proposal
@@ -82,7 +85,7 @@ const probes = {
     (await all(stub.getStateByPartialCompositeKey('pair', ['x']))).map(([key]) => stub.splitCompositeKey(key)),
   richQuery: (stub) => all(stub.getQueryResult('{"selector":{"n":1}}')),
   async history(stub) {
-    for await (const change of stub.getHistoryForKey('a')) return [types(change), types(change.timestamp)]
+    for await (const change of stub.getHistoryForKey('a')) return [types(change), timestampTypes(change.timestamp)]
   },
   keyPolicy: (stub) => stub.getStateValidationParameter('a'),
   privateData: async (stub) => [
