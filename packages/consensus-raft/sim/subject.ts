@@ -68,7 +68,8 @@ const subject: OrderingSubject = {
       leader: () => world.nodes.find((node) => statusOf(node)?.role === 'leader')?.name,
       act: (action, number) => members.act(action, number),
       restore: (node) => {
-        if (restores.chance(0.5)) {
+        // Two restored nodes wait for each other, so the documented procedure restores one at a time.
+        if (restores.chance(0.5) || world.nodes.some((other) => other !== node && other.isRestored)) {
           checker.lost(node)
           return members.restore(node)
         }

@@ -65,6 +65,19 @@ describe('a restored consenter', () => {
     expect(await cluster.agree()).toEqual(['before', 'meanwhile', 'after'])
   })
 
+  it('waits for another restored consenter until that one is removed and added again', async () => {
+    const [leader, first, second] = await started(5)
+    await second.kill()
+    for (const node of [first, second]) await restore(node)
+    await waitFor(() => isWaitingFor(first, second) && isWaitingFor(second, first))
+    await cluster.change(leader, (consenters) => consenters.filter(({ host }) => host !== second.name))
+    await waitFor(() => first.raft.leader !== 0)
+    await cluster.change(leader, (consenters) => [...consenters, consenterOf(second.name)])
+    await waitFor(() => second.raft.members.some(({ host, votes }) => host === second.name && votes))
+    await cluster.submit(second, 'after')
+    expect(await cluster.agree()).toEqual(['before', 'after'])
+  })
+
   it('rejoins a cluster of two, which cannot commit without it', async () => {
     const [leader, victim] = await started(2)
     await victim.kill()

@@ -123,10 +123,11 @@ export class LogRecovery {
       if (outcome !== undefined) return signal.aborted ? undefined : outcome
       if (waited < LEADERLESS_TIMEOUTS * options.electionTimeout || ownId() === 0 || logged === this.reason) continue
       logged = this.reason
-      logger.warn(
-        {},
-        `${logged}; if they are lost or were restored too, run \`heddle channel recover\` for all remaining orderers`,
-      )
+      // A channel with a leader can still change its configuration, and cancels a recovery.
+      const remedy = this.#hasLeader
+        ? 'remove them from the channel, and add them again once this orderer is ready'
+        : 'run `heddle channel recover` for all remaining orderers'
+      logger.warn({}, `${logged}; if they are lost or were restored too, ${remedy}`)
     }
     return undefined
   }
