@@ -10,7 +10,7 @@ import {
 } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import type { Logger } from '@heddle/core/plugin'
+import { type InFlightHandle, InFlightSet, type Logger } from '@heddle/core/plugin'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { CallLimiter, type LimitedCall } from './call-limiter.ts'
@@ -51,7 +51,7 @@ export class GrpcServer {
   private readonly logger: Logger
   private readonly server: Http2Server | Http2SecureServer
   private readonly sessions = new Set<ServerHttp2Session>()
-  private readonly calls = new Set<ServerCall>()
+  private readonly calls = new InFlightSet<ServerCall>()
   /** Connections by client address, including those still in the handshake. */
   private readonly sockets = new Map<string, Set<Socket>>()
   private readonly limiter = new Map<Method, CallLimiter<LimitedCall>>()
@@ -139,7 +139,7 @@ export class GrpcServer {
     // Sends GOAWAY, and closes when the last call has ended.
     for (const session of this.sessions) session.close()
     let timer = setTimeout(() => {
-      for (const call of this.calls) call.end(new GrpcStatus(Status.UNAVAILABLE, 'the server is stopping'))
+      for (const call of this.calls.all()) call.end(new GrpcStatus(Status.UNAVAILABLE, 'the server is stopping'))
       // Let the statuses that were just written flush first.
       setImmediate(() => {
         for (const session of this.sessions) session.destroy()
@@ -206,7 +206,7 @@ export class GrpcServer {
     }
     const { session } = stream
     const socket = session?.socket as TLSSocket | undefined
-    const call: ServerCall = new ServerCall(
+    const call = new ServerCall(
       stream,
       headers,
       method,
@@ -218,9 +218,9 @@ export class GrpcServer {
         remoteAddress: socket?.remoteAddress ?? '',
         onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
       },
-      () => this.calls.delete(call),
+      () => this.calls.delete(handle),
     )
-    this.calls.add(call)
+    const handle: InFlightHandle<ServerCall> = this.calls.add(call)
   }
 
   private rejection(headers: IncomingHttpHeaders, method: Method | undefined): Rejection | undefined {

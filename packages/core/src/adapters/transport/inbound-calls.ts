@@ -1,4 +1,5 @@
 import { BoundedMap } from '../../concurrency/bounded-map.ts'
+import { InFlightMap } from '../../concurrency/in-flight.ts'
 import type { Services } from '../environment/services.ts'
 import { TransportError } from '../environment/transport-errors.ts'
 import type { Admitted } from './admission.ts'
@@ -38,7 +39,7 @@ export class InboundCalls {
   /** The in-flight requests, each with its response once that is queued for sending. */
   readonly #requests = new Map<number, { readonly flow: Flow; readonly size: number } | undefined>()
   /** The abort controllers of requests whose handler takes a signal. */
-  readonly #aborts = new Map<number, AbortController>()
+  readonly #aborts = new InFlightMap<number, AbortController>()
   readonly #sources = new Map<number, { readonly source: StreamSource; readonly channel: string }>()
   /** Channel admission decisions, cached until the membership changes. */
   readonly #admitted = new BoundedMap<string, boolean>(MAX_CACHED_ADMISSIONS)

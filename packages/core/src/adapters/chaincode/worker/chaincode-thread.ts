@@ -2,6 +2,7 @@ import process from 'node:process'
 import type { Readable } from 'node:stream'
 import { setTimeout } from 'node:timers'
 import { Worker } from 'node:worker_threads'
+import { InFlightMap } from '../../../concurrency/in-flight.ts'
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '../../../ports/chaincode.ts'
 import { ChaincodeError, interrupted } from '../../../ports/chaincode-errors.ts'
 import type { Clock } from '../../../ports/clock.ts'
@@ -44,7 +45,7 @@ export class ChaincodeThread {
   private readonly worker: Worker
   private readonly memory: MemoryMonitor
   private readonly name: string
-  private readonly running = new Map<number, Running>()
+  private readonly running = new InFlightMap<number, Running>()
   private readonly pings = new Set<() => void>()
   private readonly post = batching<ToWorker>((messages) => this.postBatch(messages))
   private count = 0
@@ -267,7 +268,7 @@ export class ChaincodeThread {
   private end(reason: ChaincodeError): void {
     this.exitReason ??= reason
     this.memory.stop()
-    const tasks = [...this.running]
+    const tasks = [...this.running.keys()].map((id) => [id, this.running.get(id)!] as const)
     const lastStarted = Atomics.load(this.progress, LAST_STARTED)
     const started = tasks.filter(([id]) => id <= lastStarted)
     // Without a known cause, only an invocation that had the thread to itself is blamed.
