@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { createNetworkFromFile } from '@heddle/core'
 import { afterAll, describe, expect, it } from 'vitest'
 
 const packages = fileURLToPath(new URL('../..', import.meta.url))
@@ -31,6 +32,17 @@ describe('heddle plugin create', () => {
     const again = await plugin('create', 'store', '--kind', 'ordering')
     expect(again).toMatchObject({ status: 1, stderr: expect.stringContaining('COMMAND_FILE_EXISTS') })
     expect(read('src/index.ts')).toBe(source)
+  })
+
+  it('writes a README whose configuration starts a network with the block store', async () => {
+    expect(await plugin('create', 'blocks', '--kind', 'blockStore')).toMatchObject({ status: 0 })
+    const [, yaml] = readFileSync(join(folder, 'blocks/README.md'), 'utf8').match(/```yaml\n(.*)```/s)!
+    // The generated package is not installed, so its template stands in for it.
+    const template = join(packages, 'cli/templates/block-store.ts')
+    const file = join(folder, 'network.yaml')
+    writeFileSync(file, `organizations: [Org1]\n${yaml!.replace("'blocks'", JSON.stringify(template))}`)
+    await using network = await createNetworkFromFile(file)
+    expect(network.channel('main').height).toBeGreaterThan(0)
   })
 
   it.each([

@@ -69,9 +69,10 @@ function readme(name: string, kind: PluginKind): string {
   const simulate = kind === 'ordering' ? 'heddle plugin simulate # runs the built plugin under simulated faults\n' : ''
   const choice = `{ use: '${name}', options: {} }`
   const selection = kind === 'service' ? `peerServices:\n  mine: ${choice}` : `${kind}: ${choice}`
+  const { does, requires } = TEMPLATES[kind]
   return `# ${name}
 
-A Heddle plugin that ${TEMPLATES[kind].does}. The implementation is in src/index.ts.
+A Heddle plugin that ${does}. The implementation is in src/index.ts.
 
 \`\`\`sh
 npm install
@@ -81,7 +82,7 @@ ${simulate}\`\`\`
 To use it, install it next to \`@heddle/core\` and select it in network.yaml:
 
 \`\`\`yaml
-${selection}
+${requires === undefined ? '' : `${requires}\n`}${selection}
 \`\`\`
 `
 }

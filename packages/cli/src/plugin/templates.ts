@@ -8,13 +8,19 @@ export interface Template {
   readonly does: string
   /** The packages of Heddle that it imports, other than core. */
   readonly imports?: readonly string[]
+  /** A line that network.yaml must have for the generated plugin to be used. */
+  readonly requires?: string
 }
 
 /** The template of each kind. */
 export const TEMPLATES: Readonly<Record<PluginKind, Template>> = {
   ordering: { file: 'ordering.ts', does: "orders transactions through a log file on the node's disk" },
   stateDb: { file: 'state-db.ts', does: 'stores the world state in memory' },
-  blockStore: { file: 'block-store.ts', does: 'stores blocks in memory' },
+  blockStore: {
+    file: 'block-store.ts',
+    does: 'stores blocks in memory',
+    requires: 'storage: memory # until the store is durable',
+  },
   identity: { file: 'identity.ts', does: 'extends the built-in X.509 provider and logs each use of a private key' },
   chaincodeRuntime: { file: 'chaincode-runtime.ts', does: "runs chaincode on the peer's thread and logs slow invocations" },
   dissemination: { file: 'dissemination.ts', does: 'pulls blocks from the orderers' },
@@ -23,5 +29,6 @@ export const TEMPLATES: Readonly<Record<PluginKind, Template>> = {
     file: 'certificate-authority.ts',
     does: 'extends @heddle/ca and logs each certificate renewal',
     imports: ['@heddle/ca'],
+    requires: "organizations: [{ name: Org1, ca: { address: '127.0.0.1:7054' } }] # the plugin serves those with a ca",
   },
 }
