@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: network files refer to variables
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { loadConfigFile } from '@heddle/core'
@@ -19,8 +19,11 @@ function networkFile(text: string, others: readonly string[] = []): string {
   return join(folder, 'net/network.yaml')
 }
 
-async function plan(text: string, others?: readonly string[]) {
-  const file = networkFile(text, others)
+function plan(text: string, others?: readonly string[]) {
+  return planFile(networkFile(text, others))
+}
+
+async function planFile(file: string) {
   const project = new Project(file, (await readConfigFile(file)).definition, await loadConfigFile(file))
   const config = planProject(project, { image: 'heddle', user: '1:1', networkFile: 'n.yaml' })
   const mounts = (name: string) => project.services[name]!.volumes.slice(2).map(({ source }) => source)
@@ -59,6 +62,17 @@ chaincodes:
   expect(services['orderer0.orderer']!.environment).toEqual({ HOME: '/tmp', ID: null, KAFKA: null })
   expect(services['peer0.a']!.environment).toEqual({ HOME: '/tmp', ID: null })
   expect(notes).toContain('.. is not mounted, because it contains the data folder')
+})
+
+it('recognizes a folder above the data through symbolic links', async () => {
+  const text = `organizations: [A]
+chaincodes: { one: { module: ../code/one.mjs } }
+stateDb: { use: postgres, options: { url: 'postgres://db.example/x', tls: { ca: . } } }`
+  const root = dirname(dirname(networkFile(text, ['code/one.mjs', 'code/data/key'])))
+  symlinkSync(join(root, 'net'), join(root, 'link'))
+  symlinkSync(join(root, 'code/data'), join(root, 'net/data'))
+  const { mounts } = await planFile(join(root, 'link/network.yaml'))
+  expect(mounts('peer0.a')).toEqual(['./compose/data/nodes/peer0.a', './../code/one.mjs'])
 })
 
 it.each([

@@ -1,7 +1,7 @@
 // The files and environment variables that the network file refers to. Each container gets those that its process reads.
 
 import { existsSync, realpathSync, statSync } from 'node:fs'
-import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import type { NetworkConfig, PluginReference } from '@heddle/core'
 import { isLoopbackAddress, parseAddress, pluginSpecifiers, variablesIn } from '@heddle/core/host'
 import type { PluginKind } from '@heddle/core/plugin'
@@ -18,10 +18,12 @@ export function addInputs(project: Project, config: NetworkConfig, deployers: re
   const { definition, services, peers, orderers, notes } = project
   const authorities = config.authorities.map(({ name }) => name)
   const all = [...orderers, ...peers, ...authorities, ...deployers]
-  const protectedFolders = [project.source.folder, config.folder, join(project.folder, PRIVATE_FOLDER)]
+  const protectedFolders = [project.source.folder, config.folder, join(project.folder, PRIVATE_FOLDER)].flatMap((each) =>
+    each === undefined ? [] : [each, realPathOf(each)],
+  )
   /** A folder above the data would give a container the keys of all others. */
   const holdsKeys = (path: string): boolean =>
-    protectedFolders.some((each) => each !== undefined && isWithin(each, realpathSync(resolve(project.folder, path))))
+    protectedFolders.some((each) => isWithin(each, realpathSync(resolve(project.folder, path))))
   const exists = (path: string): boolean => existsSync(resolve(project.folder, path))
   const mount = (readers: readonly string[], path: string): void => {
     if (!exists(path)) notes.add(`${path} is not mounted, because it does not exist`)
@@ -105,6 +107,11 @@ function foldersAround(path: string, base: string): string[] {
   for (let folder = dirname(path); !isWithin(base, resolve(base, folder)) && dirname(folder) !== folder; folder = dirname(folder))
     folders.push(folder)
   return folders
+}
+
+/** Resolves the symbolic links in an absolute path whose end may not exist yet. */
+function realPathOf(path: string): string {
+  return existsSync(path) ? realpathSync(path) : join(realPathOf(dirname(path)), basename(path))
 }
 
 function isPath(specifier: string): boolean {
