@@ -1,10 +1,11 @@
 import { createWriteStream, existsSync } from 'node:fs'
-import { cp, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { verifyFolder } from '@heddle/core'
 import { extract, type Headers, pack } from 'tar-stream'
 import { describe, expect, it } from 'vitest'
+import { backup } from '../src/actions/backup.ts'
 import { eventually, Site } from './backup.fixture.ts'
 
 const PEER = 'peer0.org1'
@@ -118,6 +119,21 @@ describe('bad input', () => {
       )
     }
     expect((await readdir(site.path())).filter((name) => name.startsWith('other'))).toEqual([])
+  })
+
+  it('does not write through a link at a predictable name, or replace a backup that appeared meanwhile', async () => {
+    const site = await Site.start()
+    const [file, planted] = [site.path(`${PEER}.tar`), site.path('planted')]
+    await writeFile(planted, '')
+    await symlink(planted, `${file}.${process.pid}.partial`)
+    await site.backup(PEER)
+    expect((await stat(planted)).size).toBe(0)
+
+    await rm(file)
+    const options = { config: site.path('network.yaml'), node: PEER, output: file }
+    const results = await Promise.allSettled([1, 2].map(() => backup(options, { print() {}, json() {}, log() {} })))
+    expect(results.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: { code: 'BACKUP_NOT_POSSIBLE' } }])
+    expect(await site.heddle('restore', file, '--check')).toMatchObject({ event: 'checked' })
   })
 
   it('refuses a damaged, truncated or hostile archive, and leaves nothing of it', async () => {

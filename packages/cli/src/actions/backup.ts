@@ -1,5 +1,6 @@
+import { randomUUID } from 'node:crypto'
 import { createReadStream, createWriteStream, existsSync } from 'node:fs'
-import { open, rename, rm } from 'node:fs/promises'
+import { link, open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import process from 'node:process'
 import type { Writable } from 'node:stream'
@@ -36,10 +37,7 @@ export async function backup({ config, node, output: file, withKeys, json }: Bac
       'COMMAND_BAD_ARGUMENT',
       '--output - writes the archive to standard output: redirect it, and omit --json',
     )
-  if (!isPiped && existsSync(file))
-    throw new BackupError('BACKUP_NOT_POSSIBLE', `${file} exists, and a backup never replaces a file; choose another name`, {
-      file,
-    })
+  if (!isPiped) refuseExisting(file)
   const capture = await captureNode(await loadNetwork(config), node, { withKeys })
   const { info, unknown } = capture
   const progress = progressLine()
@@ -98,12 +96,23 @@ export async function restore(file: string, { config, node, check, json }: Resto
   }
 }
 
+function refuseExisting(file: string): void {
+  if (!existsSync(file)) return
+  const message = `${file} exists, and a backup never replaces a file; choose another name`
+  throw new BackupError('BACKUP_NOT_POSSIBLE', message, { file })
+}
+
 /** Gives the file its name only when it is complete and on stable storage. Only its owner can read it. */
 async function writeDurably(file: string, write: (to: Writable) => Promise<void>): Promise<void> {
-  const partial = `${file}.${process.pid}.partial`
+  // In a shared folder, another user could put a file or a link at a predictable name.
+  const partial = `${file}.${randomUUID()}.partial`
   try {
-    await write(createWriteStream(partial, { mode: 0o600, flush: true }))
-    await rename(partial, file)
+    await write(createWriteStream(partial, { flags: 'wx', mode: 0o600, flush: true }))
+    // Unlike a rename, a hard link cannot replace a file that appeared meanwhile. Some file systems have no hard links.
+    await link(partial, file).catch(() => {
+      refuseExisting(file)
+      return rename(partial, file)
+    })
   } finally {
     await rm(partial, { force: true })
   }
