@@ -66,6 +66,13 @@ it("refuses a bundle with a member's address or CA", async () => {
   await expect(edited('c', { add: [join(root, 'f.json')] })).rejects.toThrow('the same CA key')
 })
 
+it('refuses two bundles with the same CA in one update', async () => {
+  const bundle = await organization('g', 0)
+  const twin = { ...bundle, name: 'h', group: 'h', msp: { ...bundle.msp, mspId: 'hMSP' }, nodes: [] }
+  await writeFile(join(root, 'h.json'), JSON.stringify(twin))
+  await expect(edited('c', { add: [join(root, 'g.json'), join(root, 'h.json')] })).rejects.toThrow('the same CA key')
+})
+
 it("removes another organization with its consenter, or one of its consenters, by the channel's names", async () => {
   expect(await edited('c', { remove: ['bMSP'] })).toEqual({
     members: ['application a 1', 'application c 1', 'orderer a 2'],

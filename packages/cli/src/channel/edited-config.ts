@@ -2,8 +2,15 @@ import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import process from 'node:process'
-import { ConfigUpdateError, configEdits, loadConfigFile, type NetworkConfig } from '@heddle/core'
-import { readBundle, readChannelConfig, supersedesRevocationList } from '@heddle/core/host'
+import {
+  ConfigUpdateError,
+  configEdits,
+  loadConfigFile,
+  type NetworkConfig,
+  type OrganizationBundle,
+  readBundle,
+} from '@heddle/core'
+import { checkBundles, readChannelConfig, supersedesRevocationList } from '@heddle/core/host'
 import { configDocument, type GroupDocument } from '@heddle/core/inspect'
 import { type Config, ConfigSignature } from '@heddle/core/model'
 import { parse } from 'yaml'
@@ -78,10 +85,17 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
     const network = await loadConfigFile(edits.config)
     const before = readChannelConfig(channel, current)
     for (const each of remove) edited = await withRemoval(edited, each, before, network)
-    for (const each of add)
-      edited = isBundlePath(each, network)
-        ? withBundle(edited, await readBundle(each), before)
-        : await withMember(edited, each, channel, network)
+    const admitted: OrganizationBundle[] = []
+    for (const each of add) {
+      if (!isBundlePath(each, network)) {
+        edited = await withMember(edited, each, channel, network)
+        continue
+      }
+      const bundle = await readBundle(each)
+      admitted.push(bundle)
+      checkBundles(admitted)
+      edited = withBundle(edited, bundle, before)
+    }
     const ordering = network.orderers.flatMap(({ nodes }) => nodes)
     checkReplaced(
       current,
