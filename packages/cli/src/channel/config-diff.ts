@@ -3,6 +3,7 @@ import { configDocument, type GroupDocument } from '@heddle/core/inspect'
 import type { Config } from '@heddle/core/model'
 import { structuredPatch } from 'diff'
 import { stringify } from 'yaml'
+import { printable } from '../output.ts'
 
 export const YAML = { lineWidth: 0, blockQuote: 'literal', aliasDuplicateObjects: false } as const
 
@@ -27,7 +28,9 @@ export function configDiff(before: Config, after: Config): string[] {
 
 /** Returns YAML for a reviewer. A certificate is shown as its subject and fingerprint, which can be compared with its owner's. */
 export function readableText(document: GroupDocument): string {
-  return stringify(document, (_key, value: unknown) => (typeof value === 'string' ? shortened(value) : value), YAML)
+  const text = stringify(document, (_key, value: unknown) => (typeof value === 'string' ? shortened(value) : value), YAML)
+  // Another organization may have written the document, and YAML leaves the C1 control characters unescaped.
+  return text.split('\n').map(printable).join('\n')
 }
 
 function shortened(value: string): string {
