@@ -1,13 +1,12 @@
 // The TLS client certificates of users, in `users/USER@DOMAIN/tls`, where cryptogen also puts them.
 
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { NetworkConfig } from '../config/definition.ts'
-import { diskError } from '../ports/disk-errors.ts'
 import type { Environment } from '../ports/environment.ts'
 import { readTlsPair } from './adopted-folder.ts'
 import { readCertificate } from './existing-material.ts'
+import { readText } from './organization-folder.ts'
 import { memberPath, type OrganizationKind, organizationPath } from './organization-path.ts'
 import { hasTlsAuthority, openTlsAuthority } from './tls-authority.ts'
 
@@ -38,7 +37,7 @@ export async function openClientTls(
   const name = `${user.charAt(0).toUpperCase()}${user.slice(1)}@${organization.toLowerCase()}`
   const path = join(memberPath(organizationPath(folder, kind, organization), organization, 'user', user), 'tls')
   if (!(await hasTlsAuthority(folder, kind, organization))) return readTlsPair(path, 'client')
-  const [certificate, key] = await Promise.all(['client.crt', 'client.key'].map((file) => readPem(join(path, file))))
+  const [certificate, key] = await Promise.all(['client.crt', 'client.key'].map((file) => readText(join(path, file))))
   const stored = certificate === undefined || key === undefined ? undefined : { certificate, key }
   const { authority } = await openTlsAuthority(folder, kind, organization, environment)
   if (stored !== undefined) {
@@ -48,7 +47,7 @@ export async function openClientTls(
     const { notBefore, notAfter } = parsed
     if (parsed.belongsTo(stored.key) && notAfter - environment.clock.now() > (notAfter - notBefore) / 3) return stored
   }
-  const isAdministrator = name.startsWith('Admin@')
+  const isAdministrator = name === `Admin@${organization.toLowerCase()}`
   // The CA is not saved: a running process may own it, and TLS certificates are not revoked.
   const issued = authority.issueTls(name, [], isAdministrator ? {} : { lifetime: TEMPORARY_LIFETIME_MS })
   if (isAdministrator) {
@@ -67,10 +66,4 @@ export async function writeAdministratorTls(
 ): Promise<void> {
   for (const { name } of orderers) await openClientTls(folder, 'orderer', name, 'admin', environment)
   for (const { name } of organizations) await openClientTls(folder, 'peer', name, 'admin', environment)
-}
-
-function readPem(path: string): Promise<string | undefined> {
-  return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) =>
-    error.code === 'ENOENT' ? undefined : Promise.reject(diskError(error, 'read', path)),
-  )
 }

@@ -290,7 +290,7 @@ export function memberKey(privateKey: Uint8Array | undefined): Pick<Member, 'pri
 }
 
 /** Returns undefined if the file does not exist. @throws DiskError */
-async function readText(path: string): Promise<string | undefined> {
+export async function readText(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8')
   } catch (error) {

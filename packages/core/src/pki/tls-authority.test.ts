@@ -1,9 +1,10 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { systemClock as clock } from '../adapters/environment/clock.ts'
 import { seededRandom } from '../adapters/environment/random.ts'
+import { openClientTls } from './client-tls.ts'
 import { openTlsAuthority } from './tls-authority.ts'
 
 it('leaves a TLS CA from a later release unchanged and does not suggest removing it', async () => {
@@ -18,6 +19,19 @@ it('leaves a TLS CA from a later release unchanged and does not suggest removing
       message: expect.stringMatching(/format version 2, this release knows 1: use the release that wrote it$/),
     })
     expect(await readFile(file, 'utf8')).toBe(later)
+  } finally {
+    await rm(folder, { recursive: true })
+  }
+})
+
+it("stores only the administrator's TLS client certificate", async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'heddle-tlsca-'))
+  const environment = { clock, random: seededRandom('tls') }
+  try {
+    const { path } = await openTlsAuthority(folder, 'peer', 'Org1', environment)
+    for (const user of ['admin', 'user1', 'admin@partner.example'])
+      expect(await openClientTls(folder, 'peer', 'Org1', user, environment)).toBeDefined()
+    expect(await readdir(join(path, 'users'))).toEqual(['Admin@org1'])
   } finally {
     await rm(folder, { recursive: true })
   }

@@ -159,7 +159,7 @@ function checkAdministrator(socket: TLSSocket, isCaShared: boolean): void {
   if (refused !== undefined) throw new HttpError(403, `the TLS certificate belongs to a ${refused}; use that of an administrator`)
   if (!isCaShared || units.includes('admin')) return
   const own = (socket.getCertificate() as Partial<PeerCertificate> | null)?.subject?.CN
-  if (typeof name === 'string' && (name === own || /^admin(@|$)/i.test(name))) return
+  if (typeof name === 'string' && (name === own || /^admin(@[^@]*)?$/i.test(name))) return
   throw new HttpError(403, "the TLS certificate is not an administrator's; use one with OU=admin or CN=Admin@DOMAIN")
 }
 

@@ -333,6 +333,8 @@ describe('channel participation over TLS', () => {
     // Like those of cryptogen, these certificates have no organizational unit.
     const byName = { 'peer0.org1': 403, 'User1@org1': 403, 'Administrative@org1': 403, 'Admin@org1': 200, 'orderer0.org1': 200 }
     for (const [name, status] of Object.entries(byName)) expect(await statusOf(own!.issueTls(name, [])), name).toBe(status)
+    // This is the certificate of a client whose name is an email address.
+    expect(await statusOf(own!.issueTls('Admin@partner.example@org1', []))).toBe(403)
   })
 
   it('does not listen where anyone could connect', async () => {
