@@ -2,6 +2,7 @@
 
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
+import { hasPrivateKey } from '../adapters/crypto/pem.ts'
 import { parseRevocationList } from '../adapters/identity/revocation-list.ts'
 import { checkShape, pathText } from '../config/check-shape.ts'
 import { ADDRESS, MSP_ID, NAME, type Schema } from '../config/schema-parts.ts'
@@ -134,7 +135,7 @@ export function parseBundle(text: string, source = 'the bundle'): OrganizationBu
 }
 
 function refusePrivateKey(text: string, source: string): void {
-  if (!/-----BEGIN [A-Z0-9 ]{0,30}PRIVATE KEY/.test(text)) return
+  if (!hasPrivateKey(text)) return
   const message = `${source} contains a private key; its organization must replace that key and export a new bundle`
   throw new ConsortiumError('BUNDLE_PRIVATE_KEY', message, { source })
 }

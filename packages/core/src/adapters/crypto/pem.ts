@@ -100,6 +100,11 @@ function decodeBody(body: string): Uint8Array | undefined {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
+/** Returns whether a text has the start of a private key in PEM anywhere, even if that block is malformed. */
+export function hasPrivateKey(text: string): boolean {
+  return /-----BEGIN [A-Z0-9 ]{0,30}PRIVATE KEY/.test(text)
+}
+
 /** Encodes one PEM block with 64-character lines, as OpenSSL and Go do. */
 export function encodePem(kind: string, bytes: Uint8Array): string {
   const base64 = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64')

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readdir, readFile, rm, rmdir, stat, unlink, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, rmdir, stat, unlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -40,6 +40,16 @@ it('reads back the definition and identity that were written', async () => {
   expect(read.privateKey).toEqual(pemBlock(peer.privateKey!).bytes)
   const signer = provider.signer(serialized(peer), read.privateKey!)
   expect(membershipOf(read.definition).identity(signer.identity).mspId).toBe('Org1MSP')
+})
+
+it.each(['cacerts', 'admincerts', 'tlscacerts', 'signcerts'])('refuses a private key in %s, which is published', async (name) => {
+  await writeMspFolder(folder, definition, peer)
+  const [file] = await readdir(join(folder, name))
+  await appendFile(join(folder, name, file!), peer.privateKey!)
+  await expect(readMspFolder(folder, 'Org1MSP')).rejects.toMatchObject({
+    code: 'CA_BAD_FOLDER',
+    message: expect.stringContaining(`${file} contains a private key`),
+  })
 })
 
 it('makes the private key readable only by its owner and names it after its subject key identifier', async () => {

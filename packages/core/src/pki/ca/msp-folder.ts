@@ -1,6 +1,6 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { pemBlock, pemBlocks } from '../../adapters/crypto/pem.ts'
+import { hasPrivateKey, pemBlock, pemBlocks } from '../../adapters/crypto/pem.ts'
 import { privateKeyFromPem } from '../../adapters/crypto/private-key.ts'
 import { cryptoProvider } from '../../adapters/crypto/providers.ts'
 import { writeFileAtomic } from '../../adapters/disk/write-file.ts'
@@ -126,7 +126,7 @@ export async function readMspFolder(folder: string, mspId: string): Promise<Loca
   }
 }
 
-async function pemFiles(folder: string): Promise<string[]> {
+async function pemFiles(folder: string, read = readPublicText): Promise<string[]> {
   let names: string[]
   try {
     names = (await readdir(folder)).filter((name) => !name.startsWith('.')).sort()
@@ -135,10 +135,19 @@ async function pemFiles(folder: string): Promise<string[]> {
     throw new CaError('CA_BAD_FOLDER', `${folder} cannot be read: ${(error as Error).message}`, { folder }, { cause: error })
   }
   if (names.length > MAX_FILES) throw new CaError('CA_BAD_FOLDER', `${folder} holds more than ${MAX_FILES} files`, { folder })
-  const texts = await Promise.all(names.map((name) => readText(join(folder, name))))
+  const texts = await Promise.all(names.map((name) => read(join(folder, name))))
   for (const [i, text] of texts.entries())
     if (pemBlocks(text, 1).length === 0) throw new CaError('CA_BAD_FOLDER', `${join(folder, names[i]!)} is not PEM`, { folder })
   return texts
+}
+
+/** The whole text of a certificate file is copied to channel configs or transactions, from which nothing can remove it. */
+async function readPublicText(path: string): Promise<string> {
+  const text = await readText(path)
+  if (!hasPrivateKey(text)) return text
+  throw new CaError('CA_BAD_FOLDER', `${path} contains a private key, which would be published; remove it from that file`, {
+    path,
+  })
 }
 
 async function readText(path: string): Promise<string> {
@@ -154,7 +163,7 @@ async function readText(path: string): Promise<string> {
  * renewal.
  */
 async function findKey(folder: string, certificate: string): Promise<Uint8Array | undefined> {
-  const texts = await pemFiles(folder)
+  const texts = await pemFiles(folder, readText)
   const keys: Uint8Array[] = []
   let failure: unknown
   for (const text of texts) {
@@ -242,7 +251,7 @@ async function readConfig(folder: string): Promise<Pick<MspDefinition, 'nodeOus'
   const organizationalUnits = await Promise.all(
     (config.OrganizationalUnitIdentifiers ?? []).map(async (entry) => ({
       unit: entry.OrganizationalUnitIdentifier ?? '',
-      certificate: await readText(join(folder, entry.Certificate ?? '')),
+      certificate: await readPublicText(join(folder, entry.Certificate ?? '')),
     })),
   )
   if (config.NodeOUs?.Enable !== true) return { nodeOus: false, organizationalUnits }
@@ -258,7 +267,7 @@ async function readConfig(folder: string): Promise<Pick<MspDefinition, 'nodeOus'
     throw new CaError('CA_BAD_FOLDER', `${path}: NodeOUs of different authorities are not supported`, { path })
   const nodeOus: NodeOus = {
     ...Object.fromEntries(roles.map(({ role, unit }) => [role, unit])),
-    ...(certifierPath === undefined ? {} : { certifier: await readText(join(folder, certifierPath)) }),
+    ...(certifierPath === undefined ? {} : { certifier: await readPublicText(join(folder, certifierPath)) }),
   }
   return { nodeOus, organizationalUnits }
 }
