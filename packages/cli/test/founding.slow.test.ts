@@ -126,6 +126,18 @@ it('refuses what would replace a file or an identity', async () => {
   expect(await init('new', '--msp', at('sources/fabric-ca'), '--peers', '2')).toContain('peer1.org2 has no certificate')
 })
 
+it('gives each node the host that its TLS certificate has', async () => {
+  const init = ['org', 'init', 'Org2', ...configOf('hosts'), '--msp', at('sources/fabric-ca')]
+  expect(await failure(...init, '--host', 'peer9=peer9.example')).toContain('expected one of orderer0, peer0')
+  expect(await failure(...init, '--host', 'peer0=0.0.0.0')).toContain('cannot connect')
+  const { nodes } = await heddle(...init, '--host', 'peer0=peer0.org2.example.com', '--host', 'orderer0.org2.example.com')
+  expect(nodes).toMatchObject([
+    { name: 'peer0.org2', address: 'peer0.org2.example.com:7053', service: 'peer0.org2.example.com:7054' },
+    { name: 'orderer0.org2', address: 'orderer0.org2.example.com:7050', service: 'orderer0.org2.example.com:7051' },
+  ])
+  expect(await readFile(at('hosts', 'network.yaml'), 'utf8')).toContain('listen: 0.0.0.0:7053')
+})
+
 it('founds a channel that stopped and running nodes join', async () => {
   const found = [
     'channel',

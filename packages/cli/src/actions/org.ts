@@ -1,4 +1,5 @@
-import { access, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import process from 'node:process'
 import { adoptMspFolder, exportBundle, loadConfigFile, type OrganizationBundle, parseBundle, prepareNetwork } from '@heddle/core'
@@ -18,7 +19,7 @@ import { type Output, table } from '../output.ts'
 
 export interface OrgInitOptions {
   readonly config: string
-  readonly host?: string
+  readonly host?: readonly string[]
   readonly listen?: string
   readonly port?: string
   readonly peers?: string
@@ -41,21 +42,9 @@ export interface ExportOptions {
 /** Writes the network.yaml of one organization and prepares its data folder. */
 export async function init(name: string, options: OrgInitOptions, output: Output): Promise<void> {
   const { config: file } = options
-  const exists = () =>
-    new CommandError(
-      'COMMAND_BAD_ARGUMENT',
-      `${file} already exists; edit it and run \`heddle node prepare\`, or use another folder`,
-      {
-        path: file,
-      },
-    )
-  if (
-    await access(file).then(
-      () => true,
-      () => false,
-    )
-  )
-    throw exists()
+  const message = `${file} already exists; edit it and run \`heddle node prepare\`, or use another folder`
+  const exists = () => new CommandError('COMMAND_BAD_ARGUMENT', message, { path: file })
+  if (existsSync(file)) throw exists()
   const text = organizationText(await answersOf(name, options))
   await mkdir(dirname(file), { recursive: true })
   // The file is put in place last, so that the command can be repeated after a failure.
@@ -76,7 +65,6 @@ export async function init(name: string, options: OrgInitOptions, output: Output
 }
 
 async function answersOf(name: string, options: OrgInitOptions): Promise<OrganizationAnswers> {
-  const bad = (message: string) => new CommandError('COMMAND_BAD_ARGUMENT', message)
   const integer = (option: 'port' | 'peers' | 'orderers', fallback: number, min: number, max: number): number => {
     const text = options[option] ?? String(fallback)
     if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text)
@@ -84,8 +72,6 @@ async function answersOf(name: string, options: OrgInitOptions): Promise<Organiz
   }
   const numbered = (role: 'peer' | 'orderer', fallback: number) =>
     Array.from({ length: integer(`${role}s`, fallback, 0, 100) }, (_, index) => `${role}${index}`)
-  const { host = '127.0.0.1', listen = isLoopbackAddress(host) ? host : host.includes(':') ? '::' : '0.0.0.0' } = options
-  if (isWildcardAddress(host)) throw bad(`--host ${host}: other organizations cannot connect to it; use --listen for a wildcard`)
   const { mspId, ordering = 'raft', brokers } = options
   if (brokers !== undefined && ordering !== 'kafka') throw bad('--brokers requires --ordering kafka')
   const existing = options.msp === undefined ? undefined : await listMspMembers(options.msp, name)
@@ -104,13 +90,36 @@ async function answersOf(name: string, options: OrgInitOptions): Promise<Organiz
   return {
     name,
     mspId,
-    host,
-    listen,
+    hostsOf: hostLookup(options, [...members.orderers, ...members.peers]),
     port: integer('port', 7050, 1, 65_535),
     ...members,
     ordering: brokers === undefined ? ordering : { use: ordering, options: { brokers: brokers.split(',') } },
     identity: options.identity === undefined ? undefined : await readIdentitySection(options.identity),
   }
+}
+
+/** @param nodes the names that `--host NODE=HOST` may have */
+function hostLookup({ host: given = [], listen }: OrgInitOptions, nodes: readonly string[]): OrganizationAnswers['hostsOf'] {
+  let shared = '127.0.0.1'
+  const byNode = new Map<string, string>()
+  for (const each of given) {
+    const equals = each.indexOf('=')
+    const [node, host] = [each.slice(0, equals), each.slice(equals + 1)]
+    if (isWildcardAddress(host))
+      throw bad(`--host ${each}: other organizations cannot connect to it; use --listen for a wildcard`)
+    if (equals < 0) shared = host
+    else if (nodes.includes(node)) byNode.set(node, host)
+    else throw bad(`--host ${each}: there is no node ${node}; expected one of ${nodes.join(', ')}`)
+  }
+  return (node) => {
+    const host = byNode.get(node) ?? shared
+    const wildcard = host.includes(':') ? '::' : '0.0.0.0'
+    return { host, listen: listen ?? (isLoopbackAddress(host) ? host : wildcard) }
+  }
+}
+
+function bad(message: string): CommandError {
+  return new CommandError('COMMAND_BAD_ARGUMENT', message)
 }
 
 async function readIdentitySection(file: string): Promise<unknown> {

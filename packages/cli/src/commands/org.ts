@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { ExportOptions, OrgInitOptions } from '../actions/org.ts'
 import type { Output } from '../output.ts'
-import { CONFIG, example } from './options.ts'
+import { CONFIG, collect, example } from './options.ts'
 
 /** `heddle org init` and `export`. */
 export function orgCommand(program: Command, output: Output): void {
@@ -11,7 +11,11 @@ export function orgCommand(program: Command, output: Output): void {
     .description('write a network.yaml for one organization, and create its keys or adopt its existing MSP folders')
     .argument('<name>', 'name of the organization, such as Buyer')
     .option(...CONFIG)
-    .option('--host <host>', 'name or IP address at which other organizations reach the nodes (default: 127.0.0.1)')
+    .option(
+      '--host <host>',
+      'name or IP address at which other organizations reach the nodes, or NODE=HOST for one node; repeatable (default: 127.0.0.1)',
+      collect,
+    )
     .option('--listen <host>', 'local address to listen on (default: 0.0.0.0, or the host if that is a loopback address)')
     .option('--port <number>', 'first of consecutive ports: three for each orderer, then two for each peer (default: 7050)')
     .option('--peers <count>', 'number of peers; 0 with --orderers makes an orderer-only organization (default: 1)')
@@ -27,7 +31,7 @@ export function orgCommand(program: Command, output: Output): void {
       example(
         'heddle org init Buyer --host buyer.example.com --peers 2 --orderers 1',
         'heddle org init Notary --host notary.example.com --peers 0 --orderers 1',
-        'heddle org init Org1 --host org1.example.com --msp organizations/peerOrganizations/org1.example.com',
+        'heddle org init Org1 --host peer0=peer0.org1.example.com --msp organizations/peerOrganizations/org1.example.com',
       ),
     )
     .action(async (name: string, options: OrgInitOptions) => (await import('../actions/org.ts')).init(name, options, output))

@@ -5,8 +5,8 @@ import { Document, type Scalar, visit, type YAMLMap } from 'yaml'
 export interface OrganizationAnswers {
   readonly name: string
   readonly mspId: string | undefined
-  readonly host: string
-  readonly listen: string
+  /** Returns the host that a node advertises, and the local address on which it listens. */
+  readonly hostsOf: (node: string) => { readonly host: string; readonly listen: string }
   readonly port: number
   readonly peers: readonly string[]
   readonly orderers: readonly string[]
@@ -24,20 +24,21 @@ const COMMENTS: Readonly<Record<string, string>> = {
 
 /** Returns the commented network.yaml of one organization. */
 export function organizationText(answers: OrganizationAnswers): string {
-  const { name, mspId, host, listen, peers, orderers, clients, ordering, identity } = answers
+  const { name, mspId, hostsOf, peers, orderers, clients, ordering, identity } = answers
   let { port } = answers
-  const next = (on = listen) => {
+  const next = (label: string) => {
+    const { host, listen } = hostsOf(label)
     const at = port++
     const address = formatAddress({ host, port: at })
-    return on === host ? { address } : { address, listen: formatAddress({ host: on, port: at }) }
+    return listen === host ? { address } : { address, listen: formatAddress({ host: listen, port: at }) }
   }
   const short = <T extends { address: string }>(listener: T) => (Object.keys(listener).length === 1 ? listener.address : listener)
   const nodes: Record<string, unknown> = {}
   const services: Record<string, unknown> = {}
   for (const [index, label] of [...orderers, ...peers].entries()) {
     const node = `${label}.${name.toLowerCase()}`
-    nodes[node] = short(next())
-    services[node] = short({ ...next(), ...(index < orderers.length ? { admin: short(next()) } : {}) })
+    nodes[node] = short(next(label))
+    services[node] = short({ ...next(label), ...(index < orderers.length ? { admin: short(next(label)) } : {}) })
   }
   const hasOrderers = orderers.length > 0
   const isOrdererOnly = hasOrderers && peers.length === 0
