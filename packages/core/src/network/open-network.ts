@@ -15,7 +15,8 @@ import { ConfigError } from '../config/errors.ts'
 import { consenterLookup } from '../node/consenter-nodes.ts'
 import { LocalDirectory } from '../node/rpc/local-directory.ts'
 import { hasKey } from '../pki/identities.ts'
-import { openIdentities, openPreparedIdentities } from '../pki/identity-store.ts'
+import { openIdentities } from '../pki/local-identity-store.ts'
+import { openPreparedIdentities } from '../pki/prepared-identity-store.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { ChannelRegistry } from './channel-registry.ts'
 import { checkOnly } from './check-only.ts'
@@ -174,7 +175,10 @@ function checkKeys({ config, ownsFolder, organizations }: NetworkComponents): vo
     ...config.organizations.map(({ name, peers }) => ({ name, nodes: peers })),
   ]) {
     const identities = organizations.get(name)
-    const node = nodes.find((each) => [identities.find(each)].some((member) => member === undefined || !hasKey(member)))
+    const node = nodes.find((each) => {
+      const member = identities.find(each)
+      return member === undefined || !hasKey(member)
+    })
     if (node === undefined || identities.hasCaKey) continue
     const message = `the key of ${node} is not in the folder of ${name} on this machine; restore that folder, or run only the local nodes with \`heddle node start\``
     throw new NetworkError('NETWORK_NOT_HERE', message, { node, organization: name })

@@ -11,18 +11,7 @@ import type { OrganizationFolder } from './organization-folder.ts'
 import { findPublic } from './prepared-folder.ts'
 
 type Organization = Pick<OrganizationConfig, 'name' | 'mspId'>
-
-/** Continues the CAs of an organization's folder from cryptogen, if it has their keys and this has not been done yet. */
-export async function adoptAuthorities(
-  folder: string,
-  { path }: OrganizationFolder,
-  organization: Organization,
-  environment: KeyEnvironment,
-): Promise<void> {
-  if (existsSync(join(path, 'members.json')) || !(await hasForeignCaKey(path))) return
-  const { adopted } = await readSources(folder, path, organization, environment)
-  if (adopted !== undefined) await importAuthorities(path, organization.name, adopted)
-}
+type Sources = Awaited<ReturnType<typeof readSources>>
 
 /**
  * Returns an organization that has an MSP folder from elsewhere, or that only `public/` knows because its folder was moved to another
@@ -37,8 +26,32 @@ export async function openExternal(
   environment: KeyEnvironment,
 ): Promise<OrganizationIdentities | undefined> {
   if (organizationFolder.isOwn()) return undefined
-  const { name, mspId } = organization
-  const { adopted, known, nodes } = await readSources(folder, organizationFolder.path, organization, environment)
+  return identitiesFrom(await readSources(folder, organizationFolder.path, organization, environment), organization, environment)
+}
+
+/**
+ * Like {@link openExternal}, but first continues the CAs of a folder from cryptogen if it has their keys. The data folder then has the
+ * organization's CA, so the result is undefined.
+ */
+export async function adoptOrOpenExternal(
+  folder: string,
+  organizationFolder: OrganizationFolder,
+  organization: Organization,
+  environment: KeyEnvironment,
+): Promise<OrganizationIdentities | undefined> {
+  const { path } = organizationFolder
+  if (existsSync(join(path, 'members.json')) || !(await hasForeignCaKey(path)))
+    return openExternal(folder, organizationFolder, organization, environment)
+  const sources = await readSources(folder, path, organization, environment)
+  if (sources.adopted !== undefined) await importAuthorities(path, organization.name, sources.adopted)
+  return organizationFolder.isOwn() ? undefined : identitiesFrom(sources, organization, environment)
+}
+
+function identitiesFrom(
+  { adopted, known, nodes }: Sources,
+  { name, mspId }: Organization,
+  environment: KeyEnvironment,
+): OrganizationIdentities | undefined {
   const definition =
     adopted?.definition ??
     (known && { ...(known.tlsRoot === undefined ? {} : { tlsRoots: [known.tlsRoot] }), ...known.definition })
