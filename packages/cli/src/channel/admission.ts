@@ -1,11 +1,5 @@
-import { type ChannelConfig, ConsortiumError, configEdits } from '@heddle/core'
-import {
-  applicationOrganizationOf,
-  checkBundles,
-  formatAddress,
-  type OrganizationBundle,
-  ordererOrganizationOf,
-} from '@heddle/core/host'
+import { type ChannelConfig, ConsortiumError, configEdits, type OrganizationBundle } from '@heddle/core'
+import { applicationOrganizationOf, checkBundles, formatAddress, ordererOrganizationOf } from '@heddle/core/host'
 import type { Config } from '@heddle/core/model'
 import { presentedCertificate } from '@heddle/core/plugin'
 import { type ChannelMember, channelMembers, mspOf } from './channel-members.ts'

@@ -15,7 +15,7 @@ import { readMspFolder } from './ca/msp-folder.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
 import { ConsortiumError } from './errors.ts'
 import { findKeyOf, findMspMaterial, listFolder } from './existing-material.ts'
-import type { Member } from './identities.ts'
+import { hasKey, type Member } from './identities.ts'
 import { roleChecker } from './msp-roles.ts'
 import { checkKeyPair, memberKey } from './organization-folder.ts'
 import { memberFolders } from './organization-path.ts'
@@ -95,7 +95,7 @@ export async function importAuthorities(path: string, organization: string, adop
     [roots, tlsRoots].every((files) => files.length === 1 && pemBlocks(files[0]!).length === 1) &&
     Object.values(others).every((list) => list.length === 0) &&
     JSON.stringify(units) === JSON.stringify(DEFAULT_NODE_OUS) &&
-    adopted.members.every(({ privateKey, isKeyExternal }) => privateKey !== '' || isKeyExternal)
+    adopted.members.every(hasKey)
   if (!isPlain) return
   const recordOf = async (subfolder: string, certificate: string): Promise<AuthorityRecord | undefined> => {
     const privateKey = await findKeyOf(certificate, await listFolder(join(path, subfolder)))

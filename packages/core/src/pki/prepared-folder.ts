@@ -8,6 +8,7 @@ import { serializeIdentity } from '../model/messages/identities.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import type { Environment } from '../ports/environment.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import { authoritiesOf } from './adopted-folder.ts'
 import { coversHost } from './adopted-nodes.ts'
 import type { EnrollmentRole } from './ca/certification.ts'
 import { type MspDefinition } from './ca/msp-definition.ts'
@@ -164,7 +165,7 @@ async function readRenewedIdentity(
   try {
     const { certificate, privateKey, definition } = await readMspFolder(path, identities.mspId)
     if (certificate === undefined || (privateKey === undefined && !isKeyExternal)) return undefined
-    checkKeyPair(path, certificate, privateKey, [...definition.roots, ...(definition.intermediates ?? [])])
+    checkKeyPair(path, certificate, privateKey, authoritiesOf(definition))
     const isRevoked = identities.isRevoked(certificate)
     // If exactly one of the two is revoked, the other is used regardless of expiry.
     if (isRevoked === identities.isRevoked(first) ? notAfterOf(certificate) <= notAfterOf(first) : isRevoked) return undefined
@@ -237,7 +238,7 @@ export async function readNodeMember(
   const { certificate, privateKey, definition } = found
   if (certificate === undefined || (privateKey === undefined && !mayBeExternal))
     throw new NetworkError('NETWORK_NOT_PREPARED', `${path} lacks the certificate or key of ${name}`, { path, node: name })
-  checkKeyPair(path, certificate, privateKey, [...definition.roots, ...(definition.intermediates ?? [])])
+  checkKeyPair(path, certificate, privateKey, authoritiesOf(definition))
   // Nodes are identified by the name in their certificate, so the node would start but all others would reject it.
   const { commonName } = presentedCertificate(certificate)
   if (commonName !== presentedCertificate(prepared).commonName) {

@@ -54,7 +54,7 @@ export interface ConfigBlockSummary {
 }
 
 /** Validates a config block without a network. @throws ChannelError; NetworkError NETWORK_BAD_ARGUMENT */
-export function readConfigBlock(block: Block): ChannelConfig {
+export function validateConfigBlock(block: Block): ChannelConfig {
   if (typeof block?.envelope !== 'function')
     throw new NetworkError('NETWORK_BAD_ARGUMENT', 'expected a Block; decode bytes with Block.decode from @heddle/core/model')
   if (!block.hasDataHash())
@@ -117,7 +117,7 @@ export function summarizeCertificate(pem: string | Uint8Array): CertificateSumma
  * @throws ChannelError
  */
 export function inspectConfigBlock(block: Block): ConfigBlockSummary {
-  const config = readConfigBlock(block)
+  const config = validateConfigBlock(block)
   const { consensusType, batchSize, batchTimeout } = config.ordering
   const root = config.config.channelGroup!
   const voters =

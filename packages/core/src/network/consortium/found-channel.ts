@@ -13,7 +13,7 @@ import { OrganizationIdentities } from '../../pki/identities.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import { createGenesis } from '../channel-registry.ts'
 import { baseUrl } from '../create-network.ts'
-import { readConfigBlock } from './config-block.ts'
+import { validateConfigBlock } from './config-block.ts'
 
 /** The options of {@link foundChannel}. `batch`, `policies` and `acls` are those of a channel in network.yaml. */
 export interface FoundChannelOptions extends Pick<ChannelDefinition, 'batch' | 'policies' | 'acls'> {
@@ -44,7 +44,7 @@ export async function foundChannel(options: FoundChannelOptions): Promise<Block>
   const organizations = new Map(bundles.map((bundle) => [bundle.name, identitiesOf(bundle)]))
   const genesis = createGenesis(config, config.channels[0]!, ordering, organizations, new Map(), systemClock)
   // A block that no member could load must not be sent around.
-  readConfigBlock(genesis)
+  validateConfigBlock(genesis)
   return genesis
 }
 

@@ -6,7 +6,7 @@ import { findGenesis, readJoinBlock, storeJoined } from '../../pki/stored-genesi
 import { NetworkError } from '../../ports/network-errors.ts'
 import { nodesIn } from '../channel-registry.ts'
 import { checkMembership } from './check-membership.ts'
-import { readConfigBlock } from './config-block.ts'
+import { validateConfigBlock } from './config-block.ts'
 import { exportBundle } from './export-bundle.ts'
 
 /** The options of {@link joinChannel}. */
@@ -53,14 +53,14 @@ export async function joinChannel(
     throw new NetworkError('NETWORK_BAD_ARGUMENT', message)
   }
   const { configBlock } = options
-  const { channel } = readConfigBlock(genesis)
+  const { channel } = validateConfigBlock(genesis)
   const foreign = (message: string) => new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
   if (genesis.number !== 0)
     throw new ChannelError('CHANNEL_NOT_A_CONFIG_BLOCK', `block ${genesis.number} is not a genesis block; give that one first`, {
       channel,
     })
   const given = configBlock ?? genesis
-  const givenConfig = readConfigBlock(given)
+  const givenConfig = validateConfigBlock(given)
   if (givenConfig.channel !== channel)
     throw foreign(`the blocks belong to different channels, ${channel} and ${givenConfig.channel}`)
   if (given.number === 0 && hashOf(given) !== hashOf(genesis))
@@ -80,7 +80,7 @@ export async function joinChannel(
   const isAccepted = stored !== undefined && stored.number >= given.number
   const warnings = isAccepted ? [] : checkMembership(givenConfig, await exportBundle(config))
   checkSame(await storeJoined(folder, channel, genesis, isAccepted || given.number === 0 ? undefined : given))
-  const nodes = nodesIn(config, isAccepted ? readConfigBlock(stored) : givenConfig)
+  const nodes = nodesIn(config, isAccepted ? validateConfigBlock(stored) : givenConfig)
   return { channel, hash: hashOf(genesis), isNew: known === undefined, ...nodes, warnings }
 }
 
