@@ -2,12 +2,12 @@ import { spawn } from 'node:child_process'
 import { createPrivateKey } from 'node:crypto'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import * as grpc from '@grpc/grpc-js'
 import { Config } from '@heddle/core/model'
+import { freePorts } from '@heddle/testkit'
 import { connect, hash, signers } from '@hyperledger/fabric-gateway'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { Debugger } from './debugger.fixture.ts'
@@ -69,15 +69,6 @@ beforeEach(async () => {
   folder = await DevFolder.make()
 })
 afterEach(() => folder[Symbol.asyncDispose]())
-
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as { port: number }
-      server.close(() => resolve(port))
-    })
-  })
-}
 
 /** Connects Fabric's client with credentials from the test network's folder layout. */
 async function client({ identities, endpoints }: Ready) {
@@ -161,12 +152,12 @@ describe('heddle dev', { timeout: 180_000 }, () => {
       ...TYPESCRIPT_PROJECT,
       'src/words.ts': `${WORDS('!')}export const unused = 1\n`,
     })
-    const port = await freePort()
+    const [port] = await freePorts(1)
     const running = folder.dev(path, '--organizations', '1', '--inspect', String(port))
     const { words, close } = await client((await running.next('ready')) as unknown as Ready)
     const source = pathToFileURL(join(path, 'src/contract.ts')).href
     const stopsAt = async (word: string): Promise<void> => {
-      const attached = await Debugger.attach(port)
+      const attached = await Debugger.attach(port!)
       try {
         await attached.breakAt(source, 'putState')
         const committed = words.submitTransaction('put', 'a', word)
@@ -241,7 +232,7 @@ class Words extends Contract {
 module.exports.contracts = [Words]
 `,
     })
-    const port = await freePort()
+    const [port] = await freePorts(1)
     const shim = createRequire(join(root, 'packages/core/package.json')).resolve('fabric-shim/cli.js')
     const server = spawn(
       process.execPath,

@@ -1,12 +1,12 @@
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { createNetwork, type Network } from '@heddle/core'
 import { FabricMSPConfig, MSPConfig } from '@heddle/core/model'
 import { serveConfigured } from '@heddle/fabric'
+import { freePorts } from '@heddle/testkit'
 import { expect, it } from 'vitest'
 
 /**
@@ -19,18 +19,10 @@ function tlsRootsOf(network: Network, section: string, organization: string): st
   return FabricMSPConfig.decode(config).tlsRootCerts.map((pem) => Buffer.from(pem).toString())
 }
 
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  server.close()
-  return port
-}
-
 // A Fabric peer finds orderers only through the channel config (common/deliverclient/orderers/connection.go).
 it("lists the orderers' endpoints and TLS root certificates in the channel config", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-endpoints-'))
-  const [orderer, peer] = [await freePort(), await freePort()]
+  const [orderer, peer] = await freePorts(2)
   const network = await createNetwork({
     organizations: ['Org1'],
     storage: { folder },
@@ -46,8 +38,8 @@ it("lists the orderers' endpoints and TLS root certificates in the channel confi
       await once(socket, 'secureConnect')
       socket.destroy()
     }
-    await reach(orderer, tlsRootsOf(network, 'Orderer', 'Orderer'))
-    await reach(peer, tlsRootsOf(network, 'Application', 'Org1'))
+    await reach(orderer!, tlsRootsOf(network, 'Orderer', 'Orderer'))
+    await reach(peer!, tlsRootsOf(network, 'Application', 'Org1'))
 
     await network.channel('main').addOrganization('Org2')
     expect(tlsRootsOf(network, 'Application', 'Org2')).toEqual([await network.certificates!.tlsRoot('Org2')])

@@ -1,9 +1,9 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Block, defineChaincode, type Network, prepareNetwork, startNetwork } from '@heddle/core'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
+import { freePorts } from '@heddle/testkit'
 import { discovery } from '@hyperledger/fabric-protos'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { resolveConfig } from '../../core/src/config/resolve-config.ts'
@@ -25,16 +25,8 @@ afterEach(async () => {
   await rm(folder, { recursive: true })
 })
 
-async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return port
-}
-
 it('peers in separate processes join a channel one by one, discover each other and receive blocks, also after a restart', async () => {
-  const ports = await Promise.all(NODES.map(() => freePort()))
+  const ports = await freePorts(NODES.length)
   const config = resolveConfig(
     {
       organizations: ['Org1', 'Org2'],
@@ -92,7 +84,7 @@ it('peers in separate processes join a channel one by one, discover each other a
 })
 
 it('a peer that joins a channel has the chaincode configured for that channel, also after a restart', async () => {
-  const ports = await Promise.all(NODES.map(() => freePort()))
+  const ports = await freePorts(NODES.length)
   const config = resolveConfig(
     {
       organizations: ['Org1', 'Org2'],

@@ -1,9 +1,8 @@
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import { createNetwork, defineChaincode, type Network } from '@heddle/core'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
+import { freePorts } from '@heddle/testkit'
 import { common, peer } from '@hyperledger/fabric-protos'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { DeliverDissemination } from '../../core/src/adapters/dissemination/deliver-dissemination.ts'
@@ -201,7 +200,7 @@ const genesisOf = async (channel: string, version?: number): Promise<Uint8Array>
 
 describe('_lifecycle over protos.Endorser', () => {
   it('installs a chaincode-as-a-service package on two peers, and its server endorses', async () => {
-    const port = await freePort()
+    const [port] = await freePorts(1)
     const address = `127.0.0.1:${port}`
     const bytes = chaincodePackage('specimen_1', 'ccaas', {
       'connection.json': JSON.stringify({ address, dial_timeout: '10s', tls_required: false }),
@@ -275,12 +274,3 @@ describe('_lifecycle over protos.Endorser', () => {
     expect(response.getMessage()).toContain("failed to invoke backing implementation of 'InstallChaincode'")
   })
 })
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  server.close()
-  await once(server, 'close')
-  return port
-}
