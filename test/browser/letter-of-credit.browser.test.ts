@@ -250,6 +250,8 @@ describe('its backend', () => {
   it('salts equal terms differently, and lists letters in pages', async () => {
     const ids = Array.from({ length: 26 }, (_, i) => `Z-${10 + i}`)
     await Promise.all(ids.map((id) => act('importer-bank', 'apply', { ...APPLICATION, id })))
+    // An action ends when the importer's peer has committed it. The carrier's peer may do so later.
+    for (const id of ids) await expect.poll(() => read(`carrier/letter?id=${id}`)).toMatchObject({ id })
     const first = await read<LetterList>('carrier/letters?bookmark=Z')
     const second = await read<LetterList>(`carrier/letters?bookmark=${first.bookmark}`)
     expect([first.letters.length, second.bookmark]).toEqual([25, ''])

@@ -92,7 +92,9 @@ export class Consortium {
   }
 
   private async perform(organization: string, command: string): Promise<string> {
-    if (REPEATABLE.test(command)) return eventually(`\`${command}\` succeeds`, () => this.shell(organization, command))
+    // A query prints nothing while the peer has the chaincode's definition, but not yet the block with the key.
+    if (REPEATABLE.test(command))
+      return eventually(`\`${command}\` prints a result`, async () => (await this.shell(organization, command)) || false)
     if (!command.startsWith('heddle node start')) return this.shell(organization, command)
     const server = { child: this.spawn(organization, command), lines: [] as string[] }
     this.servers.push(server)

@@ -73,6 +73,7 @@ describe('the chaincode lifecycle, step by step', () => {
     await network.channel('main').synchronize()
     expect(await readiness()).toEqual({ Org1MSP: true, Org2MSP: true })
     await commit()
+    await network.channel('main').synchronize()
     const answer = await lifecycle('Org2').evaluate(
       'QueryChaincodeDefinition',
       QueryChaincodeDefinitionArgs.encode({ name: 'mine' }),

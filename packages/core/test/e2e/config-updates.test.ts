@@ -142,8 +142,9 @@ it("deploys with a majority while one organization's peers are down", async () =
   expect(await failure(network.channel('main').deploy('asset', { chaincode: asset, version: '3' }))).toMatchObject({
     code: 'NETWORK_DEPLOY_UNAVAILABLE',
   })
-  // Once their peers are back, the absent organizations approve the committed definition.
+  // Once their peers have caught up, the absent organizations approve the committed definition.
   await network.peer('peer0.org3').start()
+  await network.channel('main').synchronize()
   await network.channel('main').deploy('asset', { chaincode: asset, version: '2', sequence: 2 })
   expect([...(await asset1('Org3').newProposal('put', 'a', '2').endorse()).getEndorsers()].sort()).toEqual(['Org1MSP', 'Org3MSP'])
 })

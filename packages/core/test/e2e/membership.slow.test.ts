@@ -91,12 +91,15 @@ it('an organization takes over the ordering, and one that slept through it or re
   await joinChannel(carrier.config, consortium.genesis, { configBlock: admission })
   await Promise.all([seller.start(), carrier.start()])
   await commit(buyer, 'a', seller, carrier)
-  expect(await carrier.sees()).toEqual({
-    'peer0.carrier': true,
-    'peer0.buyer': true,
-    'peer0.seller': true,
-    'orderer0.second': true,
-  })
+  // Seller refuses Carrier until it has caught up, and Carrier then waits before it connects again.
+  await eventually(async () =>
+    expect(await carrier.sees()).toEqual({
+      'peer0.carrier': true,
+      'peer0.buyer': true,
+      'peer0.seller': true,
+      'orderer0.second': true,
+    }),
+  )
 
   // Carrier claims the name, address and certificate of Seller's peer, and fills its list with more nodes at that address.
   const { application } = buyer.network.channel(CHANNEL).config.organizations

@@ -58,7 +58,11 @@ beforeAll(async () => {
   })
 })
 afterAll(() => network.stop())
-beforeEach(() => void seenBy.splice(0))
+beforeEach(async () => {
+  // After a refusal, the gateway skips a peer that is a block behind, or asks it again. Either would change what is recorded.
+  await network.channel('main').synchronize()
+  seenBy.length = 0
+})
 
 const contract = (name: string, organization = 'Org1') => network.gateway(organization).contract(name)
 
@@ -154,6 +158,8 @@ it('is not sent for a client whose organization has no peer, unless the client n
 
 it("fails over within the client's organization", async () => {
   await contract('both').submit('assign', 'failover', 'Org1MSP')
+  // The other peer must know the key's policy too.
+  await network.channel('main').synchronize()
   await network.peer('peer0.org1').stop()
   await contract('both').submit('write', 'failover', { transient })
   expect(seenBy).toEqual(['Org1MSP'])
