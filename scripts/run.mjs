@@ -1,5 +1,5 @@
 // Runs a task of this repository, even in a fresh clone: installs from the lockfile, selects the lockfile's Node, builds what changed and starts
-// the task. It needs only Node 18 and npm. Each step logs one line to standard error; standard output belongs to the task.
+// the task. It needs only Node 20 and npm. Each step logs one line to standard error; standard output belongs to the task.
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'

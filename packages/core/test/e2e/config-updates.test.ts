@@ -137,14 +137,14 @@ it("deploys with a majority while one organization's peers are down", async () =
   await open({ organizations: ['Org1', 'Org2', 'Org3'], chaincodes: { asset: { chaincode: asset } } })
   await network.peer('peer0.org3').stop()
   await network.channel('main').deploy('asset', { chaincode: asset, version: '2' })
-  await asset1('Org2').submit('put', 'a', '1')
+  // With this many blocks to fetch, Org3's peer is still behind when the last deployment starts.
+  for (let i = 0; i < 100; i++) await asset1('Org2').submit('put', 'a', '1')
   await network.peer('peer0.org2').stop()
   expect(await failure(network.channel('main').deploy('asset', { chaincode: asset, version: '3' }))).toMatchObject({
     code: 'NETWORK_DEPLOY_UNAVAILABLE',
   })
-  // Once their peers have caught up, the absent organizations approve the committed definition.
+  // Once their peers are back, the absent organizations approve the committed definition.
   await network.peer('peer0.org3').start()
-  await network.channel('main').synchronize()
   await network.channel('main').deploy('asset', { chaincode: asset, version: '2', sequence: 2 })
   expect([...(await asset1('Org3').newProposal('put', 'a', '2').endorse()).getEndorsers()].sort()).toEqual(['Org1MSP', 'Org3MSP'])
 })

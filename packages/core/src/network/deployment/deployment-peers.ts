@@ -40,6 +40,8 @@ export function localPeers(
     definitionAfterFailure: () => synchronize().then(() => committedDefinition(peers, name)),
     async complete(step) {
       if (step.isOptional() && (await step.isDone())) return
+      // A peer that has just restarted would simulate the step on old state, and the transaction would be invalid.
+      await synchronize()
       await step.run().catch(async (error: unknown) => {
         // The same transaction from before a crash may be in a block that the peers are only now committing.
         await synchronize()
