@@ -189,6 +189,29 @@ describe('joining', () => {
     expect(await joinChannel(config, genesis, await later('later', buyer))).toMatchObject({ isNew: true, peers: ['peer0.buyer'] })
     expect(await joinChannel(config, genesis)).toMatchObject({ isNew: false, peers: ['peer0.buyer'] })
   })
+
+  it('checks the hashes of both blocks, and refuses to check only one', async () => {
+    const genesis = await found('hashed', seller)
+    const forged = edited(genesis, (given) => configEdits.setBatchTimeout(given, 1))
+    const configBlock = edited(await found('hashed', buyer, seller), (given) => ({ ...given, sequence: 1 }), 5)
+    const [hash, configHash] = [genesis, configBlock].map((block) => inspectConfigBlock(block).hash) as [string, string]
+    const before = await files()
+    for (const options of [
+      { configBlock, hash: configHash },
+      { configBlock, hash },
+      { configBlock, configHash },
+      { hash, configHash },
+    ])
+      await expect(joinChannel(config, forged, options)).rejects.toMatchObject(refusal('NETWORK_BAD_ARGUMENT', 'for each block'))
+    await expect(joinChannel(config, forged, { configBlock, hash, configHash })).rejects.toMatchObject(
+      refusal('CONSORTIUM_FOREIGN_BLOCK', 'block 0 has the hash'),
+    )
+    await expect(joinChannel(config, genesis, { configBlock, hash, configHash: hash })).rejects.toMatchObject(
+      refusal('CONSORTIUM_FOREIGN_BLOCK', 'block 5 has the hash'),
+    )
+    expect(await files()).toEqual(before)
+    expect(await joinChannel(config, genesis, { configBlock, hash, configHash })).toMatchObject({ isNew: true, hash })
+  })
 })
 
 it.each<[string, object]>([

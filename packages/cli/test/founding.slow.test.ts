@@ -153,6 +153,9 @@ it('founds a channel that stopped and running nodes join', async () => {
   expect(await failure(...found)).toContain('already exists')
   expect(await heddle('channel', 'inspect', '--block', at('main.block'))).toMatchObject({ hash, consensusType: 'solo' })
   expect(await failure('channel', 'inspect', '--block', at('Org1.json'))).toContain('is not a block')
+  const twice = ['channel', 'join', at('main.block'), at('main.block'), ...configOf('Org1'), '--hash', String(hash)]
+  expect(await failure(...twice)).toContain('--config-hash')
+  expect(await failure(...twice, '--config-hash', 'beef')).toContain('not beef')
   const joinAs = async (name: string) =>
     (await heddle('channel', 'join', at('main.block'), ...configOf(name), '--hash', String(hash))).nodes
   expect(await joinAs('Org1')).toMatchObject([{ node: 'peer0.org1', isStopped: true }])

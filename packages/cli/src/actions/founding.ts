@@ -21,6 +21,7 @@ export interface FoundOptions {
 export interface JoinOptions {
   readonly config: string
   readonly hash?: string
+  readonly configHash?: string
   readonly json?: true
 }
 
@@ -62,7 +63,8 @@ export async function inspectBlock(file: string, options: { readonly json?: true
 export async function join(file: string, laterFile: string | undefined, options: JoinOptions, output: Output): Promise<void> {
   const genesis = await readBlock(file)
   const configBlock = laterFile === undefined ? undefined : await readBlock(laterFile)
-  const joined = await joinChannel(await loadConfigFile(options.config), genesis, { configBlock, hash: options.hash })
+  const { hash, configHash } = options
+  const joined = await joinChannel(await loadConfigFile(options.config), genesis, { configBlock, hash, configHash })
   const { channel, peers, orderers } = joined
   const members = [...orderers, ...peers]
   // Loaded again, so that it has the channel.

@@ -43,7 +43,7 @@ function admissionSteps(before: ChannelConfig, after: ChannelConfig, local: Read
   const fetch = (block: string, file: string) => `\`heddle channel fetch ${block} --channel ${channel} -o ${file}\``
   const joins = [...new Set(admitted.map(({ name }) => name))].map(
     (name) =>
-      `run ${fetch('genesis', `${channel}.block`)} and ${fetch('config', 'admitted.block')}, and send both files to ${name}, which runs \`heddle channel join ${channel}.block admitted.block\``,
+      `run ${fetch('genesis', `${channel}.block`)} and ${fetch('config', 'admitted.block')}, and send both files to ${name}, which runs \`heddle channel join ${channel}.block admitted.block --hash HASH --config-hash HASH\` with the two hashes that you confirm to it separately`,
   )
   const consenters = admitted
     .filter(({ section }) => section === 'orderer')

@@ -134,9 +134,19 @@ ${example(
     .argument('<genesis>', 'file with the genesis block')
     .argument('[config-block]', 'for an organization or orderer that was admitted later: a config block that lists it')
     .option(...CONFIG)
-    .option('--hash <hex>', 'refuse the last given block unless it has this hash')
+    .option('--hash <hex>', 'refuse the genesis block unless it has this hash')
+    .option(
+      '--config-hash <hex>',
+      'refuse the config block unless it has this hash; with two blocks, give both hashes or neither',
+    )
     .option('--json', 'print one JSON object')
-    .addHelpText('after', example('heddle channel join main.block', 'heddle channel join main.block admitted.block'))
+    .addHelpText(
+      'after',
+      example(
+        'heddle channel join main.block --hash HASH',
+        'heddle channel join main.block admitted.block --hash HASH --config-hash HASH',
+      ),
+    )
     .action(async (genesis: string, later: string | undefined, options: JoinOptions) =>
       (await import('../actions/founding.ts')).join(genesis, later, options, output),
     )

@@ -16,8 +16,10 @@ export interface JoinChannelOptions {
    * the other members through this block until their ledgers reach it.
    */
   readonly configBlock?: Block | undefined
-  /** The expected hash of the last block that is given, in hex, as another member has confirmed it. */
+  /** The expected hash of the genesis block, in hex, as another member has confirmed it. */
   readonly hash?: string | undefined
+  /** The expected hash of `configBlock`. Neither block authenticates the other, so give both hashes or neither. */
+  readonly configHash?: string | undefined
 }
 
 /** The result of {@link joinChannel}. */
@@ -52,7 +54,12 @@ export async function joinChannel(
       "only the configuration of a single organization can join a channel; it has 'consortium: true', as `heddle org init` writes it"
     throw new NetworkError('NETWORK_BAD_ARGUMENT', message)
   }
-  const { configBlock } = options
+  const { configBlock, hash, configHash } = options
+  if ((configHash !== undefined) !== (hash !== undefined && configBlock !== undefined)) {
+    const message =
+      'give a hash for each block, because neither block authenticates the other: hash (--hash) for the genesis block, and configHash (--config-hash) for a later config block'
+    throw new NetworkError('NETWORK_BAD_ARGUMENT', message)
+  }
   const { channel } = validateConfigBlock(genesis)
   const foreign = (message: string) => new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
   if (genesis.number !== 0)
@@ -65,8 +72,12 @@ export async function joinChannel(
     throw foreign(`the blocks belong to different channels, ${channel} and ${givenConfig.channel}`)
   if (given.number === 0 && hashOf(given) !== hashOf(genesis))
     throw foreign(`these are two different genesis blocks of ${channel}`)
-  if (options.hash !== undefined && options.hash.toLowerCase() !== hashOf(given))
-    throw foreign(`block ${given.number} has the hash ${hashOf(given)}, not ${options.hash}`)
+  const checkHash = (block: Block, expected: string | undefined): void => {
+    if (expected !== undefined && expected.toLowerCase() !== hashOf(block))
+      throw foreign(`block ${block.number} has the hash ${hashOf(block)}, not ${expected}`)
+  }
+  checkHash(genesis, hash)
+  checkHash(given, configHash)
   const checkSame = (stored: Block | undefined): void => {
     if (stored === undefined || hashOf(stored) === hashOf(genesis)) return
     throw foreign(
