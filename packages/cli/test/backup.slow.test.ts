@@ -96,6 +96,39 @@ describe('a peer', () => {
     expect(await site.heddle('restore', file)).toMatchObject({ restoredKeys: false })
     expect(await readFile(key, 'utf8')).toBe('NEW KEY')
   })
+
+  it('restores its keys into a folder without files, such as a new volume, and adds none to one with files', async () => {
+    const site = await Site.start()
+    await site.network.stop()
+    const inNode = (path: string): string => site.path('data/nodes', PEER, path)
+    const makeFolders = async (...paths: string[]) => {
+      for (const path of paths) await mkdir(inNode(path), { recursive: true })
+    }
+    await makeFolders('msp/keystore', 'tls')
+    for (const path of ['msp/keystore/priv_sk', 'tls/server.key']) await writeFile(inNode(path), path)
+    const file = await site.backup(PEER, '--with-keys')
+    await site.lose(PEER)
+    await makeFolders('msp/lost+found', 'msp/keystore', 'tls')
+    await writeFile(inNode('tls/new.key'), 'NEW KEY')
+    const { ino } = await stat(inNode('msp'))
+    expect(await site.heddle('restore', file)).toMatchObject({ restoredKeys: true })
+    expect(await readFile(inNode('msp/keystore/priv_sk'), 'utf8')).toBe('msp/keystore/priv_sk')
+    expect((await stat(inNode('msp/keystore/priv_sk'))).mode & 0o077).toBe(0)
+    // A mount point cannot be replaced.
+    expect((await stat(inNode('msp'))).ino).toBe(ino)
+    expect(await readdir(inNode('tls'))).toEqual(['new.key'])
+  })
+
+  it('is restored with the chaincode approvals that an older release stored', async () => {
+    const site = await Site.start()
+    await site.network.stop()
+    await mkdir(site.path('data/nodes', PEER, 'private'))
+    const legacy = site.path('data/nodes', PEER, 'private/values')
+    await writeFile(legacy, 'heddle-private-values 1\n')
+    await site.backup(PEER)
+    await site.restore(PEER)
+    expect(await readFile(legacy, 'utf8')).toBe('heddle-private-values 1\n')
+  })
 })
 
 describe('bad input', () => {

@@ -2,18 +2,33 @@
 // the staging folder commits the restore. Moving its entries into place can then be repeated after a crash.
 
 import type { Disk } from '../ports/disk.ts'
+import { readFile } from '../storage/read-file.ts'
+import { writeAtomic } from '../storage/write-atomic.ts'
 import { NodeError } from './errors.ts'
 
 export const RESTORE_STAGING = 'restore.partial'
 export const RESTORE_COMMITTED = 'restore.ready'
+/** The only entries that a node's folder may have before a restore. */
+export const KEY_FOLDERS: readonly string[] = ['msp', 'tls']
 
 /** Moves the entries of a committed restore into place, if there is one. The caller holds the folder's lock. */
 export async function finishRestore(disk: Disk): Promise<void> {
   if (!(await disk.exists(RESTORE_COMMITTED))) return
-  for (const name of await disk.list(RESTORE_COMMITTED))
+  for (const name of await disk.list(RESTORE_COMMITTED)) {
     if (!(await disk.exists(name))) await disk.rename(`${RESTORE_COMMITTED}/${name}`, name)
+    else if (KEY_FOLDERS.includes(name)) await copyMissing(disk, name)
+  }
   await disk.syncFolder('')
   await disk.remove(RESTORE_COMMITTED)
+}
+
+/** Fills an existing folder. It may be a mount point, which a rename can neither replace nor reach into. */
+async function copyMissing(disk: Disk, path: string): Promise<void> {
+  const source = `${RESTORE_COMMITTED}/${path}`
+  const names = await disk.list(source)
+  for (const name of names) await copyMissing(disk, `${path}/${name}`)
+  // A backup has no empty folders, so a path without entries is a file.
+  if (names.length === 0 && !(await disk.exists(path))) await writeAtomic(disk, path, await readFile(disk, source))
 }
 
 /** Locks the folder of a node that is about to use its data. @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE */

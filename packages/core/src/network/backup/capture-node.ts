@@ -13,9 +13,10 @@ import { PRIVATE_FILE_FORMAT } from '../../adapters/private-data/private-file-st
 import type { NetworkConfig } from '../../config/definition.ts'
 import { Block } from '../../model/block.ts'
 import { numbersIn } from '../../node/peer/snapshots/base.ts'
+import { KEY_FOLDERS } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath, KEY_FOLDERS, locateNode } from './contents.ts'
+import { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath, locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 import { type IntactPart, LiveFile } from './live-file.ts'
 
@@ -66,7 +67,8 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     if (await disk.exists(path)) early.set(path, await readFile(join(folder, path)).catch(changedIfMissing))
   const chains: Chain[] = []
   for (const name of names) chains.push(await fixChain(disk, name, dataFolder).catch(changedIfMissing))
-  const whole = [...keys, ...chains.flatMap(({ base }) => base), ...(await filesIn(disk, 'chaincodes', false))]
+  const whole = [...keys, ...chains.flatMap(({ base }) => base)]
+  for (const name of ['chaincodes', 'private']) whole.push(...(await filesIn(disk, name, false)))
   const privateFiles = (await Promise.all(names.map((name) => filesIn(disk, `${ledgerFolder(name)}/private`)))).flat()
 
   async function* files(): AsyncIterable<BackupFile> {

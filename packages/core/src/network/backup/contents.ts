@@ -32,8 +32,6 @@ export interface BackupFile {
   readonly content: AsyncIterable<Uint8Array>
 }
 
-export const KEY_FOLDERS: readonly string[] = ['msp', 'tls']
-
 /**
  * The files that a backup may contain. State, history and indexes are derived from them when the node starts. The logs of consensus
  * plugins are left out on purpose: an old log would let an orderer contradict its later votes.
@@ -46,6 +44,8 @@ const PATHS: readonly RegExp[] = [
   /^chaincodes\/[0-9a-f]{64}\.tar\.gz$/,
   /^services\/[^/]+@[^/]+\.json$/,
   /^state-owner$/,
+  // The only copy of an older release's chaincode approvals, until each channel has opened and imported them.
+  /^private\/values$/,
   /^(msp|tls)\/.+$/,
 ]
 

@@ -1,14 +1,15 @@
+import { readdir } from 'node:fs/promises'
 import { fileDisk } from '../../adapters/disk/file-disk.ts'
 import { ledgerFolder } from '../../adapters/disk/ledger-folder.ts'
 import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { writeRecovery } from '../../node/orderer/recovery-file.ts'
-import { finishRestore, RESTORE_COMMITTED, RESTORE_STAGING } from '../../node/staged-restore.ts'
+import { finishRestore, KEY_FOLDERS, RESTORE_COMMITTED, RESTORE_STAGING } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { DiskError } from '../../ports/disk-errors.ts'
 import { folderOf } from '../../storage/path.ts'
-import { type BackupFile, type BackupInfo, isBackupPath, KEY_FOLDERS, locateNode } from './contents.ts'
+import { type BackupFile, type BackupInfo, isBackupPath, locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 
 /** The result of `restoreNode`. */
@@ -108,6 +109,9 @@ async function stage(
       folders.add(folderOf(path))
     }
     for (const folder of folders) await staging.syncFolder(folder)
+    // The node's own keys take precedence, and must not be mixed with the backup's.
+    for (const name of KEY_FOLDERS) if (existing.includes(name) && (await hasFiles(disk, name))) await staging.remove(name)
+    await staging.syncFolder('')
     const names = channels.map(({ name }) => name)
     if (role === 'peer') for (const name of names) await staging.makeFolder(`${ledgerFolder(name)}/private`)
     // The orderer may also have voted on channels that were created after the backup.
@@ -118,5 +122,12 @@ async function stage(
     if (!existing.includes(RESTORE_STAGING)) await disk.remove(RESTORE_STAGING)
     throw error
   }
-  return (await staging.list('')).some((name) => KEY_FOLDERS.includes(name) && !existing.includes(name))
+  return (await staging.list('')).some((name) => KEY_FOLDERS.includes(name))
+}
+
+/** Returns whether a folder has more than the empty folders that mounting a new volume creates. */
+async function hasFiles(disk: Disk, folder: string): Promise<boolean> {
+  for (const entry of await readdir(disk.realPath(folder)!, { withFileTypes: true }))
+    if (entry.name !== 'lost+found' && (!entry.isDirectory() || (await hasFiles(disk, `${folder}/${entry.name}`)))) return true
+  return false
 }
