@@ -31,9 +31,9 @@ export const CHANNEL = { channel: text('The name of the channel.') }
 export const CHAINCODE = { ...CHANNEL, chaincode: text('The name of the chaincode.', { pattern: '^[a-zA-Z0-9_-]+$' }) }
 export const TRANSACTION = { ...CHANNEL, id: text('The transaction ID.') }
 
-export const POSITION = object({ blockNumber: INTEGER, txNumber: INTEGER })
+const POSITION = object({ blockNumber: INTEGER, txNumber: INTEGER })
 
-export const VALUE = object(
+const VALUE = object(
   {
     size: count('The length of the whole value, in bytes.'),
     text: text('The value, if it is text.'),
@@ -136,7 +136,7 @@ export const CHAINCODE_VIEW = object({ name: STRING, version: STRING, sequence: 
 export const FUNCTION_VIEW = object({ name: STRING, isQuery: BOOLEAN, parameters: list(object({ name: STRING, schema: {} })) })
 
 export const ENTRY = object({ key: STRING, value: VALUE, version: POSITION })
-export const BOOKMARK = text('Pass it to get the next page. Absent after the last page.')
+const BOOKMARK = text('Pass it to get the next page. Absent after the last page.')
 export const STATE_PAGE = object({
   entries: list(ENTRY),
   bookmark: BOOKMARK,
@@ -147,7 +147,7 @@ export const HISTORY_PAGE = object({
   bookmark: BOOKMARK,
 })
 
-export const PROBLEM = object(
+const PROBLEM = object(
   {
     title: STRING,
     status: INTEGER,

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import process from 'node:process'
+import { text as readText } from 'node:stream/consumers'
 import {
   ConfigUpdateError,
   configEdits,
@@ -120,7 +121,7 @@ function isBundlePath(given: string, network: NetworkConfig): boolean {
 }
 
 async function readDocument(file: string): Promise<unknown> {
-  const text = await (file === '-' ? standardInput() : readFile(file, 'utf8')).catch((cause: Error) => {
+  const text = await (file === '-' ? readText(process.stdin) : readFile(file, 'utf8')).catch((cause: Error) => {
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--file ${file}: ${cause.message}`, { file }, { cause })
   })
   if (/-----BEGIN [A-Z0-9 ]{0,30}PRIVATE KEY/.test(text))
@@ -174,10 +175,4 @@ async function withRevocations(config: Config, given: string, { folder }: Networ
 async function pemsIn(folder: string): Promise<Buffer[]> {
   const names = await readdir(folder).catch(() => [])
   return Promise.all(names.filter((name) => name.endsWith('.pem')).map((name) => readFile(join(folder, name))))
-}
-
-async function standardInput(): Promise<string> {
-  const chunks: Uint8Array[] = []
-  for await (const chunk of process.stdin) chunks.push(chunk as Uint8Array)
-  return Buffer.concat(chunks).toString('utf8')
 }

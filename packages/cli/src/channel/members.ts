@@ -37,7 +37,7 @@ export async function withMember(config: Config, name: string, channel: string, 
   if (organization !== undefined) {
     const { group, mspId } = organization
     const maker = network.nodes.length > 0 ? '`heddle node prepare`' : 'the next start of the network'
-    const { definition } = await mspOf(network, 'peer', { name, mspId }).catch((cause: Error) =>
+    const { definition } = await storedMsp(network, 'peer', { name, mspId }).catch((cause: Error) =>
       Promise.reject(bad('add', name, `${cause.message}; ${maker} creates its certificates`, cause)),
     )
     const added = configEdits.addOrganization(config, { name: group, mspConfig: mspConfig(definition) })
@@ -84,24 +84,25 @@ export function checkReplaced(before: Config, after: Config, names: readonly str
   if (names.length === 0) return
   if (configEdits.readConsenterMapping(before).length > 0)
     throw bad('add', names[0]!, `a BFT consenter keeps its ID; run \`--recertify ${names[0]}\` to apply its new certificate`)
-  const old = consentersOf(before)
-  const now = consentersOf(after)
+  const old = raftConsenters(before)
+  const now = raftConsenters(after)
   if (old.size !== now.size || ![...old].every((each) => now.has(each))) return
   const [name] = names
   const why = `it has the same key and address as before and would keep its ID; run \`--remove ${name}\` first, then \`--add ${name}\` in another update`
   throw bad('add', name!, why)
 }
 
-/** Returns the Raft consenters in a configuration. */
-function consentersOf(config: Config): ReadonlySet<string> {
+/** Returns the Raft consenters of a configuration in a form that can be compared. */
+function raftConsenters(config: Config): ReadonlySet<string> {
   const value = config.channelGroup?.groups.get('Orderer')?.values.get('ConsensusType')?.value
   const { metadata } = ConsensusType.decode(value ?? new Uint8Array(0))
   return new Set(EtcdRaftConfigMetadata.decode(metadata).consenters.map((each) => JSON.stringify(each)))
 }
 
 /**
- * Applies an organization's current CA certificates, as written by `ca renew-authority`. @throws CommandError
- * COMMAND_BAD_ARGUMENT
+ * Applies an organization's current CA certificates, as written by `ca renew-authority`.
+ *
+ * @throws CommandError COMMAND_BAD_ARGUMENT
  */
 export async function withAuthorityOf(config: Config, name: string, network: NetworkConfig): Promise<Config> {
   const { organizations, orderers } = network
@@ -109,7 +110,7 @@ export async function withAuthorityOf(config: Config, name: string, network: Net
   const names = [...organizations, ...orderers].map((each) => each.name)
   if (found === undefined) throw bad('authority', name, `expected one of ${names.join(', ')}`)
   const kind = orderers.some((each) => each.name === name) ? 'orderer' : 'peer'
-  const { definition } = await mspOf(network, kind, found).catch((cause: Error) =>
+  const { definition } = await storedMsp(network, kind, found).catch((cause: Error) =>
     Promise.reject(bad('authority', name, cause.message, cause)),
   )
   const bytes = (pems: readonly string[] = []) => pems.map((each) => Buffer.from(each))
@@ -142,7 +143,7 @@ export function outdatedOrdererAddresses({ channel, organizations }: ChannelConf
 }
 
 /** Reads an organization's MSP from the data folder. */
-function mspOf(
+function storedMsp(
   { folder = '' }: NetworkConfig,
   kind: OrganizationKind,
   { name, mspId }: { readonly name: string; readonly mspId: string },

@@ -153,11 +153,8 @@ export class Migration {
       updates.push({ step: planned.step, update: planned.update, signatures })
       previews.push(await previewUpdate(planned.before, planned.update, signatures, this.deps.organizations.provider))
       if (planned.step !== 'hand-over') continue
-      for (const abort of planSteps(
-        planned.before,
-        await this.goal(planned.before, from, from, to),
-        this.deps.organizations.provider,
-      ))
+      const abortGoal = await this.goal(planned.before, from, from, to)
+      for (const abort of planSteps(planned.before, abortGoal, this.deps.organizations.provider))
         updates.push({ step: 'abort', update: abort.update, signatures: await this.sign(abort) })
     }
     const isWeaker = FAULT_MODELS.indexOf(to.faultModel) < FAULT_MODELS.indexOf(from.faultModel)
