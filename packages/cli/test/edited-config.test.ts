@@ -40,7 +40,7 @@ it('keeps a certificate revoked when a later CRL omits it', async () => {
   await network.channel('main').revoke('Org1', 'bob')
   const { serialNumber } = presentedCertificate(eve.certificate)
   const list = org1.authority.signRevocationList(9, 3_600_000, [{ serialNumber, at: 1000, reason: 0 }])
-  const crl = [`Org1=${await file('service.pem', list)}`]
+  const crl = [`Org1=${await file('issuer=service.pem', list)}`]
   const edited = await editedConfig('main', current(), { config: join(folder, 'network.yaml'), crl })
   await network.channel('main').update(() => edited.config)
   const { membership } = network.channel('main').config

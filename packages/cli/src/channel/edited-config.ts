@@ -151,7 +151,7 @@ function checkOrigin({ channel: from, sequence }: Inspected, channel: string, cu
 
 /** Adds an organization's CRLs from its MSP folder or from a file. Earlier revocations are kept. */
 async function withRevocations(config: Config, given: string, { folder }: NetworkConfig): Promise<Config> {
-  const [name = '', file] = given.split('=')
+  const [name = '', file] = given.split(/=(.*)/)
   const places = ['peerOrganizations', 'ordererOrganizations'].map((kind) =>
     join(folder ?? '', 'organizations', kind, name.toLowerCase(), 'msp', 'crls'),
   )
