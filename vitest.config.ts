@@ -54,7 +54,7 @@ export default defineConfig({
       },
       { extends: true, test: { name: 'slow', include: slowTests } },
       { extends: true, test: { name: 'chaincode', include: chaincodeTests } },
-      { extends: true, test: { name: 'browser', include: browserTests } },
+      { extends: true, test: { name: 'browser', include: browserTests, globalSetup: 'test/browser/chromium.ts' } },
     ],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.
     maxWorkers: '100%',

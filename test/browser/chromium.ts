@@ -1,7 +1,7 @@
-import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type Browser, chromium } from 'playwright-core'
+import { installDebianPackages } from '../../packages/testkit/processes/install.ts'
 
 /** Without these, Chromium tries to reach Google's servers. */
 const OFFLINE = [
@@ -11,6 +11,11 @@ const OFFLINE = [
   '--disable-quic',
   '--disable-gpu',
 ]
+
+/** Vitest's global setup. Test files run in parallel, so one could otherwise start a Chromium that another is still installing. */
+export function setup(): void {
+  installedChromium()
+}
 
 export function launchChromium(): Promise<Browser> {
   return chromium.launch({ executablePath: installedChromium(), args: OFFLINE })
@@ -24,11 +29,8 @@ function findChromium(): string | undefined {
 
 /** Returns the path of Chromium. As root on Debian, as in CI, it installs the package if necessary. */
 function installedChromium(): string {
-  if (findChromium() === undefined && process.getuid?.() === 0 && existsSync('/etc/debian_version')) {
-    const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
-    for (const args of [['update'], ['install', '-y', '--no-install-recommends', 'chromium', 'fonts-liberation']])
-      execFileSync('apt-get', ['-qq', ...args], { env })
-  }
+  if (findChromium() === undefined && process.getuid?.() === 0 && existsSync('/etc/debian_version'))
+    installDebianPackages('chromium', 'fonts-liberation')
   const path = findChromium()
   if (path === undefined) throw new Error('Chromium was not found: install it, or set HEDDLE_CHROMIUM to its path')
   return path

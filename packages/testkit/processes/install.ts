@@ -37,7 +37,7 @@ export function installDebianPackages(...names: string[]): void {
   process.stderr.write(`installing ${names.join(', ')} with apt-get\n`)
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
   const apt = (...args: string[]) =>
-    spawnSync('apt-get', ['-qy', '-o', 'DPkg::Lock::Timeout=300', ...args], { env, encoding: 'utf8' })
+    spawnSync('apt-get', ['-qy', '--no-install-recommends', '-o', 'DPkg::Lock::Timeout=300', ...args], { env, encoding: 'utf8' })
   if (apt('install', ...names).status === 0) return
   // A new machine has no package lists.
   apt('update')
