@@ -1,5 +1,6 @@
 // `@heddle/core/host`: what programs that host nodes use, such as the CLI and Fabric's gRPC services. Applications do not need it.
 
+export { hasPrivateKey } from './adapters/crypto/pem.ts'
 export { takeLock } from './adapters/disk/folder-lock.ts'
 export { openSnapshotFolder } from './adapters/disk/snapshot-folder.ts'
 export { createFileAtomic, writeFileAtomic } from './adapters/disk/write-file.ts'

@@ -11,7 +11,7 @@ import {
   type OrganizationBundle,
   readBundle,
 } from '@heddle/core'
-import { checkBundles, readChannelConfig, supersedesRevocationList } from '@heddle/core/host'
+import { checkBundles, hasPrivateKey, readChannelConfig, supersedesRevocationList } from '@heddle/core/host'
 import { configDocument, type GroupDocument } from '@heddle/core/inspect'
 import { type Config, ConfigSignature } from '@heddle/core/model'
 import { parse } from 'yaml'
@@ -124,7 +124,7 @@ async function readDocument(file: string): Promise<unknown> {
   const text = await (file === '-' ? readText(process.stdin) : readFile(file, 'utf8')).catch((cause: Error) => {
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--file ${file}: ${cause.message}`, { file }, { cause })
   })
-  if (/-----BEGIN [A-Z0-9 ]{0,30}PRIVATE KEY/.test(text))
+  if (hasPrivateKey(text))
     throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `${file} contains a private key; its owner must replace that key`, {
       file,
     })
