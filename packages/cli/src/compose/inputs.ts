@@ -22,8 +22,10 @@ export function addInputs(project: Project, config: NetworkConfig, deployers: re
     each === undefined ? [] : [each, realPathOf(each)],
   )
   /** A folder above the data would give a container the keys of all others. */
-  const holdsKeys = (path: string): boolean =>
-    protectedFolders.some((each) => isWithin(each, realpathSync(resolve(project.folder, path))))
+  const holdsKeys = (path: string): boolean => {
+    const real = realpathSync(resolve(project.folder, path))
+    return protectedFolders.some((each) => isWithin(each, real))
+  }
   const exists = (path: string): boolean => existsSync(resolve(project.folder, path))
   const mount = (readers: readonly string[], path: string): void => {
     if (!exists(path)) notes.add(`${path} is not mounted, because it does not exist`)
