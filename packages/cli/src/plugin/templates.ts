@@ -29,6 +29,6 @@ export const TEMPLATES: Readonly<Record<PluginKind, Template>> = {
     file: 'certificate-authority.ts',
     does: 'extends @heddle/ca and logs each certificate renewal',
     imports: ['@heddle/ca'],
-    requires: "organizations: [{ name: Org1, ca: { address: '127.0.0.1:7054' } }] # the plugin serves those with a ca",
+    requires: "organizations: [{ name: Org1, ca: { address: '127.0.0.1:7054' } }] # the plugin needs a ca address",
   },
 }

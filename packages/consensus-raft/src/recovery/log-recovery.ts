@@ -123,7 +123,7 @@ export class LogRecovery {
       if (outcome !== undefined) return signal.aborted ? undefined : outcome
       if (waited < LEADERLESS_TIMEOUTS * options.electionTimeout || ownId() === 0 || logged === this.reason) continue
       logged = this.reason
-      // A channel with a leader can still change its configuration, and cancels a recovery.
+      // While the channel has a leader, config updates still commit, and the orderers cancel a majority recovery.
       const remedy = this.#hasLeader
         ? 'remove them from the channel, and add them again once this orderer is ready'
         : 'run `heddle channel recover` for all remaining orderers'
