@@ -5,6 +5,7 @@ import { silentLogger } from '../adapters/environment/silent-logger.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { removeOrganization, setNodes } from '../channel/update/edit-config.ts'
+import { Config } from '../model/messages/configtx.ts'
 import { type ConfiguredNode, NetworkDirectory } from './network-directory.ts'
 
 const genesis = plainChannel()
@@ -76,7 +77,7 @@ describe('the network directory', () => {
   it('keeps a bounded number of addresses for a node, and none for an unknown one', () => {
     const { directory, portsOf } = setUp()
     for (let port = 1; port <= 9; port++) directory.follow(listing(port, { Org2: { a: port } }))
-    for (const port of [20, 21]) for (const name of ['a', 'unknown']) directory.announce(name, at(port))
+    for (const port of [20, 21]) for (const name of ['a', 'unknown']) directory.announce(name, 'trade', at(port))
     expect([portsOf('a'), portsOf('unknown')]).toEqual([[21, 9, 8, 7], []])
   })
 
@@ -92,6 +93,30 @@ describe('the network directory', () => {
     ])
     expect(['shared', 'shared@Org1MSP', 'peer.org2'].map(portsOf)).toEqual([[2], [3], [4]])
     expect(directory.withCommonName('peer.org2').map(({ mspId }) => mspId)).toEqual(['Org2MSP', 'Org1MSP'])
+  })
+
+  it("keeps the addresses that one channel has for a node, whatever another channel's config says", () => {
+    const { directory, portsOf } = setUp()
+    for (const port of [1, 2]) directory.follow(listing(port, { Org2: { a: port } }))
+    directory.announce('a', 'trade', at(3))
+    for (let port = 10; port < 20; port++) {
+      directory.follow({ ...listing(port, { Org2: { a: port } }), channel: 'other' })
+      directory.announce('a', 'other', at(port + 10))
+    }
+    expect(portsOf('a')).toEqual(expect.arrayContaining([1, 2, 3]))
+  })
+
+  it('remembers the definition with which an MSP was admitted after the member has changed it', () => {
+    const { directory } = setUp()
+    const changed = Config.decode(Config.encode(genesis.config))
+    const { values } = changed.channelGroup!.groups.get('Application')!.groups.get('Org1')!
+    values.set('MSP', { ...values.get('MSP')!, version: 1 })
+    const next = channelConfigFrom('trade', { ...changed, sequence: 1 }, plainProvider)
+    directory.follow(next, 'self')
+    expect(directory.admittedAs('Org1MSP', 'trade')).toBeUndefined()
+    directory.follow(genesis)
+    expect(directory.admittedAs('Org1MSP', 'trade')).toBe(genesis.membership)
+    expect(directory.admittedAs('Org2MSP', 'trade')).toBe(next.membership)
   })
 
   it('forgets the config of a join block that was rejected', () => {

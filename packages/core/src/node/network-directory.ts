@@ -4,6 +4,7 @@ import { listProblems } from '../channel/config/listed-nodes.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
 import { type Address, formatAddress } from '../model/address.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
+import type { Membership } from '../ports/identity.ts'
 import type { Logger } from '../ports/logger.ts'
 import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName } from './channel-nodes.ts'
 import type { ChannelRecord } from './channel-record.ts'
@@ -44,10 +45,10 @@ interface Entry extends DirectoryNode {
   readonly configured: ConfiguredNode | undefined
   /** What each channel says about the node. */
   readonly listings: Map<string, LedgerNode>
-  /** The addresses that channels listed earlier, the latest first. */
-  former: readonly Address[]
-  /** The address that the node itself has stated. */
-  announced: Address | undefined
+  /** By channel, the addresses that it listed earlier, the latest first. */
+  readonly former: Map<string, readonly Address[]>
+  /** By channel, the address that the node itself has stated. */
+  readonly announced: Map<string, Address>
 }
 
 interface ChannelView {
@@ -57,6 +58,8 @@ interface ChannelView {
   nodes: readonly Entry[]
   /** The configured nodes that a config has named. Those that the current config does not name were removed. */
   readonly everListed: Set<string>
+  /** By MSP ID, the newest config seen in which the MSP had not changed since its admission. */
+  readonly admissions: Map<string, ChannelConfig>
 }
 
 /**
@@ -80,8 +83,16 @@ export class NetworkDirectory {
   follow(config: ChannelConfig, node = ''): void {
     if (!this.deps.isDistributed) return
     const { channel } = config
-    const view = this.views.get(channel) ?? { sources: new Map(), current: undefined, nodes: [], everListed: new Set() }
+    const view: ChannelView = this.views.get(channel) ?? {
+      sources: new Map(),
+      current: undefined,
+      nodes: [],
+      everListed: new Set(),
+      admissions: new Map(),
+    }
     this.views.set(channel, view)
+    for (const mspId of unchangedMsps(config))
+      if (config.sequence >= (view.admissions.get(mspId)?.sequence ?? 0)) view.admissions.set(mspId, config)
     if (node === '' && config.sequence <= (view.sources.get('')?.sequence ?? -1)) return
     const isNewSource = !view.sources.has(node)
     view.sources.set(node, config)
@@ -152,11 +163,26 @@ export class NetworkDirectory {
     return this.entry(name)
   }
 
-  /** Returns the nodes that a certificate with this common name could identify, in order of precedence. */
-  withCommonName(commonName: string): readonly DirectoryNode[] {
+  /**
+   * Returns the nodes that a certificate with this common name could identify, in order of precedence. No member can make a node a
+   * consenter or a configured node alone, so those come first.
+   */
+  withCommonName(commonName: string, channel?: string): readonly DirectoryNode[] {
     this.addConfigured()
-    const found = [...this.byName.values()].filter((each) => each.commonName === commonName)
-    return found.sort((a, b) => Number(b.name === commonName) - Number(a.name === commonName))
+    const weight = ({ name, configured, listings }: Entry): number => {
+      const relevant = [...listings].flatMap(([each, node]) => (each === (channel ?? each) ? node : []))
+      if (configured !== undefined || relevant.some(({ isConsenter }) => isConsenter)) return 3
+      return relevant.length === 0 ? 0 : name === commonName ? 2 : 1
+    }
+    return [...this.byName.values()].filter((each) => each.commonName === commonName).sort((a, b) => weight(b) - weight(a))
+  }
+
+  /**
+   * Returns a membership that defines an MSP as it was when a channel admitted it, before the member could change it alone. Undefined if
+   * this process has seen no such config.
+   */
+  admittedAs(mspId: string, channel: string): Membership | undefined {
+    return this.views.get(channel)?.admissions.get(mspId)?.membership
   }
 
   /** Returns a node's SerializedIdentity on a channel. Of the listed and the configured one, a valid one is preferred. */
@@ -177,14 +203,14 @@ export class NetworkDirectory {
   addressesOf(name: string): readonly Address[] {
     const entry = this.entry(name)
     if (entry === undefined) return []
-    const { announced, former } = entry
+    const former = [...entry.former.values()].flat()
     const listed = [...entry.listings.values()].map(({ address }) => address)
     const configured = entry.configured?.address
     // A configured address that no channel has listed is newer than the ledger, or is a route such as a tunnel.
     const isListed = (address: Address): boolean =>
       [...listed, ...former].some((each) => formatAddress(each) === formatAddress(address))
     const override = configured === undefined || isListed(configured) ? undefined : configured
-    return distinct([override, announced, ...listed, configured, ...former])
+    return distinct([override, ...entry.announced.values(), ...listed, configured, ...former])
   }
 
   /** Returns where a node serves Fabric's gRPC protocols, according to a channel config. */
@@ -192,10 +218,9 @@ export class NetworkDirectory {
     return [...(this.entry(name)?.listings.values() ?? [])].find(({ service }) => service !== undefined)?.service
   }
 
-  /** Records the address that an authenticated node has stated as its own. */
-  announce(name: string, address: Address): void {
-    const entry = this.entry(name)
-    if (entry !== undefined) entry.announced = address
+  /** Records the address that an authenticated node has stated as its own on a channel. */
+  announce(name: string, channel: string, address: Address): void {
+    this.entry(name)?.announced.set(channel, address)
   }
 
   /** Calls the listener when the config of a channel, or the set of local nodes on it, has changed. Returns a function that unsubscribes. */
@@ -242,8 +267,9 @@ export class NetworkDirectory {
     const entry = this.byKey.get(nodeKey(node)) ?? this.add({ ...node, name: this.freeName(node) }, undefined)
     const previous = entry.listings.get(channel)?.address
     if (previous !== undefined && formatAddress(previous) !== formatAddress(node.address)) {
-      entry.former = distinct([entry.announced, previous, ...entry.former]).slice(0, MAX_FORMER_ADDRESSES)
-      entry.announced = undefined
+      const former = distinct([entry.announced.get(channel), previous, ...(entry.former.get(channel) ?? [])])
+      entry.former.set(channel, former.slice(0, MAX_FORMER_ADDRESSES))
+      entry.announced.delete(channel)
     }
     entry.listings.set(channel, node)
     return entry
@@ -283,7 +309,16 @@ export class NetworkDirectory {
     { name, mspId, role, commonName }: DirectoryNode & { readonly commonName: string },
     configured: ConfiguredNode | undefined,
   ): Entry {
-    const entry: Entry = { name, mspId, role, commonName, configured, listings: new Map(), former: [], announced: undefined }
+    const entry: Entry = {
+      name,
+      mspId,
+      role,
+      commonName,
+      configured,
+      listings: new Map(),
+      former: new Map(),
+      announced: new Map(),
+    }
     this.byName.set(name, entry)
     this.byKey.set(nodeKey(entry), entry)
     return entry
@@ -292,6 +327,15 @@ export class NetworkDirectory {
   private changed(channel: string): void {
     for (const listener of [...this.listeners]) listener(channel)
   }
+}
+
+/** Returns the MSPs whose definition is at version 0, which only the update that adds an organization can write. */
+function unchangedMsps({ config, organizations }: ChannelConfig): string[] {
+  const sections = { Application: organizations.application, Orderer: organizations.orderer }
+  return Object.entries(sections).flatMap(([section, members]) => {
+    const groups = config.channelGroup?.groups.get(section)?.groups
+    return members.flatMap(({ name, mspId }) => (groups?.get(name)?.values.get('MSP')?.version === 0 ? mspId : []))
+  })
 }
 
 function distinct(addresses: readonly (Address | undefined)[]): Address[] {

@@ -1,5 +1,15 @@
 import type { RemoteNode } from '../../ports/transport.ts'
 
+/** What a certificate is checked against. Without `mspId` or `node`, the MSP is inferred, for a caller of release 0.2. */
+export interface Claim {
+  /** The MSP that a caller states as its own. */
+  readonly mspId?: string | undefined
+  /** The node that this side dialed. The certificate must identify it. */
+  readonly node?: string | undefined
+  /** The channel that must accept the certificate. Default: any channel. */
+  readonly channel?: string | undefined
+}
+
 /** The authenticated owner of a certificate, according to the network's current membership. */
 export interface Admitted extends RemoteNode {
   readonly mspId: string
@@ -9,6 +19,9 @@ export interface Admitted extends RemoteNode {
   readonly expiresAt: number
   /** The certificate in DER, which is checked again when the membership changes. */
   readonly certificate: Uint8Array
+  readonly claim: Claim
+  /** The channels that accepted the certificate. */
+  readonly channels: readonly string[]
 }
 
 /**
@@ -21,12 +34,12 @@ export interface Admission {
    *
    * @throws TransportError TRANSPORT_PEER_REFUSED
    */
-  authenticate(certificate: Uint8Array): Admitted
+  authenticate(certificate: Uint8Array, claim?: Claim): Admitted
   /**
-   * Returns whether the remote side is currently a member of a channel. Returns true for a channel that this node does
-   * not serve.
+   * Returns who the remote side is according to the config of one channel, or undefined if it is not a member. For a channel that this
+   * node does not serve, it returns `peer`.
    */
-  admits(peer: Admitted, channel: string): boolean
+  onChannel(peer: Admitted, channel: string): Admitted | undefined
   /**
    * Returns whether a request on a channel may be sent to the remote side. It may not if only another channel accepts its certificate,
    * where an MSP of the same name may have other roots.

@@ -206,7 +206,7 @@ describe('the TCP transport rejects', () => {
     elsewhere.enroll('Org1MSP', 'b')
     admission.setChannel('c', elsewhere.membership(['Org1MSP']))
     const a = await network.node('a', { admission })
-    await expect(a.request(route, bytes('x'))).rejects.toMatchObject({ data: { reason: 'NO_MEMBER' } })
+    await expect(a.request(route, bytes('x'))).rejects.toMatchObject({ data: { reason: 'IDENTITY_NOT_TRUSTED' } })
     expect(heard).toEqual([])
   })
 

@@ -14,8 +14,13 @@ import type { RouteName } from './outbox.ts'
 
 export interface DialerDeps {
   readonly self: string
+  readonly mspId: string
   readonly to: string
   readonly lane: Lane
+  /** The channel that must accept the node's certificate. Default: any channel. */
+  readonly channel?: string
+  /** Returns whether the connection may carry the queued messages of a channel. Default: true. */
+  readonly carries?: (channel: string) => boolean
   readonly addressesOf: (name: string) => readonly Endpoint[]
   readonly credentials: () => Credentials
   readonly admission: Admission
@@ -159,7 +164,10 @@ export class Dialer {
         const early = this.#queued
         this.#queued = []
         this.#queuedBytes = 0
-        for (const { route, message } of early) link.send(route, message)
+        for (const { route, message } of early) {
+          if (this.#deps.carries?.(route.channel) === false) this.#deps.dropped(1)
+          else link.send(route, message)
+        }
       },
       (error: TransportError) => {
         this.#dialing = undefined
@@ -206,7 +214,7 @@ export class Dialer {
   }
 
   #attempt(address: Endpoint): Promise<Link> {
-    const { to, self, lane, credentials, admission, clock, limits } = this.#deps
+    const { to, self, mspId, lane, channel, credentials, admission, clock, limits } = this.#deps
     const unreachable = (why: string, cause?: unknown): TransportError =>
       new TransportError('TRANSPORT_UNREACHABLE', `${self} cannot reach ${to}: ${why}`, { from: self, to }, { cause })
     if (this.#stopped) return Promise.reject(new TransportError('TRANSPORT_CLOSED', `${self} is stopped`, { node: self }))
@@ -239,10 +247,11 @@ export class Dialer {
         handshake({
           socket,
           self,
+          mspId,
           admission,
           clock,
           limits,
-          dialed: { name: to, lane },
+          dialed: { node: to, lane, channel },
           maxBytes: () => limits.maxMessageBytes,
           admitted: (peer, hello, frames) => {
             const link = this.#deps.link(socket, peer, hello, frames, (reason) => this.#lost(reason))

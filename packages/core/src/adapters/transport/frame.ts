@@ -191,8 +191,10 @@ export function decodeRoute(body: Buffer): { readonly service: string; readonly 
 /** The handshake message that each side sends first. */
 export interface Hello {
   readonly version: number
-  /** The name of the node that the sender expects to be connected to. */
+  /** The name of the node that the sender expects to be connected to. It may end in `@` and that node's URI-encoded MSP ID. */
   readonly to: string
+  /** The sender's MSP. Release 0.2 neither sends nor reads it. */
+  readonly mspId?: string | undefined
   /** The purpose of the connection. */
   readonly lane: Lane
   readonly maxMessageBytes: number
@@ -213,12 +215,13 @@ export function decodeHello(body: Buffer): Hello {
   } catch {
     throw new FrameError('a malformed handshake')
   }
-  const { version, to, lane, maxMessageBytes, streamWindow } = value ?? {}
+  const { version, to, mspId, lane, maxMessageBytes, streamWindow } = value ?? {}
   if (version !== WIRE_VERSION) throw new FrameError(`version ${String(version).slice(0, 20)} of the wire format`)
   if (typeof to !== 'string' || (lane !== 'messages' && lane !== 'streams'))
     throw new FrameError('a handshake without an addressee or lane')
+  if (mspId !== undefined && typeof mspId !== 'string') throw new FrameError('a handshake with a malformed MSP ID')
   if (!isSize(maxMessageBytes) || !isSize(streamWindow)) throw new FrameError('a handshake without valid limits')
-  return { version, to, lane, maxMessageBytes, streamWindow }
+  return { version, to, ...(mspId === undefined ? {} : { mspId }), lane, maxMessageBytes, streamWindow }
 }
 
 function isSize(value: unknown): value is number {

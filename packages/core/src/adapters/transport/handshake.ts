@@ -1,7 +1,7 @@
 import type { TLSSocket } from 'node:tls'
 import type { Clock } from '../../ports/clock.ts'
 import { TransportError } from '../environment/transport-errors.ts'
-import type { Admission, Admitted } from './admission.ts'
+import type { Admission, Admitted, Claim } from './admission.ts'
 import {
   ALPN,
   decodeHello,
@@ -20,17 +20,19 @@ import type { Link } from './link.ts'
 export interface HandshakeDeps {
   readonly socket: TLSSocket
   readonly self: string
+  /** The MSP of this side. */
+  readonly mspId: string
   readonly admission: Admission
   readonly clock: Clock
   readonly limits: TcpLimits
   /** The node and lane that this side dialed, or undefined on the accepting side. */
-  readonly dialed: { readonly name: string; readonly lane: Lane } | undefined
+  readonly dialed: { readonly node: string; readonly lane: Lane; readonly channel: string | undefined } | undefined
   /** Returns the largest transfer that this side accepts from the remote side. */
   readonly maxBytes: (peer: Admitted) => number
   /** Called when both sides are authenticated. Returns the link, or a reason if there is no capacity for it. */
   readonly admitted: (peer: Admitted, hello: Hello, frames: FrameReader) => Link | string
-  /** Called if the handshake fails. */
-  readonly failed: (error: TransportError) => void
+  /** Called if the handshake fails. `isMisdirected` means that a member expected another node at this address. */
+  readonly failed: (error: TransportError, isMisdirected: boolean) => void
 }
 
 /**
@@ -38,12 +40,12 @@ export interface HandshakeDeps {
  * of its data is parsed, using only the certificate whose key it has proved to hold in TLS 1.3.
  */
 export function handshake(deps: HandshakeDeps): void {
-  const { socket, self, admission, clock, limits, dialed } = deps
+  const { socket, self, mspId, admission, clock, limits, dialed } = deps
   const frames = new FrameReader()
   let link = undefined as Link | undefined
   let ended = false
 
-  const end = (error: TransportError, byeReason?: string): void => {
+  const end = (error: TransportError, byeReason?: string, isMisdirected = false): void => {
     if (ended) return
     ended = true
     timer.cancel()
@@ -54,7 +56,7 @@ export function handshake(deps: HandshakeDeps): void {
       socket.resume()
       clock.setTimer(LINGER_MS, () => socket.destroy())
     } else socket.destroy()
-    deps.failed(error)
+    deps.failed(error, isMisdirected)
   }
 
   const timer = clock.setTimer(limits.handshakeTimeout, () => {
@@ -65,7 +67,7 @@ export function handshake(deps: HandshakeDeps): void {
 
   let peer: Admitted
   try {
-    peer = authenticatePeer(socket, admission, dialed?.name)
+    peer = authenticatePeer(socket, admission, { node: dialed?.node, channel: dialed?.channel })
   } catch (error) {
     if (!(error instanceof TransportError)) throw error
     socket.on('error', () => socket.destroy())
@@ -74,23 +76,28 @@ export function handshake(deps: HandshakeDeps): void {
   }
 
   const hello = (to: string, lane: Lane): Buffer =>
-    encodeHello({ version: WIRE_VERSION, to, lane, maxMessageBytes: deps.maxBytes(peer), streamWindow: limits.streamWindow })
+    encodeHello({
+      version: WIRE_VERSION,
+      to,
+      mspId,
+      lane,
+      maxMessageBytes: deps.maxBytes(peer),
+      streamWindow: limits.streamWindow,
+    })
 
   const onHello = (theirs: Hello): void => {
     try {
-      // The certificate may have been revoked since the TLS handshake.
-      const now = admission.authenticate(peer.certificate)
-      if (now.name !== peer.name) throw rejection('WRONG_NAME', `${peer.name} is now ${now.name}`, peer.name)
-      peer = now
+      // Only now is the caller's MSP known. The certificate may also have been revoked since the TLS handshake.
+      peer = admission.authenticate(peer.certificate, dialed === undefined ? { mspId: theirs.mspId } : peer.claim)
     } catch (error) {
       if (!(error instanceof TransportError)) throw error
       end(error as TransportError, byeReasonOf(error.data.reason))
       return
     }
     // The accepting side may not know this node yet. It then treats it as a client, and closes the connection once it knows better.
-    if (dialed === undefined && theirs.to.split('@')[0] !== self) {
+    if (dialed === undefined && !isAddressee(theirs.to, self, mspId)) {
       const message = `${peer.name} tried to reach ${theirs.to.slice(0, 100)}, but this is ${self}`
-      end(new TransportError('TRANSPORT_PEER_REFUSED', message, { reason: 'WRONG_NAME', node: peer.name }), 'WRONG_NAME')
+      end(new TransportError('TRANSPORT_PEER_REFUSED', message, { reason: 'WRONG_NAME', node: peer.name }), 'WRONG_NAME', true)
       return
     }
     const result = deps.admitted(peer, theirs, frames)
@@ -112,7 +119,7 @@ export function handshake(deps: HandshakeDeps): void {
     if (ended) return
     try {
       frames.push(data, ({ type, body }) => {
-        if (type === FrameType.BYE) end(rejectedBy(deps, peer, body))
+        if (type === FrameType.BYE) end(rejectedBy(deps, peer, body), undefined, true)
         else if (type === FrameType.HELLO) onHello(decodeHello(body))
         else throw new FrameError(`a frame of type ${type} before the handshake`)
         return false
@@ -136,12 +143,18 @@ export function handshake(deps: HandshakeDeps): void {
     } else end(new TransportError('TRANSPORT_UNREACHABLE', message, { from: self, to: name }, { cause }))
   }
 
-  if (dialed !== undefined) socket.write(hello(dialed.name, dialed.lane))
+  if (dialed !== undefined) socket.write(hello(`${dialed.node.split('@')[0]}@${encodeURIComponent(peer.mspId)}`, dialed.lane))
+}
+
+/** Another organization can list a node with this node's name, address and certificate, so the MSP must match as well. */
+function isAddressee(to: string, self: string, mspId: string): boolean {
+  const [name, ...mspIds] = to.split('@')
+  return name === self && mspIds.every((each) => each === encodeURIComponent(mspId))
 }
 
 /** Authenticates the remote side of a TLS connection. @throws TransportError TRANSPORT_PEER_REFUSED */
-export function authenticatePeer(socket: TLSSocket, admission: Admission, wanted: string | undefined): Admitted {
-  const refuse = (reason: string, message: string): TransportError => rejection(reason, message, wanted)
+function authenticatePeer(socket: TLSSocket, admission: Admission, claim: Claim): Admitted {
+  const refuse = (reason: string, message: string): TransportError => rejection(reason, message, claim.node)
   const version = socket.getProtocol()
   if (version !== 'TLSv1.3') throw refuse('WRONG_TLS', `TLS 1.3 is required, but the connection uses ${version}`)
   // A resumed session would not prove possession of the key again.
@@ -150,10 +163,7 @@ export function authenticatePeer(socket: TLSSocket, admission: Admission, wanted
   // Read it only once, because Node.js returns the certificate to a client only on the first call.
   const certificate = socket.getPeerX509Certificate()
   if (certificate === undefined) throw refuse('NO_CERTIFICATE', 'the remote side presented no certificate')
-  const peer = admission.authenticate(new Uint8Array(certificate.raw))
-  if (wanted !== undefined && !(peer.isNode && peer.name === wanted))
-    throw refuse('WRONG_NAME', `dialed ${wanted}, but ${peer.name} responded`)
-  return peer
+  return admission.authenticate(new Uint8Array(certificate.raw), claim)
 }
 
 function rejection(reason: string, message: string, node: string | undefined): TransportError {
@@ -167,7 +177,7 @@ function byeReasonOf(reason: unknown): string {
 
 function rejectedBy({ dialed }: HandshakeDeps, { name }: Admitted, body: Buffer): TransportError {
   const reason = body.toString('latin1', 0, 64).replace(/[^A-Z0-9_]/g, '?')
-  const remote = dialed?.name ?? name
+  const remote = dialed?.node ?? name
   if (reason === 'BUSY')
     return new TransportError('TRANSPORT_BUSY', `${remote} accepts no more connections`, { node: remote, reason })
   if (reason === 'STOPPING') return new TransportError('TRANSPORT_UNREACHABLE', `${remote} is stopping`, { node: remote, reason })

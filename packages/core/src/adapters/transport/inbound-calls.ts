@@ -2,7 +2,7 @@ import { BoundedMap } from '../../concurrency/bounded-map.ts'
 import { InFlightMap } from '../../concurrency/in-flight.ts'
 import type { Services } from '../environment/services.ts'
 import { TransportError } from '../environment/transport-errors.ts'
-import type { Admitted } from './admission.ts'
+import type { Admission, Admitted } from './admission.ts'
 import { Flag, type Frame, FrameError, FrameType } from './frame.ts'
 import { type Budget, type CompleteTransfer, type InboundRoute, Inbox } from './inbox.ts'
 import { MAX_CACHED_ADMISSIONS, type TcpLimits } from './limits.ts'
@@ -15,7 +15,7 @@ export interface InboundCallsDeps {
   readonly peer: Admitted
   readonly outbox: Outbox
   readonly services: Services
-  readonly admits: (peer: Admitted, channel: string) => boolean
+  readonly onChannel: Admission['onChannel']
   readonly limits: TcpLimits
   /** Maximum number of concurrent inbound requests and streams. */
   readonly maxRequests: number
@@ -40,9 +40,9 @@ export class InboundCalls {
   readonly #requests = new Map<number, { readonly flow: Flow; readonly size: number } | undefined>()
   /** The abort controllers of requests whose handler takes a signal. */
   readonly #aborts = new InFlightMap<number, AbortController>()
-  readonly #sources = new Map<number, { readonly source: StreamSource; readonly channel: string }>()
-  /** Channel admission decisions, cached until the membership changes. */
-  readonly #admitted = new BoundedMap<string, boolean>(MAX_CACHED_ADMISSIONS)
+  readonly #sources = new Map<number, { readonly source: StreamSource; readonly channel: string; readonly mspId: string }>()
+  /** Who the caller is on each channel, or null if it is not a member. Cached until the membership changes. */
+  readonly #callers = new BoundedMap<string, Admitted | null>(MAX_CACHED_ADMISSIONS)
   #responseBytes = 0
   #paused = false
   #sourcesFull = false
@@ -86,9 +86,9 @@ export class InboundCalls {
 
   /** Checks channel access again after a membership change, including for open streams. */
   recheck(): void {
-    this.#admitted.clear()
-    for (const { source, channel } of [...this.#sources.values()])
-      if (!this.#admits(channel)) source.fail(this.#notAdmitted(channel))
+    this.#callers.clear()
+    for (const { source, channel, mspId } of [...this.#sources.values()])
+      if (this.#callerOn(channel)?.mspId !== mspId) source.fail(this.#notAdmitted(channel))
   }
 
   /** Returns whether a client has left a message incomplete for too long. */
@@ -108,11 +108,11 @@ export class InboundCalls {
   }
 
   #message({ route, data }: CompleteTransfer): void {
-    const { services, peer } = this.#deps
-    const handler = services.messages.get(route!.key)
-    if (handler === undefined || !this.#admits(route!.channel)) return
+    const handler = this.#deps.services.messages.get(route!.key)
+    const caller = handler && this.#callerOn(route!.channel)
+    if (!handler || !caller) return
     try {
-      handler(peer, data)
+      handler(caller, data)
     } catch (error) {
       // Rethrow asynchronously. The handler's error crashes the process like any uncaught error, but does not interrupt
       // other frames.
@@ -123,7 +123,7 @@ export class InboundCalls {
   }
 
   #request({ id, route, data }: CompleteTransfer): void {
-    const { services, peer } = this.#deps
+    const { services } = this.#deps
     this.#checkFree(id)
     const rejection = this.#rejection(route!, services.requests)
     if (rejection !== undefined) {
@@ -134,7 +134,7 @@ export class InboundCalls {
     this.#requests.set(id, undefined)
     let response: Promise<Uint8Array>
     try {
-      response = handler(peer, data, this.#signalFor(id, handler.length))
+      response = handler(this.#callerOn(route!.channel)!, data, this.#signalFor(id, handler.length))
     } catch (error) {
       this.#respond(id, undefined, error)
       return
@@ -191,7 +191,7 @@ export class InboundCalls {
 
   #stream({ id, route, data }: CompleteTransfer): void {
     this.#checkFree(id)
-    const { services, limits, maxResponseBytes, streamWindow, peer } = this.#deps
+    const { services, limits, maxResponseBytes, streamWindow } = this.#deps
     const { channel } = route!
     const rejection = this.#rejection(route!, services.streams)
     if (rejection !== undefined) {
@@ -220,8 +220,9 @@ export class InboundCalls {
       },
     })
     const handler = services.streams.get(route!.key)!
-    this.#sources.set(id, { source, channel })
-    void source.run(() => handler(peer, data, source.signal))
+    const caller = this.#callerOn(channel)!
+    this.#sources.set(id, { source, channel, mspId: caller.mspId })
+    void source.run(() => handler(caller, data, source.signal))
   }
 
   #checkFree(id: number): void {
@@ -240,7 +241,7 @@ export class InboundCalls {
       const message = `${self} does not serve ${service} of channel ${channel}`
       return new TransportError('TRANSPORT_NO_SERVICE', message, { to: self, service, channel })
     }
-    return this.#admits(channel) ? undefined : this.#notAdmitted(channel)
+    return this.#callerOn(channel) === null ? this.#notAdmitted(channel) : undefined
   }
 
   #notAdmitted(channel: string): TransportError {
@@ -249,13 +250,13 @@ export class InboundCalls {
     return new TransportError('TRANSPORT_REFUSED', `${name} is not a member of channel ${channel}`, data)
   }
 
-  #admits(channel: string): boolean {
-    let isAdmitted = this.#admitted.get(channel)
-    if (isAdmitted === undefined) {
-      isAdmitted = this.#deps.admits(this.#deps.peer, channel)
-      this.#admitted.set(channel, isAdmitted)
+  #callerOn(channel: string): Admitted | null {
+    let caller = this.#callers.get(channel)
+    if (caller === undefined) {
+      caller = this.#deps.onChannel(this.#deps.peer, channel) ?? null
+      this.#callers.set(channel, caller)
     }
-    return isAdmitted
+    return caller
   }
 
   #onCancel(id: number): void {

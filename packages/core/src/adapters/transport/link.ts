@@ -3,7 +3,7 @@ import { microtask } from '../../concurrency/microtask.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Services } from '../environment/services.ts'
 import { TransportError } from '../environment/transport-errors.ts'
-import type { Admitted } from './admission.ts'
+import type { Admission, Admitted } from './admission.ts'
 import { FailureDetector } from './failure-detector.ts'
 import { encodeFrame, type Frame, FrameError, type FrameReader, FrameType, type Hello, MAX_FRAME_BYTES } from './frame.ts'
 import { InboundCalls } from './inbound-calls.ts'
@@ -28,7 +28,7 @@ export interface LinkDeps {
   readonly maxBytes: number
   readonly budget: Budget | undefined
   readonly services: Services
-  readonly admits: (peer: Admitted, channel: string) => boolean
+  readonly onChannel: Admission['onChannel']
   readonly clock: Clock
   readonly counts: LinkCounts
   readonly closed: (reason: TransportError) => void

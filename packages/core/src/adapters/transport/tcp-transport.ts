@@ -1,5 +1,6 @@
 import type { TLSSocket } from 'node:tls'
 import { messageOf } from '../../model/errors.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Logger } from '../../ports/logger.ts'
 import type { Metrics } from '../../ports/metrics.ts'
@@ -11,7 +12,8 @@ import { type MessageHandler, type RequestHandler, Services, type StreamHandler,
 import { TransportError } from '../environment/transport-errors.ts'
 import type { Admission, Admitted, Credentials } from './admission.ts'
 import { ConnectionQuota } from './connection-quota.ts'
-import { Dialer } from './dialer.ts'
+import type { Dialer } from './dialer.ts'
+import { DialerPool } from './dialer-pool.ts'
 import type { FrameReader, Hello, Lane } from './frame.ts'
 import { MAX_CHANNEL_NAME_BYTES, MAX_SERVICE_NAME_BYTES } from './frame.ts'
 import { handshake } from './handshake.ts'
@@ -52,12 +54,13 @@ export interface TcpTransportOptions {
  */
 export class TcpTransport implements Transport {
   readonly self: string
+  readonly #mspId: string
   readonly #options: TcpTransportOptions
   readonly #limits: TcpLimits
   readonly #services: Services
   /** The transport for the node's messages to itself. */
   readonly #local: Transport
-  readonly #dialers = new Map<string, { readonly messages: Dialer; readonly streams: Dialer }>()
+  readonly #dialers: DialerPool
   /** The inbound connections. */
   readonly #links = new Set<Link>()
   readonly #perPeer = new Map<string, Set<Link>>()
@@ -69,8 +72,6 @@ export class TcpTransport implements Transport {
   readonly #stopWatching: () => void
   readonly #clients = new ConnectionQuota<Link>()
   readonly #rejections: RejectionLog
-  /** The channels on which each outbound connection may carry requests. */
-  #callable = new WeakMap<Link, Set<string>>()
   #credentials: Credentials
   #listener: Listener | undefined
   #endpoint: Endpoint | undefined
@@ -78,6 +79,7 @@ export class TcpTransport implements Transport {
 
   constructor(options: TcpTransportOptions) {
     this.self = options.self
+    this.#mspId = SerializedIdentity.decode(options.identity).mspid
     this.#options = options
     this.#limits = { ...TCP_LIMITS, ...options.limits }
     this.#credentials = options.credentials
@@ -98,6 +100,7 @@ export class TcpTransport implements Transport {
       },
     }
     this.#counts = linkCounts(options.self, options.metrics, options.logger)
+    this.#dialers = this.#createDialers()
     this.#stopWatching = options.admission.onChange(() => this.recheck())
   }
 
@@ -131,10 +134,7 @@ export class TcpTransport implements Transport {
     this.#state = 'stopped'
     this.#stopWatching()
     const reason = this.#stopped()
-    for (const { messages, streams } of this.#dialers.values()) {
-      messages.stop(reason)
-      streams.stop(reason)
-    }
+    this.#dialers.stop(reason)
     for (const link of [...this.#links]) link.close(reason, 'STOPPING')
     await this.#listener?.stop()
     await this.#local.stop()
@@ -148,23 +148,15 @@ export class TcpTransport implements Transport {
 
   /** Authenticates all connections again, and closes those whose certificate has expired or is no longer accepted. */
   recheck(): void {
-    this.#callable = new WeakMap()
-    for (const link of this.#links) this.#reauthenticate(link)
-    for (const [to, { messages, streams }] of this.#dialers) {
-      for (const { link } of [messages, streams]) if (link !== undefined) this.#reauthenticate(link)
-      if (this.#options.addressesOf(to).length > 0) continue
-      this.#dialers.delete(to)
-      for (const dialer of [messages, streams])
-        dialer.stop(new TransportError('TRANSPORT_CLOSED', `${to} was removed`, { node: to }))
-    }
+    for (const link of [...this.#links, ...this.#dialers.links]) this.#reauthenticate(link)
+    this.#dialers.recheck()
   }
 
   send(route: Route, message: Uint8Array): void {
     this.#checkSize(message)
     if (this.#state !== 'started') return
     if (route.to === this.self) this.#local.send(route, message)
-    else if (this.#dialers.has(route.to) || this.#options.addressesOf(route.to).length > 0)
-      this.#dialersOf(route.to).messages.send(this.#routeName(route), message)
+    else this.#dialers.dialer(route.to, route.channel, 'messages')?.send(this.#routeName(route), message)
   }
 
   onMessage(service: string, channel: string, handler: MessageHandler): void {
@@ -175,7 +167,6 @@ export class TcpTransport implements Transport {
     if (route.to === this.self) return this.#local.request(route, message, signal)
     const link = await this.#linkFor('messages', route, message, signal, onUnresponsive)
     assertNotAborted(route, signal)
-    this.#assertCallable(link, route)
     return link.request(this.#routeName(route), message, signal, () => aborted(route, signal), onUnresponsive)
   }
 
@@ -190,7 +181,6 @@ export class TcpTransport implements Transport {
     }
     const link = await this.#linkFor('streams', route, message, signal, onUnresponsive)
     assertNotAborted(route, signal)
-    this.#assertCallable(link, route)
     const { reader, cancel } = link.stream(this.#routeName(route), message, onUnresponsive)
     const onAbort = (): void => cancel(aborted(route, signal))
     signal?.addEventListener('abort', onAbort, { once: true })
@@ -225,7 +215,7 @@ export class TcpTransport implements Transport {
     this.#assertStarted()
     const route = { to, service, channel }
     assertNotAborted(route, signal)
-    const connected = this.#dialersOf(to)[lane].connect(onUnresponsive)
+    const connected = this.#connect(route, lane, onUnresponsive)
     if (signal === undefined || !(connected instanceof Promise)) return connected
     return new Promise((resolve, reject) => {
       const onAbort = (): void => reject(aborted(route, signal))
@@ -235,35 +225,25 @@ export class TcpTransport implements Transport {
     })
   }
 
-  #assertCallable(link: Link, { to, channel }: Route): void {
-    const channels = this.#callable.get(link) ?? new Set()
-    if (channels.has(channel)) return
-    if (!this.#options.admission.mayCall(link.peer, channel))
-      throw new TransportError('TRANSPORT_PEER_REFUSED', `${to} is not a member of channel ${channel}`, {
-        channel,
-        reason: 'NO_MEMBER',
-        node: to,
-      })
-    this.#callable.set(link, channels.add(channel))
+  #connect(route: Route, lane: Lane, onUnresponsive: (() => void) | undefined): Link | Promise<Link> {
+    const dialer = this.#dialer(route, lane)
+    const connected = dialer.connect(onUnresponsive)
+    if (!(connected instanceof Promise)) return connected
+    // The channel moves to another dialer if it does not accept the node that responded.
+    return connected.then((link) => (this.#dialer(route, lane) === dialer ? link : this.#connect(route, lane, onUnresponsive)))
   }
 
-  #dialersOf(to: string): { readonly messages: Dialer; readonly streams: Dialer } {
-    let known = this.#dialers.get(to)
-    if (known === undefined) {
-      if (this.#options.addressesOf(to).length === 0)
-        throw new TransportError('TRANSPORT_UNREACHABLE', `${this.self} has no address for ${to}`, { from: this.self, to })
-      known = { messages: this.#dialer(to, 'messages'), streams: this.#dialer(to, 'streams') }
-      this.#dialers.set(to, known)
-    }
-    return known
+  #dialer({ to, channel }: Route, lane: Lane): Dialer {
+    const dialer = this.#dialers.dialer(to, channel, lane)
+    if (dialer !== undefined) return dialer
+    throw new TransportError('TRANSPORT_UNREACHABLE', `${this.self} has no address for ${to}`, { from: this.self, to })
   }
 
-  #dialer(to: string, lane: Lane): Dialer {
+  #createDialers(): DialerPool {
     const { self, addressesOf, admission, clock, random, logger } = this.#options
-    return new Dialer({
+    return new DialerPool({
       self,
-      to,
-      lane,
+      mspId: this.#mspId,
       addressesOf,
       credentials: () => this.#credentials,
       admission,
@@ -274,7 +254,7 @@ export class TcpTransport implements Transport {
       dropped: (count) => {
         for (let i = 0; i < count; i++) this.#counts.dropped()
       },
-      failed: (error) => {
+      failed: (error, to, lane) => {
         if (error.code === 'TRANSPORT_UNREACHABLE') return logger.debug({ err: error, to, lane }, 'node is unreachable')
         this.#refused('outgoing', String(error.data.reason ?? error.code), { to, err: error })
       },
@@ -288,6 +268,7 @@ export class TcpTransport implements Transport {
     handshake({
       socket,
       self,
+      mspId: this.#mspId,
       admission,
       clock,
       limits,
@@ -299,9 +280,9 @@ export class TcpTransport implements Transport {
         known()
         return this.#addInbound(socket, peer, hello, frames)
       },
-      failed: (error) => {
+      failed: (error, isMisdirected) => {
         // A member that expected another node is not at fault. Any organization can list its nodes at this node's address.
-        if (error.code === 'TRANSPORT_REFUSED') known()
+        if (isMisdirected) known()
         if (error.code !== 'TRANSPORT_UNREACHABLE')
           this.#refused('incoming', String(error.data.reason ?? error.code), { address: socket.remoteAddress, err: error })
       },
@@ -323,11 +304,7 @@ export class TcpTransport implements Transport {
     this.#perPeer.set(key, mine.add(link))
     if (!peer.isNode) this.#clients.add(peer.mspId, link)
     this.#connections()
-    const back = this.#dialers.get(peer.name)
-    if (peer.isNode && back !== undefined) {
-      back.messages.seen()
-      back.streams.seen()
-    }
+    if (peer.isNode) this.#dialers.seen(peer)
     return link
   }
 
@@ -374,7 +351,7 @@ export class TcpTransport implements Transport {
         maxBytes: isDialer || peer.isNode ? limits.maxMessageBytes : limits.maxClientMessageBytes,
         budget: isDialer || peer.isNode ? undefined : this.#budget,
         services: this.#services,
-        admits: (remote, channel) => admission.admits(remote, channel),
+        onChannel: (remote, channel) => admission.onChannel(remote, channel),
         clock,
         counts: this.#counts,
         closed,
@@ -385,7 +362,7 @@ export class TcpTransport implements Transport {
 
   #reauthenticate(link: Link): void {
     try {
-      const { name } = this.#options.admission.authenticate(link.peer.certificate)
+      const { name } = this.#options.admission.authenticate(link.peer.certificate, link.peer.claim)
       if (name !== link.peer.name)
         throw new TransportError('TRANSPORT_PEER_REFUSED', `${link.peer.name} is now ${name}`, { reason: 'WRONG_NAME' })
       link.recheck()
@@ -459,8 +436,9 @@ export class TcpTransport implements Transport {
   }
 }
 
-function peerKey({ name }: Admitted, lane: Lane): string {
-  return `${lane} ${name}`
+/** An MSP of the same name on another channel may be another organization, whose connections must not evict this one's. */
+function peerKey({ name, channels }: Admitted, lane: Lane): string {
+  return `${lane} ${channels.join()} ${name}`
 }
 
 /** Call this after every wait, because an already aborted signal no longer fires its listeners. */

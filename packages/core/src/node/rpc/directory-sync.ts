@@ -82,7 +82,7 @@ export class DirectorySync {
     const { sequence, address } = DirectoryRequest.decode(bytes)
     const node = this.others().find(({ name }) => name === from.name)
     if (node !== undefined) {
-      if (isAddress(address)) directory.announce(node.name, { ...address! })
+      if (isAddress(address)) directory.announce(node.name, channel, { ...address! })
       // It is back, and may have moved.
       const contact = this.contacts.get(node)
       if (contact !== undefined && contact.failures > 1) {

@@ -78,7 +78,8 @@ export class TcpWire {
       get base() {
         return wire.baseMembership()
       },
-      nodes: (commonName) => directory.withCommonName(commonName),
+      nodes: (commonName, channel) => directory.withCommonName(commonName, channel),
+      admittedAs: (mspId, channel) => directory.admittedAs(mspId, channel),
     })
     const update = (channel: string): void =>
       admission.setChannel(channel, isOnChannel(channel) ? directory.config(channel)?.membership : undefined)

@@ -5,6 +5,7 @@ import {
   encodeFrame,
   encodeHello,
   encodeRoute,
+  Flag,
   type Frame,
   FrameReader,
   FrameType,
@@ -74,6 +75,12 @@ export class RawClient {
   /** Names route 0. */
   route(service: string, channel: string): void {
     this.send(FrameType.ROUTE, 0, 0, encodeRoute(service, channel))
+  }
+
+  /** Sends an empty request on route 0, and resolves with the text of the response or the error. */
+  async request(id: number): Promise<string> {
+    this.send(FrameType.REQUEST, Flag.FIRST | Flag.LAST, id, Buffer.alloc(2))
+    return (await this.frame(FrameType.RESPONSE, (frame) => frame.id === id))?.body.toString() ?? 'closed'
   }
 
   /** Resolves with the first matching frame of a type, or undefined if the connection closes first. */
