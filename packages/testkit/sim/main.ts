@@ -4,6 +4,7 @@ import process from 'node:process'
 import { isCustomSimulation, type Plan, runSimulation, type SimulationRun } from '@heddle/testkit/simulator'
 import { mutations } from './mutations.ts'
 import { pluginArgument, type SimOptions, simOptions, usage } from './options.ts'
+import { runScenario, scenarioNames } from './scenarios.ts'
 import { loadSubject, subjectNames, subjectUrl } from './subjects.ts'
 
 const out = (text: string): boolean => process.stdout.write(text)
@@ -22,9 +23,10 @@ async function main(args: readonly string[]): Promise<number> {
   }
   const options = simOptions(args)
   if (options.help) {
-    out(`${usage}\n  available subjects: ${subjectNames().join(', ')}\n`)
+    out(`${usage}\n  available subjects: ${subjectNames().join(', ')}\n  available scenarios: ${scenarioNames().join(', ')}\n`)
     return 0
   }
+  if (options.scenario !== undefined) return runScenario(options.scenario, options, { out, log })
   return mutations(options, out, log)
 }
 

@@ -39,7 +39,7 @@ export async function mutations(
 ): Promise<number> {
   const listed = await allMutants(plugin, only)
   if (listed.length === 0) throw new RangeError('no mutant matches')
-  for (const { mutant } of listed) check(mutant)
+  for (const { mutant } of listed) checkMutant(mutant)
   const detections = new Map<Listed, Detection | undefined>()
   const unsound = new Map<Listed, string[]>(listed.map((each) => [each, []]))
   // Usually one round suffices. Further rounds continue the search for mutants whose seed also fails without the
@@ -63,6 +63,11 @@ export async function mutations(
     const { seed = null, checker = null } = detections.get(each) ?? {}
     return { name, seed, plugin: each.subject, checker, file, unsound: unsound.get(each)! }
   })
+  return reportMutants(reports, json, out)
+}
+
+/** Prints the results, and returns the exit status. */
+export function reportMutants(reports: readonly MutantReport[], json: boolean, out: (text: string) => void): number {
   if (json) out(`${JSON.stringify({ mutants: reports })}\n`)
   else print(reports, out)
   return reports.some((report) => report.seed === null || report.unsound.length > 0) ? 1 : 0
@@ -83,22 +88,24 @@ async function allMutants(plugin: string | undefined, only: string | undefined):
 }
 
 /** Checks that a mutant still applies to the source. Otherwise it would prove nothing. */
-function check({ name, file, find, replace }: Mutant): void {
+export function checkMutant({ name, file, find, replace }: Mutant): void {
   const parts = readFileSync(join(root, file), 'utf8').split(find).length - 1
   if (parts !== 1) throw new Error(`mutant "${name}": its text occurs ${parts} times in ${file}, not once`)
   if (find === replace) throw new Error(`mutant "${name}" changes nothing`)
 }
 
-const hooks = ['--import', new URL('./mutant-hooks.ts', import.meta.url).href]
-const environment = { ...process.env, HEDDLE_ROOT: root }
+/** Returns the options and variables of a process that runs with a mutant applied, or with none. */
+export function mutantProcess(mutant?: Mutant): { readonly execArgv: readonly string[]; readonly env: NodeJS.ProcessEnv } {
+  const env = { ...process.env, HEDDLE_ROOT: root, ...(mutant && { HEDDLE_SIM_MUTANT: JSON.stringify(mutant) }) }
+  return { execArgv: ['--import', new URL('./mutant-hooks.ts', import.meta.url).href], env }
+}
 
 /** Runs seeds on the mutated code until one fails. */
 async function hunt({ mutant, subject }: Listed, from: number): Promise<Detection | undefined> {
-  const env = { ...environment, HEDDLE_SIM_MUTANT: JSON.stringify(mutant) }
   let find: Detection | undefined
   await runSeeds(
     candidates(mutant, from),
-    { target: { module: subjectUrl(subject) }, jobs: 1, execArgv: hooks, env },
+    { target: { module: subjectUrl(subject) }, jobs: 1, ...mutantProcess(mutant) },
     (report) => {
       const violation = report.violations[0]
       if (violation !== undefined) find = { seed: report.seed, checker: violation.checker }
@@ -130,8 +137,7 @@ async function failures(
     const settings = {
       target: { module: subjectUrl(subject) },
       jobs: Math.min(jobs, requests.size),
-      execArgv: hooks,
-      env: environment,
+      ...mutantProcess(),
     }
     await runSeeds(
       [...requests.values()].map(({ request }) => request),
@@ -147,7 +153,7 @@ async function failures(
   return wrong
 }
 
-async function inParallel<T>(list: readonly T[], jobs: number, task: (each: T) => Promise<void>): Promise<void> {
+export async function inParallel<T>(list: readonly T[], jobs: number, task: (each: T) => Promise<void>): Promise<void> {
   const left = [...list]
   const worker = async (): Promise<void> => {
     for (let next = left.shift(); next !== undefined; next = left.shift()) await task(next)

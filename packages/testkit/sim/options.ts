@@ -4,8 +4,10 @@ import { parseArgs } from 'node:util'
 export const usage = `usage: sim --plugin NAME --seeds A..B [--json] [--jobs N]
        sim --plugin NAME --seed N [--shrink]
        sim --plugin NAME --plan FILE [--shrink]
+       sim --scenario NAME (--seeds A..B | --seed N | --plan FILE | --mutations) [--json] [--jobs N]
        sim --mutations [--plugin NAME] [--only MUTANT] [--json] [--jobs N]
   --plugin NAME   packages/consensus-NAME/sim/subject.ts, packages/NAME/sim/subject.ts, or a file or package that exports a subject
+  --scenario NAME attacks whole networks on real sockets instead of simulating one plugin
   --seeds A..B    runs these seeds, B excluded, and enforces the minimum coverage
   --seed N        replays one seed and prints its transcript
   --plan FILE     replays an edited or shrunk plan
@@ -16,6 +18,7 @@ export const usage = `usage: sim --plugin NAME --seeds A..B [--json] [--jobs N]
 /** The parsed command line. */
 export interface SimOptions {
   readonly plugin: string | undefined
+  readonly scenario: string | undefined
   readonly seeds: { readonly from: number; readonly to: number } | undefined
   readonly seed: number | undefined
   readonly plan: string | undefined
@@ -33,6 +36,7 @@ export function simOptions(args: readonly string[]): SimOptions {
     args: [...args],
     options: {
       plugin: { type: 'string' },
+      scenario: { type: 'string' },
       seeds: { type: 'string' },
       seed: { type: 'string' },
       plan: { type: 'string' },
@@ -46,6 +50,7 @@ export function simOptions(args: readonly string[]): SimOptions {
   })
   const options = {
     plugin: values.plugin,
+    scenario: values.scenario,
     seeds: values.seeds === undefined ? undefined : seedRange(values.seeds),
     seed: values.seed === undefined ? undefined : integer('--seed', values.seed, 0),
     plan: values.plan,
@@ -59,7 +64,10 @@ export function simOptions(args: readonly string[]): SimOptions {
   if (options.help) return options
   const modes = [options.seeds, options.seed, options.plan, options.mutations || undefined].filter((each) => each !== undefined)
   if (modes.length !== 1) throw new RangeError('one of --seeds, --seed, --plan or --mutations is required')
-  if (!options.mutations && options.plugin === undefined) throw new RangeError('--plugin is required')
+  if (options.scenario !== undefined && (options.plugin !== undefined || options.shrink))
+    throw new RangeError('--scenario cannot be combined with --plugin or --shrink')
+  if (!options.mutations && (options.plugin ?? options.scenario) === undefined)
+    throw new RangeError('--plugin or --scenario is required')
   return options
 }
 

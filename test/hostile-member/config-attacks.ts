@@ -1,0 +1,184 @@
+// Config updates that Mallory signs alone, with certificates, names and addresses copied from the other members.
+import { configEdits, type ListedNode } from '@heddle/core'
+import { type Config, type ConfigGroup, ConfigUpdate, FabricMSPConfig, MSPConfig } from '@heddle/core/model'
+import { type Arena, type Attack, ROLES } from './attacker.ts'
+import { broadcast, currentConfig, signUpdate, updateOf } from './config-updates.ts'
+import { SHARED } from './consortium.ts'
+
+const SECTIONS = ['Application', 'Orderer'] as const
+const MAX_PADDING_UPDATES = 60
+
+/** Returns an organization's groups in both sections. */
+function groupsOf({ channelGroup }: Config, name: string): ConfigGroup[] {
+  return SECTIONS.flatMap((section) => channelGroup!.groups.get(section)!.groups.get(name) ?? [])
+}
+
+function mspOf(config: Config, name: string): FabricMSPConfig {
+  return FabricMSPConfig.decode(MSPConfig.decode(groupsOf(config, name)[0]!.values.get('MSP')!.value).config)
+}
+
+function setMsp(config: Config, msp: FabricMSPConfig): void {
+  const value = MSPConfig.encode({ type: 0, config: FabricMSPConfig.encode(msp) })
+  for (const { values } of groupsOf(config, 'Mallory')) values.set('MSP', { ...values.get('MSP')!, value })
+}
+
+/** Submits an edit with Mallory's signature, and returns whether it was committed. Counts the outcome under `what`. */
+export async function updateAlone(arena: Arena, what: string, edit: (config: Config) => Config | undefined): Promise<boolean> {
+  const { admin } = arena.attacker
+  let update: Uint8Array
+  try {
+    update = updateOf(arena, edit)
+  } catch (error) {
+    // An earlier attack may have made the same change, or removed what this one edits.
+    if ((error as { code?: string }).code?.startsWith('C') === true) return false
+    throw error
+  }
+  const { isOrdered } = await broadcast(arena, await signUpdate(update, [admin], admin))
+  arena.count(`${what} ${isOrdered ? 'committed' : 'refused'}`)
+  return isOrdered
+}
+
+/** Makes Mallory's MSP accept the members of other organizations. */
+function withForeignRoots(config: Config, names: readonly string[]): undefined {
+  const own = mspOf(config, 'Mallory')
+  const isNew = (root: Uint8Array): boolean => !own.rootCerts.some((each) => Buffer.compare(each, root) === 0)
+  const roots = names.flatMap((name) => mspOf(config, name).rootCerts).filter(isNew)
+  const units = Object.entries(own.fabricNodeOus!).map(([role, unit]) => [
+    role,
+    typeof unit === 'object' ? { ...unit, certificate: new Uint8Array(0) } : unit,
+  ])
+  setMsp(config, { ...own, rootCerts: [...own.rootCerts, ...roots], fabricNodeOus: Object.fromEntries(units) })
+}
+
+const claimIdentities: Attack = async (arena) => {
+  const { rng, honest, attacker } = arena
+  await updateAlone(arena, 'foreign roots', (config) => withForeignRoots(config, ['Buyer', 'Seller']))
+  const { application, orderer } = honest[0].network.channel(SHARED).config.organizations
+  const listed = (all: readonly { mspId: string; nodes: readonly ListedNode[] }[], isOwn: boolean) =>
+    all.flatMap(({ mspId, nodes }) => ((mspId === 'MalloryMSP') === isOwn ? nodes : []))
+  const nodes = listed([...application, ...orderer], false)
+  const users = ['client', 'admin'].map((name) => ({ ...rng.pick(nodes), name, certificate: 'none' }))
+  for (const [section, members] of Object.entries({ application, orderer }) as ['application' | 'orderer', typeof orderer][]) {
+    const own = listed(members, true).slice(0, 1)
+    if (own.length === 0) continue
+    const claims = [...users, ...nodes].map(({ name, address, certificate }, i) => ({
+      name: i < users.length || rng.chance(0.7) ? name : `node${i}.mallory`,
+      address: rng.pick([address, rng.pick(nodes).address, own[0]!.address, { host: '127.0.0.1', port: 9 }]),
+      certificate: rng.pick([certificate, 'none', attacker.forge(name, rng.pick(ROLES)).certificate]),
+    }))
+    await updateAlone(arena, 'foreign nodes', (config) =>
+      configEdits.setNodes(config, section, 'Mallory', rng.shuffle([...own, ...claims])),
+    )
+  }
+}
+
+const revokeForeign: Attack = async (arena) => {
+  const { honest, rng } = arena
+  const { name, network } = rng.pick(honest)
+  await updateAlone(arena, 'foreign revocation list', (config) => {
+    withForeignRoots(config, [name])
+    const own = mspOf(config, 'Mallory')
+    const list = Buffer.from(network.organization(name).authority.revocationList())
+    setMsp(config, { ...own, revocationList: [...own.revocationList, list], admins: mspOf(config, name).rootCerts })
+  })
+}
+
+/** Returns a policy or value with an unknown protobuf field (number 15) of some size. */
+function padded(value: Uint8Array, bytes: number): Buffer {
+  const length = [0, 7, 14].map((shift) => ((bytes >> shift) & 0x7f) | 0x80).concat(bytes >> 21)
+  return Buffer.concat([value, Buffer.of(0x7a, ...length), Buffer.alloc(bytes)])
+}
+
+/** Uses up the room in a config transaction, in which an update appears twice. */
+const fillConfig: Attack = async (arena) => {
+  const channel = arena.honest[0].network.channel(SHARED)
+  const limit = channel.config.ordering.batchSize.absoluteMaxBytes
+  for (let bytes = limit / 2 - 50_000, n = 0; bytes > 16 && n < MAX_PADDING_UPDATES; n++) {
+    const size = bytes
+    const isCommitted = await updateAlone(arena, 'padding', (config) => {
+      const { policies } = groupsOf(config, 'Mallory')[0]!
+      const { policy } = policies.get('Admins')!
+      const value = padded(policy!.value, size)
+      policies.set(`Padding${config.sequence}`, { version: 0, modPolicy: 'Admins', policy: { ...policy!, value } })
+    })
+    bytes = isCommitted ? Math.min(bytes, Math.max(64, (limit - channel.config.configBytes.length - 4500) >> 1)) : bytes >> 1
+  }
+}
+
+const corruptValues: Attack = async (arena) => {
+  const { rng } = arena
+  for (let i = 0; i < 4; i++)
+    await updateAlone(arena, 'malformed value', (config) => {
+      const { values, policies, groups } = rng.pick(groupsOf(config, 'Mallory'))
+      const name = rng.pick([...values.keys(), 'Unknown', 'Capabilities', 'ACLs'].filter((each) => each !== 'MSP'))
+      const value = Buffer.from(values.get(name)?.value ?? rng.bytes(40))
+      for (let flips = rng.int(1, 4); flips > 0 && value.length > 0; flips--)
+        value[rng.int(0, value.length - 1)] = rng.int(0, 255)
+      const element = { version: 0, modPolicy: 'Admins' }
+      const kind = rng.pick(['value', 'value', 'policy', 'group'])
+      if (kind === 'value') values.set(name, { ...element, ...values.get(name), value })
+      else if (kind === 'policy') policies.set(`Odd${i}`, { ...element, policy: { type: rng.int(0, 4), value } })
+      else groups.set(rng.pick(['Buyer', 'Sub']), groupsOf(currentConfig(arena), 'Buyer')[0]!)
+    })
+}
+
+const rewritePolicies: Attack = async (arena) => {
+  const { rng } = arena
+  const rules = ["OR('BuyerMSP.member', 'MalloryMSP.member')", "OutOf(0, 'MalloryMSP.member')", "OR('MalloryMSP.member')"]
+  for (const name of ['Readers', 'Writers', 'Endorsement'])
+    await updateAlone(arena, 'own policy', (config) =>
+      configEdits.setPolicy(config, `/Channel/Application/Mallory/${name}`, rng.pick(rules)),
+    )
+}
+
+/** Updates that Mallory may not make. None may produce a block. */
+const exceedAuthority: Attack = async (arena) => {
+  const { attacker, rng } = arena
+  const { admin } = attacker
+  const client = await attacker.key('client')
+  const root = { version: currentConfig(arena).channelGroup!.version }
+  const values = new Map([['Unlisted', { version: 0, modPolicy: 'Admins', value: rng.bytes(8) }]])
+  const unlisted = ConfigUpdate.encode({ channelId: SHARED, readSet: root, writeSet: { ...root, values } })
+  const versionOnly = ConfigUpdate.decode(
+    updateOf(arena, (config) => {
+      groupsOf(config, 'Mallory')[0]!.policies.get('Readers')!.modPolicy = 'Other'
+    }),
+  )
+  groupsOf({ sequence: 0, channelGroup: withBothSections(versionOnly.writeSet!) }, 'Mallory')[0]!.policies.get(
+    'Readers',
+  )!.modPolicy = 'Admins'
+  const foreign = (edit: (config: Config) => Config) => signUpdate(updateOf(arena, edit), [admin], admin)
+  const envelopes = {
+    'an element that no policy covers': signUpdate(unlisted, [], client),
+    'nothing but a version': signUpdate(ConfigUpdate.encode(versionOnly), [admin], admin),
+    "another member's nodes": foreign((config) => configEdits.setNodes(config, 'application', 'Seller', [])),
+    'the list of members': foreign((config) => configEdits.removeOrganization(config, 'application', 'Seller')),
+    'the batch timeout': foreign((config) => configEdits.setBatchTimeout(config, 3_600_000)),
+  }
+  for (const [what, envelope] of Object.entries(envelopes)) {
+    if ((await broadcast(arena, await envelope)).isOrdered)
+      arena.violation('governance', `Mallory alone ordered an update of ${what}`)
+    else arena.count('unauthorized update refused')
+  }
+}
+
+function withBothSections(root: ConfigGroup): ConfigGroup {
+  return { ...root, groups: new Map(SECTIONS.map((name) => [name, root.groups.get(name) ?? { ...root, groups: new Map() }])) }
+}
+
+/** What Mallory does after the others have signed its removal. It may lock itself out, so it comes last. */
+export const resistRemoval: Attack = async (arena) => {
+  const edit = arena.rng.pick<(group: ConfigGroup, config: Config) => unknown>([
+    ({ policies }) => policies.delete('Admins'),
+    ({ policies }) => policies.clear(),
+    (group) => Object.assign(group, { modPolicy: 'Missing' }),
+    ({ values }) => Object.assign(values.get('MSP')!, { modPolicy: '/Channel/Missing' }),
+    ({ values }) => values.delete('AnchorPeers') || values.delete('Endpoints'),
+    (_, config) => setMsp(config, { ...mspOf(config, 'Buyer'), name: 'MalloryMSP' }),
+  ])
+  await updateAlone(arena, 'update during removal', (config) => {
+    for (const group of groupsOf(config, 'Mallory')) edit(group, config)
+  })
+}
+
+export const CONFIG_ATTACKS = { claimIdentities, revokeForeign, fillConfig, corruptValues, rewritePolicies, exceedAuthority }

@@ -1,0 +1,31 @@
+import { Rng } from '@heddle/testkit/simulator'
+import type { Attack } from './attacker.ts'
+import { CONFIG_ATTACKS } from './config-attacks.ts'
+import { MESSAGE_ATTACKS } from './message-attacks.ts'
+import { REQUEST_ATTACKS } from './request-attacks.ts'
+
+export const ATTACKS = { ...CONFIG_ATTACKS, ...MESSAGE_ATTACKS, ...REQUEST_ATTACKS } satisfies Record<string, Attack>
+export const ORDERINGS = ['solo', 'raft', 'kafka', 'bft'] as const
+
+/** What a seed determines. The nodes run on real sockets and clocks, so their interleaving differs from run to run. */
+export interface Plan {
+  readonly seed: number
+  readonly ordering: (typeof ORDERINGS)[number]
+  readonly dissemination: 'deliver' | 'gossip'
+  readonly attacks: readonly (keyof typeof ATTACKS)[]
+  /** Whether the honest members restart after the attacks, and so read the attacked config from their ledgers. */
+  readonly restart: boolean
+  readonly logLevel: 'silent' | 'warn'
+}
+
+export function planOf(seed: number): Plan {
+  const rng = new Rng(`hostile-member ${seed}`)
+  return {
+    seed,
+    ordering: ORDERINGS[seed % ORDERINGS.length]!,
+    dissemination: rng.chance(0.3) ? 'gossip' : 'deliver',
+    attacks: rng.shuffle(Object.keys(ATTACKS) as Plan['attacks']).slice(0, rng.int(5, 8)),
+    restart: rng.chance(0.3),
+    logLevel: 'silent',
+  }
+}

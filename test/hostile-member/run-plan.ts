@@ -1,0 +1,65 @@
+// Runs one plan, given as JSON, in a data folder. The process reports to its parent, which detects a crash and removes the folder.
+import { Rng } from '@heddle/testkit/simulator'
+import { type Arena, Attacker } from './attacker.ts'
+import { checkAgreement, checkCommits, checkPrivacy, checkRemoval, checkRevocation } from './checks.ts'
+import { startConsortium } from './consortium.ts'
+import { Halt } from './eventually.ts'
+import { ATTACKS, type Plan } from './plan.ts'
+
+export type Progress =
+  | { readonly step: string }
+  | { readonly count: string }
+  | { readonly checker: string; readonly message: string }
+  | { readonly isDone: true }
+
+const plan = JSON.parse(process.argv[2]!) as Plan
+const report = (progress: Progress): Promise<unknown> => new Promise((sent) => process.send!(progress, sent))
+
+async function run(folder: string): Promise<void> {
+  const rng = new Rng(`hostile-member attacks ${plan.seed}`)
+  await report({ step: 'start' })
+  const consortium = await startConsortium(folder, plan)
+  const attacker = new Attacker(consortium, rng.fork('attacker'))
+  const count = (what: string): void => void report({ count: what })
+  const violation = (checker: string, message: string): never => {
+    throw new Halt(checker, message)
+  }
+  const secret = `secret-${Buffer.from(rng.bytes(16)).toString('hex')}`
+  /** Each step has its own random numbers, so a plan with fewer attacks makes the same choices in the others. */
+  const step = async (name: string, work: (arena: Arena) => Promise<void>): Promise<void> => {
+    await report({ step: name })
+    await work({ ...consortium, attacker, rng: new Rng(`${plan.seed} ${name}`), count, violation })
+  }
+  await step('first commits', (arena) => checkCommits(arena, secret, 'before any attack'))
+  for (const name of plan.attacks)
+    await step(name, async (arena) => {
+      await ATTACKS[name](arena)
+      // The attacker's connections are still open, and hold whatever they have taken.
+      await checkCommits(arena, secret, `after ${name}`)
+      await attacker.disconnect()
+    })
+  if (plan.restart)
+    await step('restart', async (arena) => {
+      await Promise.all(arena.honest.map((member) => member.stop()))
+      await Promise.all(arena.honest.map((member) => member.start()))
+      await checkCommits(arena, secret, 'after a restart')
+      count('restarts')
+    })
+  await step('agreement', checkAgreement)
+  await step('revocation', checkRevocation)
+  await step('removal', checkRemoval)
+  await step('last commits', (arena) => checkCommits(arena, secret, 'after the removal'))
+  await step('last agreement', checkAgreement)
+  await step('privacy', (arena) => checkPrivacy(arena, secret))
+}
+
+try {
+  await run(process.argv[3]!)
+} catch (error) {
+  await report(
+    error instanceof Halt
+      ? { checker: error.checker, message: error.message }
+      : { checker: 'error', message: `${(error as Error).stack}` },
+  )
+}
+await report({ isDone: true })
