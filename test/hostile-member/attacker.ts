@@ -1,5 +1,6 @@
 // The keys and connections of the hostile organization. It records every byte that it receives.
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2'
+import { type AddressInfo, createServer } from 'node:net'
 import { noMetrics, type Signer, serializeIdentity, silentLogger, systemClock, type UserIdentity } from '@heddle/core'
 import { signedEnvelope } from '@heddle/core/host'
 import { ProposedTransaction, SignedProposal } from '@heddle/core/model'
@@ -101,6 +102,13 @@ export class Attacker {
     this.#open.push({ close: () => transport.stop() })
     await transport.start()
     return transport
+  }
+
+  /** Starts a listener that accepts connections and ignores them. It lasts as long as the process. */
+  async silentListener(): Promise<{ readonly host: string; readonly port: number }> {
+    const server = createServer((socket) => socket.on('error', () => {}).resume())
+    await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening))
+    return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
   }
 
   session(member: Member, node: string): ClientHttp2Session {

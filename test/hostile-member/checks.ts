@@ -20,7 +20,12 @@ export async function checkCommits(arena: Arena, secret: string, when: string): 
     [PRIVATE, 'put', { arguments: ['secret'], transient }],
   ] as const) {
     const contract = client.gateway(name).channel(channel).contract(CHAINCODE)
-    await eventually('liveness', `${name} cannot commit on channel ${channel} ${when}`, () => contract.submit(call, options))
+    await eventually('liveness', `${name} cannot commit on channel ${channel} ${when}`, () =>
+      contract.submit(call, options).catch((error: Error & { code?: string }) => {
+        arena.count(`honest retry after ${error.code}`)
+        throw error
+      }),
+    )
     arena.count('honest commits')
   }
 }

@@ -1,6 +1,14 @@
 // Config updates that Mallory signs alone, with certificates, names and addresses copied from the other members.
 import { configEdits, type ListedNode } from '@heddle/core'
-import { type Config, type ConfigGroup, ConfigUpdate, FabricMSPConfig, MSPConfig } from '@heddle/core/model'
+import {
+  AnchorPeers,
+  type Config,
+  type ConfigGroup,
+  ConfigUpdate,
+  FabricMSPConfig,
+  MSPConfig,
+  OrdererAddresses,
+} from '@heddle/core/model'
 import { type Arena, type Attack, ROLES } from './attacker.ts'
 import { broadcast, currentConfig, signUpdate, updateOf } from './config-updates.ts'
 import { SHARED } from './consortium.ts'
@@ -72,6 +80,23 @@ const claimIdentities: Attack = async (arena) => {
   }
 }
 
+/** Lists as many nodes as are allowed, at an address that accepts connections and never responds. */
+const listSilentNodes: Attack = async (arena) => {
+  const { attacker, honest, rng } = arena
+  const address = await attacker.silentListener()
+  for (const [section, role] of [
+    ['application', 'peer'],
+    ['orderer', 'orderer'],
+  ] as const) {
+    if (!honest[0].network.channel(SHARED).config.organizations[section].some(({ name }) => name === 'Mallory')) continue
+    const nodes = Array.from({ length: rng.pick([1, 8, 64]) }, (_, i) => {
+      const name = `silent${role}${i}.mallory`
+      return { name, address, certificate: attacker.forge(name, role).certificate }
+    })
+    await updateAlone(arena, 'silent nodes', (config) => configEdits.setNodes(config, section, 'Mallory', nodes))
+  }
+}
+
 const revokeForeign: Attack = async (arena) => {
   const { honest, rng } = arena
   const { name, network } = rng.pick(honest)
@@ -79,7 +104,7 @@ const revokeForeign: Attack = async (arena) => {
     withForeignRoots(config, [name])
     const own = mspOf(config, 'Mallory')
     const list = Buffer.from(network.organization(name).authority.revocationList())
-    setMsp(config, { ...own, revocationList: [...own.revocationList, list], admins: mspOf(config, name).rootCerts })
+    setMsp(config, { ...own, revocationList: [...own.revocationList, list] })
   })
 }
 
@@ -105,21 +130,51 @@ const fillConfig: Attack = async (arena) => {
   }
 }
 
+/** Values that are damaged, or that decode and make no sense. */
 const corruptValues: Attack = async (arena) => {
   const { rng } = arena
-  for (let i = 0; i < 4; i++)
-    await updateAlone(arena, 'malformed value', (config) => {
-      const { values, policies, groups } = rng.pick(groupsOf(config, 'Mallory'))
-      const name = rng.pick([...values.keys(), 'Unknown', 'Capabilities', 'ACLs'].filter((each) => each !== 'MSP'))
-      const value = Buffer.from(values.get(name)?.value ?? rng.bytes(40))
-      for (let flips = rng.int(1, 4); flips > 0 && value.length > 0; flips--)
-        value[rng.int(0, value.length - 1)] = rng.int(0, 255)
-      const element = { version: 0, modPolicy: 'Admins' }
-      const kind = rng.pick(['value', 'value', 'policy', 'group'])
-      if (kind === 'value') values.set(name, { ...element, ...values.get(name), value })
-      else if (kind === 'policy') policies.set(`Odd${i}`, { ...element, policy: { type: rng.int(0, 4), value } })
-      else groups.set(rng.pick(['Buyer', 'Sub']), groupsOf(currentConfig(arena), 'Buyer')[0]!)
+  const element = { version: 0, modPolicy: 'Admins' }
+  const text = (): string => rng.pick(['', '\0', '\x1b[2J', '__proto__', '::', 'x'.repeat(5000), '127.0.0.1:99999'])
+  const field = (number: number, bytes: Uint8Array): Buffer => Buffer.concat([Buffer.of((number << 3) | 2, bytes.length), bytes])
+  const damaged = (bytes: Uint8Array): Buffer => {
+    const copy = Buffer.from(bytes)
+    if (copy.length > 0) copy[rng.int(0, copy.length - 1)] = rng.int(0, 255)
+    return copy
+  }
+  const setList = ({ values }: ConfigGroup, edit: (value: Uint8Array, isPeers: boolean) => Uint8Array): void => {
+    const name = values.has('Endpoints') ? 'Endpoints' : 'AnchorPeers'
+    values.set(name, {
+      ...element,
+      ...values.get(name),
+      value: edit(values.get(name)?.value ?? rng.bytes(8), name !== 'Endpoints'),
     })
+  }
+  const edits: ((group: ConfigGroup, config: Config) => unknown)[] = [
+    (group) => setList(group, damaged),
+    (group) => setList(group, (value) => Buffer.concat([value, field(rng.int(2, 15), rng.bytes(20))])),
+    (group) =>
+      setList(group, (_, isPeers) =>
+        isPeers
+          ? AnchorPeers.encode({ anchorPeers: [{ host: text(), port: -1 }] })
+          : OrdererAddresses.encode({ addresses: [text()] }),
+      ),
+    ({ values }) => values.set(rng.pick(['Unknown', 'Capabilities', 'ACLs']), { ...element, value: rng.bytes(20) }),
+    ({ policies }) => {
+      const { type, value } = policies.get('Readers')!.policy!
+      policies.set(rng.pick(['__proto__', 'BlockValidation', 'Odd']), {
+        ...element,
+        policy: { type: rng.pick([type, 0, 3]), value: damaged(value) },
+      })
+    },
+    ({ groups }) => groups.set('Buyer', groupsOf(currentConfig(arena), 'Buyer')[0]!),
+    (_, config) => {
+      const own = mspOf(config, 'Mallory')
+      const list = rng.pick(['revocationList', 'tlsRootCerts', 'intermediateCerts'] as const)
+      setMsp(config, { ...own, [list]: [...own[list], rng.pick([rng.bytes(30), ...mspOf(config, 'Buyer').rootCerts])] })
+    },
+  ]
+  for (const edit of rng.shuffle(edits))
+    await updateAlone(arena, 'malformed value', (config) => void edit(rng.pick(groupsOf(config, 'Mallory')), config))
 }
 
 const rewritePolicies: Attack = async (arena) => {
@@ -181,4 +236,12 @@ export const resistRemoval: Attack = async (arena) => {
   })
 }
 
-export const CONFIG_ATTACKS = { claimIdentities, revokeForeign, fillConfig, corruptValues, rewritePolicies, exceedAuthority }
+export const CONFIG_ATTACKS = {
+  claimIdentities,
+  listSilentNodes,
+  revokeForeign,
+  fillConfig,
+  corruptValues,
+  rewritePolicies,
+  exceedAuthority,
+}

@@ -35,15 +35,21 @@ const ORDERERS = {
   bft: { Buyer: 2, Seller: 2, Mallory: 1 },
 } as const
 
-const notes = defineChaincode({
-  put: (stub, key = '') => stub.putState(key, stub.getTransient().get('value') ?? Buffer.from('{"a":"set"}')),
-  hide: (stub, key = '') => stub.putPrivateData(COLLECTION, key, stub.getTransient().get('value')!),
-  reveal: (stub, key = '') => stub.getPrivateData(COLLECTION, key),
-  get: (stub, key = '') => stub.getState(key),
-  async query(stub: ChaincodeStub, text = '') {
-    await (await stub.getQueryResult(text)).next()
-  },
-})
+const notes = (member: Member) =>
+  defineChaincode({
+    async put(stub, key = '') {
+      if (member.endorsing === 'errors') throw new Error('refused')
+      if (member.endorsing === 'silence') await new Promise(() => {})
+      const value = member.endorsing === 'honest' ? '{"a":"set"}' : 'false'
+      await stub.putState(key, stub.getTransient().get('value') ?? Buffer.from(value))
+    },
+    hide: (stub, key = '') => stub.putPrivateData(COLLECTION, key, stub.getTransient().get('value')!),
+    reveal: (stub, key = '') => stub.getPrivateData(COLLECTION, key),
+    get: (stub, key = '') => stub.getState(key),
+    async query(stub: ChaincodeStub, text = '') {
+      await (await stub.getQueryResult(text)).next()
+    },
+  })
 
 export class Member {
   readonly name: 'Buyer' | 'Seller' | 'Mallory'
@@ -53,6 +59,8 @@ export class Member {
   readonly nodes = new Map<string, { readonly host: string; readonly port: number }>()
   /** Its peer's channels, as a dissemination plugin sees them. */
   readonly hosts = new Map<string, PeerChannelHost>()
+  /** How its peer answers proposals. */
+  endorsing: 'honest' | 'false results' | 'errors' | 'silence' = 'honest'
   network!: Network
   services!: FabricServices
   readonly #plan: Plan
@@ -86,7 +94,7 @@ export class Member {
         dissemination,
         nodes: Object.fromEntries([...this.nodes].map(([node, { host, port }]) => [node, `${host}:${port}`])),
         chaincodes: {
-          [CHAINCODE]: { chaincode: notes, collections: [{ ...collection, requiredPeerCount: 1, maxPeerCount: 2 }] },
+          [CHAINCODE]: { chaincode: notes(this), collections: [{ ...collection, requiredPeerCount: 1, maxPeerCount: 2 }] },
         },
         ...(isServing && { peerServices: { rest: { use: 'rest', options: { anonymous: 'client', port: 0 } } } }),
         storage: { folder: this.folder },

@@ -98,7 +98,7 @@ const readPrivateData: Attack = async (arena) => {
     for (const channel of CHANNELS)
       for (const method of ['Deliver', 'DeliverWithPrivateData'])
         await call(`/protos.Deliver/${method}`, await attacker.envelope(HeaderType.DELIVER_SEEK_INFO, channel, ALL_BLOCKS, key))
-    const state = JSON.stringify({ chaincode: CHAINCODE, collection: COLLECTION, key: 'secret' })
+    const state = JSON.stringify({ channel: SHARED, chaincode: CHAINCODE, collection: COLLECTION, argument: 'secret' })
     for (const [chaincode, name, ...args] of [
       [CHAINCODE, 'reveal', 'secret'],
       ['_state', 'get', state],
@@ -109,4 +109,10 @@ const readPrivateData: Attack = async (arena) => {
   }
 }
 
-export const MESSAGE_ATTACKS = { forgeBlocks, impersonateNodes, readPrivateData }
+/** From now on, Mallory's peer signs false results, refuses every proposal, or never responds. */
+const endorseFalsely: Attack = async ({ mallory, rng, count }) => {
+  mallory.endorsing = rng.pick(['false results', 'errors', 'silence'] as const)
+  count(`endorser with ${mallory.endorsing}`)
+}
+
+export const MESSAGE_ATTACKS = { forgeBlocks, endorseFalsely, impersonateNodes, readPrivateData }

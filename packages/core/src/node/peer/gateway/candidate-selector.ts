@@ -1,13 +1,16 @@
+import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Membership } from '../../../ports/identity.ts'
 import type { EndorserEndpoint } from '../../directory.ts'
 import { credibleHeight, isFarBehind } from '../../far-behind.ts'
 import type { Candidate } from './endorsement-plan.ts'
 import { upToDateFirst } from './lagging-peers.ts'
+import { AVOID_ORGANIZATION_MS } from './limits.ts'
 
 /** Selects and orders the peers that a gateway may call. */
 export class CandidateSelector {
   private readonly mspId: string
   private rotation = 0
+  private readonly avoided = new Map<string, Timer>()
   /** The remote peers with a height request in flight. */
   private readonly refreshing = new Set<EndorserEndpoint>()
   /** The previous result, which is reused while the same peers are alive. */
@@ -24,6 +27,16 @@ export class CandidateSelector {
     this.mspId = mspId
   }
 
+  /** Puts the peers of another organization last for a while, because it has delayed a call or endorsed something else. */
+  avoid(mspId: string, clock: Clock): void {
+    if (mspId === this.mspId) return
+    this.avoided.get(mspId)?.cancel()
+    this.avoided.set(
+      mspId,
+      clock.setTimer(AVOID_ORGANIZATION_MS, () => this.avoided.delete(mspId)),
+    )
+  }
+
   /**
    * Returns the live peers with valid identities. The client's organization comes first, and the up-to-date peers of
    * each organization are used round-robin. Peers that were recently unresponsive or are far behind come last, because
@@ -35,7 +48,8 @@ export class CandidateSelector {
     const { cached } = this
     const height = credibleHeight(endpoints)
     const isLast = (endpoint: EndorserEndpoint): boolean => endpoint.isUnresponsive === true || this.isFar(endpoint, height)
-    if (cached?.membership === membership && isAlive(cached.endpoints, endpoints, isLast)) return cached.candidates
+    if (this.avoided.size === 0 && cached?.membership === membership && isAlive(cached.endpoints, endpoints, isLast))
+      return cached.candidates
     const own: Candidate[] = []
     const others: Candidate[] = []
     for (const endpoint of endpoints) {
@@ -51,11 +65,15 @@ export class CandidateSelector {
     const rotation = this.rotation++
     const roundRobin = [...rotated(own, rotation), ...rotated(others, rotation)]
     const last = new Set(roundRobin.filter(({ endpoint }) => isLast(endpoint)))
-    const candidates = last.size > 0 ? putLast(roundRobin, last, keepOrgOrder) : roundRobin
+    const ordered = last.size > 0 ? putLast(roundRobin, last, keepOrgOrder) : roundRobin
+    const isAvoided = ({ endpoint }: Candidate): number => Number(this.avoided.has(endpoint.mspId))
+    const candidates = ordered.toSorted((a, b) => isAvoided(a) - isAvoided(b))
     // With several peers in one organization, round-robin changes the order on every call, so it cannot be cached.
     const isFixed = new Set(candidates.map(({ endpoint }) => endpoint.mspId)).size === candidates.length
     this.cached =
-      isFixed && last.size === 0 && candidates.length === endpoints.length ? { membership, endpoints, candidates } : undefined
+      isFixed && last.size + this.avoided.size === 0 && candidates.length === endpoints.length
+        ? { membership, endpoints, candidates }
+        : undefined
     return candidates
   }
 

@@ -1,3 +1,4 @@
+import type { Deadline, Deadlines } from '../../../concurrency/deadlines.ts'
 import type { ParsedProposal } from '../../../flow/endorse/proposal.ts'
 import type { EndorserEndpoint } from '../../directory.ts'
 import { NodeError } from '../../errors.ts'
@@ -12,16 +13,33 @@ export type Gathered =
   | { readonly endorsed: readonly Endorsed[] }
   | { readonly endorsed?: undefined; readonly failures: readonly Failed[] }
 
+/** Returns whether validation would accept one of the chosen endorsements. */
+export type EndorsementCheck = (one: Endorsed, all: readonly Endorsed[]) => Promise<boolean>
+
+export interface EndorsementCollectorDeps {
+  /** The client's organization, which is trusted and always waited for. */
+  readonly mspId: string
+  /** The time after which a peer of another organization is overdue. */
+  readonly deadlines: Deadlines
+  /** Called for each organization that obstructed a proposal, once the others have sufficed without it. */
+  readonly onReplaced: (mspId: string) => void
+}
+
 /**
  * Collects the endorsements of one proposal. Each peer is called at most once per round, and its outcome counts only if a plan chooses it.
  * A peer can therefore be called before the plan is known: if it is not needed, its refusal or its delay has no effect.
+ *
+ * An organization that a policy does not need cannot block it. If its peer fails, is overdue or signs invalidly, other organizations are
+ * tried before any more of its peers, of which it may list dozens.
  */
 export class EndorsementCollector {
   readonly proposal: ParsedProposal
   private readonly calls = new Map<EndorserEndpoint, EndorserCall>()
+  private readonly deps: EndorsementCollectorDeps
   private height = 0
 
-  constructor(proposal: ParsedProposal) {
+  constructor(proposal: ParsedProposal, deps: EndorsementCollectorDeps) {
+    this.deps = deps
     this.proposal = proposal
   }
 
@@ -46,27 +64,65 @@ export class EndorsementCollector {
     return call
   }
 
-  /** Calls the chosen peers concurrently, and chooses again without those that failed until all chosen peers have endorsed. */
-  async gather(candidates: readonly Candidate[], choose: Choice): Promise<Gathered> {
+  /**
+   * Calls the chosen peers concurrently, and chooses again without those that failed until all chosen peers have endorsed.
+   *
+   * @param check applied to the endorsements of other organizations, if there is an organization left that could replace them
+   */
+  async gather(candidates: readonly Candidate[], choose: Choice, check?: EndorsementCheck): Promise<Gathered> {
     // In order of choice, so that error messages do not depend on timing.
     const chosenSoFar = new Set<EndorserCall>()
     for (;;) {
       const failures = failuresOf([...chosenSoFar])
-      const calls = choose(stillUsable(candidates, failures, []), failures)?.map((candidate) => this.start(candidate))
-      for (const call of calls ?? []) {
-        chosenSoFar.add(call)
-        if (call.outcome === undefined) await call.answered
-      }
-      const outcomes = calls?.map(({ outcome }) => outcome!)
-      if (outcomes?.every((outcome) => 'response' in outcome)) return { endorsed: outcomes }
+      const usable = stillUsable(candidates, failures, [])
+      const troubled = [...chosenSoFar].filter((call) => this.isForeign(call) && call.isTroubled)
+      const without = troubled.length === 0 ? undefined : choose(withoutOrganizationsOf(troubled, usable), failures)
+      const calls = (without ?? choose(usable, failures))?.map((candidate) => this.start(candidate))
       if (calls === undefined) {
         // As a last resort, wait for the unresponsive peers, if they would be enough.
         const late = [...chosenSoFar].filter(({ isFinished }) => !isFinished)
         const finished = failuresOf([...chosenSoFar].filter(({ isFinished }) => isFinished))
         if (late.length === 0 || choose(stillUsable(candidates, finished, late), finished) === undefined) return { failures }
         await Promise.race(late.map((call) => call.finished))
+        continue
       }
+      for (const call of calls) chosenSoFar.add(call)
+      await this.waitFor(calls, chosenSoFar)
+      const endorsed = calls.map(({ outcome }) => outcome)
+      if (!endorsed.every((outcome) => outcome !== undefined && 'response' in outcome)) continue
+      const isReplaceable = check !== undefined && withoutOrganizationsOf(calls, candidates).length > 0
+      if (isReplaceable && !(await this.areValid(calls, endorsed, check))) continue
+      if (without !== undefined) for (const call of troubled) if (call.hasObstructed) this.deps.onReplaced(call.mspId)
+      return { endorsed }
     }
+  }
+
+  /** Waits until each call has an outcome or is overdue. If they were overdue already, it waits for any call that is still pending. */
+  private async waitFor(calls: readonly EndorserCall[], all: ReadonlySet<EndorserCall>): Promise<void> {
+    const pending = calls.filter(({ outcome }) => outcome === undefined)
+    if (pending.length > 0 && pending.every(({ isOverdue }) => isOverdue)) {
+      await Promise.race([...all].flatMap(({ outcome, answered }) => (outcome === undefined ? answered : [])))
+      return
+    }
+    for (const due of pending.map((call) => (this.isForeign(call) ? call.due(this.deps.deadlines) : call.answered))) await due
+  }
+
+  private async areValid(
+    calls: readonly EndorserCall[],
+    endorsed: readonly Endorsed[],
+    check: EndorsementCheck,
+  ): Promise<boolean> {
+    let areValid = true
+    for (const [i, call] of calls.entries()) {
+      if (!this.isForeign(call) || (await check(endorsed[i]!, endorsed))) continue
+      call.invalidate()
+      areValid = false
+    }
+    return areValid
+  }
+
+  private isForeign({ mspId }: EndorserCall): boolean {
+    return mspId !== this.deps.mspId
   }
 
   /** Returns whether a peer has endorsed other results than the given ones in this round. */
@@ -81,10 +137,13 @@ class EndorserCall {
   /** Undefined until the peer answers or misses a heartbeat. In the second case, the answer replaces the failure if it still arrives. */
   outcome: Endorsed | Failed | undefined
   isFinished = false
+  isOverdue = false
   /** Resolves when there is an outcome. */
   readonly answered: Promise<void>
   /** Resolves when the outcome is final. */
   readonly finished: Promise<void>
+  private isInvalid = false
+  private overdue: { readonly deadlines: Deadlines; readonly deadline: Deadline; readonly reached: Promise<void> } | undefined
 
   constructor(candidate: Candidate, proposal: ParsedProposal, height: number) {
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -96,6 +155,7 @@ class EndorserCall {
     const finish = (outcome: Endorsed | Failed): void => {
       this.outcome = outcome
       this.isFinished = true
+      this.overdue?.deadlines.cancel(this.overdue.deadline)
       resolve()
     }
     this.candidate = candidate
@@ -110,6 +170,45 @@ class EndorserCall {
       (error: unknown) => finish({ candidate, error }),
     )
   }
+
+  get mspId(): string {
+    return this.candidate.endpoint.mspId
+  }
+
+  /** Whether the call has failed or is overdue. */
+  get isTroubled(): boolean {
+    return this.outcome === undefined ? this.isOverdue : 'error' in this.outcome
+  }
+
+  /** Whether the peer did worse than refuse promptly, as an honest one may. */
+  get hasObstructed(): boolean {
+    return this.isOverdue || this.isInvalid
+  }
+
+  /** Resolves when there is an outcome, or when the call is overdue, counting from the first use of this method. */
+  due(deadlines: Deadlines): Promise<void> {
+    if (this.overdue === undefined) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const expire = (): void => {
+        this.isOverdue = true
+        resolve()
+      }
+      this.overdue = { deadlines, deadline: deadlines.set({ expire }), reached: promise }
+      void this.answered.then(resolve)
+    }
+    return this.overdue.reached
+  }
+
+  invalidate(): void {
+    const { candidate } = this
+    const { node } = candidate.endpoint
+    this.isInvalid = true
+    this.outcome = { candidate, error: new NodeError('NODE_BAD_CALL', `the endorsement of ${node} is invalid`, { node }) }
+  }
+}
+
+function withoutOrganizationsOf(calls: readonly EndorserCall[], candidates: readonly Candidate[]): readonly Candidate[] {
+  return candidates.filter(({ endpoint }) => !calls.some(({ mspId }) => mspId === endpoint.mspId))
 }
 
 function failuresOf(calls: readonly EndorserCall[]): readonly Failed[] {

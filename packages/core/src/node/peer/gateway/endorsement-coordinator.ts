@@ -1,5 +1,6 @@
 import type { PreparedTransaction, ProposalCall } from '../../../client/connection.ts'
 import { EndorseError, EvaluateError } from '../../../client/errors.ts'
+import { Deadlines, within } from '../../../concurrency/deadlines.ts'
 import { type ParsedProposal, parseProposalParts } from '../../../flow/endorse/proposal.ts'
 import { type ErrorData, HeddleError } from '../../../model/errors.ts'
 import { encodeTransactionPayload } from '../../../model/hot-encoder.ts'
@@ -15,7 +16,7 @@ import { type Collected, EndorsementPlanner } from './endorsement-planner.ts'
 import type { Endorsed } from './endorser-outcome.ts'
 import { evaluateAtAny } from './evaluation.ts'
 import { HeightBarrier } from './height-barrier.ts'
-import { MAX_ENDORSE_ROUNDS } from './limits.ts'
+import { MAX_ENDORSE_ROUNDS, SLOW_ENDORSER_MS } from './limits.ts'
 
 /** A reported height that the lagging peers did not reach in time. */
 interface UnreachedHeight {
@@ -31,6 +32,7 @@ export class EndorsementCoordinator {
   private readonly planner: EndorsementPlanner
   private readonly otherChannels: () => ReadonlyMap<string, readonly EndorserEndpoint[]>
   private barrier: HeightBarrier | undefined
+  private slowEndorsers: Deadlines | undefined
   /**
    * The peers whose reported height others failed to reach. A peer that lies about its height must not delay every
    * rejected proposal.
@@ -79,8 +81,12 @@ export class EndorsementCoordinator {
         { cause: notYetMember },
       )
     const lag = this.lag()
-    this.barrier ??= new HeightBarrier(peer.environment.clock, this.otherChannels)
-    const { barrier } = this
+    const { clock } = peer.environment
+    this.barrier ??= new HeightBarrier(clock, this.otherChannels)
+    this.slowEndorsers ??= new Deadlines(clock, SLOW_ENDORSER_MS)
+    const { barrier, slowEndorsers: deadlines } = this
+    const onReplaced = (mspId: string): void => this.candidates.avoid(mspId, clock)
+    let disagreeingSince: number | undefined
     let otherChannelHeights = ''
     let mayWait = true
     /** Peers that are far behind. The gateway does not wait for them while others can replace them. */
@@ -91,7 +97,7 @@ export class EndorsementCoordinator {
       for (const each of far) skipped.add(each)
       return far.length > 0
     }
-    const collector = new EndorsementCollector(proposal)
+    const collector = new EndorsementCollector(proposal, { mspId: this.mspId, deadlines, onReplaced })
     for (let round = 1; ; round++) {
       const { committed } = peer
       collector.startRound(committed)
@@ -115,26 +121,44 @@ export class EndorsementCoordinator {
       const endpoints = endorsed.map(({ candidate }) => candidate.endpoint)
       if (skipFarBehind(endpoints)) continue
       const sawOtherState = difference.kind === 'version' || difference.kind === 'range'
-      // A peer that is committing a block may have read its writes while still reporting the previous height.
-      await barrier.settle(endpoints, () =>
-        sawOtherState ? unsettledError(call, endpoints) : disagreementError(call, endorsed, difference),
-      )
-      // Rich queries and history reads record no versions, so any height difference is enough to justify a retry.
-      const wereAtSameHeight =
-        (round > 1 || lag === undefined) && endpoints.every(({ height = committed }) => height === committed)
-      // One peer had committed a block that another had not. Wait for it and retry with the same proposal.
-      if ((sawOtherState || !wereAtSameHeight) && round < MAX_ENDORSE_ROUNDS) {
-        await this.reach(barrier, call, endpoints, Math.max(...endpoints.map(({ height = 0 }) => height)))
-        continue
+      const isWorthRetrying = async (): Promise<boolean> => {
+        // A peer that is committing a block may have read its writes while still reporting the previous height.
+        await barrier.settle(endpoints, () =>
+          sawOtherState ? unsettledError(call, endpoints) : disagreementError(call, endorsed, difference),
+        )
+        if (round >= MAX_ENDORSE_ROUNDS) return false
+        // Rich queries and history reads record no versions, so any height difference is enough to justify a retry.
+        const wereAtSameHeight =
+          (round > 1 || lag === undefined) && endpoints.every(({ height = committed }) => height === committed)
+        // One peer had committed a block that another had not. Wait for it and retry with the same proposal.
+        if (sawOtherState || !wereAtSameHeight) {
+          await this.reach(barrier, call, endpoints, Math.max(...endpoints.map(({ height = 0 }) => height)))
+          return true
+        }
+        const before = otherChannelHeights
+        otherChannelHeights = await barrier.otherChannelHeights(endpoints, (channel, peers) =>
+          heightMismatchError(call, channel, peers),
+        )
+        return otherChannelHeights !== before
       }
-      const onMismatch = (channel: string, peers: readonly EndorserEndpoint[]) => heightMismatchError(call, channel, peers)
-      const heights = round < MAX_ENDORSE_ROUNDS ? await barrier.otherChannelHeights(endpoints, onMismatch) : otherChannelHeights
-      if (heights === otherChannelHeights) {
-        const agreeing = await collected.replaceDisagreeing()
-        if (agreeing === undefined) throw disagreementError(call, endorsed, difference)
+      // A peer can pretend to be behind for as long as it likes, so after a short time the gateway tries to do without it.
+      disagreeingSince ??= clock.monotonic()
+      const retry = isWorthRetrying()
+      const shouldRetry = await within(
+        deadlines,
+        undefined,
+        () => retry,
+        () => new Error('overdue'),
+      ).catch(() => undefined)
+      const isOverdue = shouldRetry === undefined || clock.monotonic() - disagreeingSince >= SLOW_ENDORSER_MS
+      if (shouldRetry && !isOverdue) continue
+      const agreeing = await collected.replaceDisagreeing()
+      if (agreeing !== undefined) {
+        const replaced = endpoints.filter(({ mspId }) => !agreeing.some(({ candidate }) => candidate.endpoint.mspId === mspId))
+        if (isOverdue || round > 1) for (const { mspId } of replaced) onReplaced(mspId)
         return prepared(proposal, agreeing)
       }
-      otherChannelHeights = heights
+      if (!(await retry)) throw disagreementError(call, endorsed, difference)
     }
   }
 

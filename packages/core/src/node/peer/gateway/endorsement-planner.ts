@@ -6,7 +6,7 @@ import { BoundedMap } from '../../../concurrency/bounded-map.ts'
 import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import type { CandidateSelector } from './candidate-selector.ts'
-import type { Choice, EndorsementCollector } from './endorsement-collector.ts'
+import type { Choice, EndorsementCheck, EndorsementCollector } from './endorsement-collector.ts'
 import {
   endorseFailedError,
   noMemberPeerError,
@@ -87,8 +87,9 @@ export class EndorsementPlanner {
       const plan = this.plan(policies, usable)
       return plan?.length === 0 ? [first.candidate] : plan
     }
-    const gathered = await collector.gather(eligible, choose)
-    if (gathered.endorsed !== undefined) return collected(collector, eligible, choose, first, gathered.endorsed)
+    const check = endorsementCheck(peer, policies)
+    const gathered = await collector.gather(eligible, choose, check)
+    if (gathered.endorsed !== undefined) return collected(collector, eligible, choose, first, gathered.endorsed, check)
     if (gathered.failures.length > 0) throw endorseFailedError(call, 'others', gathered.failures)
     const error = this.unsatisfiable(peer, call, eligible, policies, restricting)
     const [read, written] = [restricting.filter(({ isRead }) => isRead), restricting.filter(({ isRead }) => !isRead)]
@@ -217,20 +218,39 @@ function collected(
   choose: Choice,
   first: Endorsed,
   endorsed: readonly Endorsed[],
+  check?: EndorsementCheck,
 ): Collected {
   const replaceDisagreeing = async (): Promise<readonly Endorsed[] | undefined> => {
     const disagrees = (candidate: Candidate): boolean => collector.disagrees(candidate, first)
-    for (;;) {
-      const next = await collector.gather(candidates, (usable, failures) =>
+    const agreeing: Choice = (usable, failures) => {
+      const without = (isOut: (candidate: Candidate) => boolean) =>
         choose(
-          usable.filter((each) => !disagrees(each)),
+          usable.filter((each) => !isOut(each)),
           failures,
-        ),
-      )
+        )
+      // An organization may have dozens of peers that disagree, so other organizations are tried first.
+      const mspIds = new Set(usable.filter(disagrees).map(({ endpoint }) => endpoint.mspId))
+      return without(({ endpoint }) => mspIds.has(endpoint.mspId)) ?? without(disagrees)
+    }
+    for (;;) {
+      const next = await collector.gather(candidates, agreeing, check)
       if (next.endorsed?.some(({ candidate }) => disagrees(candidate)) !== true) return next.endorsed
     }
   }
   return { first, endorsed, replaceDisagreeing }
+}
+
+/** A peer may sign with another certificate than the one that its organization lists, as it does after a renewal. */
+function endorsementCheck({ config, host }: PeerChannel, policies: readonly Policy[]): EndorsementCheck {
+  return async (one, all) => {
+    const { payload, endorsement } = one.response
+    const { endorser, signature } = endorsement!
+    const signer = memberOf(config.membership, endorser)
+    if (signer === undefined) return false
+    const signers = all.map((each) => (each === one ? signer : each.candidate.identity))
+    if (signer.id !== one.candidate.identity.id && !policies.every((policy) => policy.evaluate(signers))) return false
+    return host.verify(endorser, Buffer.concat([payload, endorser]), signature)
+  }
 }
 
 function anyOne(usable: readonly Candidate[]): readonly Candidate[] | undefined {

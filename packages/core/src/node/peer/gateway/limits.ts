@@ -28,6 +28,15 @@ export const CATCH_UP_TIMEOUT_MS = DEFAULT_TIMEOUTS.endorse
  */
 export const SETTLE_TIMEOUT_MS = CATCH_UP_TIMEOUT_MS / 5
 
+/**
+ * How long another organization may delay an endorsement before the gateway tries to do without it. It equals the time after which the
+ * transport reports a node that misses heartbeats.
+ */
+export const SLOW_ENDORSER_MS = 2_000
+
+/** How long the peers of an organization that had to be replaced come last. It can thus delay calls only once in this time. */
+export const AVOID_ORGANIZATION_MS = 60_000
+
 /** How often a commit status wait checks whether its peer has been overtaken by another peer of the organization. */
 export const OVERTAKE_CHECK_INTERVAL_MS = 1_000
 
