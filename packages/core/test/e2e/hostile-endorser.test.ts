@@ -18,6 +18,8 @@ const withSignature = (response: ProposalResponse, signature: Uint8Array, endors
 
 interface Behavior {
   endorse(honest: ProposalResponse, stale: ProposalResponse, network: Network): ProposalResponse | Promise<ProposalResponse>
+  /** Whether it delays nothing, so that there is no reason to avoid it. */
+  isPrompt?: boolean
   reach?: EndorserEndpoint['reach']
 }
 
@@ -30,7 +32,7 @@ const BEHAVIORS: Record<string, Behavior> = {
       return withSignature(honest, await signer!.sign(Buffer.concat([honest.payload, identity])), identity)
     },
   },
-  'claims to have read another version': { endorse: (_, stale) => stale },
+  'endorses other results': { endorse: (_, stale) => stale, isPrompt: true },
   'claims to be behind and never catches up': { endorse: (_, stale) => stale, reach: never },
 }
 
@@ -68,9 +70,8 @@ it.each(Object.keys(BEHAVIORS))('a majority commits without an organization that
   await contract.submit('put', 'a', '1')
   expect(called).not.toEqual([])
 
-  // The next calls do not wait for it again.
   await network.channel('main').synchronize()
   called.length = 0
   await contract.submit('put', 'a', '2')
-  expect(called).toEqual([])
+  expect(called.length > 0).toBe(behavior?.isPrompt === true)
 })
