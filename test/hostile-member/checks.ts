@@ -30,7 +30,7 @@ export async function checkCommits(arena: Arena, secret: string, when: string): 
   }
 }
 
-/** Every honest node reaches the same height, with the same blocks and validation results, and is ready. */
+/** Every honest node reaches the same height, with the same blocks and validation results, can be discovered, and has not halted. */
 export async function checkAgreement(arena: Arena): Promise<void> {
   const { honest } = arena
   const orderers = honest.flatMap(({ network }) => network.orderers)
@@ -42,6 +42,10 @@ export async function checkAgreement(arena: Arena): Promise<void> {
       const hashes = honest.map(({ peer }, i) => `${Buffer.from(tips[i]!.hash()).toString('hex')} ${peer.commitHash(channel)}`)
       if (new Set(hashes).size > 1) throw new Error(`the hashes are ${hashes.join(' and ')}`)
     })
+  await eventually('discovery', 'discovery does not list the honest peers', async () => {
+    const found = (await honest[0].peer.services.discovery.peers(SHARED)).map(({ identity }) => identity.mspId)
+    if (!honest.every(({ mspId }) => found.includes(mspId))) throw new Error(`it lists ${found.join(', ')}`)
+  })
   await eventually('readiness', 'an honest node is not ready', async () => {
     for (const node of [...honest.map(({ peer }) => peer), ...orderers])
       for (const { channel, halted } of node.status().channels)

@@ -5,7 +5,9 @@ import { InProcessHub } from '../../adapters/environment/in-process-transport.ts
 import { type ParsedProposal, parseProposal } from '../../flow/endorse/proposal.ts'
 import { ProposalResponse } from '../../model/messages/proposal-response.ts'
 import type { PeerNode } from '../peer/peer-node.ts'
+import { encodePeerState } from '../peer-state.ts'
 import { RemoteEndorser, serveEndorser } from './endorser-over-transport.ts'
+import { MAX_PEER_STATE_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
 
 it('cancels the wait for a height when the caller aborts', async () => {
   const hub = new InProcessHub()
@@ -76,4 +78,29 @@ it('reports a peer whose backend is down as unresponsive, and still takes its la
   expect(endorser.isUnresponsive).toBe(true)
   back.resolve()
   expect((await response).version).toBe(2)
+})
+
+it('reports no state for a peer that withholds it, does not wait for it again, and ignores one that is too large', async () => {
+  const hub = new InProcessHub()
+  const identity = new Uint8Array(1)
+  const [peer, gateway] = [hub.connect({ name: 'peer', identity }), hub.connect({ name: 'gateway', identity })]
+  await Promise.all([peer.start(), gateway.start()])
+  const stateOf = (bytes: number) =>
+    Buffer.concat([
+      Buffer.alloc(8),
+      encodePeerState({ height: 7, chaincodes: [], membershipInfo: identity, stateInfo: Buffer.alloc(bytes) }),
+    ])
+  const withheld = Promise.withResolvers<Uint8Array>()
+  let response = withheld.promise
+  peer.onRequest('endorse', 'main', () => response)
+  const clock = new ManualClock(0)
+  const endorser = new RemoteEndorser({ node: 'peer', mspId: 'Org1MSP', identity, channel: 'main', via: () => gateway, clock })
+
+  const first = endorser.state()
+  clock.advance(PEER_STATE_TIMEOUT_MS)
+  expect([await first, await endorser.state()]).toEqual([undefined, undefined])
+  withheld.resolve(stateOf(1))
+  await expect.poll(() => endorser.state()).toMatchObject({ height: 7 })
+  response = Promise.resolve(stateOf(MAX_PEER_STATE_BYTES))
+  expect(await endorser.state()).toBeUndefined()
 })

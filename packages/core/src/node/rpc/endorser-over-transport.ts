@@ -1,3 +1,4 @@
+import { Deadlines, within } from '../../concurrency/deadlines.ts'
 import { EndorserError } from '../../flow/endorse/errors.ts'
 import { type ParsedProposal, parseProposal } from '../../flow/endorse/proposal.ts'
 import { HeddleError } from '../../model/errors.ts'
@@ -9,6 +10,7 @@ import { NodeError } from '../errors.ts'
 import { isFarBehind } from '../far-behind.ts'
 import type { PeerNode } from '../peer/peer-node.ts'
 import { decodePeerState, encodePeerState, type PeerState } from '../peer-state.ts'
+import { MAX_PEER_STATE_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
 import { Reachability } from './reachability.ts'
 
 const ENDORSE = 'endorse'
@@ -75,7 +77,9 @@ export class RemoteEndorser implements EndorserEndpoint {
   readonly isHeightLive = false
   private readonly deps: RemoteEndorserDeps
   private readonly reachability: Reachability
+  private readonly stateDeadlines: Deadlines
   private lastHeight: number | undefined
+  private isStateOverdue = false
 
   constructor(deps: RemoteEndorserDeps) {
     this.deps = deps
@@ -83,6 +87,7 @@ export class RemoteEndorser implements EndorserEndpoint {
     this.mspId = deps.mspId
     this.identity = deps.identity
     this.reachability = new Reachability(deps.clock)
+    this.stateDeadlines = new Deadlines(deps.clock, PEER_STATE_TIMEOUT_MS)
   }
 
   get alive(): boolean {
@@ -129,10 +134,21 @@ export class RemoteEndorser implements EndorserEndpoint {
     await this.ask(request, signal).catch(() => {})
   }
 
+  /** A peer that withholds its response delays only the calls that are waiting when it becomes overdue. */
   async state(): Promise<PeerState | undefined> {
+    if (this.isStateOverdue) return undefined
+    const asked = this.ask(Uint8Array.of(RequestType.STATE))
+    const overdue = (): NodeError => {
+      const settled = (): void => {
+        this.isStateOverdue = false
+      }
+      this.isStateOverdue = true
+      asked.then(settled, settled)
+      return new NodeError('NODE_STOPPED', `peer ${this.node} did not report its state`, { node: this.node })
+    }
     try {
-      const answer = await this.ask(Uint8Array.of(RequestType.STATE))
-      return answer.length === 0 ? undefined : decodePeerState(answer)
+      const answer = await within(this.stateDeadlines, undefined, () => asked, overdue)
+      return answer.length === 0 || answer.length > MAX_PEER_STATE_BYTES ? undefined : decodePeerState(answer)
     } catch (error) {
       // A peer that is unreachable or sends a malformed state is omitted from discovery.
       if (error instanceof HeddleError) return undefined

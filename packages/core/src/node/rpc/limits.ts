@@ -19,6 +19,12 @@ export const MAX_LIST_ITEMS = 1000
 /** How long an unreachable or unresponsive node is avoided. It matches the transport's reconnect backoff. */
 export const AVOID_NODE_MS = 1000
 
+/** How long discovery waits for the state of another peer. Fabric's `discover` tool gives up after 5 s. */
+export const PEER_STATE_TIMEOUT_MS = 3000
+
+/** Maximum size of that state, which discovery passes on to its clients. It is enough for about a thousand chaincodes. */
+export const MAX_PEER_STATE_BYTES = 64 * 1024
+
 /** How often a node compares its config sequence with each other node of a channel. With many nodes, it asks one in this time for each. */
 export const DIRECTORY_REFRESH_MS = 15_000
 export const DIRECTORY_REFRESH_PER_NODE_MS = 1_000
