@@ -61,6 +61,7 @@ export type { NetworkCertificates, RenewableCertificate } from './network/networ
 export { RebuildError } from './network/rebuild/errors.ts'
 export type { RebuildProgress, RebuiltChannel } from './network/rebuild/rebuild-channel.ts'
 export { type RebuildOptions, type RebuildReport, rebuildState } from './network/rebuild/rebuild-state.ts'
+export { blockSignerProblems, withOrderersAsBlockSigners } from './network/review-block-signers.ts'
 export { openStoredCas, readTlsRoot, type StoredCa } from './network/stored-ca.ts'
 export { verifyPeer } from './network/verify-peer.ts'
 export { type LedgerNode, nodesOf } from './node/channel-nodes.ts'

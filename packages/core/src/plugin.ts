@@ -58,7 +58,7 @@ export {
   type RaftConsenter,
   readEtcdraftMetadata,
 } from './channel/genesis/consensus-metadata.ts'
-export { setConsensusMetadata } from './channel/update/edit-config.ts'
+export { addBlockSigners, setConsensusMetadata } from './channel/update/edit-config.ts'
 export type { GatewayConnection } from './client/connection.ts'
 export { backoffDelay, withJitter } from './concurrency/backoff.ts'
 export { BoundedMap } from './concurrency/bounded-map.ts'
@@ -82,6 +82,7 @@ export {
 } from './flow/order/batch-pacer.ts'
 export { BatchCutter } from './flow/order/block-cutter.ts'
 export { LogError, OrderError } from './flow/order/errors.ts'
+export { MAX_CONFIG_SIZE_FACTOR } from './flow/order/limits.ts'
 export type { AppendLimits } from './flow/order/log/log-producer.ts'
 export { compareBytes } from './flow/order/log/log-record.ts'
 export { type OrderingFromLogOptions, orderingFromLog } from './flow/order/log/ordering-from-log.ts'

@@ -1,4 +1,4 @@
-import { type ChannelHost, findConsenter, type Logger } from '@heddle/core/plugin'
+import { type ChannelHost, findConsenter, type Logger, MAX_CONFIG_SIZE_FACTOR } from '@heddle/core/plugin'
 import { MAX_HEIGHTS_AHEAD } from '../core/limits.ts'
 import type { Batch } from '../core/types.ts'
 import type { Replica } from '../driver/replica.ts'
@@ -82,7 +82,11 @@ export class ClusterLink {
 
   get #maxMessageBytes(): number {
     const { maxMessageCount, absoluteMaxBytes, preferredMaxBytes } = this.#deps.host.config.batchSize
-    return Math.max(absoluteMaxBytes, preferredMaxBytes) + maxMessageCount * ENVELOPE_OVERHEAD_BYTES + MESSAGE_OVERHEAD_BYTES
+    return (
+      Math.max(MAX_CONFIG_SIZE_FACTOR * absoluteMaxBytes, preferredMaxBytes) +
+      maxMessageCount * ENVELOPE_OVERHEAD_BYTES +
+      MESSAGE_OVERHEAD_BYTES
+    )
   }
 
   #heartbeat(): WireMessage & { readonly height: number } {

@@ -1,5 +1,5 @@
 import { type Config, ConsensusType, EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/core/model'
-import { type GenesisNode, OrderError, setConsensusMetadata } from '@heddle/core/plugin'
+import { addBlockSigners, type GenesisNode, OrderError, setConsensusMetadata } from '@heddle/core/plugin'
 import { certificateKey } from './consenters.ts'
 
 /** The port used when a node has no address, as in Fabric's tools. */
@@ -14,12 +14,13 @@ export function consenterOf({ name, identity, address }: GenesisNode): EtcdRaftC
 
 /**
  * Returns the configuration with a consenter added, for `channel.update`. The node follows the chain up to this block,
- * joins as a learner, and becomes a voter once it has caught up.
+ * joins as a learner, and becomes a voter once it has caught up. The BlockValidation policy is extended to it if necessary.
  *
  * @throws OrderError ORDER_CONFIG_REFUSED if the channel is not ordered by Raft
  */
 export function addConsenter(config: Config, node: GenesisNode): Config {
-  return editConsenters(config, (consenters) => [...consenters, consenterOf(node)])
+  const edited = editConsenters(config, (consenters) => [...consenters, consenterOf(node)])
+  return addBlockSigners(edited, [node.identity])
 }
 
 /**

@@ -19,7 +19,7 @@ export class ChannelError extends errorFamily('ChannelError', {
   CHANNEL_BAD_NAME: { duty: 'fix-input', meaning: 'A channel or an element of its configuration has an illegal name.' },
   CHANNEL_TOO_LARGE: {
     duty: 'fix-input',
-    meaning: 'A config update exceeds the limit on elements, group depth or MSP size.',
+    meaning: 'A config update exceeds the limit on elements, group depth or padding, or the quota of an organization.',
   },
   CHANNEL_MISSING_GROUP: { duty: 'fix-config', meaning: 'The channel configuration lacks its Orderer or Application group.' },
   CHANNEL_UNKNOWN_GROUP: { duty: 'fix-config', meaning: 'The channel configuration has a group where none is allowed.' },
@@ -56,7 +56,8 @@ export class ConfigUpdateError extends errorFamily('ConfigUpdateError', {
   },
   CONFIG_UPDATE_NOT_AUTHORIZED: {
     duty: 'fix-input',
-    meaning: 'The signatures do not satisfy the mod_policy of a changed element; `element` and `policy` name them.',
+    meaning:
+      'The signatures do not satisfy the mod_policy of a changed element, which `element` and `policy` name, or no policy covers a written element.',
   },
   CONFIG_UPDATE_BAD_CONSENTERS: {
     duty: 'fix-input',

@@ -1,7 +1,7 @@
 import { aclResources, isLegacyAclResource } from '../channel/config/acls.ts'
 import { isElementName } from '../channel/config/names.ts'
 import { PolicyError } from '../channel/errors.ts'
-import { APPLICATION_POLICIES, CHANNEL_POLICIES, ORDERER_POLICIES } from '../channel/genesis/default-policies.ts'
+import { APPLICATION_POLICIES, CHANNEL_POLICIES } from '../channel/genesis/default-policies.ts'
 import { isImplicitMetaText, parseImplicitMetaPolicy } from '../channel/policy/implicit-meta.ts'
 import { parseSignaturePolicy } from '../channel/policy/policy-text.ts'
 import { unsatisfiableReasons } from '../channel/policy/satisfiability.ts'
@@ -109,7 +109,7 @@ function aclProblems(channel: ChannelMembers, members: Members, { orderers }: Ru
   const known = [
     ...pathsIn('/Channel/Application', Object.keys({ ...APPLICATION_POLICIES, ...channel.policies })),
     ...pathsIn('/Channel', Object.keys(CHANNEL_POLICIES)),
-    ...pathsIn('/Channel/Orderer', Object.keys(ORDERER_POLICIES)),
+    ...pathsIn('/Channel/Orderer', [...Object.keys(CHANNEL_POLICIES), 'BlockValidation']),
     ...members.flatMap(({ group }) => pathsIn(`/Channel/Application/${group}`, MEMBER_POLICY_NAMES)),
     ...orderers.flatMap(({ group }) => pathsIn(`/Channel/Orderer/${group}`, ORDERER_POLICY_NAMES)),
   ]

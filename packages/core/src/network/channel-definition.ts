@@ -15,7 +15,10 @@ import type { GenesisNode } from '../ports/plugin.ts'
 const DEFAULT_ORDERER_PORT = 7050
 
 /** The part of a channel's definition that a migration replaces. */
-export type ConsensusDefinition = Pick<ChannelDefinition['ordering'], 'type' | 'metadata' | 'consenters' | 'organizations'>
+export type ConsensusDefinition = Pick<
+  ChannelDefinition['ordering'],
+  'type' | 'metadata' | 'consenters' | 'orderers' | 'organizations'
+>
 
 /**
  * Returns the definition from which the genesis block of a configured channel is built.
@@ -83,7 +86,7 @@ export function consensusDefinition(
   }
 }
 
-/** Returns the type, the metadata and the consenter mapping with which some nodes run a plugin. */
+/** Returns the type, the metadata, the block signers and the consenter mapping with which some nodes run a plugin. */
 export function consensusOf(
   nodes: readonly GenesisNode[],
   { name, plugin, capabilities }: LoadedPlugin<'ordering'>,
@@ -91,6 +94,7 @@ export function consensusOf(
 ): Omit<ConsensusDefinition, 'organizations'> {
   return {
     type: capabilities.consensusType ?? name,
+    orderers: nodes.map(({ identity }) => identity),
     ...(plugin.genesisMetadata === undefined
       ? {}
       : { metadata: plugin.genesisMetadata(nodes, effectiveOptions(plugin, options) as never) }),

@@ -15,10 +15,9 @@ import type { VerificationResult } from '../../ports/dissemination.ts'
 import type { IdentityProvider, SignedData } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { evaluateSigned, LazySignedData } from '../policy/signed-data.ts'
+import { BLOCK_VALIDATION } from './block-signers.ts'
 import { BlockRefused } from './errors.ts'
 
-/** The policy that a block's signatures must satisfy. */
-const BLOCK_VALIDATION = '/Channel/Orderer/BlockValidation'
 /** With this capability, BFT ordering services sign with a consenter id instead of an identity. */
 const CONSENTER_ID_CAPABILITY = 'V3_0'
 

@@ -4,7 +4,7 @@ import { ChannelError } from '../errors.ts'
 import { anyOf, type PolicyExpression, signaturePolicy, signedBy } from '../policy/policy-expression.ts'
 import type { PolicyDefinitions } from './definition.ts'
 
-/** Default policies of the root group (Fabric: sampleconfig/configtx.yaml). */
+/** Default policies of the root group and the Orderer group (Fabric: sampleconfig/configtx.yaml). */
 export const CHANNEL_POLICIES: PolicyDefinitions = Object.freeze({
   Readers: 'ANY Readers',
   Writers: 'ANY Writers',
@@ -18,9 +18,6 @@ export const APPLICATION_POLICIES: PolicyDefinitions = Object.freeze({
   LifecycleEndorsement: 'MAJORITY Endorsement',
 })
 
-/** Default policies of the Orderer group. */
-export const ORDERER_POLICIES: PolicyDefinitions = Object.freeze({ ...CHANNEL_POLICIES, BlockValidation: 'ANY Writers' })
-
 /**
  * Returns the default policies of a peer organization, as in Fabric's samples. With NodeOUs, Readers accepts an admin, peer or
  * client, Writers an admin or client, and Endorsement a peer; without them, all three accept any member. Admins needs an admin.
@@ -29,14 +26,29 @@ export const ORDERER_POLICIES: PolicyDefinitions = Object.freeze({ ...CHANNEL_PO
  */
 export function applicationOrganizationPolicies(mspId: string, mspConfig: Uint8Array): PolicyDefinitions {
   if (!(fabricMspOf(mspConfig, mspId)?.fabricNodeOus?.enable ?? false)) {
-    return { ...ordererOrganizationPolicies(mspId), Endorsement: one(signedBy(mspId, 'member')) }
+    return { ...policiesWithoutRoles(mspId), Endorsement: one(signedBy(mspId, 'member')) }
   }
   const [admin, peer, client] = [signedBy(mspId, 'admin'), signedBy(mspId, 'peer'), signedBy(mspId, 'client')]
   return { Readers: one(admin, peer, client), Writers: one(admin, client), Admins: one(admin), Endorsement: one(peer) }
 }
 
-/** Returns the default policies of an orderer organization. */
-export function ordererOrganizationPolicies(mspId: string): PolicyDefinitions {
+/**
+ * Returns the default policies of an orderer organization. With the orderer role, Readers and Writers accept an admin or an orderer.
+ * Fabric's samples accept any member, which would let the organization's peers submit and its clients read every block.
+ */
+export function ordererOrganizationPolicies(mspId: string, mspConfig: Uint8Array): PolicyDefinitions {
+  const msp = fabricMspOf(mspConfig, mspId)
+  if (msp === undefined || !hasOrdererRole(msp)) return policiesWithoutRoles(mspId)
+  const [admin, orderer] = [signedBy(mspId, 'admin'), signedBy(mspId, 'orderer')]
+  return { Readers: one(admin, orderer), Writers: one(admin, orderer), Admins: one(admin) }
+}
+
+/** Whether an MSP tells orderers from its other members. */
+export function hasOrdererRole({ fabricNodeOus }: FabricMSPConfig): boolean {
+  return fabricNodeOus?.enable === true && fabricNodeOus.ordererOuIdentifier !== undefined
+}
+
+function policiesWithoutRoles(mspId: string): PolicyDefinitions {
   const member = one(signedBy(mspId, 'member'))
   return { Readers: member, Writers: member, Admins: one(signedBy(mspId, 'admin')) }
 }

@@ -48,6 +48,8 @@ export interface OrderingDefinition {
   readonly kafkaBrokers?: readonly string[]
   /** The consenters of a BFT ordering service. They also determine the BlockValidation policy; see `setConsenterMapping`. */
   readonly consenters?: readonly Consenter[]
+  /** The SerializedIdentity of each orderer, which determine who may sign blocks without BFT. Default: the organizations' orderers. */
+  readonly orderers?: readonly Uint8Array[]
   readonly organizations: readonly OrdererOrganizationDefinition[]
   readonly policies?: PolicyDefinitions
 }

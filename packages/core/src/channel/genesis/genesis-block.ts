@@ -32,8 +32,9 @@ import { checkNewCapabilities } from '../config/capabilities.ts'
 import { formatDuration } from '../config/duration.ts'
 import { checkChannelName } from '../config/names.ts'
 import { ChannelError } from '../errors.ts'
+import { setBlockSigners } from '../update/edit-block-signers.ts'
 import { setConsenterMapping } from '../update/edit-consenters.ts'
-import { APPLICATION_POLICIES, CHANNEL_POLICIES, ORDERER_POLICIES } from './default-policies.ts'
+import { APPLICATION_POLICIES, CHANNEL_POLICIES } from './default-policies.ts'
 import {
   type ApplicationDefinition,
   type ChannelDefinition,
@@ -43,7 +44,7 @@ import {
   type OrderingDefinition,
 } from './definition.ts'
 import { addGroup, addPolicies, addValue, newGroup, ORDERER_ADMINS } from './group-builder.ts'
-import { applicationOrganizationGroup, ordererOrganizationGroup } from './organization-group.ts'
+import { applicationOrganizationGroup, ordererOrganizationGroup, orderersOf } from './organization-group.ts'
 
 /** The version that configtxgen writes into the channel header of a genesis block. */
 const HEADER_VERSION = 1
@@ -102,7 +103,10 @@ export function genesisConfig(definition: ChannelDefinition): Config {
   addCapabilities(root, levels.channel)
   root.groups.set('Orderer', ordererGroup(definition.ordering, levels.orderer))
   root.groups.set('Application', applicationGroup(definition.application, levels.application))
-  return setConsenterMapping({ sequence: 0, channelGroup: root }, definition.ordering.consenters ?? [])
+  const config = { sequence: 0, channelGroup: root }
+  const { consenters = [], organizations, orderers = organizations.flatMap(orderersOf), policies } = definition.ordering
+  if (consenters.length > 0) return setConsenterMapping(config, consenters)
+  return policies?.BlockValidation === undefined ? setBlockSigners(config, orderers) : config
 }
 
 function ordererGroup(ordering: OrderingDefinition, capabilities: readonly string[]): ConfigGroup {
@@ -110,7 +114,7 @@ function ordererGroup(ordering: OrderingDefinition, capabilities: readonly strin
   const { organizations, type, metadata = NONE, kafkaBrokers = [] } = ordering
   if (organizations.length === 0) throw new ChannelError('CHANNEL_BAD_DEFINITION', 'the ordering service has no organization')
   const group = newGroup()
-  addPolicies(path, group, { ...ORDERER_POLICIES, ...ordering.policies })
+  addPolicies(path, group, { ...CHANNEL_POLICIES, ...ordering.policies })
   addValue(group, 'BatchSize', BatchSize, { ...DEFAULT_BATCH_SIZE, ...ordering.batchSize })
   addValue(group, 'BatchTimeout', BatchTimeout, { timeout: formatDuration(ordering.batchTimeout ?? DEFAULT_BATCH_TIMEOUT_MS) })
   addValue(group, 'ChannelRestrictions', ChannelRestrictions, { maxCount: ordering.maxChannels ?? 0 })

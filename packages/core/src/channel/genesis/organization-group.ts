@@ -1,4 +1,5 @@
 import type { ConfigGroup } from '../../model/messages/configtx.ts'
+import { serializeIdentity } from '../../model/messages/identities.ts'
 import { MSPConfig } from '../../model/messages/msp-config.ts'
 import { OrdererList, PeerList } from '../../model/messages/node-list.ts'
 import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.ts'
@@ -22,7 +23,7 @@ export function applicationOrganizationGroup(path: string, organization: Applica
 /** Creates the config group of an orderer organization. */
 export function ordererOrganizationGroup(path: string, organization: OrdererOrganizationDefinition): ConfigGroup {
   const { nodes = [], endpoints = endpointsOf(nodes) } = organization
-  const group = organizationGroup(path, organization, ordererOrganizationPolicies(mspIdOf(organization)))
+  const group = organizationGroup(path, organization, ordererOrganizationPolicies(mspIdOf(organization), organization.mspConfig))
   if (endpoints.length + nodes.length > 0)
     addValue(group, 'Endpoints', OrdererList, { addresses: endpoints, nodes: nodeEntries(nodes) })
   return group
@@ -37,6 +38,13 @@ function organizationGroup(
   addPolicies(path, group, { ...defaults, ...policies })
   addValue(group, 'MSP', MSPConfig, MSPConfig.decode(mspConfig))
   return group
+}
+
+/** Returns the identities of the orderers that an organization lists, or else its MSP id. */
+export function orderersOf(organization: OrdererOrganizationDefinition): readonly (Uint8Array | string)[] {
+  const { nodes = [] } = organization
+  const mspId = mspIdOf(organization)
+  return nodes.length === 0 ? [mspId] : nodes.map(({ certificate }) => serializeIdentity(mspId, certificate))
 }
 
 /** Returns the organization's MSP id. */

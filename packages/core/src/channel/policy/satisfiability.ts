@@ -19,15 +19,33 @@ export function unsatisfiableReasons(shape: PolicyShape, mspIds: readonly string
  * @param mspIds the available MSPs, or undefined to assume that everything the policy names exists
  */
 export function isSatisfiable(shape: PolicyShape, mspIds: ReadonlySet<string> | undefined): boolean {
-  if (shape.kind === 'reject') return mspIds === undefined
-  if (shape.kind === 'implicit-meta') return shape.parts.filter((part) => isSatisfiable(part, mspIds)).length >= shape.threshold
-  const { identities, rule } = shape.envelope
-  const isAvailable = ({ signedBy, nOutOf }: SignaturePolicy): boolean => {
-    if (nOutOf !== undefined) return nOutOf.rules.filter(isAvailable).length >= nOutOf.n
-    const mspId = mspIdOf(identities[signedBy ?? -1])
+  const isAvailable = (principal: MSPPrincipal): boolean => {
+    const mspId = mspIdOf(principal)
     return mspIds === undefined || mspId === undefined || mspIds.has(mspId)
   }
-  return rule === undefined || isAvailable(rule)
+  return isSatisfiableWith(shape, isAvailable, mspIds === undefined)
+}
+
+/**
+ * Whether a policy can be satisfied by any number of signatures for the available principals.
+ *
+ * @param assumeMissing whether a sub-policy that does not exist counts as satisfied
+ */
+export function isSatisfiableWith(
+  shape: PolicyShape,
+  isAvailable: (principal: MSPPrincipal) => boolean,
+  assumeMissing = false,
+): boolean {
+  if (shape.kind === 'reject') return assumeMissing
+  if (shape.kind === 'implicit-meta')
+    return shape.parts.filter((part) => isSatisfiableWith(part, isAvailable, assumeMissing)).length >= shape.threshold
+  const { identities, rule } = shape.envelope
+  const isMet = ({ signedBy, nOutOf }: SignaturePolicy): boolean => {
+    if (nOutOf !== undefined) return nOutOf.rules.filter(isMet).length >= nOutOf.n
+    const principal = identities[signedBy ?? -1]
+    return principal === undefined || isAvailable(principal)
+  }
+  return rule === undefined || isMet(rule)
 }
 
 /** Whether a single member of one of these MSPs can satisfy a policy. Returns false for a missing policy. */

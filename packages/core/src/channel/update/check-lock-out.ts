@@ -1,6 +1,7 @@
-import type { Config } from '../../model/messages/configtx.ts'
+import { Config, type ConfigGroup } from '../../model/messages/configtx.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
+import { acceptsBlocksOf, BLOCK_VALIDATION, blockSigningIdentity } from '../block/block-signers.ts'
 import { isCurrent } from '../config/capabilities.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { type ConfigElement, type ConfigMap, channelGroupOf, configMap } from '../config/config-map.ts'
@@ -9,10 +10,10 @@ import { channelConfigFrom } from '../config/load-config.ts'
 import { ConfigUpdateError } from '../errors.ts'
 import type { PolicyShape } from '../policy/policy.ts'
 import { isSatisfiableAlone, unsatisfiableReasons } from '../policy/satisfiability.ts'
-import { memberOf } from '../policy/signed-data.ts'
 import { policyFor } from './authorize-update.ts'
+import { UPDATE_OVERHEAD_BYTES } from './limits.ts'
+import { organizationGroups } from './organization-quota.ts'
 
-const BLOCK_VALIDATION = '/Channel/Orderer/BlockValidation'
 /** Policies that a single signer must satisfy to broadcast or deliver. The last two apply in maintenance mode. */
 const SINGLE_SIGNER_POLICIES = ['/Channel/Writers', '/Channel/Readers', '/Channel/Orderer/Writers', '/Channel/Orderer/Readers']
 
@@ -32,7 +33,7 @@ const DOWNGRADE_LOSSES = {
  */
 export function checkLockOut(current: ChannelConfig, next: ChannelConfig, orderers: readonly Uint8Array[]): void {
   checkOrderers({ orderers, config: current }, { orderers, config: next })
-  if (!fitsUpdate(next) && fitsUpdate(current)) {
+  if (!fitsUpdate(next) && fitsUpdate(current) && takesRoom(current, next)) {
     const { absoluteMaxBytes } = next.ordering.batchSize
     const needed = estimateUpdateBytes(next)
     throw lockedOut(
@@ -62,7 +63,10 @@ export function checkLockOut(current: ChannelConfig, next: ChannelConfig, ordere
       throw lockedOut(`no one could satisfy ${policy}: it is evaluated against a single signature`, { policy })
   }
   const before = configMap(channelGroupOf(current.config))
+  const untouched = untouchedOrganizations(current, next)
   for (const [key, element] of configMap(channelGroupOf(next.config))) {
+    // An organization could otherwise veto the removal of any other, by naming it in a policy of its own.
+    if (untouched.has(`/${[...element.path, element.name].slice(0, 3).join('/')}`)) continue
     if (element.kind === 'policy') checkPolicy(`/${[...element.path, element.name].join('/')}`, current, next)
     if (policyFor(element, next) === undefined && hadPolicy(before, key, current))
       throw lockedOut(`no one could change the ${key}: its mod_policy '${element.item.modPolicy}' does not exist`, {
@@ -111,16 +115,15 @@ function checkOrderers(before: Ordering, after: Ordering): void {
 }
 
 /** Whether peers accept blocks signed by one of these orderers or, on a BFT channel, by a quorum of them. */
-function canSignBlocks({ orderers, config: { membership, policies, ordering } }: Ordering): boolean {
-  const accepts = (signers: readonly Uint8Array[]): boolean =>
-    policies.policy(BLOCK_VALIDATION)?.evaluate(signers.flatMap((each) => memberOf(membership, each) ?? [])) === true
-  if (ordering.quorum === 0) return orderers.some((each) => accepts([each]))
+function canSignBlocks({ orderers, config }: Ordering): boolean {
+  const { ordering } = config
+  if (ordering.quorum === 0) return orderers.some((each) => acceptsBlocksOf(config, [blockSigningIdentity(config, each)]))
   // A consenter signs under the certificate in the mapping, even if it has renewed that certificate since.
-  return accepts(orderers.flatMap((each) => findConsenter(ordering, each)?.identity ?? []))
+  return acceptsBlocksOf(
+    config,
+    orderers.flatMap((each) => findConsenter(ordering, each)?.identity ?? []),
+  )
 }
-
-/** Allowance for the changed elements and the submitter's and orderer's headers in an update. */
-const UPDATE_OVERHEAD_BYTES = 4096
 
 /**
  * Estimates the size of the next config transaction, which holds the whole configuration and the update. The update is
@@ -128,6 +131,19 @@ const UPDATE_OVERHEAD_BYTES = 4096
  */
 export function estimateUpdateBytes({ configBytes }: Pick<ChannelConfig, 'configBytes'>): number {
   return 2 * configBytes.length + UPDATE_OVERHEAD_BYTES
+}
+
+/** Growth within an organization's group does not count: quotas bound it, and one could otherwise block the others' revocations. */
+function takesRoom(current: ChannelConfig, next: ChannelConfig): boolean {
+  const groups = ({ organizations }: ChannelConfig): number => organizations.application.length + organizations.orderer.length
+  return groups(next) > groups(current) || next.ordering.batchSize.absoluteMaxBytes < current.ordering.batchSize.absoluteMaxBytes
+}
+
+function untouchedOrganizations(current: ChannelConfig, next: ChannelConfig): ReadonlySet<string> {
+  const before = organizationGroups(channelGroupOf(current.config))
+  const encoded = (channelGroup: ConfigGroup | undefined): Uint8Array => Config.encode({ channelGroup })
+  const groups = [...organizationGroups(channelGroupOf(next.config))]
+  return new Set(groups.flatMap(([path, group]) => (Buffer.compare(encoded(group), encoded(before.get(path))) === 0 ? path : [])))
 }
 
 function fitsUpdate(config: ChannelConfig): boolean {

@@ -4,14 +4,13 @@ import { Config, ConfigEnvelope, ConfigUpdate, ConfigUpdateEnvelope } from '../.
 import { DecodeError } from '../../model/protobuf/errors.ts'
 import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
 import { MAX_CONFIG_UPDATE_DECODED_ELEMENTS } from '../../model/protocol-limits.ts'
-import type { IdentityProvider } from '../../ports/identity.ts'
+import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { channelGroupOf, configTree, nextVersion } from '../config/config-map.ts'
+import { configTree, nextVersion } from '../config/config-map.ts'
 import { checkTransition } from '../config/config-transition.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import { ConfigUpdateError } from '../errors.ts'
 import { authorizeUpdate } from './authorize-update.ts'
-import { checkMspSizes } from './check-msp-sizes.ts'
 
 const decodeLimits = { ...defaultDecodeLimits, maxElements: MAX_CONFIG_UPDATE_DECODED_ELEMENTS }
 
@@ -21,28 +20,24 @@ export interface AppliedUpdate {
   readonly configEnvelope: Uint8Array
   readonly next: ChannelConfig
   readonly update: ConfigUpdate
+  /** The members whose signatures on the update verify. */
+  readonly signers: readonly Identity[]
 }
 
 /**
  * Applies a CONFIG_UPDATE envelope to the current configuration. It checks versions, signatures, policies, the resulting
- * configuration and the transition. For consensus rules see `checkConsensusMigration` and `Consenter.validateMetadata`.
+ * configuration and the transition. These rules decide whether a config block is valid; `admitConfigUpdate` has the rest.
  *
- * @param isNew true for a client's submission, which must respect the MSP size limits; ordered updates are exempt
  * @throws ConfigUpdateError, ChannelError
  */
 export async function applyConfigUpdate(
   current: ChannelConfig,
   updateEnvelope: EnvelopeView | Uint8Array,
   provider: IdentityProvider,
-  isNew = false,
 ): Promise<AppliedUpdate> {
   const view = updateEnvelope instanceof Uint8Array ? new EnvelopeView(updateEnvelope) : updateEnvelope
   const { envelope, update } = readUpdate(view)
-  const elements = await decodedAsync(async () => {
-    const authorized = await authorizeUpdate(current, update, envelope, provider)
-    if (isNew && update.writeSet !== undefined) checkMspSizes(channelGroupOf(current.config), update.writeSet)
-    return authorized
-  })
+  const { elements, signers } = await decodedAsync(() => authorizeUpdate(current, update, envelope, provider))
   const channelGroup = configTree(elements)
   if (channelGroup === undefined)
     throw new ConfigUpdateError('CONFIG_UPDATE_INCOMPLETE', 'a group of the result lists an element that it lacks')
@@ -50,7 +45,7 @@ export async function applyConfigUpdate(
   const next = channelConfigFrom(current.channel, config, provider)
   checkTransition(current, next)
   const lastUpdate: Envelope = { payload: view.payload, signature: view.signature }
-  return { configEnvelope: ConfigEnvelope.encode({ config, lastUpdate }), next, update }
+  return { configEnvelope: ConfigEnvelope.encode({ config, lastUpdate }), next, update, signers }
 }
 
 /**
@@ -103,14 +98,15 @@ export function extractConfigUpdate(transaction: EnvelopeView): Uint8Array {
 }
 
 function readConfigEnvelope(view: EnvelopeView): ConfigEnvelope {
-  return decoded(() => {
+  return decodingUpdate(() => {
     checkType(view, HeaderType.CONFIG)
     return ConfigEnvelope.decode(view.data)
   })
 }
 
-function readUpdate(view: EnvelopeView): { envelope: ConfigUpdateEnvelope; update: ConfigUpdate } {
-  return decoded(() => {
+/** Decodes a CONFIG_UPDATE envelope. @throws ConfigUpdateError CONFIG_UPDATE_MALFORMED */
+export function readUpdate(view: EnvelopeView): { envelope: ConfigUpdateEnvelope; update: ConfigUpdate } {
+  return decodingUpdate(() => {
     checkType(view, HeaderType.CONFIG_UPDATE)
     const envelope = ConfigUpdateEnvelope.decode(view.data)
     return { envelope, update: ConfigUpdate.decode(envelope.configUpdate, decodeLimits) }
@@ -125,7 +121,8 @@ function checkType(view: EnvelopeView, type: number): void {
   )
 }
 
-function decoded<T>(read: () => T): T {
+/** Runs `read`, and reports a DecodeError as CONFIG_UPDATE_MALFORMED. */
+export function decodingUpdate<T>(read: () => T): T {
   try {
     return read()
   } catch (cause) {

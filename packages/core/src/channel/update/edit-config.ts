@@ -7,10 +7,12 @@ import { ACLs } from '../../model/messages/peer-configuration.ts'
 import { utf8Bytes } from '../../model/utf8.ts'
 import { aclResources, isLegacyAclResource } from '../config/acls.ts'
 import type { ListedNode } from '../config/channel-config.ts'
+import { channelGroupOf } from '../config/config-map.ts'
 import { formatDuration } from '../config/duration.ts'
 import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.ts'
 import { trustAnchorOf } from '../config/trust-anchor.ts'
 import { ChannelError } from '../errors.ts'
+import { fabricMspOf } from '../genesis/default-policies.ts'
 import type {
   ApplicationOrganizationDefinition,
   BatchLimits,
@@ -18,12 +20,14 @@ import type {
   PolicyDefinition,
 } from '../genesis/definition.ts'
 import { ADMINS, addGroup, policyMessage } from '../genesis/group-builder.ts'
-import { applicationOrganizationGroup, ordererOrganizationGroup } from '../genesis/organization-group.ts'
+import { applicationOrganizationGroup, ordererOrganizationGroup, orderersOf } from '../genesis/organization-group.ts'
+import { addBlockSigners, removeBlockSigner } from './edit-block-signers.ts'
 import { change, editConfig, groupAt, notFound } from './edit-tree.ts'
 
 // Each function returns a changed copy of a configuration, for `computeConfigUpdate`. The result is validated only when
 // the update is applied.
 
+export { setBlockSigners } from './edit-block-signers.ts'
 export {
   addConsenter,
   readConsenterMapping,
@@ -31,7 +35,7 @@ export {
   setConsenterIdentity,
   setConsenterMapping,
 } from './edit-consenters.ts'
-export { editConfig }
+export { addBlockSigners, editConfig, removeBlockSigner }
 
 /** Adds a peer organization to the channel. */
 export function addOrganization(config: Config, organization: ApplicationOrganizationDefinition): Config {
@@ -46,10 +50,10 @@ export function addOrganization(config: Config, organization: ApplicationOrganiz
   )
 }
 
-/** Adds an orderer organization to the channel. */
+/** Adds an orderer organization to the channel. With Raft or BFT, its orderers may sign blocks only once they are consenters. */
 export function addOrdererOrganization(config: Config, organization: OrdererOrganizationDefinition): Config {
   const path = '/Channel/Orderer'
-  return editConfig(config, (root) =>
+  const edited = editConfig(config, (root) =>
     addGroup(
       path,
       groupAt(root, path),
@@ -57,14 +61,19 @@ export function addOrdererOrganization(config: Config, organization: OrdererOrga
       ordererOrganizationGroup(`${path}/${organization.name}`, organization),
     ),
   )
+  const { type } = ConsensusType.decode(groupAt(channelGroupOf(config), path).values.get('ConsensusType')!.value)
+  return type === 'etcdraft' ? edited : addBlockSigners(edited, orderersOf(organization))
 }
 
-/** Removes an organization from a section of the channel. */
+/** Removes an organization from a section of the channel. An orderer organization can then no longer sign blocks. */
 export function removeOrganization(config: Config, section: 'application' | 'orderer', name: string): Config {
   const path = section === 'application' ? '/Channel/Application' : '/Channel/Orderer'
-  return editConfig(config, (root) => {
+  const edited = editConfig(config, (root) => {
     if (!groupAt(root, path).groups.delete(name)) throw notFound(`${path}/${name}`)
   })
+  if (section === 'application') return edited
+  const msp = groupAt(channelGroupOf(config), `${path}/${name}`).values.get('MSP')!.value
+  return removeBlockSigner(edited, fabricMspOf(msp, name)?.name ?? name)
 }
 
 const BATCH_LIMITS: readonly string[] = [

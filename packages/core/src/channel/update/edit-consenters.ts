@@ -6,8 +6,9 @@ import type { GenesisNode } from '../../ports/plugin.ts'
 import { channelGroupOf } from '../config/config-map.ts'
 import { BFT_CAPABILITY, consenterIdentity, consenterKey, consenterMapping, quorumPolicy } from '../config/consenters.ts'
 import { ChannelError } from '../errors.ts'
-import { fabricMspOf, ORDERER_POLICIES } from '../genesis/default-policies.ts'
-import { ADMINS, policyMessage } from '../genesis/group-builder.ts'
+import { fabricMspOf } from '../genesis/default-policies.ts'
+import { ADMINS } from '../genesis/group-builder.ts'
+import { setBlockSigners } from './edit-block-signers.ts'
 import { change, editConfig, groupAt } from './edit-tree.ts'
 
 const ORDERER = '/Channel/Orderer'
@@ -23,19 +24,23 @@ export function readConsenterMapping(config: Config): readonly Consenter[] {
  * BlockValidation policy that demands a quorum of it, and the channel capability V3_0. That capability forbids global
  * orderer addresses, so an orderer organization without endpoints gets those of its consenters, or else the global ones.
  *
- * An empty mapping removes the BFT form: any orderer may sign blocks again. The capability and the endpoints remain.
+ * An empty mapping removes the BFT form: each former consenter may sign blocks alone. The capability and the endpoints remain.
  */
 export function setConsenterMapping(config: Config, mapping: readonly Consenter[]): Config {
+  if (mapping.length === 0) return withoutMapping(config)
   return editConfig(config, (root) => {
     const orderer = groupAt(root, ORDERER)
-    if (mapping.length === 0 && !orderer.values.delete('Orderers')) return
-    const policy =
-      mapping.length > 0 ? quorumPolicy(mapping) : policyMessage(`${ORDERER}/BlockValidation`, ORDERER_POLICIES.BlockValidation!)
+    const policy = quorumPolicy(mapping)
     orderer.policies.set('BlockValidation', { version: 0, modPolicy: ADMINS, ...orderer.policies.get('BlockValidation'), policy })
-    if (mapping.length === 0) return
     change(orderer, 'Orderers', Orderers, () => ({ consenterMapping: [...mapping] }))
     enableBftCapability(root, mapping)
   })
+}
+
+function withoutMapping(config: Config): Config {
+  const former = readConsenterMapping(config).map(consenterIdentity)
+  const edited = editConfig(config, (root) => groupAt(root, ORDERER).values.delete('Orderers'))
+  return former.length === 0 ? edited : setBlockSigners(edited, former)
 }
 
 function enableBftCapability(root: ConfigGroup, mapping: readonly Consenter[]): void {

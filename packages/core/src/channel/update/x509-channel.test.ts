@@ -3,6 +3,7 @@ import { updateTo } from '../../../test/support/channel/plain-channel.fixture.ts
 import { realProvider } from '../../../test/support/channel/real-ledger.fixture.ts'
 import { seededAuthority } from '../../../test/support/pki/ca/seeded-authority.fixture.ts'
 import { pemBlock } from '../../adapters/crypto/pem.ts'
+import { EnvelopeView } from '../../model/envelope-view.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import { utf8Bytes } from '../../model/utf8.ts'
 import { CertificateAuthority } from '../../pki/ca/certificate-authority.ts'
@@ -12,6 +13,7 @@ import type { Signer } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelConfigFrom, channelConfigFromBlock } from '../config/load-config.ts'
 import { genesisBlock } from '../genesis/genesis-block.ts'
+import { admitConfigUpdate } from './admit-update.ts'
 import { applyConfigUpdate, validateConfigTransaction } from './config-transaction.ts'
 import { addOrganization, renewAuthorities, revokeCertificates, setBatchSize } from './edit-config.ts'
 import { configEnvelope } from './sign-update.ts'
@@ -116,18 +118,22 @@ describe('a channel of X.509 members', () => {
     })
     const wanted = addOrganization(channel.config, { name: 'org2', mspConfig: large })
     const sent = await updateTo(channel, wanted, admin1)
-    await expect(applyConfigUpdate(channel, sent, provider, true)).rejects.toMatchObject({ code: 'CHANNEL_TOO_LARGE' })
+    await expect(admitConfigUpdate(channel, new EnvelopeView(sent), provider)).rejects.toMatchObject({
+      code: 'CHANNEL_TOO_LARGE',
+    })
     // As if another orderer or an older release had ordered it.
     const next = await update(wanted, admin1)
     const revoking = revokeCertificates(next.config, org2.mspId, utf8Bytes(org2.authority.revocationList()))
-    await applyConfigUpdate(next, await updateTo(next, revoking, admin2), provider, true)
+    await admitConfigUpdate(next, new EnvelopeView(await updateTo(next, revoking, admin2)), provider)
     const lists = mspConfig({
       mspId: org2.mspId,
       roots: [org2.authority.certificate],
       revocationLists: Array(101).fill(org2.authority.revocationList()),
     })
     const listing = await updateTo(channel, addOrganization(channel.config, { name: 'org2', mspConfig: lists }), admin1)
-    await expect(applyConfigUpdate(channel, listing, provider, true)).rejects.toMatchObject({ code: 'CHANNEL_TOO_LARGE' })
+    await expect(admitConfigUpdate(channel, new EnvelopeView(listing), provider)).rejects.toMatchObject({
+      code: 'CHANNEL_TOO_LARGE',
+    })
   })
 
   it('is rejected with an MSP that has no valid certificate', () => {

@@ -128,7 +128,7 @@ describe('config updates', () => {
       code: 'ORDER_CONFIG_REFUSED',
       data: { reason: 'CONFIG_UPDATE_FORBIDDEN', from: 'solo', to: 'kafka' },
     })
-    const applied = await applyConfigUpdate(host.config, new EnvelopeView(update), plainProvider, true)
+    const applied = await applyConfigUpdate(host.config, new EnvelopeView(update), plainProvider)
     const envelope = new EnvelopeView(
       await configEnvelope(host.channel, applied.configEnvelope, ordererAdmin, { timestamp: 0, nonce: new Uint8Array(24) }),
     )

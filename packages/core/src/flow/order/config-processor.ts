@@ -1,15 +1,10 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { checkConsensusMigration } from '../../channel/config/config-transition.ts'
-import { checkConsenters } from '../../channel/update/check-consenters.ts'
-import {
-  type AppliedUpdate,
-  applyConfigUpdate,
-  extractConfigUpdate,
-  validateConfigTransaction,
-} from '../../channel/update/config-transaction.ts'
+import { admitConfigUpdate } from '../../channel/update/admit-update.ts'
+import { type AppliedUpdate, extractConfigUpdate, validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { isVerdict, messageOf } from '../../model/errors.ts'
+import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { IdentityProvider, Signer } from '../../ports/identity.ts'
 import type { ConfigSubmission, Consenter } from '../../ports/ordering-service.ts'
@@ -39,6 +34,15 @@ export class ConfigProcessor {
 
   constructor(deps: ConfigProcessorDeps) {
     this.deps = deps
+  }
+
+  /** Authenticates a CONFIG_UPDATE envelope, and returns the name of its queue. Clients cannot crowd out their administrators. */
+  async submitterOf(update: EnvelopeView): Promise<string> {
+    const current = this.deps.config()
+    await this.deps.filters.pass(current, update, 'config-update')
+    const identity = current.membership.identity(update.creator)
+    const isAdmin = current.membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.ADMIN))
+    return `${identity.mspId}.${isAdmin ? 'admin' : 'member'}`
   }
 
   /** Returns the submission for a CONFIG_UPDATE envelope that a client has broadcast. */
@@ -74,8 +78,7 @@ export class ConfigProcessor {
       const { next, configEnvelope: data } = await this.apply(current, update)
       if (check !== undefined) await check(next)
       const envelope = await this.wrap(data)
-      // The CONFIG envelope is larger than the update, and must also fit the size limit.
-      deps.filters.assertSize(current, envelope)
+      deps.filters.assertConfigSize(current, envelope)
       if (deps.config() !== current) continue
       return {
         envelope,
@@ -88,12 +91,7 @@ export class ConfigProcessor {
 
   /** Applies an update, with the rules that orderers enforce in addition to those that peers do. */
   private async apply(current: ChannelConfig, update: EnvelopeView): Promise<AppliedUpdate> {
-    const applied = await asOrderError(async () => {
-      const result = await applyConfigUpdate(current, update, this.deps.provider, true)
-      checkConsensusMigration(current, result.next, result.update)
-      checkConsenters(current, result.next)
-      return result
-    })
+    const applied = await asOrderError(() => admitConfigUpdate(current, update, this.deps.provider))
     if (current.ordering.consensusType === applied.next.ordering.consensusType) this.validateMetadata(current, applied.next)
     return applied
   }
@@ -119,11 +117,12 @@ export class ConfigProcessor {
     const { filters, provider } = this.deps
     const current = this.deps.config()
     await filters.passConfig(current, envelope)
-    await asOrderError(() => validateConfigTransaction(current, envelope, provider))
-    const update = new EnvelopeView(extractConfigUpdate(envelope))
+    const update = new EnvelopeView(await asOrderError(async () => extractConfigUpdate(envelope)))
     filters.classify(update)
     await filters.pass(current, update, 'config-update', 'ignore-expiry')
+    // The quotas come first, because they bound the work of loading the result.
     const { next } = await this.apply(current, update)
+    await asOrderError(() => validateConfigTransaction(current, envelope, provider))
     return {
       envelope,
       size: envelopeSize(envelope),

@@ -1,4 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { isOverfull } from '../../channel/update/organization-quota.ts'
 import { microtask } from '../../concurrency/microtask.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeaderType } from '../../model/messages/common.ts'
@@ -9,6 +10,7 @@ import type { PublicKey } from '../../ports/crypto-provider.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import { BATCH_CEILING } from './block-cutter.ts'
 import { OrderError } from './errors.ts'
+import { MAX_CONFIG_SIZE_FACTOR } from './limits.ts'
 import { memberOf } from './member-of.ts'
 
 /** The length of a hex-encoded SHA-256 hash. */
@@ -81,7 +83,7 @@ export class IngressFilters {
     if (envelope.channelHeader.epoch !== 0 || envelope.nonce.length === 0)
       throw new OrderError('ORDER_MALFORMED_ENVELOPE', 'the config envelope has an epoch or lacks a nonce')
     if (!isOwnId) throw foreignId(envelope)
-    this.assertSize(config, envelope)
+    this.assertConfigSize(config, envelope)
     const identity = memberOf(config, envelope.creator, 'sender', Number.NEGATIVE_INFINITY)
     await new Promise<void>((resolve, reject) => {
       this.checkSignature(config, envelope, identity, (error) => (error === undefined ? resolve() : reject(error)))
@@ -161,9 +163,18 @@ export class IngressFilters {
     })
   }
 
-  assertSize(config: ChannelConfig, envelope: EnvelopeView): void {
+  /**
+   * Checks the size of a CONFIG envelope, which holds the whole configuration and the update. While an organization exceeds its
+   * quota, the limit is higher, so that it cannot keep the others from changing the channel. Peers accept a block of any batch size.
+   */
+  assertConfigSize(config: ChannelConfig, envelope: EnvelopeView): void {
+    const needsRoom = envelopeSize(envelope) > config.ordering.batchSize.absoluteMaxBytes && isOverfull(config)
+    this.assertSize(config, envelope, needsRoom ? MAX_CONFIG_SIZE_FACTOR : 1)
+  }
+
+  private assertSize(config: ChannelConfig, envelope: EnvelopeView, factor = 1): void {
     const size = envelopeSize(envelope)
-    const limit = Math.min(config.ordering.batchSize.absoluteMaxBytes, BATCH_CEILING.absoluteMaxBytes)
+    const limit = Math.min(factor * config.ordering.batchSize.absoluteMaxBytes, BATCH_CEILING.absoluteMaxBytes)
     if (size > limit) {
       throw new OrderError('ORDER_TOO_LARGE', `payload and signature are ${size} bytes; the limit is ${limit}`, { size, limit })
     }

@@ -3,8 +3,17 @@
  * A longer queue would only add latency and memory use.
  */
 export const DEFAULT_IN_FLIGHT_LIMITS = { envelopes: 20_000, bytes: 256 * 1024 * 1024 }
-/** The number of config updates that may be queued or in flight. */
+/** The config updates of one submitter that may be queued or in flight, and the bytes beyond which no further one is queued. */
 export const MAX_QUEUED_CONFIG_UPDATES = 64
+export const MAX_QUEUED_CONFIG_BYTES = 4 * 1024 * 1024
+/** How long one submitter's config updates may keep an orderer busy. It then pauses this long for each orderer of the channel. */
+export const CONFIG_BURST_MS = 2_000
+/** The longest pause, which is well below the time that clients wait for an orderer. */
+export const MAX_CONFIG_PAUSE_MS = 8_000
+/** The most that one update is charged. The quotas bound its work to about this; any further time is spent waiting for consensus. */
+export const MAX_CONFIG_CHARGE_MS = 1_000
+/** How many times absoluteMaxBytes a config transaction may take while an organization exceeds its quota. */
+export const MAX_CONFIG_SIZE_FACTOR = 2
 
 /** The number of config updates whose late copies a BFT channel still answers with their block number. */
 export const MAX_REMEMBERED_CONFIG_UPDATES = 8

@@ -1,4 +1,5 @@
 import { isConfigBlock } from '../../channel/block/block-acceptance.ts'
+import { blockSigningIdentity } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
@@ -275,7 +276,8 @@ export class OrderedChain {
       )
     if (given !== undefined)
       throw new OrderError('ORDER_BAD_DECISION', 'only the blocks of a BFT channel are signed by consenters', this.errorData())
-    const signatureHeader = SignatureHeader.encode({ creator: signer.identity, nonce: random.bytes(NONCE_BYTES) })
+    const creator = blockSigningIdentity(this.current, signer.identity)
+    const signatureHeader = SignatureHeader.encode({ creator, nonce: random.bytes(NONCE_BYTES) })
     return andThen(signer.sign(signedBytes(metadata, signatureHeader, block.headerBytes())), (signature) =>
       sealBlock(block, lastConfig, metadata, [{ signatureHeader, signature }]),
     )

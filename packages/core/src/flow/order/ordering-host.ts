@@ -1,7 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { extractConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { andThen } from '../../concurrency/awaitable.ts'
-import { Mutex } from '../../concurrency/mutex.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
@@ -16,10 +15,10 @@ import type { RemoteNode } from '../../ports/transport.ts'
 import { DeliverService } from '../deliver/deliver-service.ts'
 import { tipOf } from './block-assembly.ts'
 import { type ChainSupport, ChainSupportToken, type OrderingOptions, OrderingOptionsToken } from './chain-support.ts'
+import { ConfigScheduler } from './config-scheduler.ts'
 import { OrderError } from './errors.ts'
 import { InFlightEnvelopes, type PendingEnvelope } from './in-flight-envelopes.ts'
 import { envelopeSize } from './ingress-filters.ts'
-import { MAX_QUEUED_CONFIG_UPDATES } from './limits.ts'
 import type { Epoch, Handover } from './migration/epoch.ts'
 import { OrderedChain } from './ordered-chain.ts'
 import { replayKey } from './ordered-envelopes.ts'
@@ -54,8 +53,7 @@ export class OrderingHost {
   private readonly metrics: OrderingMetrics
   private readonly deliveries: DeliverService
   private readonly failure = Promise.withResolvers<never>()
-  private readonly configMutex = new Mutex()
-  private configsQueued = 0
+  private readonly configScheduler: ConfigScheduler
   private state: 'opened' | 'serving' | 'stopped' = 'opened'
   private halted: Error | undefined
 
@@ -73,6 +71,7 @@ export class OrderingHost {
     this.inFlight = inFlight
     this.logger = environment.logger.child({ subsystem: 'order', channel })
     this.metrics = new OrderingMetrics(environment, channel, chain.tail.height)
+    this.configScheduler = new ConfigScheduler(environment.clock, () => support.members().length)
     this.deliveries = new DeliverService({
       channel,
       provider,
@@ -132,6 +131,7 @@ export class OrderingHost {
   async stop(): Promise<void> {
     if (this.state === 'stopped') return
     this.state = 'stopped'
+    this.configScheduler.stop()
     this.environment.transport.withdraw('deliver', this.channel)
     try {
       // The plugin may still need to exchange messages with other orderers while it stops.
@@ -168,7 +168,7 @@ export class OrderingHost {
       const entry = this.inFlight.add(view)
       const outcome = entry.wait(signal)
       if (kind === 'normal') this.unlessOrdered(entry, () => this.processNormal(entry))
-      else this.processConfig(entry)
+      else this.processConfig(entry).catch((error) => this.fail(entry, error))
       return outcome
     } catch (error) {
       if (error instanceof HeddleError) this.metrics.refused(error.code)
@@ -303,36 +303,31 @@ export class OrderingHost {
     )
   }
 
-  /** Config updates run one at a time, so that each is applied to the result of the previous one. */
-  private processConfig(entry: PendingEnvelope): void {
-    if (this.configsQueued >= MAX_QUEUED_CONFIG_UPDATES) {
-      this.fail(
-        entry,
-        new OrderError('ORDERER_OVERLOADED', `${this.configsQueued} config updates are already queued`, {
-          configs: this.configsQueued,
-        }),
-      )
-      return
+  private async processConfig(entry: PendingEnvelope): Promise<void> {
+    const { view } = entry
+    try {
+      const submitter = await this.support.configs.submitterOf(view)
+      await this.configScheduler.run(submitter, view.bytes.length, () => this.orderConfig(entry))
+    } catch (error) {
+      if (!this.isLateConfig(entry)) throw error
+      await this.answerLateCopy(entry)
     }
-    this.configsQueued++
-    void this.configMutex.run(async () => {
-      try {
-        const [proposal] = await Promise.allSettled([this.support.configs.propose(entry.view)])
-        // An update no longer applies once it is ordered, so a refused one may be a late copy.
-        if (this.chain.isBft && this.chain.envelopes.hasConfigUpdate(entry.view)) return await this.answerLateCopy(entry)
-        if (proposal.status === 'rejected') throw proposal.reason
-        const submission = proposal.value
-        this.assertServing()
-        if (entry.abandoned) throw new OrderError('ORDER_ABORTED', 'all callers stopped waiting for the config update')
-        entry.submitted = true
-        // After a handover, the previous plugin may never answer.
-        this.settle(entry, await Promise.race([this.service.configure(submission, entry.signal), entry.promise()]))
-      } catch (error) {
-        this.fail(entry, error)
-      } finally {
-        this.configsQueued--
-      }
-    })
+  }
+
+  private async orderConfig(entry: PendingEnvelope): Promise<void> {
+    this.assertServing()
+    const submission = await this.support.configs.propose(entry.view)
+    if (this.isLateConfig(entry)) return this.answerLateCopy(entry)
+    this.assertServing()
+    if (entry.abandoned) throw new OrderError('ORDER_ABORTED', 'all callers stopped waiting for the config update')
+    entry.submitted = true
+    // After a handover, the previous plugin may never answer.
+    this.settle(entry, await Promise.race([this.service.configure(submission, entry.signal), entry.promise()]))
+  }
+
+  /** An update no longer applies once it is ordered, so a refused one may be a late copy. */
+  private isLateConfig({ view, submitted }: PendingEnvelope): boolean {
+    return !submitted && this.chain.isBft && this.chain.envelopes.hasConfigUpdate(view)
   }
 
   private settle(entry: PendingEnvelope, ordered: Ordered): void {

@@ -1,8 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '../../adapters/environment/clock.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { checkConsenters } from '../../channel/update/check-consenters.ts'
-import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
+import { admitConfigUpdate } from '../../channel/update/admit-update.ts'
 import { configUpdateEnvelope, signConfigUpdate } from '../../channel/update/sign-update.ts'
 import { checkOrderers } from '../../compose/plugins/network-plugins.ts'
 import { type OrderingSetup, ordererNames } from '../../compose/plugins/ordering-setup.ts'
@@ -305,10 +304,7 @@ export class Migration {
   private async checkAccepted(planned: PlannedStep): Promise<void> {
     const { envelope } = await this.envelope(planned)
     try {
-      checkConsenters(
-        planned.before,
-        (await applyConfigUpdate(planned.before, envelope, this.deps.organizations.provider, true)).next,
-      )
+      await admitConfigUpdate(planned.before, envelope, this.deps.organizations.provider)
     } catch (cause) {
       throw this.refused(`step ${planned.step} would be rejected: ${messageOf(cause)}`, cause)
     }

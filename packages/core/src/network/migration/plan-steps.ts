@@ -2,6 +2,7 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelGroupOf, nextVersion } from '../../channel/config/config-map.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { computeConfigUpdate } from '../../channel/update/compute-update.ts'
+import { listedBlockSigners, setBlockSigners } from '../../channel/update/edit-block-signers.ts'
 import {
   addOrdererOrganization,
   removeOrganization,
@@ -68,11 +69,13 @@ function nextStep(current: ChannelConfig, goal: MigrationGoal): { step: Migratio
 }
 
 /** Sets the type, metadata, orderers, consenter mapping and block validation policy in one update, as Fabric does. */
-function handOver(config: Config, { type, metadata, consenters, organizations }: ConsensusDefinition): Config {
+function handOver(config: Config, { type, metadata, consenters, orderers, organizations }: ConsensusDefinition): Config {
   let edited = setConsensusType(config, type, metadata ?? new Uint8Array(0))
   for (const { name, nodes = [], endpoints = [] } of organizations)
     edited = setEndpoints(setNodes(edited, 'orderer', name, nodes), name, endpoints)
-  return setConsenterMapping(edited, consenters ?? [])
+  edited = setConsenterMapping(edited, consenters ?? [])
+  // A policy that the administrators wrote in another form is theirs to change.
+  return orderers === undefined || listedBlockSigners(edited) === undefined ? edited : setBlockSigners(edited, orderers)
 }
 
 /** Gives the elements of an edited configuration the versions that they have once the update is applied. */

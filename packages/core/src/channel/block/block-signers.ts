@@ -1,0 +1,68 @@
+import {
+  type MSPPrincipal,
+  MSPPrincipalClassification,
+  MSPRole,
+  MSPRoleType,
+  rolePrincipal,
+} from '../../model/messages/msp-principal.ts'
+import { decoded } from '../../model/protobuf/errors.ts'
+import type { ChannelConfig } from '../config/channel-config.ts'
+import { channelGroupOf } from '../config/config-map.ts'
+import { consenterKey } from '../config/consenters.ts'
+import { fabricMspOf, hasOrdererRole } from '../genesis/default-policies.ts'
+import { isSatisfiableWith, mspIdOf } from '../policy/satisfiability.ts'
+import { memberOf } from '../policy/signed-data.ts'
+
+/** The policy that a block's signatures must satisfy. */
+export const BLOCK_VALIDATION = '/Channel/Orderer/BlockValidation'
+
+const { IDENTITY, ROLE } = MSPPrincipalClassification
+
+/**
+ * Returns the identity under which an orderer signs blocks. If the BlockValidation policy names a certificate of the orderer's key,
+ * it is that one, so that renewing the certificate needs no config update.
+ */
+export function blockSigningIdentity({ policies, membership }: ChannelConfig, orderer: Uint8Array): Uint8Array {
+  const shape = policies.policy(BLOCK_VALIDATION)?.shape
+  const named = shape?.kind === 'signature' ? shape.envelope.identities : []
+  const isOwn = ({ principalClassification, principal }: MSPPrincipal): boolean =>
+    principalClassification === IDENTITY &&
+    consenterKey(principal) === consenterKey(orderer) &&
+    memberOf(membership, principal) !== undefined
+  return named.find(isOwn)?.principal ?? orderer
+}
+
+/** Whether peers accept a block that these identities sign together. */
+export function acceptsBlocksOf({ policies, membership }: ChannelConfig, signers: readonly Uint8Array[]): boolean {
+  return policies.policy(BLOCK_VALIDATION)?.evaluate(signers.flatMap((each) => memberOf(membership, each) ?? [])) === true
+}
+
+/**
+ * Whether signatures of identities that are not orderers can satisfy the BlockValidation policy, however it is written.
+ *
+ * @param orderingMspIds the MSPs whose orderers are meant to sign
+ */
+export function acceptsBlocksOfNonOrderers(channel: ChannelConfig, orderingMspIds: readonly string[]): boolean {
+  const { membership, policies, ordering } = channel
+  const shape = policies.policy(BLOCK_VALIDATION)?.shape
+  // The policy of a BFT channel names exactly the consenters.
+  if (shape === undefined || ordering.quorum > 0) return false
+  return isSatisfiableWith(shape, (principal) => {
+    const mspId = mspIdOf(principal)
+    if (mspId === undefined) return true
+    if (!orderingMspIds.includes(mspId)) return membership.mspIds.includes(mspId)
+    if (principal.principalClassification === ROLE)
+      return decoded(() => MSPRole.decode(principal.principal).role) !== MSPRoleType.ORDERER
+    if (principal.principalClassification !== IDENTITY) return true
+    const identity = memberOf(membership, principal.principal)
+    if (identity === undefined || !distinguishesOrderers(channel, mspId)) return false
+    return !membership.satisfies(identity, rolePrincipal(mspId, MSPRoleType.ORDERER))
+  })
+}
+
+/** Whether an orderer organization's MSP has the orderer role. */
+export function distinguishesOrderers({ config, organizations }: ChannelConfig, mspId: string): boolean {
+  const { name } = organizations.orderer.find((each) => each.mspId === mspId)!
+  const msp = fabricMspOf(channelGroupOf(config).groups.get('Orderer')!.groups.get(name)!.values.get('MSP')!.value, name)
+  return msp === undefined || hasOrdererRole(msp)
+}

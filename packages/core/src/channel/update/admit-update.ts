@@ -1,0 +1,81 @@
+import type { EnvelopeView } from '../../model/envelope-view.ts'
+import type { ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
+import type { IdentityProvider } from '../../ports/identity.ts'
+import type { ChannelConfig } from '../config/channel-config.ts'
+import { type ConfigElement, type ConfigMap, configMap, configTree } from '../config/config-map.ts'
+import { checkConsensusMigration } from '../config/config-transition.ts'
+import { ChannelError, ConfigUpdateError } from '../errors.ts'
+import { changesOf } from './authorize-update.ts'
+import { checkConsenters } from './check-consenters.ts'
+import { computeConfigUpdate } from './compute-update.ts'
+import { type AppliedUpdate, applyConfigUpdate, decodingUpdate, readUpdate } from './config-transaction.ts'
+import { MAX_UPDATE_FRAMING_BYTES, MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION } from './limits.ts'
+import { checkQuotas, organizationGroups } from './organization-quota.ts'
+
+const NONE = new Uint8Array(0)
+
+/**
+ * Applies a config update that is not ordered yet, with every rule that orderers enforce in addition to those of
+ * `applyConfigUpdate`. Ingress, a Raft leader and BFT consenters call it before they propose or vote. It must never judge a decided
+ * block: Fabric and earlier releases order updates that it refuses.
+ *
+ * @throws ConfigUpdateError, ChannelError
+ */
+export async function admitConfigUpdate(
+  current: ChannelConfig,
+  envelope: EnvelopeView,
+  provider: IdentityProvider,
+): Promise<AppliedUpdate> {
+  // These rules need no cryptography, and bound the work of verifying the signatures and loading the result.
+  decodingUpdate(() => checkContent(current, envelope))
+  const applied = await applyConfigUpdate(current, envelope, provider)
+  // An organization can give its own elements a mod_policy that no signature is needed for.
+  if (applied.signers.length === 0)
+    throw new ConfigUpdateError('CONFIG_UPDATE_NOT_AUTHORIZED', 'no member of the channel has signed the update', { signers: [] })
+  checkConsensusMigration(current, applied.next, applied.update)
+  checkConsenters(current, applied.next)
+  return applied
+}
+
+function checkContent(current: ChannelConfig, envelope: EnvelopeView): void {
+  const { update } = readUpdate(envelope)
+  const { elements, changes } = changesOf(current, update)
+  const channelGroup = configTree(new Map([...elements, ...changes]))
+  // `applyConfigUpdate` rejects an incomplete result.
+  if (channelGroup === undefined) return
+  checkAllApplied(update, changes, configMap(channelGroup))
+  // This throws CONFIG_UPDATE_NO_CHANGE if only versions differ.
+  computeConfigUpdate(current.channel, current.config, { ...current.config, channelGroup })
+  checkQuotas(current, channelGroup)
+  checkFraming(envelope, changes, channelGroup)
+}
+
+/**
+ * Rejects what the update writes but the result lacks. No policy is evaluated for such an element: a new one is authorized by the
+ * mod_policy of its group, and only if the group's version changes.
+ */
+function checkAllApplied({ writeSet }: ConfigUpdate, changes: ConfigMap, result: ConfigMap): void {
+  for (const [key, written] of configMap(writeSet)) {
+    const kept = result.get(key)
+    const content = contentOf(written)
+    // An unchanged element is listed by its version alone, or as it is.
+    if (kept !== undefined && (content.length === 0 || Buffer.compare(content, contentOf(kept)) === 0)) continue
+    const reason = changes.has(key) ? 'the version of its group' : 'its version'
+    const message = `no policy authorizes writing ${key}, because the update does not raise ${reason}`
+    throw new ConfigUpdateError('CONFIG_UPDATE_NOT_AUTHORIZED', message, { element: key })
+  }
+}
+
+/** Rejects padding, such as unknown fields and surplus signatures. The envelope stays in a config block, which every node keeps. */
+function checkFraming(envelope: EnvelopeView, changes: ConfigMap, result: ConfigGroup): void {
+  const found = [...changes.values()].reduce((rest, each) => rest - contentOf(each).length, envelope.bytes.length)
+  const limit = MAX_UPDATE_FRAMING_BYTES + organizationGroups(result).size * MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION
+  if (found <= limit) return
+  const message = `the update has ${found} bytes apart from the values and policies that it changes; the maximum is ${limit}`
+  throw new ChannelError('CHANNEL_TOO_LARGE', message, { found, limit })
+}
+
+function contentOf({ kind, item }: ConfigElement): Uint8Array {
+  if (kind === 'group') return NONE
+  return kind === 'value' ? item.value : (item.policy?.value ?? NONE)
+}

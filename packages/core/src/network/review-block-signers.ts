@@ -1,0 +1,56 @@
+// For tools that run no node: whether exactly the orderers of a channel can sign its blocks, and the edit that makes it so.
+
+import {
+  acceptsBlocksOf,
+  acceptsBlocksOfNonOrderers,
+  blockSigningIdentity,
+  distinguishesOrderers,
+} from '../channel/block/block-signers.ts'
+import type { ChannelConfig } from '../channel/config/channel-config.ts'
+import { ChannelError } from '../channel/errors.ts'
+import { memberOf } from '../channel/policy/signed-data.ts'
+import { type BlockSigner, setBlockSigners } from '../channel/update/edit-block-signers.ts'
+import type { Config } from '../model/messages/configtx.ts'
+import { SerializedIdentity } from '../model/messages/identities.ts'
+import { type LedgerNode, nodesOf } from '../node/channel-nodes.ts'
+
+/** Returns what is wrong with a channel's BlockValidation policy, as sentences. */
+export function blockSignerProblems(channel: ChannelConfig): readonly string[] {
+  if (channel.ordering.quorum > 0) return []
+  const { nodes, mspIds } = orderersOf(channel)
+  const isRefused = ({ identity }: LedgerNode): boolean =>
+    memberOf(channel.membership, identity) !== undefined && !acceptsBlocksOf(channel, [blockSigningIdentity(channel, identity)])
+  const problems = nodes.filter(isRefused).map(({ name }) => `peers refuse the blocks that ${name} signs`)
+  if (!acceptsBlocksOfNonOrderers(channel, mspIds)) return problems
+  return ['the BlockValidation policy accepts blocks that no orderer of the channel has signed', ...problems]
+}
+
+/**
+ * Returns the configuration in which exactly the channel's orderers can sign blocks.
+ *
+ * @param known the identities of orderers that the channel may not list
+ * @throws ChannelError CHANNEL_BAD_DEFINITION on a BFT channel, or if an MSP has neither the orderer role nor a known orderer
+ */
+export function withOrderersAsBlockSigners(channel: ChannelConfig, known: readonly Uint8Array[]): Config {
+  if (channel.ordering.quorum > 0)
+    throw new ChannelError('CHANNEL_BAD_DEFINITION', 'the blocks of a BFT channel already need a quorum of its consenters')
+  const { nodes, mspIds } = orderersOf(channel)
+  const identities = [...nodes.map(({ identity }) => identity), ...(nodes.some(({ isConsenter }) => isConsenter) ? [] : known)]
+  const signersOf = (mspId: string): readonly BlockSigner[] => {
+    if (distinguishesOrderers(channel, mspId)) return [mspId]
+    const own = identities.filter((each) => SerializedIdentity.decode(each).mspid === mspId)
+    if (own.length > 0) return own
+    const message = `${mspId} has no orderer role and lists no orderers; it must first publish them with \`heddle channel update --addresses\``
+    throw new ChannelError('CHANNEL_BAD_DEFINITION', message, { mspId })
+  }
+  return setBlockSigners(channel.config, mspIds.flatMap(signersOf))
+}
+
+/** Returns the consenters and their MSPs or, if the consensus has no consenter set, all listed orderers and orderer MSPs. */
+function orderersOf(channel: ChannelConfig): { readonly nodes: readonly LedgerNode[]; readonly mspIds: readonly string[] } {
+  const listed = nodesOf(channel).filter(({ role }) => role === 'orderer')
+  const consenters = listed.filter(({ isConsenter }) => isConsenter)
+  const all = channel.organizations.orderer.map(({ mspId }) => mspId)
+  if (consenters.length === 0) return { nodes: listed, mspIds: all }
+  return { nodes: consenters, mspIds: all.filter((mspId) => consenters.some((each) => each.mspId === mspId)) }
+}
