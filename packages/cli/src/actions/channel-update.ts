@@ -19,7 +19,7 @@ import { nextSteps } from '../channel/next-steps.ts'
 import { CommandError } from '../errors.ts'
 import { CONFIG_BLOCK_TIMEOUT_MS } from '../limits.ts'
 import { broadcast } from '../network/broadcast.ts'
-import { type Chain, currentConfig } from '../network/chain.ts'
+import { type Chain, configAt, currentConfig } from '../network/chain.ts'
 import { withCommandErrors } from '../network/client.ts'
 import { printJoined } from '../network/join-running.ts'
 import { type ChainOptions, openChain } from '../network/open-chain.ts'
@@ -45,13 +45,15 @@ export function update(options: UpdateOptions, output: Output): Promise<void> {
     const { network, channel } = chain
     const { config, block } = await currentConfig(chain)
     const current = readChannelConfig(channel, config)
-    const { config: updated, signatures: given } = await editedConfig(channel, config, options)
+    const edited = await editedConfig(channel, config, options, (number) => configAt(chain, number))
+    const channelUpdate = ConfigUpdate.encode(computeConfigUpdate(channel, edited.base, edited.config))
+    // A file may be older than the configuration. This fails only if something that its update reads has changed.
+    const { next: updated } = await previewConfigUpdate(current, channelUpdate, [])
     const diff = configDiff(config, updated)
-    const channelUpdate = ConfigUpdate.encode(computeConfigUpdate(channel, config, updated))
     if (options.json !== true) output.print(`${diff.join('\n')}\n`)
     checkConfigEdit(channel, config, updated, await ordererIdentities(network, current))
     const signed = await signatures(network, config, options.signedBy, channelUpdate)
-    const all = withSignatures(given, signed)
+    const all = withSignatures(edited.signatures, signed)
     const { signedBy, missing } = await previewConfigUpdate(current, channelUpdate, all)
     const summary = { channel, diff, signedBy, missing }
     if (options.dryRun === true) {
@@ -61,9 +63,9 @@ export function update(options: UpdateOptions, output: Output): Promise<void> {
     if (options.output !== undefined) {
       const change: Inspected = {
         channel,
-        block,
-        sequence: current.sequence,
-        config: configDocument(updated),
+        block: edited.baseBlock ?? block,
+        sequence: Number(edited.base.sequence),
+        config: configDocument(edited.config),
         signatures: all.map((each) => Buffer.from(ConfigSignature.encode(each)).toString('base64')),
       }
       await writeOutput(options.output, stringify(change, YAML), true)

@@ -1,12 +1,13 @@
 import process from 'node:process'
-import { loadConfigFile } from '@heddle/core'
-import { describeOrderers } from '@heddle/core/host'
+import { type ChannelConfig, loadConfigFile } from '@heddle/core'
+import { blockSignerProblems, describeOrderers, readChannelConfig } from '@heddle/core/host'
+import { Config } from '@heddle/core/model'
 import type { ChannelNode } from '@heddle/core/plugin'
 import { Exit } from '../exit.ts'
 import { type ClientOptions, connectTo } from '../network/client.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { channelOf, organizationOf } from '../network/selection.ts'
-import { type Output, table } from '../output.ts'
+import { type Output, printable, table } from '../output.ts'
 
 export interface StatusOptions extends ClientOptions {
   readonly json?: true
@@ -16,11 +17,11 @@ const DAY_MS = 86_400_000
 
 /** Shows the nodes of a channel as the connected peer sees them, or its orderers if the organization has no peer. */
 export async function status(options: StatusOptions, output: Output): Promise<void> {
-  const { peer, channel, nodes } = await nodesOf(options)
+  const { peer, channel, nodes, warnings } = await nodesOf(options)
   const now = Date.now()
   const report = summarize(nodes, now)
   if (!report.healthy) process.exitCode = Exit.FAILED
-  if (options.json === true) return output.json({ peer, channel, ...report })
+  if (options.json === true) return output.json({ peer, channel, ...report, warnings })
   const rows = report.nodes.map(({ name, role, mspId, isLeader, height, behind, expires, problem }) => [
     name,
     isLeader ? `${role} (leader)` : role,
@@ -35,9 +36,17 @@ export async function status(options: StatusOptions, output: Output): Promise<vo
     `channel ${channel} at height ${report.height}, as seen by ${peer ?? 'this command; peers do not report to an organization that has none'}\n`,
   )
   output.print(table([['node', 'role', 'organization', 'height', 'behind', 'certificate expires', 'state'], ...rows]))
+  for (const warning of warnings) output.print(`warning: ${printable(warning)}\n`)
 }
 
-async function nodesOf(options: StatusOptions): Promise<{ peer: string | null; channel: string; nodes: readonly ChannelNode[] }> {
+interface ChannelView {
+  readonly peer: string | null
+  readonly channel: string
+  readonly nodes: readonly ChannelNode[]
+  readonly warnings: readonly string[]
+}
+
+async function nodesOf(options: StatusOptions): Promise<ChannelView> {
   const network = await loadConfigFile(options.config)
   if (
     options.peer === undefined &&
@@ -45,12 +54,23 @@ async function nodesOf(options: StatusOptions): Promise<{ peer: string | null; c
     organizationOf(network, options.organization).kind === 'orderer'
   ) {
     const channel = channelOf(network, options.channel)
-    return { peer: null, channel, nodes: await describeOrderers(await loadNetwork(options.config), channel) }
+    const { nodes, config } = await describeOrderers(await loadNetwork(options.config), channel)
+    return { peer: null, channel, nodes, warnings: warningsOf(config) }
   }
   using client = await connectTo(options)
   const { peer, channel } = client
   const bytes = await client.readPeer(channel, 'qscc', 'GetChannelNodes', channel)
-  return { peer, channel, nodes: JSON.parse(Buffer.from(bytes).toString()) as readonly ChannelNode[] }
+  // The channel's ACLs may keep the config from this user.
+  const warnings = await client
+    .readPeer('', 'cscc', 'GetChannelConfig', channel)
+    .then((config) => warningsOf(readChannelConfig(channel, Config.decode(config))))
+    .catch((error: Error) => [`cannot check who may sign blocks: ${error.message}`])
+  return { peer, channel, nodes: JSON.parse(Buffer.from(bytes).toString()) as readonly ChannelNode[], warnings }
+}
+
+function warningsOf(config: ChannelConfig): readonly string[] {
+  const remedy = `run \`heddle channel update --channel ${config.channel} --block-signers\``
+  return blockSignerProblems(config).map((problem) => `${problem}; ${remedy}`)
 }
 
 /** Compares the nodes with the highest one. Unknown values are null, so that the JSON output always has the same keys. */

@@ -9,13 +9,14 @@ import { type ChannelMember, channelMembers, mspOf } from './channel-members.ts'
  * others would wait for them.
  *
  * @param current the channel before any edit, so that an update cannot replace a member by removing it and adding a look-alike
+ * @param allowConflicts skips the comparison with what members write alone, by which one could otherwise keep any newcomer out
  * @throws ConsortiumError BUNDLE_CONFLICT, CONSORTIUM_CHANGED_ROOT
  */
-export function withBundle(edited: Config, bundle: OrganizationBundle, current: ChannelConfig): Config {
+export function withBundle(edited: Config, bundle: OrganizationBundle, current: ChannelConfig, allowConflicts: boolean): Config {
   for (const member of channelMembers(current)) {
     const known = bundleOf(member, current)
     if (member.mspId === bundle.msp.mspId) throw alreadyMember(bundle, known, current.channel)
-    checkBundles([known, bundle])
+    checkBundles([allowConflicts ? { ...known, msp: { mspId: member.mspId, roots: [] }, nodes: [] } : known, bundle])
   }
   let config = edited
   if (bundle.sections.includes('application')) config = configEdits.addOrganization(config, applicationOrganizationOf(bundle))

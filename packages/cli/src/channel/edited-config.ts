@@ -11,12 +11,19 @@ import {
   type OrganizationBundle,
   readBundle,
 } from '@heddle/core'
-import { checkBundles, hasPrivateKey, readChannelConfig, supersedesRevocationList } from '@heddle/core/host'
+import {
+  checkBundles,
+  hasPrivateKey,
+  readChannelConfig,
+  supersedesRevocationList,
+  withOrderersAsBlockSigners,
+} from '@heddle/core/host'
 import { configDocument, type GroupDocument } from '@heddle/core/inspect'
 import { type Config, ConfigSignature } from '@heddle/core/model'
 import { parse } from 'yaml'
 import { CommandError } from '../errors.ts'
 import { organizationsOf } from '../network/selection.ts'
+import { ordererIdentities } from './administrators.ts'
 import { withBundle } from './admission.ts'
 import { withBftConsenter } from './bft-consenters.ts'
 import { applyDocument } from './config-document.ts'
@@ -37,9 +44,15 @@ export interface Inspected {
 /** The desired configuration. */
 export interface Edited {
   readonly config: Config
+  /** The configuration that was edited. That of a file may be older than the current one. */
+  readonly base: Config
+  /** The number of the config block that a file is based on. */
+  readonly baseBlock: number | undefined
   /** Existing signatures on this exact change. */
   readonly signatures: readonly ConfigSignature[]
 }
+
+type ConfigAt = (block: number) => Promise<Config | undefined>
 
 export interface Edits {
   readonly config: string
@@ -51,29 +64,40 @@ export interface Edits {
   readonly add?: readonly string[]
   readonly remove?: readonly string[]
   readonly recertify?: readonly string[]
+  readonly blockSigners?: true
+  readonly allowConflicts?: true
 }
 
 /**
- * Applies the edits to the current configuration. The same file produces the same bytes on every machine, so that
- * several organizations can sign them.
+ * Applies the edits to the current configuration, or to the one that a file is based on. The same file produces the same update on
+ * every machine and at any later time, so that several organizations can sign it.
  *
- * @throws CommandError; ConfigUpdateError CONFIG_UPDATE_STALE if the channel has changed since the file was created,
- * because the file would undo that change
+ * @param configAt returns the configuration in a block, or undefined if the node does not have it
+ * @throws CommandError; ConfigUpdateError CONFIG_UPDATE_STALE if the configuration that the file is based on is not available
  */
-export async function editedConfig(channel: string, current: Config, edits: Edits): Promise<Edited> {
+export async function editedConfig(
+  channel: string,
+  current: Config,
+  edits: Edits,
+  configAt: ConfigAt = async () => undefined,
+): Promise<Edited> {
   const { file, set = [], crl = [], authority = [], addresses = [], add = [], remove = [], recertify = [] } = edits
-  const steps = [...set, ...crl, ...authority, ...addresses, ...add, ...remove, ...recertify].length
+  const steps =
+    [...set, ...crl, ...authority, ...addresses, ...add, ...remove, ...recertify].length + (edits.blockSigners ? 1 : 0)
   if (file === undefined && steps === 0)
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
-      'specify a change: --file FILE, --set path=value, --add BUNDLE or NAME, --remove NAME, --recertify NAME, or --crl, --authority or --addresses ORGANIZATION',
+      'specify a change: --file FILE, --set path=value, --add BUNDLE or NAME, --remove NAME, --recertify NAME, --block-signers, or --crl, --authority or --addresses ORGANIZATION',
     )
   let document: unknown = configDocument(current)
   let signatures: readonly string[] = []
+  let base = current
+  let baseBlock: number | undefined
   if (file !== undefined) {
     document = await readDocument(file)
     if (isInspected(document)) {
-      checkOrigin(document, channel, Number(current.sequence))
+      base = await baseOf(document, channel, current, configAt)
+      baseBlock = document.block
       signatures = document.signatures ?? []
       document = document.config
     }
@@ -81,10 +105,12 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
   if (signatures.length > 0 && steps > 0)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `${file} is signed, and further options would invalidate its signatures`)
   for (const each of set) setField(document as GroupDocument, each)
-  let edited = applyDocument(current, document)
+  let edited = applyDocument(base, document)
   if (steps > set.length) {
     const network = await loadConfigFile(edits.config)
-    const before = readChannelConfig(channel, current)
+    const before = readChannelConfig(channel, base)
+    if (edits.blockSigners)
+      edited = withOrderersAsBlockSigners(readChannelConfig(channel, edited), await ordererIdentities(network, before))
     for (const each of remove) edited = await withRemoval(edited, each, before, network)
     const admitted: OrganizationBundle[] = []
     for (const each of add) {
@@ -95,11 +121,11 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
       const bundle = await readBundle(each)
       admitted.push(bundle)
       checkBundles(admitted)
-      edited = withBundle(edited, bundle, before)
+      edited = withBundle(edited, bundle, before, edits.allowConflicts === true)
     }
     const ordering = network.orderers.flatMap(({ nodes }) => nodes)
     checkReplaced(
-      current,
+      base,
       edited,
       ordering.filter((each) => remove.includes(each) && add.includes(each)),
     )
@@ -109,7 +135,9 @@ export async function editedConfig(channel: string, current: Config, edits: Edit
     for (const each of crl) edited = await withRevocations(edited, each, network)
   }
   return {
-    config: applyDocument(current, configDocument(edited)),
+    config: applyDocument(base, configDocument(edited)),
+    base,
+    baseBlock,
     signatures: signatures.map((each) => ConfigSignature.decode(Buffer.from(each, 'base64'))),
   }
 }
@@ -140,13 +168,18 @@ function isInspected(document: unknown): document is Inspected {
   return typeof document === 'object' && document !== null && 'config' in document && 'sequence' in document
 }
 
-function checkOrigin({ channel: from, sequence }: Inspected, channel: string, current: number): void {
+async function baseOf(inspected: Inspected, channel: string, current: Config, configAt: ConfigAt): Promise<Config> {
+  const { channel: from, block, sequence } = inspected
   if (from !== channel)
     throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `the file is for channel ${from}, not ${channel}`, { channel, from })
-  if (sequence === current) return
-  const remedy = sequence > current ? 'retry when this node has caught up' : 'redo the edit, and collect the signatures again'
-  const message = `the file is based on configuration ${sequence}, but channel ${channel} is now at ${current}; ${remedy}`
-  throw new ConfigUpdateError('CONFIG_UPDATE_STALE', message, { channel, read: sequence, current })
+  const base = sequence < current.sequence ? await configAt(block) : current
+  if (base?.sequence === sequence) return base
+  const remedy =
+    sequence > current.sequence
+      ? 'retry when this node has caught up'
+      : `this node does not have it in block ${block}; use another node, or redo the edit`
+  const message = `the file is based on configuration ${sequence}, but channel ${channel} is now at ${current.sequence}; ${remedy}`
+  throw new ConfigUpdateError('CONFIG_UPDATE_STALE', message, { channel, read: sequence, current: current.sequence })
 }
 
 /** Adds an organization's CRLs from its MSP folder or from a file. Earlier revocations are kept. */

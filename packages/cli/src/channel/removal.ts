@@ -32,6 +32,10 @@ export async function withRemoval(edited: Config, name: string, current: Channel
     throw bad(`Raft removes one consenter at a time; first run \`--remove ${leaving[0]!.name}\` in an update of its own`)
   let config = edited
   for (const consenter of leaving) config = await withoutConsenter(config, consenter, current)
+  for (const { mspId, identity } of leaving) {
+    const isLast = consenters.every((each) => each.mspId !== mspId || leaving.includes(each))
+    config = configEdits.removeBlockSigner(config, isLast ? mspId : identity)
+  }
   for (const { section, name: group } of members) config = configEdits.removeOrganization(config, section, group)
   return config
 }

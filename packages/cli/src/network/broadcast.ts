@@ -25,7 +25,15 @@ export async function broadcast(network: NetworkConfig, envelope: Uint8Array, cu
   // An orderer that the channel knows only by its endpoint is named after its host.
   const isConsenter = ({ node, mspId }: ServedOrderer): boolean =>
     consenters.some((each) => each.mspId === mspId && [each.name, each.address.host].includes(node))
-  const served = servedOrderers(network, current).filter((each) => !isBft || isConsenter(each))
+  // An organization writes its own endpoints, but gets no more answers than it has consenters.
+  const isEntitled = (orderer: ServedOrderer, index: number, all: readonly ServedOrderer[]): boolean => {
+    const isOwn = ({ mspId }: { readonly mspId: string }): boolean => mspId === orderer.mspId
+    const earlier = isBft ? all.slice(0, index).filter(isOwn).length : 0
+    return consenters.length === 0 || earlier < consenters.filter(isOwn).length
+  }
+  const served = servedOrderers(network, current)
+    .filter((each) => !isBft || isConsenter(each))
+    .filter(isEntitled)
   if (served.length === 0)
     throw new CommandError('COMMAND_NO_SERVICE', "no orderer serves clients: give one an address under 'services'")
   const orderers = served.map((each) => endpointOf(network, each))

@@ -1,5 +1,5 @@
 import type { Block, NetworkConfig } from '@heddle/core'
-import { BlockMetadataIndex, Config, ConfigEnvelope, Metadata, OrdererBlockMetadata } from '@heddle/core/model'
+import { BlockMetadataIndex, Config, ConfigEnvelope, HeaderType, Metadata, OrdererBlockMetadata } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import type { NetworkClient } from './client.ts'
 
@@ -44,6 +44,14 @@ export async function currentConfig(chain: Chain): Promise<{ readonly config: Co
   const { config } = ConfigEnvelope.decode(block.envelope(0).data)
   if (config === undefined) throw new CommandError('COMMAND_REFUSED', `block ${number} holds no configuration`, { block: number })
   return { config, block: number }
+}
+
+/** Returns the configuration in a block, or undefined if the node does not have that block or it is not a config block. */
+export async function configAt(chain: Chain, number: number): Promise<Config | undefined> {
+  const { height, stored } = await chain.info()
+  if (!Number.isSafeInteger(number) || number < stored || number >= height) return undefined
+  const envelope = (await blockAt(chain, number)).envelope(0)
+  return envelope.type === HeaderType.CONFIG ? ConfigEnvelope.decode(envelope.data).config : undefined
 }
 
 /** Returns the error for the status (common.Status) with which a node ended a block stream. */
