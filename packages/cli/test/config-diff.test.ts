@@ -1,6 +1,8 @@
 import { configEdits, createNetwork } from '@heddle/core'
+import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { configDiff, readableText } from '../src/channel/config-diff.ts'
+import { parse } from 'yaml'
+import { configDiff, exactYaml, readableText } from '../src/channel/config-diff.ts'
 
 it('heads each change with its path, and shows certificates by subject and fingerprint', async () => {
   await using network = await createNetwork({ organizations: ['Org1', 'Org2'] })
@@ -12,6 +14,26 @@ it('heads each change with its path, and shows certificates by subject and finge
   const removed = configDiff(config, configEdits.removeOrganization(config, 'application', 'Org2')).join('\n')
   expect(removed).toMatch(/^- +- certificate of .*O=Org2.*, SHA-256 [0-9a-f]{64}$/m)
   expect(removed).not.toContain('BEGIN')
+})
+
+it('shows the removal of an organization that has filled its group', async () => {
+  await using network = await createNetwork({ organizations: ['Org1', 'Org2'] })
+  const peers = Array.from({ length: 5000 }, (_, i) => ({ host: `host${i}`, port: 1 }))
+  const filled = configEdits.setAnchorPeers(network.channel('main').config.config, 'Org2', peers)
+  const [heading, ...lines] = configDiff(filled, configEdits.removeOrganization(filled, 'application', 'Org2'))
+  expect(heading).toBe('@ /Channel/Application groups')
+  expect(lines.filter((line) => !line.startsWith('-'))).toEqual([])
+  expect(lines.filter((line) => /host: host\d/.test(line))).toHaveLength(5000)
+})
+
+it('writes files that keep every string that a member can put into its group', () => {
+  const pieces = [...' \n\t\ra#:-"\'\\|>%\0\x85\xa0\u2028\ufeff', '---', '...', 'x'.repeat(45)]
+  const texts = fc.array(fc.constantFrom(...pieces)).map((each) => each.join(''))
+  const isKept = (host: string): void => {
+    const value = { anchorPeers: [{ host }], addresses: [host] }
+    expect(parse(exactYaml(value))).toEqual(value)
+  }
+  fc.assert(fc.property(texts, isKept), { numRuns: 2000, examples: [[' \n']] })
 })
 
 it('escapes the control characters with which a proposal could hide lines from its reviewer', () => {

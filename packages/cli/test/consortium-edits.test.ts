@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type ChannelConfig, exportBundle, foundChannel, loadConfigFile, prepareNetwork } from '@heddle/core'
 import { readChannelConfig } from '@heddle/core/host'
+import { configDocument } from '@heddle/core/inspect'
 import { ConfigEnvelope } from '@heddle/core/model'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { channelMembers, consentersOf } from '../src/channel/channel-members.ts'
@@ -64,6 +65,25 @@ it("refuses a bundle with a member's address or CA", async () => {
   const renamed = { ...copy, name: 'f', group: 'f', sections: ['application'], msp: { ...copy.msp, mspId: 'fMSP' }, nodes: [] }
   await writeFile(join(root, 'f.json'), JSON.stringify(renamed))
   await expect(edited('c', { add: [join(root, 'f.json')] })).rejects.toThrow('the same CA key')
+})
+
+it('admits on request a bundle whose address a member has claimed, but never one with its MSP ID', async () => {
+  await organization('i', 0, 'b')
+  expect((await edited('c', { add: [join(root, 'i.json')], allowConflicts: true })).members).toContain('application i 1')
+  await expect(edited('c', { add: [join(root, 'b.json')], allowConflicts: true })).rejects.toThrow('already has the MSP ID')
+})
+
+it('lets an organization sign blocks only while it has a consenter', async () => {
+  const signers = async (at: string, edits: Omit<Edits, 'config'>) => {
+    const { config } = await editedConfig('main', founded.config, { config: configOf(at), ...edits })
+    return configDocument(config).groups!.Orderer!.policies!.BlockValidation!.policy
+  }
+  await organization('j', 1)
+  expect(await signers('c', { add: [join(root, 'j.json')] })).toBe("OR('aMSP.orderer', 'bMSP.orderer')")
+  expect(await signers('c', { remove: ['orderer1.a'] })).toBe("OR('aMSP.orderer', 'bMSP.orderer')")
+  expect(await signers('c', { remove: ['orderer0.b'] })).toBe("OR('aMSP.orderer')")
+  await organization('c', 1)
+  expect(await signers('c', { add: ['orderer0.c'] })).toBe("OR('aMSP.orderer', 'bMSP.orderer', 'cMSP.orderer')")
 })
 
 it('refuses two bundles with the same CA in one update', async () => {

@@ -9,9 +9,8 @@ import {
 } from '@heddle/core/host'
 import { configDocument } from '@heddle/core/inspect'
 import { ConfigEnvelope, ConfigSignature, ConfigUpdate, Envelope, HeaderType } from '@heddle/core/model'
-import { stringify } from 'yaml'
 import { ordererIdentities, signatures, signedText, withSignatures } from '../channel/administrators.ts'
-import { configDiff, YAML } from '../channel/config-diff.ts'
+import { configDiff, exactYaml } from '../channel/config-diff.ts'
 import { confirm } from '../channel/confirm.ts'
 import { type Edits, editedConfig, type Inspected } from '../channel/edited-config.ts'
 import { joinNewMembers, newMembers } from '../channel/new-members.ts'
@@ -68,7 +67,7 @@ export function update(options: UpdateOptions, output: Output): Promise<void> {
         config: configDocument(edited.config),
         signatures: all.map((each) => Buffer.from(ConfigSignature.encode(each)).toString('base64')),
       }
-      await writeOutput(options.output, stringify(change, YAML), true)
+      await writeOutput(options.output, exactYaml(change), true)
       if (options.json === true) return output.json({ event: 'signed', file: options.output, ...summary })
       return output.print(signedText(`${options.output} is`, summary))
     }

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/core'
 import { writeFileAtomic } from '@heddle/core/host'
 import { configDocument } from '@heddle/core/inspect'
-import { parseDocument, stringify } from 'yaml'
-import { YAML } from '../channel/config-diff.ts'
+import { parseDocument } from 'yaml'
+import { exactYaml } from '../channel/config-diff.ts'
 import type { Inspected } from '../channel/edited-config.ts'
 import { CommandError } from '../errors.ts'
 import { blockAt, currentConfig } from '../network/chain.ts'
@@ -74,7 +74,7 @@ export function inspect(options: JsonChainOptions, output: Output): Promise<void
       config: configDocument(config),
     }
     if (options.json === true) output.json(inspected)
-    else output.print(stringify(inspected, YAML))
+    else output.print(exactYaml(inspected))
   })
 }
 

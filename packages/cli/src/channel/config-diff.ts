@@ -2,28 +2,54 @@ import { hash, X509Certificate } from 'node:crypto'
 import { configDocument, type GroupDocument } from '@heddle/core/inspect'
 import type { Config } from '@heddle/core/model'
 import { structuredPatch } from 'diff'
-import { stringify } from 'yaml'
+import { Document, stringify, visit } from 'yaml'
 import { printable } from '../output.ts'
 
 export const YAML = { lineWidth: 0, blockQuote: 'literal', aliasDuplicateObjects: false } as const
 
 /** Longer text, such as a revocation list or an encoded policy, is shown by its hash. */
 const MAX_SHOWN_CHARS = 600
+/** Finding the smallest difference takes time quadratic in its lines. A larger one is shown as a single change. */
+const MAX_COMPARED_LINES = 2000
 const ONE_CERTIFICATE = /^-----BEGIN CERTIFICATE-----[\sA-Za-z0-9+/=]+-----END CERTIFICATE-----\s*$/
+
+/**
+ * Returns YAML that parses back to exactly this value. The library's default styles alter some strings with unusual white space, by
+ * which one organization could make every file seem to change its group.
+ */
+export function exactYaml(value: unknown): string {
+  const document = new Document(value, YAML)
+  visit(document, {
+    Scalar(_, node) {
+      if (typeof node.value === 'string' && /[^\n -~]|^\s|\n\s| \n| $/.test(node.value)) node.type = 'QUOTE_DOUBLE'
+    },
+  })
+  return document.toString({ ...YAML, doubleQuotedAsJSON: true })
+}
 
 /** Returns the changed lines between two configurations, marked with `-` and `+`. Each change is headed by the path at which it starts. */
 export function configDiff(before: Config, after: Config): string[] {
   const [old, next] = [readableText(configDocument(before)), readableText(configDocument(after))]
   const [oldLines, newLines] = [old.split('\n'), next.split('\n')]
   let last: string | undefined
-  return structuredPatch('', '', old, next, '', '', { context: 0 }).hunks.flatMap(
-    ({ oldStart, newStart, newLines: added, lines }) => {
-      const place = added > 0 ? placeOf(newLines, newStart - 1) : placeOf(oldLines, oldStart - 1)
-      const heading = place === last ? [] : [`@ ${place}`]
-      last = place
-      return [...heading, ...lines.map((line) => `${line[0]} ${line.slice(1)}`)]
-    },
-  )
+  const patch = structuredPatch('', '', old, next, '', '', { context: 0, maxEditLength: MAX_COMPARED_LINES })
+  return (patch?.hunks ?? [singleHunk(oldLines, newLines)]).flatMap(({ oldStart, newStart, newLines: added, lines }) => {
+    const place = added > 0 ? placeOf(newLines, newStart - 1) : placeOf(oldLines, oldStart - 1)
+    const heading = place === last ? [] : [`@ ${place}`]
+    last = place
+    return [...heading, ...lines.map((line) => `${line[0]} ${line.slice(1)}`)]
+  })
+}
+
+/** Returns everything between the lines that both texts start and end with, in the form of `structuredPatch`. */
+function singleHunk(old: readonly string[], next: readonly string[]) {
+  const shorter = Math.min(old.length, next.length)
+  let [start, end] = [0, 0]
+  while (start < shorter && old[start] === next[start]) start++
+  while (start + end < shorter && old.at(-1 - end) === next.at(-1 - end)) end++
+  const [removed, added] = [old.slice(start, old.length - end), next.slice(start, next.length - end)]
+  const lines = [...removed.map((line) => `-${line}`), ...added.map((line) => `+${line}`)]
+  return { oldStart: start + 1, newStart: start + 1, newLines: added.length, lines }
 }
 
 /** Returns YAML for a reviewer. A certificate is shown as its subject and fingerprint, which can be compared with its owner's. */

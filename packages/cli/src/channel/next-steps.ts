@@ -1,4 +1,5 @@
 import type { ChannelConfig } from '@heddle/core'
+import { blockSignerProblems } from '@heddle/core/host'
 import { notApprovedBy } from '../chaincode/committed.ts'
 import type { Chain } from '../network/chain.ts'
 import { channelMembers } from './channel-members.ts'
@@ -14,6 +15,9 @@ export async function nextSteps(
   after: ChannelConfig,
 ): Promise<readonly string[]> {
   const steps = admissionSteps(before, after, new Set([...network.organizations, ...network.orderers].map(({ mspId }) => mspId)))
+  const known = blockSignerProblems(before)
+  for (const problem of blockSignerProblems(after).filter((each) => !known.includes(each)))
+    steps.push(`${problem}; run \`heddle channel update --channel ${channel} --block-signers\``)
   const members = membersIn(after.config, network)
   const written = network.channels.find(({ name }) => name === channel)?.organizations ?? []
   if (!network.consortium && (members.length !== written.length || !members.every((name) => written.includes(name))))

@@ -64,10 +64,10 @@ describe('a genesis block', () => {
     expect(elements.filter(({ modPolicy }) => modPolicy !== 'Admins')).toHaveLength(1)
   })
 
-  it("has Fabric's default policies", () => {
+  it("has Fabric's default policies, except that only orderers sign blocks", () => {
     const meta = { Readers: 'ANY Readers', Writers: 'ANY Writers', Admins: 'MAJORITY Admins' }
     expect(policies(plainDefinition())).toEqual(meta)
-    expect(policies(plainDefinition(), 'Orderer')).toEqual({ ...meta, BlockValidation: 'ANY Writers' })
+    expect(policies(plainDefinition(), 'Orderer')).toEqual({ ...meta, BlockValidation: "OR('OrdererMSP.orderer')" })
     expect(policies(plainDefinition(), 'Application')).toEqual({
       ...meta,
       Endorsement: 'MAJORITY Endorsement',

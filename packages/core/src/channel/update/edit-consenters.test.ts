@@ -4,6 +4,7 @@ import { plainMsp, plainProvider, plainSigner } from '../../../test/support/chan
 import { bftDefinition, bftNode } from '../../../test/support/order/bft.fixture.ts'
 import type { Config } from '../../model/messages/configtx.ts'
 import { Orderers } from '../../model/messages/configuration.ts'
+import { acceptsBlocksOf } from '../block/block-signers.ts'
 import { bftQuorum, consenterMapping } from '../config/consenters.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import { checkConsenters } from './check-consenters.ts'
@@ -50,7 +51,8 @@ describe('the BFT form', () => {
     const out = load(retype(setConsenterMapping(into.config, []), 'solo'))
     checkConsenters(into, out)
     expect(out.ordering).toMatchObject({ quorum: 0, consenters: [] })
-    expect(out.policies.policy('/Channel/Orderer/BlockValidation')!.shape).toMatchObject({ rule: 'ANY', subPolicy: 'Writers' })
+    expect(acceptsBlocksOf(out, [bftNode(0).identity])).toBe(true)
+    expect(acceptsBlocksOf(out, [plainSigner('OrdererMSP', 'client').identity])).toBe(false)
   })
 
   it('cannot be given to a channel that keeps its consensus type', () => {

@@ -320,5 +320,5 @@ export async function testOrderer(given: TestOrdererOptions = {}): Promise<TestO
 
 /** Lets pending microtasks run. */
 export async function settled(): Promise<void> {
-  for (let i = 0; i < 20; i++) await Promise.resolve()
+  for (let i = 0; i < 60; i++) await Promise.resolve()
 }
