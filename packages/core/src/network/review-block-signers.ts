@@ -9,7 +9,7 @@ import {
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { ChannelError } from '../channel/errors.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
-import { type BlockSigner, setBlockSigners } from '../channel/update/edit-block-signers.ts'
+import { setBlockSigners } from '../channel/update/edit-block-signers.ts'
 import type { Config } from '../model/messages/configtx.ts'
 import { SerializedIdentity } from '../model/messages/identities.ts'
 import { type LedgerNode, nodesOf } from '../node/channel-nodes.ts'
@@ -36,7 +36,7 @@ export function withOrderersAsBlockSigners(channel: ChannelConfig, known: readon
     throw new ChannelError('CHANNEL_BAD_DEFINITION', 'the blocks of a BFT channel already need a quorum of its consenters')
   const { nodes, mspIds } = orderersOf(channel)
   const identities = [...nodes.map(({ identity }) => identity), ...(nodes.some(({ isConsenter }) => isConsenter) ? [] : known)]
-  const signersOf = (mspId: string): readonly BlockSigner[] => {
+  const signersOf = (mspId: string): readonly (Uint8Array | string)[] => {
     if (distinguishesOrderers(channel, mspId)) return [mspId]
     const own = identities.filter((each) => SerializedIdentity.decode(each).mspid === mspId)
     if (own.length > 0) return own

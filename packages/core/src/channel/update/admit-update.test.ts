@@ -223,5 +223,5 @@ describe('the removal of a member', () => {
 it('does not take a revocation for a lock-out because another member has used up the room', () => {
   const large = load(padded(channel.config, 'Org2', 100_000))
   const current = load(setBatchSize(large.config, { absoluteMaxBytes: estimateUpdateBytes(large), preferredMaxBytes: 1000 }))
-  expect(() => checkLockOut(current, load(revokeCertificates(current.config, 'Org1MSP', 'somebody')), [])).not.toThrow()
+  expect(() => checkLockOut(current, load(revokeCertificates(current.config, 'Org1MSP', 'bob')), [])).not.toThrow()
 })

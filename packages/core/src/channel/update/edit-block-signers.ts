@@ -14,19 +14,18 @@ import { editConfig, groupAt } from './edit-tree.ts'
 
 const ORDERER = '/Channel/Orderer'
 
-/** An orderer's SerializedIdentity, or an MSP ID, which stands for that MSP's orderer role. */
-export type BlockSigner = Uint8Array | string
-
 /**
  * Replaces the BlockValidation policy of a channel without BFT by one that accepts only these orderers: by the orderer role of
  * their MSP or, if it has none, by their certificates.
+ *
+ * @param signers each an orderer's SerializedIdentity, or an MSP ID for that MSP's orderer role
  */
-export function setBlockSigners(config: Config, signers: readonly BlockSigner[]): Config {
+export function setBlockSigners(config: Config, signers: readonly (Uint8Array | string)[]): Config {
   return withPrincipals(config, principalsOf(config, signers))
 }
 
-/** Lets further orderers sign blocks. It leaves a policy alone that is not a list as `setBlockSigners` writes it. */
-export function addBlockSigners(config: Config, signers: readonly BlockSigner[]): Config {
+/** Lets further orderers sign blocks, as `configEdits.setBlockSigners` does. It leaves a policy of any other form as it is. */
+export function addBlockSigners(config: Config, signers: readonly (Uint8Array | string)[]): Config {
   const listed = listedBlockSigners(config)
   return listed === undefined ? config : withPrincipals(config, [...listed, ...principalsOf(config, signers)])
 }
@@ -35,7 +34,7 @@ export function addBlockSigners(config: Config, signers: readonly BlockSigner[])
  * Stops a whole MSP, or an orderer that is listed by its certificate, from signing blocks. It leaves a policy alone that is not a
  * list as `setBlockSigners` writes it.
  */
-export function removeBlockSigner(config: Config, signer: BlockSigner): Config {
+export function removeBlockSigner(config: Config, signer: Uint8Array | string): Config {
   const isRemoved = (each: MSPPrincipal): boolean =>
     typeof signer === 'string' ? mspIdOf(each) === signer : consenterKey(each.principal) === consenterKey(signer)
   const rest = listedBlockSigners(config)?.filter((each) => !isRemoved(each))
@@ -51,7 +50,7 @@ export function listedBlockSigners(config: Config): readonly MSPPrincipal[] | un
   return Buffer.compare(anyOneOf(identities), policy.value) === 0 ? identities : undefined
 }
 
-function principalsOf(config: Config, signers: readonly BlockSigner[]): MSPPrincipal[] {
+function principalsOf(config: Config, signers: readonly (Uint8Array | string)[]): MSPPrincipal[] {
   const withoutRole = mspsWithoutOrdererRole(groupAt(channelGroupOf(config), ORDERER))
   return signers.map((signer) => {
     if (typeof signer === 'string') return rolePrincipal(signer, MSPRoleType.ORDERER)
