@@ -104,7 +104,7 @@ describe('a consenter drops and counts', () => {
     await expectDrop('late', () => deliver(second, prepare(X, height - 1)))
     await expectDrop('wrong-chain', () => deliver(second, vote, { genesisHash: new Uint8Array(32) }))
     await expectDrop('wrong-config', () => deliver(second, vote, { sequence: 99 }))
-    await expectDrop('oversized', () => deliver(second, new Uint8Array(2 * ABSOLUTE_MAX_BYTES)))
+    await expectDrop('oversized', () => deliver(second, new Uint8Array(3 * ABSOLUTE_MAX_BYTES)))
     const { identity } = bft.network.organization('Org1').identity('client')
     await expectDrop('not-consenter', () =>
       deliver({ ...second, host: Object.create(second.host, { identity: { value: identity } }) }, vote),

@@ -82,11 +82,7 @@ export class ClusterLink {
 
   get #maxMessageBytes(): number {
     const { maxMessageCount, absoluteMaxBytes, preferredMaxBytes } = this.#deps.host.config.batchSize
-    return (
-      Math.max(MAX_CONFIG_SIZE_FACTOR * absoluteMaxBytes, preferredMaxBytes) +
-      maxMessageCount * ENVELOPE_OVERHEAD_BYTES +
-      MESSAGE_OVERHEAD_BYTES
-    )
+    return Math.max(absoluteMaxBytes, preferredMaxBytes) + maxMessageCount * ENVELOPE_OVERHEAD_BYTES + MESSAGE_OVERHEAD_BYTES
   }
 
   #heartbeat(): WireMessage & { readonly height: number } {
@@ -115,7 +111,9 @@ export class ClusterLink {
 
   #dispatch(node: string, bytes: Uint8Array, identity: Uint8Array): string | undefined {
     const { host, claimed, admit } = this.#deps
-    if (bytes.length > this.#maxMessageBytes) return 'oversized'
+    // A config transaction may exceed absoluteMaxBytes.
+    const allowance = (MAX_CONFIG_SIZE_FACTOR - 1) * host.config.batchSize.absoluteMaxBytes
+    if (bytes.length > this.#maxMessageBytes + allowance) return 'oversized'
     const decoded = decodeMessage(host.genesisHash, bytes, host.config.batchSize.maxMessageCount)
     if (typeof decoded === 'string') return decoded
     const { sequence, message } = decoded

@@ -2,13 +2,12 @@ import type { EnvelopeView } from '../../model/envelope-view.ts'
 import type { ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { type ConfigElement, type ConfigMap, configMap, configTree } from '../config/config-map.ts'
+import { type ConfigElement, type ConfigMap, configMap } from '../config/config-map.ts'
 import { checkConsensusMigration } from '../config/config-transition.ts'
 import { ChannelError, ConfigUpdateError } from '../errors.ts'
-import { changesOf } from './authorize-update.ts'
 import { checkConsenters } from './check-consenters.ts'
 import { computeConfigUpdate } from './compute-update.ts'
-import { type AppliedUpdate, applyConfigUpdate, decodingUpdate, readUpdate } from './config-transaction.ts'
+import { type AppliedUpdate, authorizeEnvelope, decodingUpdate, loadUpdate } from './config-transaction.ts'
 import { MAX_UPDATE_FRAMING_BYTES, MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION } from './limits.ts'
 import { checkQuotas, organizationGroups } from './organization-quota.ts'
 
@@ -26,28 +25,21 @@ export async function admitConfigUpdate(
   envelope: EnvelopeView,
   provider: IdentityProvider,
 ): Promise<AppliedUpdate> {
-  // These rules need no cryptography, and bound the work of verifying the signatures and loading the result.
-  decodingUpdate(() => checkContent(current, envelope))
-  const applied = await applyConfigUpdate(current, envelope, provider)
+  const authorized = await authorizeEnvelope(current, envelope, provider)
+  const { update, changes, signers, channelGroup } = authorized
   // An organization can give its own elements a mod_policy that no signature is needed for.
-  if (applied.signers.length === 0)
+  if (signers.length === 0)
     throw new ConfigUpdateError('CONFIG_UPDATE_NOT_AUTHORIZED', 'no member of the channel has signed the update', { signers: [] })
-  checkConsensusMigration(current, applied.next, applied.update)
-  checkConsenters(current, applied.next)
-  return applied
-}
-
-function checkContent(current: ChannelConfig, envelope: EnvelopeView): void {
-  const { update } = readUpdate(envelope)
-  const { elements, changes } = changesOf(current, update)
-  const channelGroup = configTree(new Map([...elements, ...changes]))
-  // `applyConfigUpdate` rejects an incomplete result.
-  if (channelGroup === undefined) return
   checkAllApplied(update, changes, configMap(channelGroup))
   // This throws CONFIG_UPDATE_NO_CHANGE if only versions differ.
   computeConfigUpdate(current.channel, current.config, { ...current.config, channelGroup })
-  checkQuotas(current, channelGroup)
   checkFraming(envelope, changes, channelGroup)
+  // The quotas bound the work of loading the result.
+  decodingUpdate(() => checkQuotas(current, channelGroup))
+  const applied = loadUpdate(current, authorized, provider)
+  checkConsensusMigration(current, applied.next, update)
+  checkConsenters(current, applied.next)
+  return applied
 }
 
 /**
@@ -68,7 +60,8 @@ function checkAllApplied({ writeSet }: ConfigUpdate, changes: ConfigMap, result:
 
 /** Rejects padding, such as unknown fields and surplus signatures. The envelope stays in a config block, which every node keeps. */
 function checkFraming(envelope: EnvelopeView, changes: ConfigMap, result: ConfigGroup): void {
-  const found = [...changes.values()].reduce((rest, each) => rest - contentOf(each).length, envelope.bytes.length)
+  const changed = [...changes.values()].reduce((sum, each) => sum + contentOf(each).length + each.item.modPolicy.length, 0)
+  const found = envelope.bytes.length - changed
   const limit = MAX_UPDATE_FRAMING_BYTES + organizationGroups(result).size * MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION
   if (found <= limit) return
   const message = `the update has ${found} bytes apart from the values and policies that it changes; the maximum is ${limit}`

@@ -14,7 +14,7 @@ import { LazySignedData, verifiedIdentities } from '../policy/signed-data.ts'
  * element must increment its version by one, and the signatures must satisfy its current mod_policy. A new element
  * starts at version 0 and changes its parent group.
  *
- * @returns the elements of the next configuration, and the members whose signatures verify
+ * @returns the current elements, those that the update changes, and the members whose signatures verify
  * @throws ConfigUpdateError; ChannelError CHANNEL_BAD_NAME, CHANNEL_TOO_LARGE
  */
 export async function authorizeUpdate(
@@ -22,12 +22,12 @@ export async function authorizeUpdate(
   update: ConfigUpdate,
   envelope: ConfigUpdateEnvelope,
   provider: IdentityProvider,
-): Promise<{ readonly elements: ConfigMap; readonly signers: readonly Identity[] }> {
+): Promise<{ readonly elements: ConfigMap; readonly changes: ConfigMap; readonly signers: readonly Identity[] }> {
   // Versions are checked before signatures, so that a stale update costs no cryptography.
   const { elements, changes } = changesOf(current, update)
   const signers = await verifiedIdentities(current.membership, provider, signedData(envelope))
   for (const key of changes.keys()) checkAuthorized(key, elements.get(key), signers, current)
-  return { elements: new Map([...elements, ...changes]), signers }
+  return { elements, changes, signers }
 }
 
 /** Returns the current elements and those that an update writes, after checking its versions. Throws as {@link authorizeUpdate}. */

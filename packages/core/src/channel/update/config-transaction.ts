@@ -1,12 +1,12 @@
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { Envelope, HeaderType } from '../../model/messages/common.ts'
-import { Config, ConfigEnvelope, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
+import { Config, ConfigEnvelope, type ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
 import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
 import { MAX_CONFIG_UPDATE_DECODED_ELEMENTS } from '../../model/protocol-limits.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { configTree, nextVersion } from '../config/config-map.ts'
+import { type ConfigMap, configTree, nextVersion } from '../config/config-map.ts'
 import { checkTransition } from '../config/config-transition.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import { ConfigUpdateError } from '../errors.ts'
@@ -20,8 +20,17 @@ export interface AppliedUpdate {
   readonly configEnvelope: Uint8Array
   readonly next: ChannelConfig
   readonly update: ConfigUpdate
-  /** The members whose signatures on the update verify. */
+}
+
+/** A config update whose signatures satisfy the mod_policy of each element that it changes. */
+export interface AuthorizedUpdate {
+  readonly view: EnvelopeView
+  readonly update: ConfigUpdate
+  readonly changes: ConfigMap
+  /** The members whose signatures verify. */
   readonly signers: readonly Identity[]
+  /** The resulting tree, which is not validated yet. */
+  readonly channelGroup: ConfigGroup
 }
 
 /**
@@ -36,16 +45,34 @@ export async function applyConfigUpdate(
   provider: IdentityProvider,
 ): Promise<AppliedUpdate> {
   const view = updateEnvelope instanceof Uint8Array ? new EnvelopeView(updateEnvelope) : updateEnvelope
+  return loadUpdate(current, await authorizeEnvelope(current, view, provider), provider)
+}
+
+/** The first step of {@link applyConfigUpdate}: checks versions, signatures and policies. */
+export async function authorizeEnvelope(
+  current: ChannelConfig,
+  view: EnvelopeView,
+  provider: IdentityProvider,
+): Promise<AuthorizedUpdate> {
   const { envelope, update } = readUpdate(view)
-  const { elements, signers } = await decodedAsync(() => authorizeUpdate(current, update, envelope, provider))
-  const channelGroup = configTree(elements)
+  const { elements, changes, signers } = await decodedAsync(() => authorizeUpdate(current, update, envelope, provider))
+  const channelGroup = configTree(new Map([...elements, ...changes]))
   if (channelGroup === undefined)
     throw new ConfigUpdateError('CONFIG_UPDATE_INCOMPLETE', 'a group of the result lists an element that it lacks')
+  return { view, update, changes, signers, channelGroup }
+}
+
+/** The second step of {@link applyConfigUpdate}: validates the resulting configuration and the transition. */
+export function loadUpdate(
+  current: ChannelConfig,
+  { view, update, channelGroup }: AuthorizedUpdate,
+  provider: IdentityProvider,
+): AppliedUpdate {
   const config: Config = { sequence: nextVersion(current.sequence), channelGroup }
   const next = channelConfigFrom(current.channel, config, provider)
   checkTransition(current, next)
   const lastUpdate: Envelope = { payload: view.payload, signature: view.signature }
-  return { configEnvelope: ConfigEnvelope.encode({ config, lastUpdate }), next, update, signers }
+  return { configEnvelope: ConfigEnvelope.encode({ config, lastUpdate }), next, update }
 }
 
 /**
@@ -104,8 +131,7 @@ function readConfigEnvelope(view: EnvelopeView): ConfigEnvelope {
   })
 }
 
-/** Decodes a CONFIG_UPDATE envelope. @throws ConfigUpdateError CONFIG_UPDATE_MALFORMED */
-export function readUpdate(view: EnvelopeView): { envelope: ConfigUpdateEnvelope; update: ConfigUpdate } {
+function readUpdate(view: EnvelopeView): { envelope: ConfigUpdateEnvelope; update: ConfigUpdate } {
   return decodingUpdate(() => {
     checkType(view, HeaderType.CONFIG_UPDATE)
     const envelope = ConfigUpdateEnvelope.decode(view.data)
