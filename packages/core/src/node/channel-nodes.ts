@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer'
+import { acceptsBlocksOf } from '../channel/block/block-signers.ts'
 import type { ChannelConfig, ListedNode } from '../channel/config/channel-config.ts'
 import { consenterIdentity } from '../channel/config/consenters.ts'
 import { isNodeName } from '../channel/config/listed-nodes.ts'
@@ -53,7 +54,12 @@ export function nodesOf(config: ChannelConfig): readonly LedgerNode[] {
   }
   for (const organization of application) addListed('peer', organization)
   for (const organization of orderer) addListed('orderer', organization)
-  for (const consenter of consentersIn(config)) {
+  const consenters = consentersIn(config)
+  // Raft knows a consenter by its key alone, so another organization that lists the certificate would be sent its messages.
+  const owners = new Map(consenters.map(({ identity, mspId }) => [publicKeyOf(identity), mspId]))
+  for (const [key, { role, identity, mspId }] of nodes)
+    if (role === 'orderer' && (owners.get(publicKeyOf(identity)) ?? mspId) !== mspId) nodes.delete(key)
+  for (const consenter of consenters) {
     const listed = nodes.get(nodeKey(consenter))
     if (listed !== undefined) nodes.set(nodeKey(listed), { ...listed, identity: consenter.identity, isConsenter: true })
     else add(consenter)
@@ -74,8 +80,25 @@ export function qualifiedName({ name, mspId }: Pick<LedgerNode, 'name' | 'mspId'
 
 /** Returns the common name in a PEM certificate, or undefined if it is not one. */
 export function commonNameOf(certificate: string): string | undefined {
+  return readable(certificate)?.commonName
+}
+
+/** Returns the MSPs whose definition is at version 0, which only the update that adds an organization can write. */
+export function unchangedMsps({ config, organizations }: ChannelConfig): string[] {
+  const sections = { Application: organizations.application, Orderer: organizations.orderer }
+  return Object.entries(sections).flatMap(([section, members]) => {
+    const groups = config.channelGroup?.groups.get(section)?.groups
+    return members.flatMap(({ name, mspId }) => (groups?.get(name)?.values.get('MSP')?.version === 0 ? mspId : []))
+  })
+}
+
+function publicKeyOf(identity: Uint8Array): string | undefined {
+  return readable(Buffer.from(SerializedIdentity.decode(identity).idBytes).toString())?.publicKey
+}
+
+function readable(certificate: string): ReturnType<typeof presentedCertificate> | undefined {
   try {
-    return presentedCertificate(certificate).commonName
+    return presentedCertificate(certificate)
   } catch (error) {
     if (error instanceof HeddleError) return undefined
     throw error
@@ -99,18 +122,26 @@ function consentersIn(config: ChannelConfig): LedgerNode[] {
   })
 }
 
-/** Raft's metadata names no MSP, so a consenter belongs to the orderer organization that accepts its certificate. */
-function raftIdentity({ organizations, membership }: ChannelConfig, bytes: Uint8Array): Uint8Array | undefined {
+/**
+ * Raft's metadata names no MSP, so a consenter belongs to the orderer organization that accepts its certificate. An organization can add
+ * another's root to its own MSP and list any node, so what it cannot write alone decides among several.
+ */
+function raftIdentity(config: ChannelConfig, bytes: Uint8Array): Uint8Array | undefined {
   const certificate = Buffer.from(bytes).toString()
   const commonName = commonNameOf(certificate) ?? ''
-  const accepting = organizations.orderer.filter(({ mspId }) => memberOf(membership, serializeIdentity(mspId, certificate)))
-  // An organization can add another's root to its own MSP. The certificate may also have been revoked after a renewal.
-  const candidates = accepting.length > 0 ? accepting : organizations.orderer
-  const owner =
-    candidates.find((each) => endsWithName(commonName, each)) ??
-    candidates.find(({ nodes }) => nodes.some((node) => commonNameOf(node.certificate) === commonName)) ??
-    accepting[0]
-  return owner && serializeIdentity(owner.mspId, certificate)
+  const identityIn = ({ mspId }: Organization): Uint8Array => serializeIdentity(mspId, certificate)
+  const accepts = (each: Organization): boolean => memberOf(config.membership, identityIn(each)) !== undefined
+  const isNamed = (each: Organization): boolean => endsWithName(commonName, each)
+  const lists = ({ nodes }: Organization): boolean => nodes.some((node) => commonNameOf(node.certificate) === commonName)
+  const maySign = (each: Organization): boolean => acceptsBlocksOf(config, [identityIn(each)])
+  const isUnchanged = ({ mspId }: Organization): boolean => unchangedMsps(config).includes(mspId)
+  // No MSP accepts a certificate that was revoked after a renewal.
+  let candidates: readonly Organization[] = config.organizations.orderer.filter(
+    (each) => accepts(each) || isNamed(each) || lists(each),
+  )
+  for (const isPreferred of [maySign, accepts, isNamed, lists, isUnchanged])
+    if (candidates.length > 1 && candidates.some(isPreferred)) candidates = candidates.filter(isPreferred)
+  return candidates[0] && identityIn(candidates[0])
 }
 
 function endsWithName(node: string, { name }: Organization): boolean {

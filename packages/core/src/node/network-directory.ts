@@ -6,7 +6,7 @@ import { type Address, formatAddress } from '../model/address.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import type { Membership } from '../ports/identity.ts'
 import type { Logger } from '../ports/logger.ts'
-import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName } from './channel-nodes.ts'
+import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName, unchangedMsps } from './channel-nodes.ts'
 import type { ChannelRecord } from './channel-record.ts'
 import { MAX_FORMER_ADDRESSES } from './limits.ts'
 
@@ -327,15 +327,6 @@ export class NetworkDirectory {
   private changed(channel: string): void {
     for (const listener of [...this.listeners]) listener(channel)
   }
-}
-
-/** Returns the MSPs whose definition is at version 0, which only the update that adds an organization can write. */
-function unchangedMsps({ config, organizations }: ChannelConfig): string[] {
-  const sections = { Application: organizations.application, Orderer: organizations.orderer }
-  return Object.entries(sections).flatMap(([section, members]) => {
-    const groups = config.channelGroup?.groups.get(section)?.groups
-    return members.flatMap(({ name, mspId }) => (groups?.get(name)?.values.get('MSP')?.version === 0 ? mspId : []))
-  })
 }
 
 function distinct(addresses: readonly (Address | undefined)[]): Address[] {
