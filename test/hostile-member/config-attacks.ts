@@ -114,10 +114,9 @@ function padded(value: Uint8Array, bytes: number): Buffer {
   return Buffer.concat([value, Buffer.of(0x7a, ...length), Buffer.alloc(bytes)])
 }
 
-/** Uses up the room in a config transaction, in which an update appears twice. */
+/** Uses up the room in a config transaction, in which an update appears twice. It goes on beyond absoluteMaxBytes while it can. */
 const fillConfig: Attack = async (arena) => {
-  const channel = arena.honest[0].network.channel(SHARED)
-  const limit = channel.config.ordering.batchSize.absoluteMaxBytes
+  const limit = arena.honest[0].network.channel(SHARED).config.ordering.batchSize.absoluteMaxBytes
   for (let bytes = limit / 2 - 50_000, n = 0; bytes > 16 && n < MAX_PADDING_UPDATES; n++) {
     const size = bytes
     const isCommitted = await updateAlone(arena, 'padding', (config) => {
@@ -126,7 +125,7 @@ const fillConfig: Attack = async (arena) => {
       const value = padded(policy!.value, size)
       policies.set(`Padding${config.sequence}`, { version: 0, modPolicy: 'Admins', policy: { ...policy!, value } })
     })
-    bytes = isCommitted ? Math.min(bytes, Math.max(64, (limit - channel.config.configBytes.length - 4500) >> 1)) : bytes >> 1
+    if (!isCommitted) bytes >>= 1
   }
 }
 
@@ -202,9 +201,14 @@ const exceedAuthority: Attack = async (arena) => {
   groupsOf({ sequence: 0, channelGroup: withBothSections(versionOnly.writeSet!) }, 'Mallory')[0]!.policies.get(
     'Readers',
   )!.modPolicy = 'Admins'
+  const riding = ConfigUpdate.decode(
+    updateOf(arena, (config) => configEdits.setPolicy(config, '/Channel/Application/Mallory/Extra', "OR('MalloryMSP.admin')")),
+  )
+  riding.writeSet!.values = values
   const foreign = (edit: (config: Config) => Config) => signUpdate(updateOf(arena, edit), [admin], admin)
   const envelopes = {
     'an element that no policy covers': signUpdate(unlisted, [], client),
+    'an element that rides on an authorized change': signUpdate(ConfigUpdate.encode(riding), [admin], admin),
     'nothing but a version': signUpdate(ConfigUpdate.encode(versionOnly), [admin], admin),
     "another member's nodes": foreign((config) => configEdits.setNodes(config, 'application', 'Seller', [])),
     'the list of members': foreign((config) => configEdits.removeOrganization(config, 'application', 'Seller')),

@@ -3,13 +3,53 @@ import type { Plan } from './plan.ts'
 
 const core = 'packages/core/src'
 
+const after =
+  (attack: Plan['attacks'][number]) =>
+  ({ attacks }: Plan): boolean =>
+    attacks.includes(attack)
+
 /** Each mutant disables one defense against a hostile member. */
 export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
-    name: "the transport guesses a caller's MSP from the lists of nodes",
+    name: "identity: a caller's MSP is guessed from the lists of nodes",
     file: `${core}/adapters/transport/msp-admission.ts`,
     find: 'claim.node === undefined ? claim.mspId : nodes[0]?.mspId',
-    replace: 'nodes[0]?.mspId',
-    isExposedBy: ({ attacks }) => attacks.includes('claimIdentities'),
+    replace: 'nodes[0]?.mspId ?? claim.mspId',
+    isExposedBy: after('claimIdentities'),
+  },
+  {
+    name: "identity: any channel's membership admits a caller",
+    file: `${core}/adapters/transport/msp-admission.ts`,
+    find: 'if (!this.#channels.has(channel)) return peer',
+    replace: 'if (channel) return peer',
+    isExposedBy: after('impersonateNodes'),
+  },
+  {
+    name: 'blocks: any member of an orderer organization may sign',
+    file: `${core}/channel/update/edit-block-signers.ts`,
+    find: 'return rolePrincipal(mspid, MSPRoleType.ORDERER)',
+    replace: 'return rolePrincipal(mspid, MSPRoleType.MEMBER)',
+    isExposedBy: (plan) => plan.ordering !== 'bft' && after('forgeBlocks')(plan),
+  },
+  {
+    name: 'governance: elements that no policy covers are accepted',
+    file: `${core}/channel/update/admit-update.ts`,
+    find: 'checkAllApplied(update, changes, configMap(channelGroup))',
+    replace: '',
+    isExposedBy: after('exceedAuthority'),
+  },
+  {
+    name: 'governance: updates that change nothing are accepted',
+    file: `${core}/channel/update/admit-update.ts`,
+    find: 'computeConfigUpdate(current.channel, current.config, { ...current.config, channelGroup })',
+    replace: '',
+    isExposedBy: after('exceedAuthority'),
+  },
+  {
+    name: 'governance: organizations have no quota',
+    file: `${core}/channel/update/admit-update.ts`,
+    find: 'decodingUpdate(() => checkQuotas(current, channelGroup))',
+    replace: '',
+    isExposedBy: after('fillConfig'),
   },
 ]
