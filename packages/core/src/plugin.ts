@@ -62,6 +62,8 @@ export { addBlockSigners, setConsensusMetadata } from './channel/update/edit-con
 export type { GatewayConnection } from './client/connection.ts'
 export { backoffDelay, withJitter } from './concurrency/backoff.ts'
 export { BoundedMap } from './concurrency/bounded-map.ts'
+export { FairPool, type Lease } from './concurrency/fair-pool.ts'
+export { anonymous, FairQueue, type Tenant } from './concurrency/fair-queue.ts'
 export { type InFlightHandle, InFlightMap, InFlightSet } from './concurrency/in-flight.ts'
 export { KeyedMutex } from './concurrency/keyed-mutex.ts'
 export { Mutex } from './concurrency/mutex.ts'

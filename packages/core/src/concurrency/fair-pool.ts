@@ -1,0 +1,144 @@
+import { FairQueue, type Tenant } from './fair-queue.ts'
+import { InFlightSet } from './in-flight.ts'
+
+/** A part of a {@link FairPool} that a tenant holds. */
+export interface Lease<T = void> {
+  readonly holder: T
+  readonly weight: number
+  /** Changes the weight without checking the limit. It does nothing after `release`. */
+  resize(weight: number): void
+  /** Returns the capacity to the pool. Further calls do nothing. */
+  release(): void
+}
+
+interface Usage<T> {
+  used: number
+  readonly parts: T
+}
+
+type IdentityUsage<T> = Usage<InFlightSet<Lease<T>>>
+type OrganizationUsage<T> = Usage<Map<string, IdentityUsage<T>>>
+
+interface Waiter {
+  readonly tenant: Tenant
+  readonly weight: number
+  readonly grant: () => void
+}
+
+/** How far identities that are below their share may take the pool beyond its limit, since their number has no bound. */
+const IDENTITY_OVERDRAFT = 1.5
+
+/**
+ * Capacity, in slots or bytes, that is shared first between organizations and then between their identities.
+ *
+ * A tenant that is alone may use all of it. Work that has begun cannot be taken back, so a full pool still admits a tenant
+ * that is below its equal share. With n organizations the use is therefore at most (1.5 + ln n) times the limit, plus
+ * one lease of any weight for each organization. A pool whose holders can be ended uses `add` and `largest` instead, and
+ * stays within its limit.
+ */
+export class FairPool<T = void> {
+  readonly limit: number
+  private readonly organizations = new Map<string, OrganizationUsage<T>>()
+  private readonly waiters = new FairQueue<Waiter>()
+  private total = 0
+
+  constructor(limit: number) {
+    this.limit = limit
+  }
+
+  /** The total weight of the leases. */
+  get used(): number {
+    return this.total
+  }
+
+  /** Returns the total weight of an organization's leases. */
+  usedBy(mspId: string): number {
+    return this.organizations.get(mspId)?.used ?? 0
+  }
+
+  /** Returns whether the weight fits within the limit or within the tenant's share. */
+  admits({ mspId, id }: Tenant, weight = 1): boolean {
+    const { limit, total, organizations } = this
+    if (total + weight <= limit) return true
+    const organization = organizations.get(mspId)
+    // An organization's first lease may have any weight, unless its share would be less than one slot.
+    if (organization === undefined) return organizations.size < limit
+    const share = limit / organizations.size
+    if (organization.used + weight <= share) return true
+    if (total + weight > limit * IDENTITY_OVERDRAFT) return false
+    const identity = organization.parts.get(id)
+    return identity === undefined || identity.used + weight <= share / organization.parts.size
+  }
+
+  /** Returns a lease if the pool admits it. */
+  take(this: FairPool, tenant: Tenant, weight = 1): Lease | undefined {
+    return this.admits(tenant, weight) ? this.add(tenant, weight, undefined) : undefined
+  }
+
+  /** Waits until the pool admits a lease. The caller must bound the number of waiters. @throws the reason of the signal */
+  acquire(this: FairPool, tenant: Tenant, weight = 1, signal?: AbortSignal): Promise<Lease> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted()
+      const abort = (): void => {
+        this.waiters.delete(tenant, handle)
+        reject(signal!.reason)
+      }
+      const grant = (): void => {
+        signal?.removeEventListener('abort', abort)
+        resolve(this.add(tenant, weight, undefined))
+      }
+      if (this.admits(tenant, weight)) return grant()
+      const handle = this.waiters.push(tenant, { tenant, weight, grant })
+      signal?.addEventListener('abort', abort)
+    })
+  }
+
+  /** Returns a lease without checking the limit. */
+  add({ mspId, id }: Tenant, weight: number, holder: T): Lease<T> {
+    const { organizations } = this
+    const organization = organizations.get(mspId) ?? { used: 0, parts: new Map<string, IdentityUsage<T>>() }
+    const identity = organization.parts.get(id) ?? { used: 0, parts: new InFlightSet<Lease<T>>() }
+    if (organization.parts.size === 0) organizations.set(mspId, organization)
+    if (identity.parts.size === 0) organization.parts.set(id, identity)
+    const charge = (next: number): void => {
+      const change = next - lease.weight
+      lease.weight = next
+      identity.used += change
+      organization.used += change
+      this.total += change
+      if (change < 0 && this.waiters.size > 0) this.wake()
+    }
+    const lease = {
+      holder,
+      weight: 0,
+      resize: (next: number): void => {
+        if (handle.isLinked) charge(next)
+      },
+      release: (): void => {
+        if (!identity.parts.delete(handle)) return
+        if (identity.parts.size === 0) organization.parts.delete(id)
+        if (organization.parts.size === 0) organizations.delete(mspId)
+        charge(0)
+      },
+    }
+    const handle = identity.parts.add(lease)
+    charge(weight)
+    return lease
+  }
+
+  /** Returns the leases of the identity that uses the most in the organization that uses the most, oldest first. */
+  largest(): readonly Lease<T>[] {
+    if (this.organizations.size === 0) return []
+    return mostUsed(mostUsed(this.organizations.values()).values()).all()
+  }
+
+  private wake(): void {
+    const next = () => this.waiters.shift(({ tenant, weight }) => this.admits(tenant, weight))
+    for (let waiter = next(); waiter !== undefined; waiter = next()) waiter.grant()
+  }
+}
+
+/** Ties go to the last, which is the most recent arrival. */
+function mostUsed<T>(all: Iterable<Usage<T>>): T {
+  return [...all].reduce((a, b) => (b.used >= a.used ? b : a)).parts
+}
