@@ -1,11 +1,15 @@
 import { BoundedMap } from '../../concurrency/bounded-map.ts'
+import type { Lease } from '../../concurrency/fair-pool.ts'
+import type { Tenant } from '../../concurrency/fair-queue.ts'
 import { InFlightMap } from '../../concurrency/in-flight.ts'
+import { requestScheduler } from '../environment/fair-scheduler.ts'
 import type { Services } from '../environment/services.ts'
 import { TransportError } from '../environment/transport-errors.ts'
 import type { Admission, Admitted } from './admission.ts'
+import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { Flag, type Frame, FrameError, FrameType } from './frame.ts'
-import { type Budget, type CompleteTransfer, type InboundRoute, Inbox } from './inbox.ts'
-import { MAX_CACHED_ADMISSIONS, type TcpLimits } from './limits.ts'
+import { type CompleteTransfer, type InboundRoute, Inbox } from './inbox.ts'
+import { MAX_CACHED_ADMISSIONS, MIN_COUNTED_RESPONSE_BYTES, type TcpLimits } from './limits.ts'
 import type { Flow, Outbox } from './outbox.ts'
 import { StreamSource } from './stream-source.ts'
 import { encodeError } from './wire-error.ts'
@@ -24,25 +28,37 @@ export interface InboundCallsDeps {
   readonly maxResponseBytes: number
   /** The number of stream bytes that the remote side accepts before it grants more credit. */
   readonly streamWindow: number
-  readonly budget: Budget | undefined
+  readonly budgets: CallerBudgets
   /** Pauses or resumes reading from the connection. */
   readonly pause: (paused: boolean) => void
 }
 
+interface QueuedResponse {
+  readonly flow: Flow
+  readonly size: number
+  readonly memory: Lease | undefined
+}
+
 const NEVER = new AbortController().signal
+const EMPTY = new Uint8Array(0)
 
 /** Handles the inbound messages, requests and streams of one connection, and sends the responses. */
 export class InboundCalls {
   readonly #deps: InboundCallsDeps
   readonly #outbox: Outbox
   readonly #inbox: Inbox
+  readonly #tenant: Tenant
   /** The in-flight requests, each with its response once that is queued for sending. */
-  readonly #requests = new Map<number, { readonly flow: Flow; readonly size: number } | undefined>()
+  readonly #requests = new Map<number, QueuedResponse | undefined>()
   /** The abort controllers of requests whose handler takes a signal. */
   readonly #aborts = new InFlightMap<number, AbortController>()
   readonly #sources = new Map<number, { readonly source: StreamSource; readonly channel: string; readonly mspId: string }>()
   /** Who the caller is on each channel, or null if it is not a member. Cached until the membership changes. */
   readonly #callers = new BoundedMap<string, Admitted | null>(MAX_CACHED_ADMISSIONS)
+  /** The requests whose handler has not finished. A canceled one still counts, because the work goes on. */
+  #running = 0
+  /** The size of the requests that wait for their turn. */
+  #waitingBytes = 0
   #responseBytes = 0
   #paused = false
   #sourcesFull = false
@@ -51,7 +67,8 @@ export class InboundCalls {
   constructor(deps: InboundCallsDeps) {
     this.#deps = deps
     this.#outbox = deps.outbox
-    this.#inbox = new Inbox(deps.maxRequestBytes, deps.budget)
+    this.#tenant = tenantOf(deps.peer)
+    this.#inbox = new Inbox(deps.maxRequestBytes, deps.peer.isNode ? undefined : deps.budgets.partialMessages(this.#tenant))
   }
 
   /** Handles a frame. @throws FrameError on a protocol violation */
@@ -103,6 +120,7 @@ export class InboundCalls {
     this.#sources.clear()
     for (const abort of this.#aborts.values()) abort.abort(reason)
     this.#aborts.clear()
+    for (const response of this.#requests.values()) response?.memory?.release()
     this.#requests.clear()
     this.#inbox.close()
   }
@@ -123,26 +141,43 @@ export class InboundCalls {
   }
 
   #request({ id, route, data }: CompleteTransfer): void {
-    const { services } = this.#deps
     this.#checkFree(id)
-    const rejection = this.#rejection(route!, services.requests)
+    const { requests } = this.#deps.services
+    const rejection = this.#rejection(route!, requests)
     if (rejection !== undefined) {
       this.#respond(id, undefined, rejection)
       return
     }
-    const handler = services.requests.get(route!.key)!
-    this.#requests.set(id, undefined)
-    let response: Promise<Uint8Array>
-    try {
-      response = handler(this.#callerOn(route!.channel)!, data, this.#signalFor(id, handler.length))
-    } catch (error) {
-      this.#respond(id, undefined, error)
-      return
+    const caller = this.#callerOn(route!.channel)!
+    const handler = requests.get(route!.key)!
+    const signal = this.#signalFor(id, handler.length)
+    const finish = (bytes: Uint8Array | undefined, error?: unknown): void => {
+      this.#running--
+      this.#respond(id, bytes, error)
     }
-    response.then(
-      (bytes) => this.#respond(id, bytes, undefined),
-      (error: unknown) => this.#respond(id, undefined, error ?? new Error('the request failed')),
-    )
+    this.#requests.set(id, undefined)
+    this.#running++
+    this.#inTurn(data, () => {
+      if (!this.#requests.has(id)) return finish(EMPTY)
+      try {
+        handler(caller, data, signal).then(finish, (error: unknown) =>
+          finish(undefined, error ?? new Error('the request failed')),
+        )
+      } catch (error) {
+        finish(undefined, error)
+      }
+    })
+  }
+
+  /** Starts a call in the caller's turn. */
+  #inTurn({ length }: Uint8Array, start: () => void): void {
+    this.#waitingBytes += length
+    this.#throttle()
+    requestScheduler.run(this.#tenant, length, () => {
+      this.#waitingBytes -= length
+      this.#throttle()
+      start()
+    })
   }
 
   /** Creating a signal costs more than a small request, so only a handler that declares the parameter gets its own. */
@@ -157,36 +192,54 @@ export class InboundCalls {
     this.#aborts.delete(id)
     // The caller canceled the request, or the connection is closed.
     if (this.#closed || (bytes !== undefined && !this.#requests.has(id))) return
-    const { maxResponseBytes } = this.#deps
-    const failure = bytes !== undefined && bytes.length > maxResponseBytes ? tooLarge(bytes.length, maxResponseBytes) : error
-    const body = failure === undefined ? bytes! : encodeError(failure)
-    this.#put(FrameType.RESPONSE, id, body, failure !== undefined)
+    const { self, maxResponseBytes, budgets, limits } = this.#deps
+    const fail = (failure: unknown): void => this.#put(FrameType.RESPONSE, id, encodeError(failure), true)
+    if (bytes === undefined) return fail(error)
+    if (bytes.length > maxResponseBytes) return fail(tooLarge(bytes.length, maxResponseBytes))
+    if (bytes.length < MIN_COUNTED_RESPONSE_BYTES) return this.#put(FrameType.RESPONSE, id, bytes, false)
+    requestScheduler.charge(this.#tenant, bytes.length)
+    const memory = budgets.response(this.#tenant, bytes.length)
+    if (memory === undefined) return fail(unread(self, limits.maxUnreadResponseBytes))
+    this.#put(FrameType.RESPONSE, id, bytes, false, memory)
   }
 
   /** Queues a response. It counts against the limits until it is sent. */
-  #put(type: number, id: number, body: Uint8Array, isError: boolean): void {
-    const { limits, maxRequests } = this.#deps
-    const flow = this.#outbox.flow()
-    this.#requests.set(id, { flow, size: body.length })
+  #put(type: number, id: number, body: Uint8Array, isError: boolean, memory?: Lease): void {
+    const response = { flow: this.#outbox.flow(), size: body.length, memory }
+    // A caller that reuses the ID of a canceled request gets two responses, and must not make the first one's memory leak.
+    this.#drop(this.#requests.get(id))
+    this.#requests.set(id, response)
     this.#responseBytes += body.length
     const onSent = (): void => {
       this.#requests.delete(id)
-      this.#onResponseSent(body.length)
+      this.#onResponseSent(response)
     }
-    this.#outbox.put(flow, type, id, body, { flags: isError ? Flag.ERROR : 0, onSent })
-    // Stop reading requests from a caller that does not read responses.
-    if (this.#paused || (this.#responseBytes <= limits.maxQueueBytes && this.#requests.size <= maxRequests * 2)) return
-    this.#paused = true
-    this.#deps.pause(true)
+    this.#outbox.put(response.flow, type, id, body, { flags: isError ? Flag.ERROR : 0, onSent })
+    this.#throttle()
   }
 
-  #onResponseSent(bytes: number): void {
-    this.#responseBytes -= bytes
+  #drop(response: QueuedResponse | undefined): void {
+    response?.memory?.release()
+    if (response === undefined || response.flow.length === 0) return
+    this.#outbox.drop(response.flow)
+    this.#onResponseSent(response)
+  }
+
+  #onResponseSent({ size, memory }: QueuedResponse): void {
+    memory?.release()
+    this.#responseBytes -= size
+    this.#throttle()
+  }
+
+  /** Stops reading from a caller that does not read its responses, or whose requests pile up. It resumes at half the limits. */
+  #throttle(): void {
     const { maxRequests, limits } = this.#deps
-    const { maxQueueBytes } = limits
-    if (!this.#paused || this.#responseBytes > maxQueueBytes / 2 || this.#requests.size > maxRequests) return
-    this.#paused = false
-    this.#deps.pause(false)
+    const scale = this.#paused ? 0.5 : 1
+    const paused =
+      this.#responseBytes + this.#waitingBytes > limits.maxQueueBytes * scale || this.#requests.size > maxRequests * 2 * scale
+    if (paused === this.#paused || this.#closed) return
+    this.#paused = paused
+    this.#deps.pause(paused)
   }
 
   #stream({ id, route, data }: CompleteTransfer): void {
@@ -222,7 +275,11 @@ export class InboundCalls {
     const handler = services.streams.get(route!.key)!
     const caller = this.#callerOn(channel)!
     this.#sources.set(id, { source, channel, mspId: caller.mspId })
-    void source.run(() => handler(caller, data, source.signal))
+    this.#running++
+    this.#inTurn(data, () => {
+      this.#running--
+      if (!source.signal.aborted) void source.run(() => handler(caller, data, source.signal))
+    })
   }
 
   #checkFree(id: number): void {
@@ -232,8 +289,9 @@ export class InboundCalls {
   #rejection<H>(route: InboundRoute, handlers: ReadonlyMap<string, H>): TransportError | undefined {
     const { self, peer, maxRequests } = this.#deps
     const { service, channel, key } = route
-    const open = this.#requests.size + this.#sources.size
+    const open = Math.max(this.#running, this.#requests.size + this.#sources.size)
     if (open >= maxRequests) {
+      this.#deps.budgets.refused(peer.isNode ? 'maxRequests' : 'maxClientRequests')
       const message = `${open} requests of ${peer.name} are in flight at ${self}`
       return new TransportError('TRANSPORT_BUSY', message, { to: self, service })
     }
@@ -272,10 +330,13 @@ export class InboundCalls {
     this.#aborts.delete(id)
     const response = this.#requests.get(id)
     this.#requests.delete(id)
-    if (response === undefined || response.flow.length === 0) return
-    this.#outbox.drop(response.flow)
-    this.#onResponseSent(response.size)
+    this.#drop(response)
   }
+}
+
+function unread(self: string, limit: number): TransportError {
+  const message = `the caller has used its share of the ${limit} bytes of unread responses at ${self} (maxUnreadResponseBytes)`
+  return new TransportError('TRANSPORT_BUSY', message, { to: self, limit })
 }
 
 function tooLarge(bytes: number, limit: number): TransportError {

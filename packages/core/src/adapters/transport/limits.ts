@@ -6,6 +6,8 @@ export interface TcpLimits {
   readonly maxClientMessageBytes: number
   /** Maximum total size of incomplete messages from clients, across all connections. */
   readonly maxClientPartialBytes: number
+  /** Maximum total size of the large responses that callers have not taken yet, across all connections. */
+  readonly maxUnreadResponseBytes: number
   /** The time allowed to receive one message from a client, whose buffer comes out of a budget shared with other clients. */
   readonly clientTransferTimeout: number
   /** Maximum number of one-way messages queued for one receiver. Beyond it, the oldest is dropped. */
@@ -53,6 +55,8 @@ export const TCP_LIMITS: TcpLimits = {
   // Three times the largest envelope under Fabric's defaults.
   maxClientMessageBytes: 32 << 20,
   maxClientPartialBytes: 256 << 20,
+  // One largest message. An organization's first response is accepted whatever its size.
+  maxUnreadResponseBytes: 128 << 20,
   // Enough for the largest message at 1 MB/s.
   clientTransferTimeout: 30_000,
   maxQueue: 4096,
@@ -114,6 +118,9 @@ export const REJECTION_LOG_INTERVAL_MS = 60_000
 
 /** Maximum number of distinct rejections tracked, because unauthenticated clients can use any number of addresses. */
 export const MAX_TRACKED_REJECTIONS = 1000
+
+/** A smaller response counts only against the limits of its connection. */
+export const MIN_COUNTED_RESPONSE_BYTES = 16 * 1024
 
 /** How much of a stream is produced ahead of the connection. */
 export const STREAM_READ_AHEAD_BYTES = 64 * 1024

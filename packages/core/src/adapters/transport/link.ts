@@ -4,10 +4,10 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Services } from '../environment/services.ts'
 import { TransportError } from '../environment/transport-errors.ts'
 import type { Admission, Admitted } from './admission.ts'
+import type { CallerBudgets } from './caller-budgets.ts'
 import { FailureDetector } from './failure-detector.ts'
 import { encodeFrame, type Frame, FrameError, type FrameReader, FrameType, type Hello, MAX_FRAME_BYTES } from './frame.ts'
 import { InboundCalls } from './inbound-calls.ts'
-import type { Budget } from './inbox.ts'
 import { LINGER_MS, MAX_QUEUED_PONGS, type TcpLimits } from './limits.ts'
 import { OutboundCalls } from './outbound-calls.ts'
 import { Outbox, type RouteName } from './outbox.ts'
@@ -26,7 +26,7 @@ export interface LinkDeps {
   readonly limits: TcpLimits
   /** The largest transfer that this side accepts. */
   readonly maxBytes: number
-  readonly budget: Budget | undefined
+  readonly budgets: CallerBudgets
   readonly services: Services
   readonly onChannel: Admission['onChannel']
   readonly clock: Clock

@@ -1,4 +1,5 @@
 import type { TLSSocket } from 'node:tls'
+import { FairPool } from '../../concurrency/fair-pool.ts'
 import { messageOf } from '../../model/errors.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -7,17 +8,16 @@ import type { Metrics } from '../../ports/metrics.ts'
 import type { Random } from '../../ports/random.ts'
 import type { Route, Transport } from '../../ports/transport.ts'
 import { inProcessHub } from '../environment/in-process-transport.ts'
-import { noMetrics } from '../environment/metrics.ts'
+import { noMetrics, withLabels } from '../environment/metrics.ts'
 import { type MessageHandler, type RequestHandler, Services, type StreamHandler, serviceKey } from '../environment/services.ts'
 import { TransportError } from '../environment/transport-errors.ts'
 import type { Admission, Admitted, Credentials } from './admission.ts'
-import { ConnectionQuota } from './connection-quota.ts'
+import { CallerBudgets, tenantOf } from './caller-budgets.ts'
 import type { Dialer } from './dialer.ts'
 import { DialerPool } from './dialer-pool.ts'
 import type { FrameReader, Hello, Lane } from './frame.ts'
 import { MAX_CHANNEL_NAME_BYTES, MAX_SERVICE_NAME_BYTES } from './frame.ts'
 import { handshake } from './handshake.ts'
-import type { Budget } from './inbox.ts'
 import { MAX_CONNECTIONS_PER_NODE_LANE, TCP_LIMITS, type TcpLimits } from './limits.ts'
 import { Link, type LinkCounts } from './link.ts'
 import { linkCounts } from './link-counts.ts'
@@ -67,10 +67,10 @@ export class TcpTransport implements Transport {
   readonly #routes = new Map<string, Map<string, RouteName>>()
   /** The same routes with separate queues for urgent messages, because transfers on one route are sent in order. */
   readonly #urgentRoutes = new Map<string, Map<string, RouteName>>()
-  readonly #budget: Budget
+  readonly #budgets: CallerBudgets
   readonly #counts: LinkCounts
   readonly #stopWatching: () => void
-  readonly #clients = new ConnectionQuota<Link>()
+  readonly #clients: FairPool<Link>
   readonly #rejections: RejectionLog
   #credentials: Credentials
   #listener: Listener | undefined
@@ -85,20 +85,11 @@ export class TcpTransport implements Transport {
     this.#credentials = options.credentials
     this.#services = new Services(options.self)
     this.#rejections = new RejectionLog(options.clock)
-    const { maxMessageBytes, maxQueue, maxRequests, maxClientPartialBytes } = this.#limits
+    const { maxMessageBytes, maxQueue, maxRequests } = this.#limits
     const self = { name: options.self, identity: options.identity }
     this.#local = inProcessHub({ maxMessageBytes, maxQueue, maxRequests }).connect(self, noMetrics, this.#services)
-    let left = maxClientPartialBytes
-    this.#budget = {
-      take(bytes) {
-        if (bytes > left) return false
-        left -= bytes
-        return true
-      },
-      release(bytes) {
-        left += bytes
-      },
-    }
+    this.#budgets = new CallerBudgets(this.#limits, withLabels(options.metrics, { node: options.self }))
+    this.#clients = new FairPool(this.#limits.maxConnections)
     this.#counts = linkCounts(options.self, options.metrics, options.logger)
     this.#dialers = this.#createDialers()
     this.#stopWatching = options.admission.onChange(() => this.recheck())
@@ -296,13 +287,13 @@ export class TcpTransport implements Transport {
       const mine = this.#perPeer.get(key)
       mine?.delete(link)
       if (mine?.size === 0) this.#perPeer.delete(key)
-      this.#clients.delete(peer.mspId, link)
+      slot?.release()
       this.#connections()
     })
     this.#links.add(link)
     const mine = this.#perPeer.get(key) ?? new Set()
     this.#perPeer.set(key, mine.add(link))
-    if (!peer.isNode) this.#clients.add(peer.mspId, link)
+    const slot = peer.isNode ? undefined : this.#clients.add(tenantOf(peer), 1, link)
     this.#connections()
     if (peer.isNode) this.#dialers.seen(peer)
     return link
@@ -317,10 +308,12 @@ export class TcpTransport implements Transport {
     const mine = this.#perPeer.get(peerKey(peer, lane))
     if (!peer.isNode) {
       if ((mine?.size ?? 0) >= maxConnectionsPerClient) return true
-      if (this.#clients.size < maxConnections) return false
-      const evictable = this.#clients.evictableFor(peer.mspId)
-      evictable?.close(new TransportError('TRANSPORT_CLOSED', 'evicted in favor of another organization', {}), 'STOPPING')
-      return evictable === undefined
+      if (this.#clients.used < maxConnections) return false
+      const evictable = this.#clients.largest()[0]?.holder
+      if (evictable === undefined || this.#clients.usedBy(evictable.peer.mspId) <= this.#clients.usedBy(peer.mspId) + 1)
+        return true
+      evictable.close(new TransportError('TRANSPORT_CLOSED', 'evicted in favor of another organization', {}), 'STOPPING')
+      return false
     }
     if (mine !== undefined && mine.size >= MAX_CONNECTIONS_PER_NODE_LANE) {
       const [oldest] = mine
@@ -349,7 +342,7 @@ export class TcpTransport implements Transport {
         hello,
         limits,
         maxBytes: isDialer || peer.isNode ? limits.maxMessageBytes : limits.maxClientMessageBytes,
-        budget: isDialer || peer.isNode ? undefined : this.#budget,
+        budgets: this.#budgets,
         services: this.#services,
         onChannel: (remote, channel) => admission.onChannel(remote, channel),
         clock,
