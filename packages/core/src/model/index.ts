@@ -316,7 +316,7 @@ export {
 export { Any, Empty, RpcStatus, Timestamp } from './messages/well-known.ts'
 export { calledChaincode, implicitCollectionOwner, isLocalNamespace, privateNamespace } from './namespace.ts'
 export { proposalHash, withoutTransient } from './proposal-hash.ts'
-export { DecodeError, EncodeError } from './protobuf/errors.ts'
+export { DecodeError, decoded, EncodeError } from './protobuf/errors.ts'
 export {
   bool,
   bytes,
@@ -332,7 +332,7 @@ export {
   uint32,
   uint64,
 } from './protobuf/field.ts'
-export { type DecodeLimits, defaultDecodeLimits } from './protobuf/limits.ts'
+export { type DecodeLimits, defaultDecodeLimits, requestDecodeLimits } from './protobuf/limits.ts'
 export type { Field, FieldKind } from './protobuf/message.ts'
 export { type Infer, type Input, type MessageType, message } from './protobuf/message.ts'
 export { type Long, plainBytes } from './protobuf/reader.ts'

@@ -4,6 +4,7 @@ import { type Body, embedded, readHeader, readId } from './hot-codec.ts'
 import type { ChaincodeInput, ChaincodeInvocationSpec, ChaincodeSpec } from './messages/chaincode.ts'
 import type { Header } from './messages/common.ts'
 import type { ChaincodeHeaderExtension, ChaincodeProposalPayload, Proposal } from './messages/proposal.ts'
+import type { DecodeLimits } from './protobuf/limits.ts'
 import { Reader } from './protobuf/reader.ts'
 
 const NONE = new Uint8Array(0)
@@ -36,8 +37,8 @@ export function decodeChaincodeHeaderExtension(bytes: Uint8Array): ChaincodeHead
   return extension
 }
 
-export function decodeChaincodeProposalPayload(bytes: Uint8Array): ChaincodeProposalPayload {
-  const reader = new Reader(bytes)
+export function decodeChaincodeProposalPayload(bytes: Uint8Array, limits?: DecodeLimits): ChaincodeProposalPayload {
+  const reader = new Reader(bytes, limits)
   const payload: ChaincodeProposalPayload = { input: NONE, transientMap: new Map() }
   while (reader.pos < reader.end) {
     const tag = reader.tag()
@@ -64,8 +65,8 @@ function readEntry(reader: Reader, map: Map<string, Uint8Array>): void {
   map.set(key, value)
 }
 
-export function decodeChaincodeInvocationSpec(bytes: Uint8Array): ChaincodeInvocationSpec {
-  const reader = new Reader(bytes)
+export function decodeChaincodeInvocationSpec(bytes: Uint8Array, limits?: DecodeLimits): ChaincodeInvocationSpec {
+  const reader = new Reader(bytes, limits)
   const invocation: ChaincodeInvocationSpec = { chaincodeSpec: undefined }
   while (reader.pos < reader.end) {
     const tag = reader.tag()

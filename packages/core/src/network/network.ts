@@ -1,3 +1,4 @@
+import { withLabels } from '../adapters/environment/metrics.ts'
 import { channelConfigFromBlock } from '../channel/config/load-config.ts'
 import type { Gateway } from '../client/gateway.ts'
 import type { ClientIdentity, GatewayOptions, UserIdentity } from '../client/options.ts'
@@ -11,6 +12,7 @@ import type { AuthorityEndpoint } from '../ports/certificate-authority.ts'
 import type { SignaturePool } from '../ports/crypto-provider.ts'
 import type { DeliverEndpoint } from '../ports/dissemination.ts'
 import type { Logger } from '../ports/logger.ts'
+import type { Metrics } from '../ports/metrics.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { ServedAuthority } from './authority-services.ts'
 import { NetworkChannel } from './channel-handle.ts'
@@ -253,6 +255,11 @@ export class Network {
   /** The network's logger, for services that run alongside it. */
   get logger(): Logger {
     return this.components.environment.logger
+  }
+
+  /** Returns a node's metrics registry, for services that run alongside it. */
+  metricsOf(node: string): Metrics {
+    return withLabels(this.components.environment.metrics, { node })
   }
 
   /** Counters of the signature work in this process since the network was created. */

@@ -1,3 +1,4 @@
+import { withLabels } from '../adapters/environment/metrics.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
 import type { RunningPeer } from '../compose/nodes/running-peer.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
@@ -28,7 +29,11 @@ export function peerHost(deps: PeerHostDeps, peer: RunningPeer): PeerHost {
   return {
     node,
     mspId,
-    environment: { clock: environment.clock, logger: environment.logger.child({ node }) },
+    environment: {
+      clock: environment.clock,
+      logger: environment.logger.child({ node }),
+      metrics: withLabels(environment.metrics, { node }),
+    },
     get channels() {
       const running = peer.node
       return new Map(running?.channelNames.map((name) => [name, running.channel(name)!.ledger]))

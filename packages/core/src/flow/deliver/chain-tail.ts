@@ -1,6 +1,15 @@
+import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
+import type { Tenant } from '../../concurrency/fair-queue.ts'
 import type { Block } from '../../model/block.ts'
 import { type BlockStore, PrunedError } from '../../ports/block-store.ts'
-import { MAX_CACHED_BLOCKS, MAX_CACHED_BYTES, MIN_CACHED_BLOCKS } from './limits.ts'
+import {
+  MAX_CACHED_BLOCKS,
+  MAX_CACHED_BYTES,
+  MAX_STREAMED_BYTES,
+  MIN_CACHED_BLOCKS,
+  MIN_COUNTED_BLOCK_BYTES,
+  MIN_RESERVED_BLOCK_BYTES,
+} from './limits.ts'
 
 /**
  * Caches the most recent durable blocks and notifies readers of new ones, so that readers near the tip do not read from
@@ -22,6 +31,8 @@ export class ChainTail {
   private decoded = 0
   private readonly readers = new Set<{ next: number }>()
   private readonly waiters = new Set<() => void>()
+  private readonly streamed = new FairPool(MAX_STREAMED_BYTES)
+  private largestBlockBytes = MIN_RESERVED_BLOCK_BYTES
   private closeReason: Error | undefined
   private isWithdrawn = false
 
@@ -76,13 +87,19 @@ export class ChainTail {
    * Yields blocks `from` to `to` in order, waiting for those that do not exist yet. It returns without an error when
    * aborted or closed.
    *
+   * @param tenant the client or remote node that reads. Each block counts against its share of MAX_STREAMED_BYTES until it asks for
+   * the next one, and a stream waits while that share is used up.
    * @throws PrunedError
    */
-  async *follow(from: number, to: number, signal?: AbortSignal): AsyncGenerator<Block, void, undefined> {
+  async *follow(from: number, to: number, signal?: AbortSignal, tenant?: Tenant): AsyncGenerator<Block, void, undefined> {
     const reader = { next: from }
     this.readers.add(reader)
     // A reader that aborts may never resume the generator, in which case `finally` does not run.
-    const leave = (): void => void this.readers.delete(reader)
+    let lease: Lease | undefined
+    const leave = (): void => {
+      this.readers.delete(reader)
+      lease?.release()
+    }
     signal?.addEventListener('abort', leave)
     try {
       for (let number = from; number <= to; number++) {
@@ -91,12 +108,17 @@ export class ChainTail {
           if (this.closeReason !== undefined) throw this.closeReason
           await this.nextChange(signal)
         }
+        const reserving = tenant && this.reserve(number, tenant, signal)
+        if (reserving !== undefined) lease = await reserving
         if (signal?.aborted === true) return
+        if (this.isWithdrawn) throw this.closeReason
         const block = this.recentBlock(number) ?? (await this.store.get(number))
         if (block === undefined && number < this.first) throw PrunedError.of(`block ${number}`, this.first)
         if (block === undefined) throw new RangeError(`block ${number} is below the height of the chain but not in its store`)
         reader.next = number + 1
+        if (reserving !== undefined) this.settle(lease!, block)
         yield block
+        lease?.release()
       }
     } finally {
       leave()
@@ -108,6 +130,21 @@ export class ChainTail {
   recentBlock(number: number): Block | undefined {
     const first = this.recent[0]
     return first === undefined || number < this.first ? undefined : this.recent[number - first.number]
+  }
+
+  /** Reserves memory for a block before it is read. Resolves with no lease if the signal aborts. */
+  private reserve(number: number, tenant: Tenant, signal: AbortSignal | undefined): Promise<Lease | undefined> | undefined {
+    const cached = this.recentBlock(number)
+    const bytes = cached === undefined ? this.largestBlockBytes : sizeOf(cached)
+    return bytes < MIN_COUNTED_BLOCK_BYTES ? undefined : this.streamed.acquire(tenant, bytes, signal).catch(() => undefined)
+  }
+
+  /** Replaces a reservation with the block's size. */
+  private settle(lease: Lease, block: Block): void {
+    const bytes = sizeOf(block)
+    this.largestBlockBytes = Math.max(this.largestBlockBytes, bytes)
+    if (bytes < MIN_COUNTED_BLOCK_BYTES) lease.release()
+    else lease.resize(bytes)
   }
 
   /** Returns how many blocks the slowest reader is behind, among the readers whose next block is cached. */

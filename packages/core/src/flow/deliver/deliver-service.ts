@@ -80,7 +80,8 @@ export class DeliverService {
   private async *seek(seekInfo: SeekInfo, reader: Uint8Array, signal: AbortSignal): AsyncGenerator<Block, void, undefined> {
     const { chain } = this.deps
     let config = chain.config
-    let expiresAt = this.reader(config, reader).expiresAt
+    const tenant = this.reader(config, reader)
+    let { expiresAt } = tenant
     const from = this.position(seekInfo.start)
     const to = this.position(seekInfo.stop)
     if (to < from) throw new OrderError('ORDER_MALFORMED_ENVELOPE', `the seek request stops before it starts: ${from} to ${to}`)
@@ -94,6 +95,7 @@ export class DeliverService {
         from,
         failIfNotReady ? Math.min(to, chain.tail.height - 1) : to,
         idleMonitor?.signal ?? signal,
+        tenant,
       )) {
         if (chain.config !== config || expiresAt <= clock.now()) {
           config = chain.config

@@ -1,5 +1,6 @@
 import { andThen } from '../../concurrency/awaitable.ts'
 import { Deadlines, type Expiring } from '../../concurrency/deadlines.ts'
+import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
 import { InFlightSet } from '../../concurrency/in-flight.ts'
 import { inject, injectable } from '../../injection.ts'
 import { encodeProposalResponsePayload } from '../../model/hot-encoder.ts'
@@ -18,7 +19,13 @@ import { checkAccess, validMember } from './access-control.ts'
 import type { EndorserChannel, EndorserChannelConfig } from './endorser-channel.ts'
 import { EndorserMetrics } from './endorser-metrics.ts'
 import { EndorserError } from './errors.ts'
-import { type SimulationLimits, simulationLimits } from './limits.ts'
+import {
+  MAX_CONCURRENT_BULK_READS,
+  MAX_PENDING_RESULT_BYTES,
+  MIN_COUNTED_RESULT_BYTES,
+  type SimulationLimits,
+  simulationLimits,
+} from './limits.ts'
 import { type ParsedProposal, parseProposal } from './proposal.ts'
 import { RunningDefinitions } from './running-definitions.ts'
 import { type SimulationResults, TransactionSimulator } from './simulator.ts'
@@ -33,7 +40,7 @@ export interface EndorserOptions {
   readonly localMembership?: (() => Membership) | undefined
   /** Milliseconds for one transaction, chaincodes that it calls included; 30,000 as in Fabric. */
   readonly timeLimit?: number
-  /** The limit of concurrent proposals; 2,500 by default, as in Fabric. Further ones are rejected, not queued. */
+  /** The limit of concurrent proposals, which their creators share; 2,500 by default, as in Fabric. Further ones are rejected, not queued. */
   readonly maxConcurrent?: number
   /** Replaces the limits that follow from each channel's configuration. */
   readonly limits?: Partial<SimulationLimits>
@@ -68,7 +75,9 @@ export class Endorser {
   private readonly clock: Clock
   private readonly host: TransactionHost
   private readonly timeLimit: number
-  private readonly maxConcurrent: number
+  private readonly slots: FairPool
+  private readonly bulkReads = new FairPool(MAX_CONCURRENT_BULK_READS)
+  private readonly resultBytes = new FairPool(MAX_PENDING_RESULT_BYTES)
   private active = 0
   /** The invocations that have not responded yet. */
   private readonly invocations = new InFlightSet<Invocation>()
@@ -90,7 +99,7 @@ export class Endorser {
     this.timeLimit = options.timeLimit ?? 30_000
     this.deadlines = new Deadlines(clock, this.timeLimit)
     this.metrics = new EndorserMetrics(metrics, clock)
-    this.maxConcurrent = options.maxConcurrent ?? 2_500
+    this.slots = new FairPool(options.maxConcurrent ?? 2_500)
     const limitsByConfig = new WeakMap<EndorserChannelConfig, SimulationLimits>()
     const limitsOf = ({ config }: EndorserChannel): SimulationLimits => {
       let limits = limitsByConfig.get(config)
@@ -142,15 +151,12 @@ export class Endorser {
    */
   async processProposal(proposal: Uint8Array | ParsedProposal, options: EndorseOptions = {}): Promise<ProposalResponse> {
     if (this.stopped) throw stopping()
-    if (this.active >= this.maxConcurrent) {
-      const data = { limit: this.maxConcurrent }
-      const error = new EndorserError('ENDORSER_OVERLOADED', `${this.active} proposals are being endorsed`, data)
-      this.metrics.failed('', error)
-      throw error
-    }
     this.active++
     const started = this.metrics.now()
     let channel: EndorserChannel | undefined
+    let slot: Lease | undefined
+    let bulkRead: Lease | undefined
+    let result: Lease | undefined
     try {
       // Await only actual promises, so that an endorsement on a synchronous store does not wait for microtasks.
       const parsed = proposal instanceof Uint8Array ? parseProposal(proposal) : proposal
@@ -161,13 +167,20 @@ export class Endorser {
       ])
       const verdicts = verifying instanceof Promise ? await verifying : verifying
       if (verdicts[0] !== true) throw badSignature(creator)
+      slot = this.slots.take(creator)
+      if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')
       if (channel !== undefined) {
         const known = channel.hasTransaction(parsed.txId)
         if (known instanceof Promise ? await known : known) throw duplicate(parsed)
         if (!this.host.systemChaincodes.has(parsed.chaincode)) checkAccess('peer/Propose', channel.config, creator)
       }
+      if (this.host.systemChaincodes.get(parsed.chaincode)?.isBulkRead?.(parsed.args) === true) {
+        bulkRead = await this.bulkReads.acquire(creator)
+        if (this.stopped) throw stopping()
+      }
       const answering = this.answer(parsed, channel, creator, options)
       const answer = answering instanceof Promise ? await answering : answering
+      result = this.holdResult(creator, answer)
       const name = channel?.name ?? ''
       if (answer.payload.length === 0 || answer.response!.status >= 400) {
         this.metrics.responded(name, parsed.chaincode, answer.response!.status >= 400 ? 'refused' : 'evaluated', started)
@@ -191,6 +204,8 @@ export class Endorser {
       this.metrics.failed(channel?.name ?? '', error)
       throw error
     } finally {
+      slot?.release()
+      if (bulkRead !== undefined || result !== undefined) this.releaseLater(bulkRead, result)
       this.active--
       if (this.active === 0) this.idle?.resolve()
     }
@@ -206,6 +221,24 @@ export class Endorser {
     if (this.active === 0) return
     this.idle ??= Promise.withResolvers()
     await this.idle.promise
+  }
+
+  /** @throws EndorserError ENDORSER_OVERLOADED */
+  private holdResult(creator: Identity, { payload, response }: ProposalResponse): Lease | undefined {
+    const bytes = payload.length + response!.payload.length
+    if (bytes < MIN_COUNTED_RESULT_BYTES) return undefined
+    const lease = this.resultBytes.take(creator, bytes)
+    if (lease === undefined) throw overloaded(this.resultBytes.limit, 'bytes of pending results (fixed)')
+    return lease
+  }
+
+  /** Releases after this turn of the event loop, by when the server has charged the response or dropped it. */
+  private releaseLater(...leases: (Lease | undefined)[]): void {
+    const release = (): void => {
+      for (const lease of leases) lease?.release()
+    }
+    if (this.clock.manual === true) release()
+    else this.clock.setTimer(0, release, true)
   }
 
   /** Runs the chaincode. The result is to be endorsed if it has a payload and a status below 400. */
@@ -400,6 +433,10 @@ function badSignature({ mspId }: Identity): EndorserError {
 
 function duplicate({ txId }: ParsedProposal): EndorserError {
   return new EndorserError('ENDORSER_DUPLICATE_TRANSACTION', `transaction ${txId} is already in the ledger`, { txId })
+}
+
+function overloaded(limit: number, what: string): EndorserError {
+  return new EndorserError('ENDORSER_OVERLOADED', `the caller has used its share of the peer's ${limit} ${what}`, { limit })
 }
 
 function stopping(): EndorserError {

@@ -24,7 +24,8 @@ export class EndorserError extends errorFamily('EndorserError', {
   },
   ENDORSER_OVERLOADED: {
     duty: 'retry',
-    meaning: 'The peer has reached its limit of concurrent proposals; retry later or on another peer.',
+    meaning:
+      "The caller has used its share of the peer's concurrent proposals or pending results; retry later or on another peer.",
   },
   ENDORSER_STOPPED: { duty: 'retry', meaning: 'The peer is stopping; retry on another peer.' },
 }) {}

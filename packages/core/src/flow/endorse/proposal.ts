@@ -10,6 +10,7 @@ import {
 } from '../../model/proposal-codec.ts'
 import { proposalHash } from '../../model/proposal-hash.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
+import { requestDecodeLimits } from '../../model/protobuf/limits.ts'
 import { MAX_MESSAGE_BYTES } from '../../model/protocol-limits.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import { EndorserError } from './errors.ts'
@@ -93,8 +94,8 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
   if (creator.length === 0) throw bad('creator is empty')
   const chaincode = decodeChaincodeHeaderExtension(channelHeader.extension).chaincodeId?.name ?? ''
   if (chaincode === '') throw bad('the header names no chaincode')
-  const payload = decodeChaincodeProposalPayload(proposal.payload)
-  const spec = decodeChaincodeInvocationSpec(payload.input).chaincodeSpec
+  const payload = decodeChaincodeProposalPayload(proposal.payload, requestDecodeLimits)
+  const spec = decodeChaincodeInvocationSpec(payload.input, requestDecodeLimits).chaincodeSpec
   if (spec === undefined) throw bad('no chaincode specification')
   if (spec.input === undefined) throw bad('no chaincode input')
   // Fabric uses the name in the header. With two different names, a transaction would run one chaincode and display

@@ -29,6 +29,8 @@ export interface SystemChaincode {
   readonly name: string
   /** Whether it reads and writes the channel's state through the simulator. */
   readonly simulates: boolean
+  /** Returns whether a call loads a whole block. Few such calls run at a time, since a small request then takes much memory. */
+  isBulkRead?(args: readonly Uint8Array[]): boolean
   invoke(invocation: SystemInvocation): Awaitable<ChaincodeResponse>
 }
 

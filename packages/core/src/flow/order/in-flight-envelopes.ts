@@ -1,3 +1,5 @@
+import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
+import { anonymous, type Tenant } from '../../concurrency/fair-queue.ts'
 import { type InFlightHandle, InFlightMap, InFlightSet } from '../../concurrency/in-flight.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import type { Ordered } from '../../ports/ordering-service.ts'
@@ -17,6 +19,8 @@ export class PendingEnvelope {
   submitted = false
   /** The envelope's entry in the in-flight set. */
   handle: InFlightHandle<PendingEnvelope> | undefined
+  /** The envelope's part of the in-flight limits. */
+  lease: Lease | undefined
   private outcome: PromiseWithResolvers<Ordered> | undefined
   private result: { readonly ordered: Ordered } | { readonly error: Error } | undefined
   private controller: AbortController | undefined
@@ -95,6 +99,8 @@ export class PendingEnvelope {
   }
 }
 
+const UNVERIFIED = anonymous('')
+
 function ignore(): void {}
 
 /** The number of bytes at the end of an envelope (part of its signature) that are hashed for lookup. */
@@ -110,15 +116,21 @@ function keyOf(bytes: Uint8Array): number {
 /**
  * The bounded set of envelopes whose outcome is pending. A resent envelope shares the outcome of the original.
  * Duplicates are looked up by their last bytes, which needs no decoding, and then compared in full.
+ *
+ * The limits apply twice: to the envelopes whose signature is not verified yet, and to the others, whose senders share them.
  */
 export class InFlightEnvelopes {
   private readonly limits: InFlightLimits
   private readonly joinable = new InFlightMap<number, PendingEnvelope>()
   private readonly all = new InFlightSet<PendingEnvelope>()
+  private readonly unverified: FairPool
+  private readonly verified: FairPool
   private totalBytes = 0
 
   constructor(limits: InFlightLimits) {
     this.limits = limits
+    this.unverified = new FairPool(limits.bytes)
+    this.verified = new FairPool(limits.bytes)
   }
 
   get count(): number {
@@ -138,14 +150,8 @@ export class InFlightEnvelopes {
 
   /** @throws OrderError ORDERER_OVERLOADED */
   add(view: EnvelopeView): PendingEnvelope {
-    if (this.all.size >= this.limits.envelopes || this.totalBytes + view.bytes.length > this.limits.bytes) {
-      throw new OrderError('ORDERER_OVERLOADED', `${this.all.size} envelopes of ${this.totalBytes} bytes are in flight`, {
-        envelopes: this.all.size,
-        bytes: this.totalBytes,
-        limits: this.limits,
-      })
-    }
     const entry = new PendingEnvelope(view)
+    entry.lease = this.take(this.unverified, UNVERIFIED, view)
     entry.handle = this.all.add(entry)
     this.totalBytes += view.bytes.length
     const key = keyOf(view.bytes)
@@ -153,8 +159,16 @@ export class InFlightEnvelopes {
     return entry
   }
 
+  /** Charges an envelope to its sender, whose signature has been verified. @throws OrderError ORDERER_OVERLOADED */
+  charge(entry: PendingEnvelope, sender: Tenant): void {
+    if (entry.settled) return
+    entry.lease?.release()
+    entry.lease = this.take(this.verified, sender, entry.view)
+  }
+
   remove(entry: PendingEnvelope): void {
     if (entry.handle === undefined || !this.all.delete(entry.handle)) return
+    entry.lease?.release()
     this.totalBytes -= entry.view.bytes.length
     const key = keyOf(entry.view.bytes)
     if (this.joinable.get(key) === entry) this.joinable.delete(key)
@@ -162,5 +176,14 @@ export class InFlightEnvelopes {
 
   entries(): readonly PendingEnvelope[] {
     return this.all.all()
+  }
+
+  private take(pool: FairPool, sender: Tenant, view: EnvelopeView): Lease {
+    const { limits } = this
+    // A minimum weight makes one pool enforce both limits.
+    const lease = pool.take(sender, Math.max(view.bytes.length, Math.floor(limits.bytes / limits.envelopes)))
+    if (lease !== undefined) return lease
+    const message = `the sender has used its share of the ${limits.envelopes} envelopes or ${limits.bytes} bytes that may be in flight`
+    throw new OrderError('ORDERER_OVERLOADED', message, { envelopes: this.all.size, bytes: this.totalBytes, limits })
   }
 }

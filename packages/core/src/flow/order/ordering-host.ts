@@ -287,10 +287,11 @@ export class OrderingHost {
   }
 
   private submit(entry: PendingEnvelope, configSequence: number): void {
-    entry.submitted = true
     const submission = { envelope: entry.view, size: envelopeSize(entry.view), configSequence }
     let ordering: Promise<Ordered>
     try {
+      this.inFlight.charge(entry, this.chain.config.membership.identity(entry.view.creator))
+      entry.submitted = true
       // A plugin written in plain JavaScript may not return a promise.
       ordering = Promise.resolve(this.service.submit(submission, entry.signal))
     } catch (error) {

@@ -18,3 +18,9 @@ export const defaultDecodeLimits: DecodeLimits = Object.freeze({
   maxDepth: MAX_MESSAGE_DEPTH,
   maxElements: MAX_MESSAGE_ELEMENTS,
 })
+
+/**
+ * The limits for what a client sends to be endorsed or answered. They never apply to a transaction in a block. With the default limits,
+ * 1 MiB of empty elements would take 100 MiB of memory.
+ */
+export const requestDecodeLimits: DecodeLimits = Object.freeze({ ...defaultDecodeLimits, maxElements: 50_000 })

@@ -62,6 +62,7 @@ export class Reader {
   readonly maxDepth: number
   /** The remaining budget for elements of repeated fields. */
   private elements: number
+  private readonly maxElements: number
 
   /** @throws DecodeError when the bytes are longer than the limit */
   constructor(bytes: Uint8Array, limits: DecodeLimits = defaultDecodeLimits) {
@@ -73,11 +74,13 @@ export class Reader {
     this.end = bytes.length
     this.maxDepth = limits.maxDepth
     this.elements = limits.maxElements
+    this.maxElements = limits.maxElements
   }
 
   /** Counts an element of a repeated or map field. */
   element(): void {
-    if (--this.elements < 0) throw new DecodeError('DECODE_TOO_MANY', 'too many elements in repeated fields')
+    if (--this.elements < 0)
+      throw new DecodeError('DECODE_TOO_MANY', `too many elements in repeated fields, at most ${this.maxElements}`)
   }
 
   /** Narrows the cursor to the length-prefixed content at the current position. Returns the previous end, for `leave`. */

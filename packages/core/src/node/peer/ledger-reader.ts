@@ -1,4 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import type { Tenant } from '../../concurrency/fair-queue.ts'
 import type { StateHolder } from '../../flow/commit/commit-lock.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
@@ -92,10 +93,10 @@ export class LedgerReader {
    *
    * @throws NodeError PEER_CHANNEL_HALTED while following a channel that halts; PrunedError
    */
-  blocks(from: number, signal?: AbortSignal): AsyncIterable<Block> {
+  blocks(from: number, signal?: AbortSignal, reader?: Tenant): AsyncIterable<Block> {
     return signal === undefined
       ? this.ledger.blocks.read(from)
-      : this.committer.tail.follow(from, Number.POSITIVE_INFINITY, signal)
+      : this.committer.tail.follow(from, Number.POSITIVE_INFINITY, signal, reader)
   }
 
   /** Resolves when `height` blocks are committed, the peer stops, or the signal aborts. */

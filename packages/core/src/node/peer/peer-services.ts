@@ -3,6 +3,7 @@ import { DeliverService } from '../../flow/deliver/deliver-service.ts'
 import { checkAccess, checkPeerAccess, signerOf } from '../../flow/endorse/access-control.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import type { Block } from '../../model/block.ts'
+import { HeddleError } from '../../model/errors.ts'
 import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
 import type { Identity, IdentityProvider, SignedData } from '../../ports/identity.ts'
 import type { BlockWriteSet } from '../../ports/private-data.ts'
@@ -74,6 +75,20 @@ export class PeerServices {
    */
   async endorse(signedProposal: Uint8Array): Promise<ProposalResponse> {
     return this.running().endorse(signedProposal)
+  }
+
+  /**
+   * Returns the signer of a request, if that is a valid member of the channel.
+   * It grants no access; a server uses it to charge its limits.
+   */
+  async signer(channel: string, request: SignedData): Promise<Identity | undefined> {
+    try {
+      const { config, environment } = this.channelOf(channel)
+      return await signerOf(request, config.membership, this.provider, environment.clock.now())
+    } catch (error) {
+      if (error instanceof HeddleError) return undefined
+      throw error
+    }
   }
 
   /**

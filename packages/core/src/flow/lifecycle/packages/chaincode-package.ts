@@ -8,6 +8,9 @@ import { readTar } from './tar.ts'
 export const MAX_PACKAGE_BYTES: number = 100 * 1024 * 1024
 /** The largest unpacked size of a package or its code, which guards against decompression bombs. */
 const MAX_UNPACKED_BYTES = 256 * 1024 * 1024
+/** A smaller archive may grow by this factor, or to MIN_UNPACKED_BYTES. Source code grows by a factor of five to ten. */
+const MAX_EXPANSION = 24
+const MIN_UNPACKED_BYTES = 24 * 1024 * 1024
 /** The longest label. Fabric has no limit, but the label is part of every package ID. */
 const MAX_LABEL_CHARS = 256
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]*$/
@@ -95,8 +98,9 @@ function* entriesOf(archive: Uint8Array): ReturnType<typeof readTar> {
 }
 
 async function unpacked(bytes: Uint8Array): Promise<Uint8Array> {
+  const maxOutputLength = Math.min(MAX_UNPACKED_BYTES, Math.max(MIN_UNPACKED_BYTES, MAX_EXPANSION * bytes.length))
   try {
-    return await unzip(bytes, { maxOutputLength: MAX_UNPACKED_BYTES })
+    return await unzip(bytes, { maxOutputLength })
   } catch (cause) {
     throw invalidPackage(`error reading as gzip stream: ${(cause as Error).message}`)
   }

@@ -8,6 +8,8 @@ import { LifecycleRefusal } from './refusal.ts'
 const COLLECTION = /^[A-Za-z0-9-][A-Za-z0-9_-]*$/
 /** The longest name or version. Fabric has no limit. */
 const MAX_NAME_CHARS = 256
+/** The most distinct certificates that the collections of a definition name as members. Each takes about a millisecond to validate. */
+const MAX_MEMBER_CERTIFICATES = 64
 
 /** Checks name, version and collections of a proposed definition. @throws LifecycleRefusal */
 export function checkDefinitionInput(
@@ -28,6 +30,7 @@ export function checkDefinitionInput(
     )
   }
   const configs = staticConfigs(collections)
+  checkCertificateCount(configs)
   const seen = new Set<string>()
   for (const config of configs) {
     if (seen.has(config.name)) {
@@ -64,6 +67,16 @@ function staticConfigs(collections: CollectionConfigPackage | undefined): Static
     if (staticCollectionConfig === undefined) throw new LifecycleRefusal('collection configuration is empty')
     return staticCollectionConfig
   })
+}
+
+function checkCertificateCount(configs: readonly StaticCollectionConfig[]): void {
+  const certificates = configs
+    .flatMap(({ memberOrgsPolicy }) => memberOrgsPolicy?.signaturePolicy?.identities ?? [])
+    .filter(({ principalClassification }) => principalClassification === MSPPrincipalClassification.IDENTITY)
+  if (new Set(certificates.map(({ principal }) => Buffer.from(principal).toString('latin1'))).size > MAX_MEMBER_CERTIFICATES)
+    throw new LifecycleRefusal(
+      `the collections name more than ${MAX_MEMBER_CERTIFICATES} certificates as members; name roles instead`,
+    )
 }
 
 function checkCollection(config: StaticCollectionConfig, membership: Membership): void {

@@ -17,6 +17,9 @@ const ADDITIONS: ReadonlyMap<string, string> = new Map([
   ['ExplainTransaction', 'GetTransactionByID'],
 ])
 
+/** The functions that load no block. GetChainInfo loads the last one. */
+const WITHOUT_BLOCK: ReadonlySet<string> = new Set(['GetMissingPrivateData', 'GetChannelNodes'])
+
 type Query = (blocks: EndorserBlocks, argument: Uint8Array, channel: EndorserChannel) => Promise<Uint8Array | undefined>
 
 const QUERIES: ReadonlyMap<string, Query> = new Map<string, Query>([
@@ -42,6 +45,10 @@ export class LedgerChaincode implements SystemChaincode {
     this.queries = new Map(QUERIES).set('GetChannelNodes', async (_blocks, _argument, { name }) =>
       json((await nodes?.(name)) ?? []),
     )
+  }
+
+  isBulkRead([name = NONE]: readonly Uint8Array[]): boolean {
+    return !WITHOUT_BLOCK.has(Buffer.from(name).toString())
   }
 
   async invoke({ args, isOuter, checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {

@@ -19,6 +19,7 @@ import {
 } from '../../../model/messages/lifecycle.ts'
 import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
 import { DecodeError } from '../../../model/protobuf/errors.ts'
+import { requestDecodeLimits } from '../../../model/protobuf/limits.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import { EndorserError } from '../../endorse/errors.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
@@ -95,7 +96,7 @@ export class LifecycleChaincode implements SystemChaincode {
 
   private async approve(bytes: Uint8Array, invocation: SystemInvocation): Promise<Uint8Array> {
     const { flow, config } = this.on(invocation)
-    const args = ApproveChaincodeDefinitionForMyOrgArgs.decode(bytes)
+    const args = ApproveChaincodeDefinitionForMyOrgArgs.decode(bytes, requestDecodeLimits)
     await flow.checkInput(args.name, args.version, args.collections)
     const definition = proposedDefinition(args, config)
     await flow.approve(args.name, definition, args.source?.localPackage?.packageId ?? '')
@@ -104,7 +105,7 @@ export class LifecycleChaincode implements SystemChaincode {
 
   private async checkReadiness(bytes: Uint8Array, invocation: SystemInvocation): Promise<Uint8Array> {
     const { flow, config } = this.on(invocation)
-    const args = CheckCommitReadinessArgs.decode(bytes)
+    const args = CheckCommitReadinessArgs.decode(bytes, requestDecodeLimits)
     const found = await flow.readiness(args.name, proposedDefinition(args, config))
     const mismatches = [...found].filter(([, items]) => items.length > 0)
     return CheckCommitReadinessResult.encode({
@@ -115,7 +116,7 @@ export class LifecycleChaincode implements SystemChaincode {
 
   private async commit(bytes: Uint8Array, invocation: SystemInvocation): Promise<Uint8Array> {
     const { flow, config } = this.on(invocation)
-    const args = CommitChaincodeDefinitionArgs.decode(bytes)
+    const args = CommitChaincodeDefinitionArgs.decode(bytes, requestDecodeLimits)
     await flow.checkInput(args.name, args.version, args.collections)
     await flow.commit(args.name, proposedDefinition(args, config))
     return NONE

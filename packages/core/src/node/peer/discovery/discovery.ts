@@ -48,12 +48,12 @@ export class Discovery {
   }
 
   /**
-   * Checks that the signer may use discovery. A channel query requires a writer of the channel. A local query, which
+   * Checks that the signer may use discovery, and returns it. A channel query requires a writer of the channel. A local query, which
    * has an empty channel name, requires a member of the peer's organization.
    *
    * @throws NodeError NODE_UNKNOWN_CHANNEL, EndorserError, IdentityError
    */
-  async authorize(channel: string, request: SignedData): Promise<void> {
+  async authorize(channel: string, request: SignedData): Promise<Identity> {
     const { provider, now, localMembership } = this.deps
     const config = channel === '' ? undefined : this.channelOf(channel).config
     const membership = config?.membership ?? localMembership()
@@ -66,6 +66,7 @@ export class Discovery {
         : config.policies.policy(WRITERS)?.evaluate([caller]) === true
     if (!allowed)
       throw new EndorserError('ENDORSER_ACCESS_DENIED', `${mspId} is not authorized to use discovery`, { mspId, channel })
+    return caller
   }
 
   /** Returns the MSPs and orderer endpoints in a channel's config. @throws NodeError NODE_UNKNOWN_CHANNEL */

@@ -7,7 +7,8 @@ import {
   MSPRoleType,
   OrganizationUnit,
 } from '../../../model/messages/msp-principal.ts'
-import type { SignaturePolicy, SignaturePolicyEnvelope } from '../../../model/messages/policies.ts'
+import type { SignaturePolicy } from '../../../model/messages/policies.ts'
+import { sha256Hex } from '../../../model/sha256.ts'
 import { NodeError } from '../../errors.ts'
 
 /** A principal and the fields used to compare it. */
@@ -26,12 +27,18 @@ export type PrincipalSet = readonly Principal[]
 /** Maximum number of combinations considered for one or more policies (Fabric's combinationsUpperBound). */
 const MAX_PRINCIPAL_SETS = 10_000
 /**
- * The cost budget of one query across all its policies, needed because clients supply their own. Creating a combination
- * costs 1, and comparing one costs COMPARISON_COST. The budget blocks the peer for about 300 ms; the largest single
- * policy uses a quarter of it.
+ * The budget of one interest across all its policies, needed because clients supply their own. Copying or comparing one principal
+ * costs 1, and every loop over sets is charged before it runs. The budget lasts for about 50 ms.
  */
-const MAX_EFFORT = 200_000
-const COMPARISON_COST = 4
+const MAX_EFFORT = 3_000_000
+/** The cost of creating a set, and of sorting and looking up one principal of a set. */
+const SET_COST = 8
+const SORT_COST = 10
+/** The cost of a principal that names a role or unit, and of one that is a certificate, which must be validated. */
+const PRINCIPAL_COST = 2_000
+const CERTIFICATE_COST = 60_000
+/** A longer MSP ID is compared by its start, and a longer principal by its hash. */
+const MAX_COMPARED_CHARS = 256
 /** Maximum number of endorsers in a combination. */
 const MAX_SIGNERS = 64
 /** Maximum number of sets that are compared pairwise to keep only minimal ones. Beyond it, only duplicates are removed. */
@@ -57,7 +64,8 @@ interface Effort {
 
 function spend(effort: Effort, cost: number): void {
   effort.left -= cost
-  if (effort.left < 0) throw failed('the policies together can be satisfied in too many ways')
+  if (effort.left < 0)
+    throw failed(`the policies together can be satisfied in too many ways: the search is limited to ${MAX_EFFORT} steps`)
 }
 
 /** Returns the principal sets that satisfy one policy. */
@@ -72,14 +80,18 @@ export function bothOf(
   effort: Effort = { left: MAX_EFFORT },
 ): readonly PrincipalSet[] {
   checkCount(first.length * second.length)
-  spend(effort, COMPARISON_COST * first.length * second.length)
+  spend(effort, (sizeOf(first, SET_COST) * sizeOf(second, 1)) / 2)
   return reduced(checkSigners(first.flatMap((one) => second.map((other) => merged(one, other)))), effort)
 }
 
 function enumerate(shape: PolicyShape, effort: Effort): readonly PrincipalSet[] {
   switch (shape.kind) {
-    case 'signature':
-      return enumerateRule(shape.envelope.rule, shape.envelope, effort)
+    case 'signature': {
+      // Many rules may name one large principal, so each is decoded once.
+      const known: Principal[] = []
+      const { rule, identities } = shape.envelope
+      return enumerateRule(rule, (index) => identities[index] && (known[index] ??= comparable(identities[index], effort)), effort)
+    }
     case 'implicit-meta':
       return outOf(
         shape.threshold,
@@ -93,18 +105,18 @@ function enumerate(shape: PolicyShape, effort: Effort): readonly PrincipalSet[] 
 
 function enumerateRule(
   rule: SignaturePolicy | undefined,
-  envelope: SignaturePolicyEnvelope,
+  principalAt: (index: number) => Principal | undefined,
   effort: Effort,
 ): readonly PrincipalSet[] {
   if (rule?.nOutOf !== undefined)
     return outOf(
       rule.nOutOf.n,
-      rule.nOutOf.rules.map((each) => enumerateRule(each, envelope, effort)),
+      rule.nOutOf.rules.map((each) => enumerateRule(each, principalAt, effort)),
       effort,
     )
-  const principal = rule?.signedBy === undefined ? undefined : envelope.identities[rule.signedBy]
+  const principal = rule?.signedBy === undefined ? undefined : principalAt(rule.signedBy)
   if (principal === undefined) throw failed('a rule of the policy names no identity')
-  return [[comparable(principal)]]
+  return [[principal]]
 }
 
 /** Returns the principal sets that satisfy `threshold` of the sub-policies. */
@@ -119,12 +131,13 @@ function outOf(threshold: number, deps: readonly (readonly PrincipalSet[])[], ef
       if (count > threshold || count + left < threshold || size === 0) return
       const found = next.get(count) ?? []
       checkCount(found.length + size)
+      spend(effort, SET_COST + (found.length + size) / SET_COST)
       next.set(count, found.concat(sets()))
     }
     for (const [count, sets] of ways) {
       add(count, sets.length, () => sets)
       add(count + 1, sets.length * part.length, () => {
-        spend(effort, sets.length * part.length)
+        spend(effort, part.length * sizeOf(sets, SET_COST) + sets.length * sizeOf(part, 0))
         return sets.flatMap((one) => part.map((other) => [...one, ...other]))
       })
     }
@@ -159,7 +172,7 @@ function merged(one: PrincipalSet, other: PrincipalSet): PrincipalSet {
 
 /** Removes duplicates, and sets that require everything another set does and more. */
 function reduced(sets: readonly PrincipalSet[], effort: Effort): readonly PrincipalSet[] {
-  spend(effort, COMPARISON_COST * sets.length)
+  spend(effort, SORT_COST * sizeOf(sets, 1))
   const unique = new Map<string, PrincipalSet>()
   for (const set of sets) {
     const sorted = [...set].sort((a, b) => (a.id < b.id ? -1 : 1))
@@ -167,7 +180,16 @@ function reduced(sets: readonly PrincipalSet[], effort: Effort): readonly Princi
   }
   const all = [...unique.values()].sort((a, b) => a.length - b.length)
   if (all.length > MAX_COMPARED_SETS) return all
+  const comparisons = sizeOf(all, 1) ** 2 / 4
+  // Sets that are not minimal are still correct.
+  if (comparisons > effort.left / 2) return all
+  spend(effort, comparisons)
   return all.filter((set) => !all.some((other) => other !== set && other.length <= set.length && covers(set, other)))
+}
+
+/** Returns the number of principals in the sets, plus `each` for every set. */
+function sizeOf(sets: readonly PrincipalSet[], each: number): number {
+  return sets.reduce((sum, set) => sum + set.length + each, 0)
 }
 
 function covers(set: PrincipalSet, smaller: PrincipalSet): boolean {
@@ -184,18 +206,25 @@ function implies(one: Principal, other: Principal): boolean {
   return one.id === other.id || (one.mspId === other.mspId && other.isMember)
 }
 
-function comparable(principal: MSPPrincipal): Principal {
-  const { principalClassification: classification } = principal
-  const id = `${classification}:${Buffer.from(principal.principal).toString('base64')}`
+function comparable(principal: MSPPrincipal, effort: Effort): Principal {
+  const { principalClassification: classification, principal: bytes } = principal
+  spend(effort, classification === MSPPrincipalClassification.IDENTITY ? CERTIFICATE_COST : PRINCIPAL_COST)
+  const of = (mspId: string): Principal => ({
+    id: `${classification}:${sha256Hex(bytes)}`,
+    principal,
+    mspId: mspId.slice(0, MAX_COMPARED_CHARS),
+    isMember: false,
+  })
   switch (classification) {
     case MSPPrincipalClassification.ROLE: {
-      const { mspIdentifier: mspId, role } = MSPRole.decode(principal.principal)
+      const { mspIdentifier: mspId, role } = MSPRole.decode(bytes)
+      if (mspId.length > MAX_COMPARED_CHARS) return of(mspId)
       return { id: `role:${role}:${mspId}`, principal, mspId, isMember: role === MSPRoleType.MEMBER }
     }
     case MSPPrincipalClassification.ORGANIZATION_UNIT:
-      return { id, principal, mspId: OrganizationUnit.decode(principal.principal).mspIdentifier, isMember: false }
+      return of(OrganizationUnit.decode(bytes).mspIdentifier)
     case MSPPrincipalClassification.IDENTITY:
-      return { id, principal, mspId: SerializedIdentity.decode(principal.principal).mspid, isMember: false }
+      return of(SerializedIdentity.decode(bytes).mspid)
     default:
       throw failed(`the policy has a principal of the unsupported type ${classification}`)
   }

@@ -231,7 +231,7 @@ export class GatewayService implements GatewayConnection {
       // Start at the next block to be ordered, and skip blocks that the peer is still catching up on.
       next ??= peer.catchUpTarget ?? peer.committed
       try {
-        for await (const block of peer.ledger.blocks(next, signal)) {
+        for await (const block of peer.ledger.blocks(next, signal, peer.config.membership.identity(identity))) {
           checkGeneration()
           // Check again for each block, because a config update can revoke access.
           this.admit(resource, peer, identity, refused)

@@ -31,7 +31,7 @@ export interface PeerHost {
   /** The name of the peer. */
   readonly node: string
   readonly mspId: string
-  readonly environment: Pick<Environment, 'clock' | 'logger'>
+  readonly environment: Pick<Environment, 'clock' | 'logger' | 'metrics'>
   /** The ledgers that are open now, by channel. A restart of the peer replaces them, so look a ledger up each time it is needed. */
   readonly channels: ReadonlyMap<string, LedgerReader>
   /** The peer's gateway, for `connect(host.gateway, identity)`. Unlike the ledgers, it applies the channel's access control. */
