@@ -1,6 +1,6 @@
 import { errorFamily } from '@heddle/core/plugin'
 
-/** A listener for Fabric's services cannot be opened or reconfigured. */
+/** A listener for Fabric's services cannot be opened or reconfigured, or it refuses a call. */
 export class ServiceError extends errorFamily('ServiceError', {
   SERVICE_LISTEN_FAILED: {
     duty: 'fix-config',
@@ -9,6 +9,11 @@ export class ServiceError extends errorFamily('ServiceError', {
   SERVICE_BAD_CERTIFICATE: {
     duty: 'fix-config',
     meaning: 'The TLS key or certificate of a service is unreadable, or the two do not match.',
+  },
+  SERVICE_OVERLOADED: {
+    duty: 'retry',
+    meaning:
+      "The caller has used its share of a gRPC server's memory. Read the pending responses, or make fewer large calls at a time.",
   },
   SERVICE_OPEN_TO_ALL: {
     duty: 'fix-config',

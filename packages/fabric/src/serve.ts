@@ -106,7 +106,15 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
       throw new ServiceError('SERVICE_OPEN_TO_ALL', message, { address: formatAddress({ host, port }) })
     }
     const methods = methodsOf(tls?.clientAuthorities !== undefined)
-    const server = await GrpcServer.listen({ host, port, methods, limits, logger, ...(tls === undefined ? {} : { tls }) })
+    const server = await GrpcServer.listen({
+      host,
+      port,
+      methods,
+      limits,
+      logger,
+      metrics: network.metricsOf(node),
+      ...(tls === undefined ? {} : { tls }),
+    })
     servers.set(node, { host, server })
     const address = advertisedAddress(node, { host: given.host, port: given.port || server.port })
     advertised.set(node, address)

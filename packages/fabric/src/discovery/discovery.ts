@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { HeddleError } from '@heddle/core'
 import type { PeerServices } from '@heddle/core/host'
 import {
@@ -6,18 +7,25 @@ import {
   type DiscoveredPeers,
   DiscoveryQuery,
   DiscoveryRequest,
-  DiscoveryResponse,
   DiscoveryResult,
   FabricMSPConfig,
   GossipEnvelope,
+  requestDecodeLimits,
   SignedDiscoveryRequest,
   sha256,
 } from '@heddle/core/model'
-import { Mutex } from '@heddle/core/plugin'
+import { FairPool, type Tenant } from '@heddle/core/plugin'
 import type { Call, Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from '../services/decoding.ts'
-import { DISCOVERY_CONCURRENCY, MAX_DISCOVERY_CALLS, MAX_DISCOVERY_QUERIES } from '../services/limits.ts'
+import { lengthDelimited } from '../services/length-delimited.ts'
+import {
+  DISCOVERY_CONCURRENCY,
+  MAX_DISCOVERY_CALLS,
+  MAX_DISCOVERY_INTERESTS,
+  MAX_DISCOVERY_QUERIES,
+  MAX_DISCOVERY_RESPONSE_BYTES,
+} from '../services/limits.ts'
 
 export interface DiscoveryOptions {
   /** Whether a request must carry the hash of the client's TLS certificate, which prevents replay on another connection. */
@@ -36,7 +44,10 @@ export interface ServedOrderers {
 
 type Result = Parameters<typeof DiscoveryResult.encode>[0]
 
-const DENIED: Result = { error: { content: 'access denied' } }
+/** An error may quote the request. */
+const MAX_FAILURE_CHARS = 2000
+const DENIED = failure('access denied')
+const UNKNOWN_QUERY = failure('unknown or missing request type')
 
 /**
  * Returns the discovery.Discovery service of one peer, which reports channel members, channel configs and endorsement
@@ -57,7 +68,8 @@ export function discoveryService(peer: PeerServices, options: DiscoveryOptions):
 class DiscoveryService {
   private readonly peer: PeerServices
   private readonly options: DiscoveryOptions
-  private readonly mutex = new Mutex()
+  /** One piece of work runs at a time, because clients choose how costly it is. */
+  private readonly turns = new FairPool(1)
 
   constructor(peer: PeerServices, options: DiscoveryOptions) {
     this.peer = peer
@@ -66,56 +78,67 @@ class DiscoveryService {
 
   async discover(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
     const { payload, signature } = decoding('SignedRequest', () => SignedDiscoveryRequest.decode(bytes))
-    const { authentication, queries } = parsing(() => DiscoveryRequest.decode(payload))
+    const { authentication, queries } = parsing(() => DiscoveryRequest.decode(payload, requestDecodeLimits))
     // Fabric's handler returns plain errors here, which gRPC reports as UNKNOWN.
     if (authentication === undefined) throw requestError('access denied, no authentication info in request')
     const { clientIdentity: identity, clientTlsCertHash } = authentication
     if (identity.length === 0) throw requestError("access denied, client identity wasn't supplied")
     if (this.options.bindTls) checkBinding(call, clientTlsCertHash)
-    if (queries.length > MAX_DISCOVERY_QUERIES)
-      throw invalid(`the request has ${queries.length} queries: the limit is ${MAX_DISCOVERY_QUERIES}`)
+    checkCount(call, 'the request', queries.length, 'queries', MAX_DISCOVERY_QUERIES)
+    const interests = queries.reduce((sum, { ccQuery }) => sum + (ccQuery?.interests.length ?? 0), 0)
     const signed = { identity, data: payload, signature }
-    const authorized = new Map<string, Promise<boolean>>()
-    const isAuthorized = (channel: string): Promise<boolean> => {
-      const known = authorized.get(channel) ?? this.authorize(channel, signed)
-      authorized.set(channel, known)
-      return known
-    }
-    const results: Result[] = []
-    // Queries run sequentially, so that one client's request cannot starve other clients.
+    for (const { peerQuery, ccQuery } of queries)
+      checkCalls(call, ccQuery?.interests ?? (peerQuery?.filter ? [peerQuery.filter] : []))
+    checkCount(call, 'the request', interests, 'chaincode interests', MAX_DISCOVERY_INTERESTS)
+    const clients = new Map<string, Tenant | undefined>()
+    const response = new ResponseParts(call)
     for (const query of queries) {
-      if (call.signal.aborted) throw call.signal.reason
-      results.push((await isAuthorized(query.channel)) ? await this.answer(query) : DENIED)
+      if (!clients.has(query.channel)) clients.set(query.channel, await this.authorize(query.channel, signed))
+      const client = clients.get(query.channel)
+      if (client !== undefined) call.identify(client)
+      const result = client === undefined ? DENIED : await this.answer(query, client, call, response)
+      response.add(lengthDelimited(1, result))
     }
-    return DiscoveryResponse.encode({ results })
+    return response.join()
   }
 
-  /** Returns whether the client is authorized. The reason for a denial is not disclosed, nor is whether the channel exists. */
+  /** Returns the client if it is authorized. The reason for a denial is not disclosed, nor is whether the channel exists. */
   private async authorize(
     channel: string,
     signed: { readonly identity: Uint8Array; readonly data: Uint8Array; readonly signature: Uint8Array },
-  ): Promise<boolean> {
+  ): Promise<Tenant | undefined> {
     try {
-      await this.peer.discovery.authorize(channel, signed)
-      return true
+      return await this.peer.discovery.authorize(channel, signed)
     } catch (error) {
-      if (error instanceof HeddleError) return false
+      if (error instanceof HeddleError) return undefined
       throw error
     }
   }
 
-  private async answer(query: DiscoveryQuery): Promise<Result> {
+  /** Returns a serialized discovery.QueryResult. */
+  private async answer(query: DiscoveryQuery, client: Tenant, call: Call, response: ResponseParts): Promise<Uint8Array> {
     const { channel, configQuery, peerQuery, ccQuery, localPeers } = query
+    const inTurn: InTurn = (work) => this.inTurn(client, call, work)
     try {
-      if (channel === '')
-        return localPeers === undefined ? failure('unknown or missing request type') : await this.members('', undefined)
-      if (configQuery !== undefined) return await this.config(channel)
-      if (peerQuery !== undefined) return await this.members(channel, peerQuery.filter)
-      if (ccQuery !== undefined) return await this.endorsers(channel, ccQuery.interests)
-      return failure('unknown or missing request type')
+      if (channel === '') return localPeers === undefined ? UNKNOWN_QUERY : await inTurn(() => this.members('', undefined))
+      if (configQuery !== undefined) return await inTurn(() => this.config(channel))
+      if (peerQuery !== undefined) return await inTurn(() => this.members(channel, peerQuery.filter))
+      if (ccQuery !== undefined) return await this.endorsers(channel, ccQuery.interests, inTurn, response.rest())
+      return UNKNOWN_QUERY
     } catch (error) {
       if (error instanceof HeddleError || error instanceof DescriptorFailure) return failure(error.message)
       throw error
+    }
+  }
+
+  /** Produces and encodes a result in the client's turn, and yields to the event loop before the next. */
+  private async inTurn(client: Tenant, call: Call, work: () => Promise<Result>): Promise<Uint8Array> {
+    const turn = await this.turns.acquire(client, 1, call.signal)
+    try {
+      return DiscoveryResult.encode(await work())
+    } finally {
+      await nextTurn()
+      turn.release()
     }
   }
 
@@ -138,7 +161,6 @@ class DiscoveryService {
   }
 
   private async members(channel: string, filter: ChaincodeInterest | undefined): Promise<Result> {
-    if (filter !== undefined) checkCalls([filter])
     const found = await this.peer.discovery.peers(channel, filter)
     const byOrganization = Map.groupBy(found, ({ identity }) => identity.mspId)
     // Fabric includes channel state only in responses to channel-scoped queries.
@@ -146,38 +168,37 @@ class DiscoveryService {
     return { members: { peersByOrg } }
   }
 
-  private async endorsers(channel: string, interests: readonly ChaincodeInterest[]): Promise<Result> {
+  private async endorsers(
+    channel: string,
+    interests: readonly ChaincodeInterest[],
+    inTurn: InTurn,
+    parts: ResponseParts,
+  ): Promise<Uint8Array> {
     if (interests.length === 0) return failure('chaincode query must have at least one chaincode interest')
     for (const { chaincodes } of interests) {
       if (chaincodes.length === 0) return failure('chaincode interest must contain at least one chaincode')
       if (chaincodes.some(({ name }) => name === '')) return failure('chaincode name in interest cannot be empty')
     }
-    checkCalls(interests)
-    const content = []
     for (const interest of interests) {
-      const { chaincode, groups, layouts } = await this.descriptor(channel, interest)
-      content.push({
-        chaincode,
-        endorsersByGroups: new Map([...groups].map(([group, peers]) => [group, peersOf(peers, true)])),
-        layouts: layouts.map((quantitiesByGroup) => ({ quantitiesByGroup })),
+      const result = await inTurn(async () => {
+        const { chaincode, groups, layouts } = await this.descriptor(channel, interest)
+        // A peer appears in every group that it belongs to, so the size is checked before it is encoded.
+        parts.checkRoom([...groups.values()].flat().reduce((sum, peer) => sum + sizeOf(peer), 0))
+        const endorsersByGroups = new Map([...groups].map(([group, peers]) => [group, peersOf(peers, true)]))
+        return {
+          ccQueryRes: {
+            content: [{ chaincode, endorsersByGroups, layouts: layouts.map((quantitiesByGroup) => ({ quantitiesByGroup })) }],
+          },
+        }
       })
+      parts.add(result)
     }
-    return { ccQueryRes: { content } }
-  }
-
-  /**
-   * Serializes work across all clients and yields to the event loop in between, because clients choose how costly the
-   * policies are.
-   */
-  private serialized<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.mutex.run(work)
-    void this.mutex.run(() => new Promise((resolve) => setImmediate(resolve)))
-    return result
+    return parts.join()
   }
 
   private async descriptor(channel: string, interest: ChaincodeInterest) {
     try {
-      return await this.serialized(() => this.peer.discovery.endorsers(channel, interest))
+      return await this.peer.discovery.endorsers(channel, interest)
     } catch (error) {
       if (!(error instanceof HeddleError)) throw error
       const names = interest.chaincodes.map(({ name }) => name.slice(0, 100)).join(', ')
@@ -188,7 +209,44 @@ class DiscoveryService {
 
 class DescriptorFailure extends Error {}
 
+type InTurn = (work: () => Promise<Result>) => Promise<Uint8Array>
+
+/** The encoded parts of a response, within a size limit. Protobuf merges messages that are concatenated. */
+class ResponseParts {
+  private readonly call: Call
+  private readonly parts: Uint8Array[] = []
+  private bytes: number
+
+  constructor(call: Call, bytes = 0) {
+    this.call = call
+    this.bytes = bytes
+  }
+
+  /** Returns an empty list that may grow to what this one leaves of the limit. */
+  rest(): ResponseParts {
+    return new ResponseParts(this.call, this.bytes)
+  }
+
+  checkRoom(bytes: number): void {
+    checkCount(this.call, 'the response', this.bytes + bytes, 'bytes', MAX_DISCOVERY_RESPONSE_BYTES)
+  }
+
+  add(part: Uint8Array): void {
+    this.checkRoom(part.length)
+    this.bytes += part.length
+    this.parts.push(part)
+  }
+
+  join(): Uint8Array {
+    return Buffer.concat(this.parts)
+  }
+}
+
 type KnownPeers = Awaited<ReturnType<PeerServices['discovery']['peers']>>
+
+function sizeOf({ identity, state }: KnownPeers[number]): number {
+  return identity.bytes.length + state.membershipInfo.length + state.stateInfo.length
+}
 
 function peersOf(peers: KnownPeers, withState: boolean): DiscoveredPeers {
   return {
@@ -221,15 +279,20 @@ function pemOf(certificate: Uint8Array): string {
   return `-----BEGIN CERTIFICATE-----\n${lines.join('\n')}\n-----END CERTIFICATE-----\n`
 }
 
-function checkCalls(interests: readonly ChaincodeInterest[]): void {
+function checkCalls(call: Call, interests: readonly ChaincodeInterest[]): void {
   const calls = interests.reduce(
     (sum, { chaincodes }) =>
       sum +
       chaincodes.reduce((each, { keyPolicies, collectionNames }) => each + 1 + keyPolicies.length + collectionNames.length, 0),
     0,
   )
-  if (calls > MAX_DISCOVERY_CALLS)
-    throw invalid(`the query has ${calls} chaincode calls, collections and key policies: the limit is ${MAX_DISCOVERY_CALLS}`)
+  checkCount(call, 'the query', calls, 'chaincode calls, collections and key policies', MAX_DISCOVERY_CALLS)
+}
+
+function checkCount(call: Call, subject: string, count: number, unit: string, limit: number): void {
+  if (count <= limit) return
+  call.countRefusal('discovery')
+  throw invalid(`${subject} has ${count} ${unit}: the limit is ${limit}`)
 }
 
 function withAuthorities(known: readonly Uint8Array[], more: readonly string[]): Uint8Array[] {
@@ -246,8 +309,8 @@ function endpointOf(address: string): { host: string; port: number }[] {
   return [{ host: address.slice(0, at).replace(/^\[(.*)\]$/, '$1'), port }]
 }
 
-function failure(content: string): Result {
-  return { error: { content } }
+function failure(content: string): Uint8Array {
+  return DiscoveryResult.encode({ error: { content: content.slice(0, MAX_FAILURE_CHARS) } })
 }
 
 function requestError(message: string): GrpcStatus {

@@ -91,11 +91,17 @@ export class FrameReader {
 
 /** Returns a message and its prefix in one buffer. */
 export function frame(message: Uint8Array): Buffer {
-  const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
-  framed[0] = 0
-  framed.writeUInt32BE(message.length, 1)
+  const framed = prefixFor(message, message.length)
   framed.set(message, PREFIX_BYTES)
   return framed
+}
+
+/** Returns the prefix of a message, followed by `room` uninitialized bytes. */
+export function prefixFor(message: Uint8Array, room = 0): Buffer {
+  const prefix = Buffer.allocUnsafe(PREFIX_BYTES + room)
+  prefix[0] = 0
+  prefix.writeUInt32BE(message.length, 1)
+  return prefix
 }
 
 /** Writes a framed message. The messages of one turn of the event loop share a system call. Returns false under back-pressure. */

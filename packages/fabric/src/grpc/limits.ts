@@ -3,10 +3,15 @@ export interface ServerLimits {
   /** Maximum message size in bytes. Default: 100 MiB, as in Fabric. */
   readonly messageBytes: number
   /**
-   * Maximum total size in bytes of unanswered requests that arrived in several chunks. Beyond it, the server drops the
-   * largest request of the address that uses the most memory. Default: 1 GiB.
+   * Maximum total size in bytes of unanswered requests, half for members and half for unauthenticated connections. Beyond
+   * it, the server drops the largest request of the caller that uses the most memory. Default: 1 GiB.
    */
   readonly memory: number
+  /**
+   * Maximum total size in bytes of the unary responses that clients have not read yet. A call fails if its caller has used
+   * its share. An organization's first response is accepted whatever its size. Default: 128 MiB.
+   */
+  readonly unreadResponseBytes: number
   /** Maximum number of concurrent connections. */
   readonly connections: number
   /** Maximum number of concurrent connections from one address. */
@@ -26,6 +31,7 @@ export interface ServerLimits {
 export const DEFAULT_LIMITS: ServerLimits = Object.freeze({
   messageBytes: 100 * 1024 * 1024,
   memory: 1024 * 1024 * 1024,
+  unreadResponseBytes: 128 * 1024 * 1024,
   connections: 4096,
   connectionsPerAddress: 2048,
   streamsPerConnection: 2500,
@@ -34,6 +40,9 @@ export const DEFAULT_LIMITS: ServerLimits = Object.freeze({
   request: 20_000,
   grace: 2000,
 })
+
+/** A smaller message is not counted against the memory limits. The limits on the number of calls bound their total. */
+export const MIN_COUNTED_BYTES = 16 * 1024
 
 /** The HTTP/2 stream window: how much the remote side may send before it is read. */
 export const STREAM_WINDOW_BYTES = 1024 * 1024

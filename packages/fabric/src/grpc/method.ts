@@ -1,4 +1,4 @@
-import type { Waiter } from './call-limiter.ts'
+import type { Tenant } from '@heddle/core/plugin'
 
 /** A call, as seen by its handler. */
 export interface Call {
@@ -12,7 +12,17 @@ export interface Call {
    * Marks the call as waiting on behalf of an authenticated client, so that it no longer counts as active. If too many
    * calls wait, one call of the client that has the most fails like a call over the limit.
    */
-  markWaiting(client: Waiter): void
+  markWaiting(client: Tenant): void
+  /** Whether no request on the call's connection has been authenticated yet. */
+  readonly isAnonymous: boolean
+  /**
+   * Charges this call, and later calls on its connection, to a client whose signature has been verified.
+   *
+   * @throws GrpcStatus if that client has used its share of the method's active calls
+   */
+  identify(client: Tenant): void
+  /** Counts a refusal in the node's metrics. @param limit the name of the limit */
+  countRefusal(limit: string): void
 }
 
 /** A method with one request and one response. The handler throws GrpcStatus to end the call with that status. */
@@ -23,6 +33,8 @@ export interface UnaryMethod {
    * Fabric's "too many requests". Default: only the server's limits apply.
    */
   readonly concurrency?: number
+  /** The setting that determines `concurrency`, for the metric of refusals. Default: `grpc.concurrency`. */
+  readonly setting?: string
   handle(request: Uint8Array, call: Call): Promise<Uint8Array>
 }
 
@@ -30,8 +42,10 @@ export interface UnaryMethod {
 export interface StreamCall extends Call {
   /** Sends a message. Returns false under back-pressure; the handler should then wait for `drained`. */
   send(message: Uint8Array): boolean
-  /** Resolves when the send buffer has drained or the call has ended. */
+  /** Resolves when the send buffer has drained and it is the caller's turn, or when the call has ended. */
   drained(): Promise<void>
+  /** Calls `start` in the caller's turn, unless the call has ended by then. The request's bytes count as memory until then. */
+  inTurn(bytes: number, start: () => void): void
   /** Stops reading until `resume`, which closes the client's flow-control window. */
   pause(): void
   resume(): void
@@ -52,6 +66,8 @@ export interface StreamMethod {
   readonly kind: 'stream'
   /** Maximum number of concurrent streams across all connections. Streams count as waiting calls. */
   readonly concurrency?: number
+  /** As for a unary method. */
+  readonly setting?: string
   open(call: StreamCall): StreamReceiver
 }
 

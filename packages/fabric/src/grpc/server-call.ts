@@ -1,21 +1,23 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
-import { setImmediate as nextImmediate } from 'node:timers/promises'
-import type { CallLimiter, LimitedCall, Waiter } from './call-limiter.ts'
+import { requestScheduler } from '@heddle/core/host'
+import type { FairPool, Lease, Tenant } from '@heddle/core/plugin'
+import { type Caller, type CallLimiter, isIdentified, type RequestMemory } from './call-limiter.ts'
 import { timeoutOf } from './deadline.ts'
-import { FrameReader, frame } from './frame-reader.ts'
-import { HALF_CLOSE_LINGER_MS, type ServerLimits } from './limits.ts'
-import type { MemoryHolder, MessageMemory } from './message-memory.ts'
+import { FrameReader, frame, prefixFor } from './frame-reader.ts'
+import { HALF_CLOSE_LINGER_MS, MIN_COUNTED_BYTES, type ServerLimits, STREAM_WINDOW_BYTES } from './limits.ts'
 import type { Method, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
 import { encodeMessage, GrpcStatus, Status } from './status.ts'
 
 /** What a call needs from its server and connection. */
 export interface CallContext {
   readonly limits: ServerLimits
-  readonly memory: MessageMemory
+  readonly caller: Caller
+  readonly memory: RequestMemory
+  readonly unreadResponses: FairPool
   /** Undefined for a method without its own concurrency limit. */
-  readonly limiter: CallLimiter<LimitedCall> | undefined
+  readonly limiter: CallLimiter | undefined
   readonly clientCertificate: () => Uint8Array | undefined
-  readonly remoteAddress: string
+  readonly countRefusal: (limit: string) => void
   /**
    * Called with any error that is not a GrpcStatus. Such an error is a server bug, and its details are hidden from the
    * client.
@@ -26,23 +28,8 @@ export interface CallContext {
 const CONTENT_TYPE = 'application/grpc'
 const { NGHTTP2_NO_ERROR, NGHTTP2_CANCEL } = constants
 
-let readsDone: Promise<void> | undefined
-
-/**
- * Resolves when the event loop has read all sockets. The requests that arrived together then proceed together, and share
- * their messages to orderers, chaincode threads and signature workers.
- */
-function afterReads(): Promise<void> {
-  readsDone ??= nextImmediate().then(() => {
-    readsDone = undefined
-  })
-  return readsDone
-}
-
 /** One call on one HTTP/2 stream. It handles framing and the deadline, and sends exactly one final status. */
-export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
-  readonly remoteAddress: string
-  releaseSlot: (() => void) | undefined
+export class ServerCall implements StreamCall {
   private readonly stream: ServerHttp2Stream
   private readonly path: string
   private readonly context: CallContext
@@ -58,8 +45,16 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
   private halfClosed = false
   private responded = false
   private ended = false
-  private holds = false
-  /** Whether a unary handler is running. It keeps its slot even if the client gives up, because the work goes on. */
+  private slot: Lease<unknown> | undefined
+  private memory: Lease<unknown> | undefined
+  private responseMemory: Lease | undefined
+  /** The size of the incomplete message, or of a unary call's request. */
+  private bufferedBytes = 0
+  /** The size of the stream's messages that wait for their turn. */
+  private waitingBytes = 0
+  /** The size of the messages sent since the stream last waited for its turn. */
+  private sentBytes = 0
+  /** Whether a unary handler is queued or running. It keeps its slot and memory even if the client gives up, because the work goes on. */
   private isHandling = false
   private isClosed = false
   private waiting: (() => void)[] = []
@@ -71,18 +66,14 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
     this.method = method
     this.context = context
     this.closed = closed
-    this.remoteAddress = context.remoteAddress
-    this.reader = new FrameReader(context.limits.messageBytes, (bytes) => {
-      this.holds = true
-      context.memory.hold(this, bytes)
-    })
+    this.reader = new FrameReader(context.limits.messageBytes, (bytes) => this.holdMemory(bytes, this.waitingBytes))
     stream.on('data', (chunk: Buffer) => this.received(chunk))
     stream.on('end', () => this.halfClose())
     // The 'close' event that follows handles the failure. Without a listener, the error would crash the process.
     stream.on('error', () => {})
     stream.on('close', () => this.close())
     stream.on('drain', () => this.wake())
-    context.limiter?.wait(this)
+    this.slot = context.limiter?.unauthenticated.hold(context.caller.origin, 1, () => this.end(this.overLimit()))
     if (this.ended) return
     const timeout = timeoutOf(headers['grpc-timeout'] as string | undefined)
     if (Number.isNaN(timeout)) this.end(new GrpcStatus(Status.INVALID_ARGUMENT, 'malformed grpc-timeout header'))
@@ -108,23 +99,45 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
     return this.context.clientCertificate()
   }
 
+  get remoteAddress(): string {
+    return this.context.caller.origin.mspId
+  }
+
+  get isAnonymous(): boolean {
+    return !isIdentified(this.context.caller)
+  }
+
   send(message: Uint8Array): boolean {
     if (this.ended || this.isDisconnected) return true
     this.respond()
-    return this.stream.write(frame(message))
+    this.sentBytes += message.length
+    return this.stream.write(this.lastChunkOf(message))
   }
 
-  drained(): Promise<void> {
-    if (this.ended || this.isDisconnected || !this.stream.writableNeedDrain) return Promise.resolve()
-    return new Promise((resolve) => this.waiting.push(resolve))
+  async drained(): Promise<void> {
+    if (this.ended || this.isDisconnected) return
+    if (this.stream.writableNeedDrain) await new Promise<void>((resolve) => this.waiting.push(resolve))
+    const bytes = this.sentBytes
+    this.sentBytes = 0
+    await new Promise<void>((resolve) => requestScheduler.run(this.context.caller.tenant, bytes, resolve))
+  }
+
+  inTurn(bytes: number, start: () => void): void {
+    this.holdMemory(this.bufferedBytes, this.waitingBytes + bytes)
+    requestScheduler.run(this.context.caller.tenant, bytes, () => {
+      this.holdMemory(this.bufferedBytes, this.waitingBytes - bytes)
+      if (!this.ended) start()
+    })
   }
 
   pause(): void {
     this.stream.pause()
+    this.holdMemory(this.bufferedBytes, this.waitingBytes)
   }
 
   resume(): void {
     this.stream.resume()
+    this.holdMemory(this.bufferedBytes, this.waitingBytes)
   }
 
   end(error?: unknown): void {
@@ -149,17 +162,59 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
     }
   }
 
-  onMemoryEvicted(): void {
-    this.reader = new FrameReader(0)
-    this.end(new GrpcStatus(Status.RESOURCE_EXHAUSTED, 'the server has no memory left for a message of this size'))
+  identify(client: Tenant): void {
+    this.context.caller.tenant = client
+    if (this.isHandling && !this.activate()) throw this.overLimit()
   }
 
-  markWaiting(client: Waiter): void {
-    if (!this.ended) this.context.limiter?.wait(this, client)
+  markWaiting(client: Tenant): void {
+    this.context.caller.tenant = client
+    if (this.ended) return
+    this.slot?.release()
+    this.slot = this.context.limiter?.members.hold(client, 1, () => this.end(this.overLimit()))
   }
 
-  onEvicted(): void {
-    this.end(overLimitStatus(this.path, this.context.limiter!.limit))
+  countRefusal(limit: string): void {
+    this.context.countRefusal(limit)
+  }
+
+  /** Moves the call to the active pool. Returns false if the caller has used its share. */
+  private activate(): boolean {
+    const { limiter, caller } = this.context
+    this.slot?.release()
+    this.slot = limiter?.active.take(caller.tenant)
+    return limiter === undefined || this.slot !== undefined
+  }
+
+  private overLimit(): GrpcStatus {
+    return overLimitStatus(this.path, this.method, this.context.countRefusal)
+  }
+
+  private overBudget(limit: 'memory' | 'unreadResponseBytes', what: string): GrpcStatus {
+    this.countRefusal(`grpc.${limit}`)
+    const message = `the caller has used its share of the server's ${this.context.limits[limit]} bytes for ${what} (limits.${limit})`
+    return new GrpcStatus(Status.RESOURCE_EXHAUSTED, `SERVICE_OVERLOADED: ${message}`)
+  }
+
+  /** Sets the bytes that the call holds. The server ends a call whose memory it takes back. */
+  private holdMemory(bufferedBytes: number, waitingBytes: number): void {
+    this.bufferedBytes = bufferedBytes
+    this.waitingBytes = waitingBytes
+    this.memory?.release()
+    // The client of a paused stream can still fill its window.
+    const bytes = bufferedBytes + waitingBytes + (this.stream.isPaused() ? STREAM_WINDOW_BYTES : 0)
+    if (bytes < MIN_COUNTED_BYTES || this.ended) return
+    this.memory = this.context.memory.hold(this.context.caller, bytes, () => {
+      this.reader = new FrameReader(0)
+      this.end(this.overBudget('memory', 'requests'))
+    })
+  }
+
+  /** Returns the bytes that complete a framed message. A large message is not copied, since many streams may share it. */
+  private lastChunkOf(message: Uint8Array): Uint8Array {
+    if (message.length < STREAM_WINDOW_BYTES) return frame(message)
+    this.stream.write(prefixFor(message))
+    return message
   }
 
   private start(timeout: number | undefined): void {
@@ -197,31 +252,27 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
     if (this.ended) return
     const { method } = this
     if (method.kind === 'stream') {
-      this.releaseMemory()
+      this.holdMemory(0, this.waitingBytes)
       this.receiver?.message(message)
       return
     }
     if (this.requested) throw new GrpcStatus(Status.INVALID_ARGUMENT, 'a unary call takes only one message')
     this.requested = true
     this.onRequestReceived()
-    if (this.context.limiter?.activate(this) === false) {
-      this.onEvicted()
-      return
-    }
-    void this.handle(method, message)
+    if (!this.activate()) throw this.overLimit()
+    this.holdMemory(message.length, 0)
+    this.isHandling = true
+    requestScheduler.run(this.context.caller.tenant, message.length, () => void this.handle(method, message))
   }
 
   private async handle(method: UnaryMethod, request: Buffer): Promise<void> {
-    await afterReads()
-    if (this.ended) return
-    this.isHandling = true
     try {
-      this.answer(await method.handle(request, this))
+      if (!this.ended) this.answer(await method.handle(request, this))
     } catch (error) {
       this.end(error)
     }
     this.isHandling = false
-    if (this.isClosed) this.context.limiter?.release(this)
+    if (this.isClosed) this.releaseRequest()
   }
 
   /** Replaces the request timeout with the client's deadline, if there is one. */
@@ -232,11 +283,17 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
 
   private answer(message: Uint8Array): void {
     if (this.ended || this.isDisconnected) return
+    if (message.length >= MIN_COUNTED_BYTES) {
+      const { tenant } = this.context.caller
+      requestScheduler.charge(tenant, message.length)
+      this.responseMemory = this.context.unreadResponses.take(tenant, message.length)
+      if (this.responseMemory === undefined) throw this.overBudget('unreadResponseBytes', 'unread responses')
+    }
     this.ended = true
     clearTimeout(this.deadline)
     this.respond()
     this.stream.on('wantTrailers', () => this.sendTrailers(OK_TRAILERS))
-    this.stream.end(frame(message))
+    this.stream.end(this.lastChunkOf(message))
   }
 
   private respond(): void {
@@ -263,17 +320,16 @@ export class ServerCall implements StreamCall, MemoryHolder, LimitedCall {
     else if (!this.requested) this.end(new GrpcStatus(Status.INVALID_ARGUMENT, 'a unary call needs a message'))
   }
 
-  private releaseMemory(): void {
-    if (!this.holds) return
-    this.holds = false
-    this.context.memory.hold(this, 0)
+  private releaseRequest(): void {
+    this.slot?.release()
+    this.memory?.release()
   }
 
   private close(): void {
     clearTimeout(this.deadline)
-    this.releaseMemory()
+    this.responseMemory?.release()
     this.isClosed = true
-    if (!this.isHandling) this.context.limiter?.release(this)
+    if (!this.isHandling) this.releaseRequest()
     const broken = !this.ended
     this.ended = true
     if (broken || this.stream.rstCode === NGHTTP2_CANCEL) this.controller?.abort(canceledError())
@@ -303,10 +359,15 @@ export function resetAfterLinger(stream: ServerHttp2Stream): NodeJS.Timeout {
   return setTimeout(() => stream.close(NGHTTP2_NO_ERROR), HALF_CLOSE_LINGER_MS).unref()
 }
 
-/** Returns the status of a call over its method's concurrency limit. Both the code and the text are Fabric's (internal/peer/node/grpc_limiters.go). */
-export function overLimitStatus(path: string, limit: number): GrpcStatus {
+/** Counts a call over its method's concurrency limit, and returns its status. Both the code and the text are Fabric's (internal/peer/node/grpc_limiters.go). */
+export function overLimitStatus(
+  path: string,
+  { concurrency, setting }: Method,
+  countRefusal: (limit: string) => void,
+): GrpcStatus {
+  countRefusal(setting ?? 'grpc.concurrency')
   const service = path.slice(0, path.lastIndexOf('/'))
-  return new GrpcStatus(Status.UNKNOWN, `too many requests for ${service}, exceeding concurrency limit (${limit})`)
+  return new GrpcStatus(Status.UNKNOWN, `too many requests for ${service}, exceeding concurrency limit (${concurrency})`)
 }
 
 type FinalStatus = Pick<GrpcStatus, 'status' | 'message' | 'details'>

@@ -10,10 +10,11 @@ import {
 } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { type InFlightHandle, InFlightSet, type Logger } from '@heddle/core/plugin'
+import { countRefusal } from '@heddle/core/host'
+import { anonymous, FairPool, type InFlightHandle, InFlightSet, type Logger, type Metrics } from '@heddle/core/plugin'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
-import { CallLimiter, type LimitedCall } from './call-limiter.ts'
+import { type Caller, CallLimiter, RequestMemory } from './call-limiter.ts'
 import {
   CONNECTION_WINDOW_BYTES,
   DEFAULT_LIMITS,
@@ -25,7 +26,6 @@ import {
   SHUTDOWN_LINGER_MS,
   STREAM_WINDOW_BYTES,
 } from './limits.ts'
-import { MessageMemory } from './message-memory.ts'
 import type { Method, Methods } from './method.ts'
 import { overLimitStatus, resetAfterLinger, ServerCall } from './server-call.ts'
 import { encodeMessage, GrpcStatus, Status } from './status.ts'
@@ -39,6 +39,7 @@ export interface GrpcServerOptions {
   readonly methods: Methods
   readonly limits?: Partial<ServerLimits>
   readonly logger: Logger
+  readonly metrics?: Metrics
 }
 
 /**
@@ -50,18 +51,21 @@ export class GrpcServer {
   private readonly limits: ServerLimits
   private readonly logger: Logger
   private readonly server: Http2Server | Http2SecureServer
-  private readonly sessions = new Set<ServerHttp2Session>()
+  private readonly sessions = new Map<Http2Session, Caller>()
   private readonly calls = new InFlightSet<ServerCall>()
   /** Connections by client address, including those still in the handshake. */
   private readonly sockets = new Map<string, Set<Socket>>()
-  private readonly limiter = new Map<Method, CallLimiter<LimitedCall>>()
-  private readonly memory: MessageMemory
+  private readonly limiter = new Map<Method, CallLimiter>()
+  private readonly memory: RequestMemory
+  private readonly unreadResponses: FairPool
+  private readonly countRefusal = (limit: string): void => this.options.metrics && countRefusal(this.options.metrics, limit)
   private stopping = false
 
   private constructor(options: GrpcServerOptions) {
     this.options = options
     this.limits = { ...DEFAULT_LIMITS, ...options.limits }
-    this.memory = new MessageMemory(this.limits.memory)
+    this.memory = new RequestMemory(this.limits.memory)
+    this.unreadResponses = new FairPool(this.limits.unreadResponseBytes)
     this.logger = options.logger.child({ subsystem: 'grpc' })
     const settings = {
       settings: {
@@ -137,12 +141,12 @@ export class GrpcServer {
     this.stopping = true
     const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
     // Sends GOAWAY, and closes when the last call has ended.
-    for (const session of this.sessions) session.close()
+    for (const session of this.sessions.keys()) session.close()
     let timer = setTimeout(() => {
       for (const call of this.calls.all()) call.end(new GrpcStatus(Status.UNAVAILABLE, 'the server is stopping'))
       // Let the statuses that were just written flush first.
       setImmediate(() => {
-        for (const session of this.sessions) session.destroy()
+        for (const session of this.sessions.keys()) session.destroy()
       })
       // Destroy sockets that never started a session or do not close it.
       timer = setTimeout(() => {
@@ -173,7 +177,9 @@ export class GrpcServer {
       session.destroy()
       return
     }
-    this.sessions.add(session)
+    const { remoteAddress = '', remotePort } = session.socket
+    const id = `${remoteAddress} ${remotePort}`
+    this.sessions.set(session, { origin: { mspId: remoteAddress, id }, tenant: anonymous(id) })
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     session.setTimeout(this.limits.idle, () => session.close())
     session.on('error', () => {})
@@ -182,7 +188,11 @@ export class GrpcServer {
 
   private received(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     const method = this.options.methods[headers[':path'] as string]
-    const rejection = this.rejection(headers, method)
+    const { session } = stream
+    const caller = session && this.sessions.get(session)
+    // The connection has closed.
+    if (caller === undefined) return void stream.on('error', () => {})
+    const rejection = this.rejection(headers, method, caller)
     if (rejection !== undefined || method === undefined) {
       stream.on('error', () => {})
       if (stream.closed || stream.destroyed) return
@@ -204,18 +214,18 @@ export class GrpcServer {
       stream.on('close', () => clearTimeout(late))
       return
     }
-    const { session } = stream
-    const socket = session?.socket as TLSSocket | undefined
     const call = new ServerCall(
       stream,
       headers,
       method,
       {
         limits: this.limits,
+        caller,
         memory: this.memory,
+        unreadResponses: this.unreadResponses,
         limiter: this.limiterOf(method),
         clientCertificate: () => certificateOf(session),
-        remoteAddress: socket?.remoteAddress ?? '',
+        countRefusal: this.countRefusal,
         onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
       },
       () => this.calls.delete(handle),
@@ -223,18 +233,19 @@ export class GrpcServer {
     const handle: InFlightHandle<ServerCall> = this.calls.add(call)
   }
 
-  private rejection(headers: IncomingHttpHeaders, method: Method | undefined): Rejection | undefined {
+  private rejection(headers: IncomingHttpHeaders, method: Method | undefined, caller: Caller): Rejection | undefined {
     if (headers[':method'] !== 'POST' || !/^application\/grpc(?:\+proto|;|$)/.test(headers['content-type'] ?? ''))
       return { status: UNSUPPORTED_MEDIA, message: '' }
     if (method === undefined)
       return { status: Status.UNIMPLEMENTED, message: `unknown method ${String(headers[':path']).slice(0, 200)}` }
     if (this.stopping) return { status: Status.UNAVAILABLE, message: 'the server is stopping' }
     const limiter = method.kind === 'unary' ? this.limiterOf(method) : undefined
-    if (limiter?.isFull === true) return overLimitStatus(String(headers[':path']), limiter.limit)
+    if (limiter?.active.admits(caller.tenant) === false)
+      return overLimitStatus(String(headers[':path']), method, this.countRefusal)
     return undefined
   }
 
-  private limiterOf(method: Method): CallLimiter<LimitedCall> | undefined {
+  private limiterOf(method: Method): CallLimiter | undefined {
     if (method.concurrency === undefined) return undefined
     let limiter = this.limiter.get(method)
     if (limiter === undefined) {

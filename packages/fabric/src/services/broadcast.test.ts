@@ -1,7 +1,8 @@
 import type { OrdererServices } from '@heddle/core/host'
 import { ChannelHeader, Envelope, Payload, SerializedIdentity, SignatureHeader } from '@heddle/core/model'
+import type { Tenant } from '@heddle/core/plugin'
 import { expect, it } from 'vitest'
-import { CallLimiter, type Waiter } from '../grpc/call-limiter.ts'
+import { CallLimiter } from '../grpc/call-limiter.ts'
 import type { StreamCall, StreamMethod, StreamReceiver } from '../grpc/method.ts'
 import { broadcastService } from './broadcast.ts'
 
@@ -18,9 +19,17 @@ it('does not evict a stream with ordered envelopes in favor of idle streams from
   const limiter = new CallLimiter(2)
   const evicted: string[] = []
   const open = (name: string): StreamReceiver => {
-    const call = { remoteAddress: 'proxy', onEvicted: () => void evicted.push(name) }
-    limiter.wait(call)
-    return method.open({ send: () => true, markWaiting: (client: Waiter) => limiter.wait(call, client) } as unknown as StreamCall)
+    const onEvicted = () => void evicted.push(name)
+    const slot = limiter.unauthenticated.hold({ mspId: 'proxy', id: 'connection' }, 1, onEvicted)
+    const markWaiting = (client: Tenant): void => {
+      slot.release()
+      limiter.members.hold(client, 1, onEvicted)
+    }
+    return method.open({
+      send: () => true,
+      inTurn: (_: number, start: () => void) => start(),
+      markWaiting,
+    } as unknown as StreamCall)
   }
   open('honest').message(envelopeOf('Org1MSP'))
   await new Promise(setImmediate)

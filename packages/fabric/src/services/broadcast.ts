@@ -8,6 +8,7 @@ import {
   SerializedIdentity,
   sha256Hex,
 } from '@heddle/core/model'
+import { InFlightSet } from '@heddle/core/plugin'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
 import { BROADCAST_CONCURRENCY, MAX_IN_FLIGHT_BYTES, MAX_IN_FLIGHT_ENVELOPES } from './limits.ts'
 
@@ -34,6 +35,8 @@ class BroadcastStream implements StreamReceiver {
   private readonly call: StreamCall
   private readonly orderer: OrdererServices
   private readonly pending: PendingEnvelope[] = []
+  /** The envelopes that wait for their turn. The stream's tenant can change, so each turn takes the oldest. */
+  private readonly waiting = new InFlightSet<() => void>()
   private bytes = 0
   private paused = false
   private awaitingDrain = false
@@ -53,9 +56,16 @@ class BroadcastStream implements StreamReceiver {
       this.paused = true
       this.call.pause()
     }
-    void this.order(envelope).then((response) => {
-      entry.response = response
-      this.flush()
+    this.waiting.add(() => {
+      void this.order(envelope).then((response) => {
+        entry.response = response
+        this.flush()
+      })
+    })
+    this.call.inTurn(envelope.length, () => {
+      const next = this.waiting.oldest!
+      this.waiting.delete(next)
+      next.entry()
     })
   }
 

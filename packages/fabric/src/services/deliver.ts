@@ -16,7 +16,8 @@ import {
 } from '@heddle/core/model'
 import type { BlockWriteSet, Identity } from '@heddle/core/plugin'
 import type { Method, Methods, StreamCall } from '../grpc/method.ts'
-import { MAX_CLOCK_SKEW_MS, MAX_QUEUED_SEEKS } from './limits.ts'
+import { lengthDelimited } from './length-delimited.ts'
+import { MAX_CLOCK_SKEW_MS, MAX_QUEUED_SEEKS, MAX_SEEK_BYTES } from './limits.ts'
 
 export interface DeliverOptions {
   /** The node's wall clock, in milliseconds since the epoch. */
@@ -61,6 +62,7 @@ function method(open: Open, encode: Encode, status: (code: number) => Uint8Array
   return {
     kind: 'stream',
     concurrency: options.concurrency,
+    setting: 'limits.concurrentDeliverStreams',
     open: (call) => new DeliverStream(call, { open, encode, status, options }),
   }
 }
@@ -87,9 +89,12 @@ class DeliverStream {
   }
 
   message(envelope: Uint8Array): void {
-    this.seeks.push(envelope)
+    // No seek is this large, and queued ones are not counted as memory. An empty one is answered with BAD_REQUEST.
+    this.seeks.push(envelope.length > MAX_SEEK_BYTES ? EMPTY : envelope)
     if (this.seeks.length >= MAX_QUEUED_SEEKS) this.call.pause()
-    if (!this.serving) void this.serve()
+    if (this.serving) return
+    this.serving = true
+    this.call.inTurn(0, () => void this.serve())
   }
 
   halfClosed(): void {
@@ -99,16 +104,16 @@ class DeliverStream {
 
   private async serve(): Promise<void> {
     const { call, kind } = this
-    this.serving = true
     try {
       for (let seek = this.seeks.shift(); seek !== undefined && !call.signal.aborted; seek = this.seeks.shift()) {
-        call.resume()
+        if (this.seeks.length < MAX_QUEUED_SEEKS) call.resume()
         const code = await this.seek(seek)
         call.send(kind.status(code))
         if (code !== FabricStatus.SUCCESS) {
           call.end()
           return
         }
+        await call.drained()
       }
       this.serving = false
       if (this.closed) call.end()
@@ -182,8 +187,9 @@ function deliverStatus(error: HeddleError): number {
 const blockResponse = (block: Block): Uint8Array => block.once(encodeBlockResponse)
 const filteredResponse = (block: Block): Uint8Array => block.once(encodeFilteredResponse)
 
+/** Both DeliverResponse types have the block in field 2. */
 function encodeBlockResponse(block: Block): Uint8Array {
-  return field(2, block.encode())
+  return lengthDelimited(2, block.encode())
 }
 
 /** Encodes a response with a protos.BlockAndPrivateData: the block, and a map from transaction number to rwset.TxPvtReadWriteSet. */
@@ -194,21 +200,9 @@ function privateResponse(block: Block, writeSets: readonly BlockWriteSet[]): Uin
       collectionPvtRwset: sets.map(({ collection, rwset }) => ({ collectionName: collection, rwset })),
     }))
     const key = Uint8Array.of(1 << 3, ...varint(txNumber))
-    return field(2, Buffer.concat([key, field(2, TxPvtReadWriteSet.encode({ nsPvtRwset }))]))
+    return lengthDelimited(2, Buffer.concat([key, lengthDelimited(2, TxPvtReadWriteSet.encode({ nsPvtRwset }))]))
   })
-  return field(4, Buffer.concat([field(1, block.encode()), ...entries]))
-}
-
-/**
- * Wraps an encoded message as a protobuf field, to avoid re-encoding the block. Both DeliverResponse types have the
- * block in field 2.
- */
-function field(number: number, message: Uint8Array): Uint8Array {
-  const head = [(number << 3) | 2, ...varint(message.length)]
-  const bytes = new Uint8Array(head.length + message.length)
-  bytes.set(head)
-  bytes.set(message, head.length)
-  return bytes
+  return lengthDelimited(4, Buffer.concat([lengthDelimited(1, block.encode()), ...entries]))
 }
 
 function encodeFilteredResponse(block: Block): Uint8Array {

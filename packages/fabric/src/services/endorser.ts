@@ -1,10 +1,10 @@
 import { EndorserError, HeddleError } from '@heddle/core'
 import type { PeerServices } from '@heddle/core/host'
-import { ProposalResponse, SignedProposal } from '@heddle/core/model'
+import { decoded, ProposalResponse, SignedProposal } from '@heddle/core/model'
 import type { Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { fabricMessage, INVALID_PROPOSAL, isSimulationFailure } from './endorser-phrases.ts'
-import { ProposalFacts } from './proposal-facts.ts'
+import { identifySigner, ProposalFacts } from './proposal-facts.ts'
 
 /**
  * Returns the protos.Endorser service of one peer.
@@ -17,7 +17,12 @@ export function endorserService(peer: PeerServices, concurrency: number): Method
     '/protos.Endorser/ProcessProposal': {
       kind: 'unary',
       concurrency,
-      handle: async (request) => ProposalResponse.encode(await processProposal(peer, request)),
+      setting: 'limits.concurrentEndorsements',
+      async handle(request, call) {
+        const signed = call.isAnonymous ? decoded(() => SignedProposal.decode(request)) : undefined
+        if (signed !== undefined) await identifySigner(call, peer, signed)
+        return ProposalResponse.encode(await processProposal(peer, request))
+      },
     },
   }
 }

@@ -4,10 +4,14 @@ import {
   ChaincodeEventsResponse,
   CommitStatusRequest,
   CommitStatusResponse,
+  decoded,
   EndorseRequest,
   EndorseResponse,
+  Envelope,
+  EnvelopeView,
   EvaluateRequest,
   EvaluateResponse,
+  requestDecodeLimits,
   SignedChaincodeEventsRequest,
   SignedCommitStatusRequest,
   type SignedProposal,
@@ -18,8 +22,11 @@ import type { Call, Methods, StreamCall, UnaryMethod } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
 import { type AddressOf, endorseStatus, evaluateStatus, readStatus, submitStatus } from './gateway-status.ts'
-import { ENDORSE_TIMEOUT_MS, SUBMIT_TIMEOUT_MS } from './limits.ts'
-import { ProposalFacts } from './proposal-facts.ts'
+import { ENDORSE_TIMEOUT_MS, MAX_NAMED_ORGANIZATIONS, SUBMIT_TIMEOUT_MS } from './limits.ts'
+import { identifySigner, ProposalFacts } from './proposal-facts.ts'
+
+/** The organizations are the only repeated field of an EndorseRequest or an EvaluateRequest. */
+const ORGANIZATION_LIMITS = { ...requestDecodeLimits, maxElements: MAX_NAMED_ORGANIZATIONS }
 
 /**
  * Returns the gateway.Gateway service of one peer, which the Fabric Gateway client libraries use.
@@ -28,7 +35,8 @@ import { ProposalFacts } from './proposal-facts.ts'
  */
 export function gatewayService(peer: PeerServices, addressOf: AddressOf, concurrency: number): Methods {
   const service = new GatewayHandler(peer, addressOf)
-  const unary = (handle: UnaryMethod['handle']): UnaryMethod => ({ kind: 'unary', concurrency, handle })
+  const setting = 'limits.concurrentGatewayCalls'
+  const unary = (handle: UnaryMethod['handle']): UnaryMethod => ({ kind: 'unary', concurrency, setting, handle })
   return {
     '/gateway.Gateway/Evaluate': unary((request, call) => service.evaluate(request, call)),
     '/gateway.Gateway/Endorse': unary((request, call) => service.endorse(request, call)),
@@ -39,17 +47,24 @@ export function gatewayService(peer: PeerServices, addressOf: AddressOf, concurr
     '/gateway.Gateway/ChaincodeEvents': {
       kind: 'stream',
       concurrency,
-      open: (call) => ({
-        message: (request) => {
-          // A stream carries one request. Further messages are not read.
-          call.pause()
-          service.events(request, call).then(
-            () => call.end(),
-            (error) => call.end(readStatus(error)),
-          )
-        },
-        halfClosed: () => {},
-      }),
+      setting,
+      open(call) {
+        let isRequested = false
+        return {
+          message(request) {
+            // A stream carries one request. Further messages are ignored.
+            if (isRequested) return
+            isRequested = true
+            call.inTurn(request.length, () => {
+              service.events(request, call).then(
+                () => call.end(),
+                (error) => call.end(readStatus(error)),
+              )
+            })
+          },
+          halfClosed: () => {},
+        }
+      },
     },
   }
 }
@@ -64,13 +79,14 @@ class GatewayHandler {
   }
 
   async evaluate(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
-    const request = decoding('EvaluateRequest', () => EvaluateRequest.decode(bytes))
+    const request = decoding('EvaluateRequest', () => EvaluateRequest.decode(bytes, ORGANIZATION_LIMITS))
     const { proposedTransaction: signed, targetOrganizations: named } = request
     const unpacking = 'failed to unpack transaction proposal'
     if (signed === undefined || signed.proposalBytes.length === 0) throw invalid(`${unpacking}: a signed proposal is required`)
     const facts = decoding(unpacking, () => new ProposalFacts(signed.proposalBytes))
     if (facts.channel === '') throw invalid(`${unpacking}: no channel id provided`)
     if (facts.chaincode === '') throw invalid(`${unpacking}: no chaincode name is provided, channel id [${facts.channel}]`)
+    if (call.isAnonymous) await identifySigner(call, this.peer, signed)
     const result = await withTimeout(call, ENDORSE_TIMEOUT_MS, 'evaluate timeout expired', (signal) =>
       this.peer.gateway.evaluate(proposalCall(signed, facts, named), signal),
     ).catch((error) => Promise.reject(evaluateStatus(error, facts, named.length > 0, this.addressOf)))
@@ -78,11 +94,12 @@ class GatewayHandler {
   }
 
   async endorse(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
-    const request = decoding('EndorseRequest', () => EndorseRequest.decode(bytes))
+    const request = decoding('EndorseRequest', () => EndorseRequest.decode(bytes, ORGANIZATION_LIMITS))
     const { proposedTransaction: signed, endorsingOrganizations: named } = request
     if (signed === undefined || signed.proposalBytes.length === 0)
       throw invalid('the proposed transaction must contain a signed proposal')
     const facts = decoding('error unmarshalling Proposal', () => new ProposalFacts(signed.proposalBytes))
+    if (call.isAnonymous) await identifySigner(call, this.peer, signed)
     const prepared = await withTimeout(
       call,
       ENDORSE_TIMEOUT_MS,
@@ -101,6 +118,11 @@ class GatewayHandler {
     if (envelope === undefined) throw invalid('a prepared transaction is required')
     if (envelope.signature.length === 0) throw invalid('prepared transaction must be signed')
     const { payload, signature } = envelope
+    if (call.isAnonymous) {
+      const identity = decoded(() => new EnvelopeView(Envelope.encode(envelope)).creator)
+      const signer = identity && (await this.peer.signer(channelId, { identity, data: payload, signature }))
+      if (signer !== undefined) call.identify(signer)
+    }
     await withTimeout(call, SUBMIT_TIMEOUT_MS, 'submit timeout expired while broadcasting to ordering service', (signal) =>
       this.peer.gateway.submit({ channel: channelId, transactionId, payload, signature }, signal),
     ).catch((error) => Promise.reject(submitStatus(error, channelId, this.addressOf)))
@@ -110,8 +132,8 @@ class GatewayHandler {
   async commitStatus(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
     const { request, signature } = decoding('SignedCommitStatusRequest', () => SignedCommitStatusRequest.decode(bytes))
     if (request.length === 0) throw invalid('a commit status request is required')
-    const decoded = decoding('invalid status request', () => CommitStatusRequest.decode(request))
-    const { identity, channelId: channel, transactionId } = decoded
+    const fields = decoding('invalid status request', () => CommitStatusRequest.decode(request))
+    const { identity, channelId: channel, transactionId } = fields
     if (identity.length === 0) throw invalid('no identity provided')
     if (channel === '') throw invalid('no channel ID provided')
     if (transactionId === '') throw invalid('transaction ID should not be empty')
@@ -127,8 +149,8 @@ class GatewayHandler {
   async events(bytes: Uint8Array, call: StreamCall): Promise<void> {
     const { request, signature } = decoding('SignedChaincodeEventsRequest', () => SignedChaincodeEventsRequest.decode(bytes))
     if (request.length === 0) throw invalid('a chaincode events request is required')
-    const decoded = decoding('invalid chaincode events request', () => ChaincodeEventsRequest.decode(request))
-    const { identity, channelId: channel, chaincodeId: chaincode, startPosition, afterTransactionId } = decoded
+    const fields = decoding('invalid chaincode events request', () => ChaincodeEventsRequest.decode(request))
+    const { identity, channelId: channel, chaincodeId: chaincode, startPosition, afterTransactionId } = fields
     if (identity.length === 0) throw invalid('no identity provided')
     if (channel === '') throw invalid('no channel ID provided')
     if (chaincode === '') throw invalid('no chaincode name provided')

@@ -6,8 +6,14 @@ export const ENDORSE_TIMEOUT_MS = 30_000
 /** The time allowed for ordering (Fabric: peer.gateway.broadcastTimeout). */
 export const SUBMIT_TIMEOUT_MS = 30_000
 
-/** Maximum number of seek requests queued on one stream while another is served. */
-export const MAX_QUEUED_SEEKS = 16
+/** Maximum number of organizations that a gateway request names as endorsers or targets. */
+export const MAX_NAMED_ORGANIZATIONS = 1000
+
+/** The number of seek requests that are queued on one stream before it stops reading. */
+export const MAX_QUEUED_SEEKS = 2
+
+/** Maximum size of a seek request, which is little more than a certificate. A CA can put 32 KiB of attributes in that. */
+export const MAX_SEEK_BYTES = 64 * 1024
 
 /** Maximum skew of a client's clock (Fabric: peer.authentication.timewindow). */
 export const MAX_CLOCK_SKEW_MS = 15 * 60 * 1000
@@ -26,11 +32,15 @@ export const MAX_IN_FLIGHT_BYTES = 32 * 1024 * 1024
 export const DISCOVERY_CONCURRENCY = 500
 
 /**
- * Maximum number of queries per request and of chaincode calls per query. Each costs CPU time, and the client controls
- * the count.
+ * Maximum number of queries per request, of chaincode interests per request, and of chaincode calls per query. Each costs CPU time, and
+ * the client controls the count.
  */
 export const MAX_DISCOVERY_QUERIES = 100
+export const MAX_DISCOVERY_INTERESTS = 100
 export const MAX_DISCOVERY_CALLS = 100
+
+/** Maximum size of a discovery response. A plan with the most layouts takes about 1 MiB, and a config is at most a block. */
+export const MAX_DISCOVERY_RESPONSE_BYTES = 16 * 1024 * 1024
 
 /** Concurrent calls of each snapshot method. Only administrators use them. */
 export const SNAPSHOT_CONCURRENCY = 64
