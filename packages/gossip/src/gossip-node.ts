@@ -101,6 +101,7 @@ export class GossipNode implements ChannelNode {
     })
     this.server = new PullServer({
       mayRead: (peer, channel) => this.sessions.get(peer)?.authenticated?.channels.has(channel) === true,
+      mspOf: (peer) => this.sessions.get(peer)?.authenticated?.mspId ?? '',
       block: async (channel, number) => this.channels.get(channel)?.block(number),
       maxBytes: options.antiEntropy.pulls.bytes,
       most: options.antiEntropy.serve,

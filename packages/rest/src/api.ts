@@ -1,5 +1,6 @@
 import type { ClientIdentity, PeerHost } from '@heddle/core'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { shareCapacity } from './budgets.ts'
 import { type Caller, type CallerOf, MemberCaller } from './caller.ts'
 import { RestError } from './errors.ts'
 import { sendProblem } from './problem.ts'
@@ -62,6 +63,7 @@ export async function addRoutes(
     reply.header('cache-control', 'no-store')
     callers.set(request, await authenticate(request))
   })
+  shareCapacity(app, callerOf)
   await openApiRoute(app, callerOf)
   callRoutes(app, callerOf)
   ledgerRoutes(app, callerOf)

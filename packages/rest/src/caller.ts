@@ -7,7 +7,8 @@ import {
   readCollection,
   validMember,
 } from '@heddle/core/inspect'
-import type { Identity } from '@heddle/core/plugin'
+import { sha256Hex } from '@heddle/core/model'
+import { anonymous, type Identity, type Tenant } from '@heddle/core/plugin'
 import type { FastifyRequest } from 'fastify'
 import { found, RestError } from './errors.ts'
 
@@ -15,6 +16,8 @@ import { found, RestError } from './errors.ts'
 export interface Caller {
   /** The identity that it acts as; undefined for a viewer. */
   readonly identity: ClientIdentity | undefined
+  /** To whom its requests are charged. */
+  readonly tenant: Tenant
   /** The peer that serves it; undefined for a ledger folder. */
   readonly peer: PeerHost | undefined
   /** The names of the channels that it may read. */
@@ -32,12 +35,14 @@ export interface Caller {
 /** A caller with a ledger identity. The channel's current config decides each request, so a revocation takes effect at once. */
 export class MemberCaller implements Caller {
   readonly identity: ClientIdentity
+  readonly tenant: Tenant
   readonly peer: PeerHost
   private client: Gateway | undefined
 
   constructor(peer: PeerHost, identity: ClientIdentity) {
     this.peer = peer
     this.identity = identity
+    this.tenant = { mspId: identity.mspId, id: sha256Hex(identity.identity) }
   }
 
   channels(): readonly string[] {
@@ -92,6 +97,7 @@ export class MemberCaller implements Caller {
 /** A caller without an identity. It sees what the blocks contain, which includes the public state, and it can do nothing. */
 export class Viewer implements Caller {
   readonly identity = undefined
+  readonly tenant: Tenant = anonymous('viewer')
   readonly peer: PeerHost | undefined
   private readonly source: { readonly channels: ReadonlyMap<string, InspectedLedger> }
 

@@ -23,7 +23,10 @@ export class RestError extends errorFamily('RestError', {
     meaning:
       'The idempotency key belongs to a transaction with another function or other arguments. Use a new key for each operation.',
   },
-  REST_OVERLOADED: { duty: 'retry', meaning: 'The server has reached its limit of event streams.' },
+  REST_OVERLOADED: {
+    duty: 'retry',
+    meaning: "The caller has used its share of the server's event streams, or of its memory for requests and unread responses.",
+  },
   REST_INTERNAL: { duty: 'tell-operator', meaning: "The request failed unexpectedly. The cause is in the server's log." },
   REST_BAD_OPTIONS: {
     duty: 'fix-config',

@@ -11,6 +11,17 @@ export const MAX_CONNECTIONS = 4096
 /** The time allowed to receive a whole request. */
 export const REQUEST_TIMEOUT_MS = 30_000
 
+/** The memory that callers share for the bodies of requests in flight and for responses that they have not read. */
+export const MAX_PENDING_BYTES = 128 * 1024 * 1024
+/** The least that a request counts for, which allows 2,048 at a time. */
+export const MIN_REQUEST_BYTES = 64 * 1024
+
+/** How many requests read the ledger at a time. Each may load blocks of any size. The others wait. */
+export const MAX_CONCURRENT_READS = 4
+
+/** Maximum number of arguments, of transient values and of endorsing organizations in a call. */
+export const MAX_CALL_ITEMS = 10_000
+
 /** Maximum number of blocks in a list. */
 export const MAX_PAGE_BLOCKS = 100
 

@@ -1,5 +1,7 @@
 // The JSON Schemas of requests and responses. Requests are validated against them, and both appear in the OpenAPI document.
 
+import { MAX_CALL_ITEMS } from './limits.ts'
+
 type Schema = Readonly<Record<string, unknown>>
 
 export const text = (description: string, more: Schema = {}): Schema => ({ type: 'string', description, ...more })
@@ -55,16 +57,26 @@ export const RESULT = {
 /** Returns the schema of a call's body, given that of its arguments. */
 export const callBody = (args: Schema = { type: 'array', items: {} }): Schema =>
   strict({
-    args: { ...args, description: 'A string is passed as it is, and any other value as JSON.' },
+    args: {
+      ...args,
+      maxItems: args.maxItems ?? MAX_CALL_ITEMS,
+      description: 'A string is passed as it is, and any other value as JSON.',
+    },
     transient: {
       type: 'object',
       additionalProperties: true,
+      maxProperties: MAX_CALL_ITEMS,
       description: 'Data for the chaincode that is not written to the ledger.',
     },
     encoding: text('With `base64`, all arguments and transient values are strings of encoded bytes.', {
       enum: ['utf8', 'base64'],
     }),
-    endorsingOrganizations: { ...list(STRING), minItems: 1, description: 'MSP IDs. Default: those that the policies need.' },
+    endorsingOrganizations: {
+      ...list(STRING),
+      minItems: 1,
+      maxItems: MAX_CALL_ITEMS,
+      description: 'MSP IDs. Default: those that the policies need.',
+    },
     isInit: { ...BOOLEAN, description: 'Initializes a chaincode whose definition requires it.' },
   })
 

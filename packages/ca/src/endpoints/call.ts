@@ -33,6 +33,8 @@ export interface Incoming {
   /** The decoded name in the path, as in `identities/NAME`. */
   readonly name: string
   readonly query: URLSearchParams
+  /** The client's IP address. */
+  readonly address: string
   readonly authorization: string
   readonly body: Uint8Array
 }
@@ -91,7 +93,7 @@ export class Call {
     if (colon < 1) throw unauthenticated(Code.NO_USER_PASSWORD, 'no user and password in the authorization header')
     // An unknown CA name is reported before the identity is checked.
     this.authority
-    const identity = await this.context.login.check(text.slice(0, colon), text.slice(colon + 1))
+    const identity = await this.context.login.check(text.slice(0, colon), text.slice(colon + 1), this.request.address)
     return { identity, certificate: undefined }
   }
 

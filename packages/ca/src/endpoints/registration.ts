@@ -83,7 +83,7 @@ export async function hash({ hasher }: CaContext, secret: string) {
     return await hasher.hash(secret)
   } catch (error) {
     if (error instanceof QueueFullError)
-      throw new Failure(503, Code.UNKNOWN, 'too many concurrent secret checks, try again later')
+      throw new Failure(503, Code.UNKNOWN, 'too many concurrent secret checks (limits.waiting), try again later')
     throw error
   }
 }

@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import type { AuthorityEndpoint, Logger, Metrics } from '@heddle/core/plugin'
+import { type AuthorityEndpoint, FairPool, type Logger, type Metrics } from '@heddle/core/plugin'
 import { type CaContext, Call } from '../endpoints/call.ts'
 import type { Reply } from '../endpoints/reply.ts'
 import { CaServiceError } from '../errors.ts'
@@ -40,11 +40,13 @@ export class Listener {
   private readonly sockets = new Map<string, number>()
   /** Connections that are still in the TLS handshake, which node:http does not track. */
   private readonly handshakes = new Map<string, Socket>()
-  private inFlight = 0
+  /** Requests in flight, shared between addresses and then between connections. */
+  private readonly requests: FairPool
 
   private constructor(deps: ListenerDeps, tls: ListenerTls) {
     this.deps = deps
     const { limits, logger } = deps
+    this.requests = new FairPool(limits.requests)
     this.server = createServer({
       ...secureOptions(tls),
       handshakeTimeout: limits.head,
@@ -64,10 +66,15 @@ export class Listener {
     // Closes connections that stay silent for this long.
     server.setTimeout(limits.request + limits.idle)
     server.on('request', (request: IncomingMessage, response: ServerResponse) => {
-      this.handle(request, response).catch((error: unknown) => {
-        logger.error({ err: error }, 'unexpected error while handling a request')
-        response.destroy()
-      })
+      const { socket } = request
+      // The slot is held until a listing has been read.
+      const slot = this.requests.take({ mspId: socket.remoteAddress ?? '', id: socketKey(socket) })
+      this.handle(request, response, slot !== undefined)
+        .finally(() => slot?.release())
+        .catch((error: unknown) => {
+          logger.error({ err: error }, 'unexpected error while handling a request')
+          response.destroy()
+        })
     })
     server.on('tlsClientError', (error) => logger.debug({ err: error }, 'a TLS handshake failed'))
   }
@@ -129,23 +136,25 @@ export class Listener {
     })
   }
 
-  private async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  private async handle(request: IncomingMessage, response: ServerResponse, isAdmitted: boolean): Promise<void> {
     const { context, limits, logger, metrics, name } = this.deps
     const { method = '', url: uri = '/' } = request
     const url = parseUrl(uri)
     const route = url === undefined ? undefined : routeOf(url.pathname)
     let failure: Failure | undefined
     let reply: Reply | undefined
-    this.inFlight++
     try {
-      if (this.inFlight > limits.requests) throw new Failure(503, Code.UNKNOWN, 'too many concurrent requests, try again later')
+      if (!isAdmitted) throw new Failure(503, Code.UNKNOWN, 'too many concurrent requests (limits.requests), try again later')
       if (route === undefined || url === undefined) throw new Failure(404, Code.UNKNOWN, 'no such endpoint')
       const endpoint = ROUTES.get(route.path)![method]
       if (endpoint === undefined) throw new Failure(405, Code.METHOD_NOT_ALLOWED, `Method ${method} is not allowed`)
       const body = await readBody(request, limits.bodyBytes)
       const { authorization = '' } = request.headers
+      const address = request.socket.remoteAddress ?? ''
       await context.hostRegistry.sync()
-      reply = await endpoint(new Call(context, { method, uri, name: route.name, query: url.searchParams, authorization, body }))
+      reply = await endpoint(
+        new Call(context, { method, uri, name: route.name, query: url.searchParams, address, authorization, body }),
+      )
       await context.crlPublisher.settled()
     } catch (error) {
       failure = error instanceof Failure ? error : undefined
@@ -154,8 +163,6 @@ export class Listener {
         logger.error({ err: error, method, path: route?.path }, 'a request failed')
         failure = new Failure(500, Code.UNKNOWN, 'internal error')
       }
-    } finally {
-      this.inFlight--
     }
     const status = failure?.status ?? reply!.status
     const labels = { ca: name, endpoint: route?.path.replace('/', '/NAME') ?? 'none', status: String(status) }
@@ -165,7 +172,7 @@ export class Listener {
         { method, path: route?.path, status, code: failure.code, remote: request.socket.remoteAddress },
         failure.message,
       )
-    if (response.destroyed) return
+    if (response.destroyed || request.socket.destroyed) return
     if (failure === undefined) await write(response, request, reply!, undefined)
     else await write(response, request, { status }, failure)
   }
@@ -198,8 +205,13 @@ async function write(
       yield* pieces
       yield end
     }
+    // A pipelined response that waits behind another gets no event when its connection closes.
+    const closed = new AbortController()
+    const abort = (): void => closed.abort()
+    request.socket.once('close', abort)
     // The pipeline fails only if the client disconnects, which needs no handling.
-    await pipeline(Readable.from(chunks()), response).catch(() => {})
+    await pipeline(Readable.from(chunks()), response, { signal: closed.signal }).catch(() => {})
+    request.socket.off('close', abort)
   }
 }
 

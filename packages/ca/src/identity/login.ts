@@ -20,13 +20,13 @@ export class Login {
   }
 
   /** @throws Failure 401 if the secret is wrong or the identity may not enroll; 503 if too many checks are waiting */
-  async check(id: string, secret: string): Promise<Identity> {
+  async check(id: string, secret: string, address: string): Promise<Identity> {
     if (this.settings.maxEnrollments === 0) throw unauthenticated(Code.ENROLL_DISABLED, 'enrollment is disabled')
     try {
-      return await this.serialized(id, () => this.checkNow(id, secret))
+      return await this.serialized(id, () => this.checkNow(id, secret, address))
     } catch (error) {
       if (error instanceof QueueFullError)
-        throw new Failure(503, Code.UNKNOWN, 'too many concurrent enrollments, try again later')
+        throw new Failure(503, Code.UNKNOWN, 'too many concurrent enrollments (limits.waiting), try again later')
       throw error
     }
   }
@@ -47,7 +47,7 @@ export class Login {
       )
   }
 
-  private async checkNow(id: string, secret: string): Promise<Identity> {
+  private async checkNow(id: string, secret: string, address: string): Promise<Identity> {
     const { registry, settings } = this
     const known = registry.identities.get(id)
     const { passwordAttempts } = settings
@@ -55,7 +55,9 @@ export class Login {
       const message = `Incorrect password entered ${known.incorrect} times, max incorrect password limit of ${passwordAttempts} reached`
       throw new Failure(401, Code.PASSWORD_ATTEMPTS, message)
     }
-    const matches = secret.length <= MAX_SECRET_LENGTH && (await this.hasher.matches(secret, known?.secret))
+    // The share does not depend on whether the identity exists, which would reveal that.
+    const caller = { mspId: address, id }
+    const matches = secret.length <= MAX_SECRET_LENGTH && (await this.hasher.matches(secret, known?.secret, caller))
     // The identity may have changed during the check.
     const identity = registry.identities.get(id)
     if (identity === undefined) throw unauthenticated(Code.INVALID_USER, `there is no identity '${id.slice(0, 100)}'`)

@@ -1,4 +1,5 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
+import { FairPool, FairQueue, type Tenant } from '@heddle/core/plugin'
 import type { HashedSecret } from '../registry/records.ts'
 
 /**
@@ -20,32 +21,42 @@ export interface HashingLimits {
 /** Thrown when too many operations are waiting. */
 export class QueueFullError extends Error {}
 
-/** Hashes secrets with limited concurrency. Each hash uses memory and a thread of the pool that also serves disk and DNS. */
+/** Only registrars set secrets. They have a share of their own, so that guessing cannot keep them from it. */
+const REGISTRARS: Tenant = { mspId: 'registrars', id: '' }
+
+/**
+ * Hashes secrets with limited concurrency, for callers in turn. Each hash uses memory and a thread of the pool that also serves disk and
+ * DNS.
+ */
 export class SecretHasher {
   private readonly limits: HashingLimits
   private running = 0
-  private readonly queue: (() => void)[] = []
+  private readonly places: FairPool
+  private readonly queue = new FairQueue<() => void>()
 
   constructor(limits: HashingLimits) {
     this.limits = limits
+    this.places = new FairPool(limits.concurrent + limits.waiting)
   }
 
   async hash(secret: string): Promise<HashedSecret> {
     const salt = randomBytes(SALT_BYTES)
-    const hash = await this.derive(secret, salt, COST)
+    const hash = await this.derive(secret, salt, COST, REGISTRARS)
     return { ...COST, salt: salt.toString('base64'), hash: hash.toString('base64') }
   }
 
-  /** Checks a secret. It takes equally long if there is no stored hash. @throws TooBusy */
-  async matches(secret: string, stored: HashedSecret | undefined): Promise<boolean> {
+  /** Checks a secret. It takes equally long if there is no stored hash. @throws QueueFullError */
+  async matches(secret: string, stored: HashedSecret | undefined, caller: Tenant): Promise<boolean> {
     const { salt, hash, ...cost } = stored ?? DUMMY_HASH
-    const derived = await this.derive(secret, Buffer.from(salt, 'base64'), cost)
+    const derived = await this.derive(secret, Buffer.from(salt, 'base64'), cost, caller)
     const wanted = Buffer.from(hash, 'base64')
     return derived.length === wanted.length && timingSafeEqual(derived, wanted) && stored !== undefined
   }
 
-  private async derive(secret: string, salt: Uint8Array, { n, r, p }: { n: number; r: number; p: number }): Promise<Buffer> {
-    await this.acquire()
+  private async derive(secret: string, salt: Uint8Array, { n, r, p }: typeof COST, caller: Tenant): Promise<Buffer> {
+    const place = this.places.take(caller)
+    if (place === undefined) throw new QueueFullError('too many secrets are being checked')
+    await this.acquire(caller)
     try {
       return await new Promise<Buffer>((resolve, reject) =>
         scrypt(secret.normalize('NFC'), salt, HASH_BYTES, { N: n, r, p, maxmem: MAX_MEMORY_BYTES }, (error, key) =>
@@ -53,22 +64,22 @@ export class SecretHasher {
         ),
       )
     } finally {
+      place.release()
       this.release()
     }
   }
 
-  private async acquire(): Promise<void> {
+  private async acquire(caller: Tenant): Promise<void> {
     if (this.running < this.limits.concurrent) {
       this.running++
       return
     }
-    if (this.queue.length >= this.limits.waiting) throw new QueueFullError('too many secrets are being checked')
     // A finishing operation passes its slot to the next waiter.
-    await new Promise<void>((resolve) => this.queue.push(resolve))
+    await new Promise<void>((resolve) => this.queue.push(caller, resolve))
   }
 
   private release(): void {
-    const next = this.queue.shift()
+    const next = this.queue.shift(() => true)
     if (next === undefined) this.running--
     else next()
   }

@@ -64,6 +64,7 @@ function setUp() {
   const clock = manualClock()
   const server = new PullServer({
     mayRead: (peer, channel) => peer !== 'outsider' && channel === 'main',
+    mspOf: (peer) => (peer === 'foreign' ? 'Org2MSP' : 'Org1MSP'),
     block: async (_channel, number) => CHAIN[number],
     maxBytes: 200_000,
     most: 3,

@@ -1,5 +1,5 @@
 import { Block } from '@heddle/core/model'
-import type { Clock } from '@heddle/core/plugin'
+import { type Clock, FairPool, type Tenant } from '@heddle/core/plugin'
 import { GossipError } from '../errors.ts'
 import type { FrameStream } from '../network.ts'
 import { PullAnswer, PullRequest } from '../wire/messages.ts'
@@ -101,10 +101,12 @@ export class BlockAssembler {
 export interface PullServerDeps {
   /** Returns whether a peer may read the blocks of a channel. */
   readonly mayRead: (peer: string, channel: string) => boolean
+  /** Returns the MSP ID of a peer that may read. */
+  readonly mspOf: (peer: string) => string
   readonly block: (channel: string, number: number) => Promise<Block | undefined>
   /** The maximum size of a response. */
   readonly maxBytes: number
-  /** The maximum number of concurrent responses, in total and per peer. */
+  /** The maximum number of concurrent responses, which organizations share, and per peer. */
   readonly most: number
   readonly maxConcurrentPerPeer: number
   readonly clock: Clock
@@ -117,11 +119,12 @@ export interface PullServerDeps {
 /** Serves blocks to neighbors one window at a time, which bounds the memory that a slow reader can hold. */
 export class PullServer {
   private readonly deps: PullServerDeps
-  private serving = 0
+  private readonly slots: FairPool
   private readonly servingPeers = new Map<string, number>()
 
   constructor(deps: PullServerDeps) {
     this.deps = deps
+    this.slots = new FairPool(deps.most)
   }
 
   /** Serves the request on a stream that a neighbor opened. */
@@ -145,12 +148,15 @@ export class PullServer {
   }
 
   private isBusy(peer: string): boolean {
-    const { most, maxConcurrentPerPeer } = this.deps
-    return this.serving >= most || (this.servingPeers.get(peer) ?? 0) >= maxConcurrentPerPeer
+    return !this.slots.admits(this.tenantOf(peer)) || (this.servingPeers.get(peer) ?? 0) >= this.deps.maxConcurrentPerPeer
+  }
+
+  /** The peers of one organization are not told apart here, because each has a limit of its own. */
+  private tenantOf(peer: string): Tenant {
+    return { mspId: this.deps.mspOf(peer), id: '' }
   }
 
   private count(peer: string, delta: number): void {
-    this.serving += delta
     const serving = (this.servingPeers.get(peer) ?? 0) + delta
     if (serving > 0) this.servingPeers.set(peer, serving)
     else this.servingPeers.delete(peer)
@@ -158,6 +164,7 @@ export class PullServer {
 
   private async answer(peer: string, stream: FrameStream, request: PullRequest): Promise<void> {
     const { channel, from, count, maxBytes, offset } = request
+    const slot = this.slots.add(this.tenantOf(peer), 1)
     this.count(peer, 1)
     try {
       const most = Math.min(maxBytes, this.deps.maxBytes)
@@ -187,6 +194,7 @@ export class PullServer {
       this.deps.sent(sent)
       if (sent === 0) await refuse(stream, NOT_STORED)
     } finally {
+      slot.release()
       this.count(peer, -1)
     }
   }

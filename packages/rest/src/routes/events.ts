@@ -2,9 +2,10 @@ import { once } from 'node:events'
 import { PassThrough } from 'node:stream'
 import { HeddleError } from '@heddle/core'
 import { blockSummary } from '@heddle/core/inspect'
+import { FairPool } from '@heddle/core/plugin'
 import type { FastifyInstance, FastifyReply } from 'fastify'
+import { overloaded } from '../budgets.ts'
 import type { Caller, CallerOf } from '../caller.ts'
-import { RestError } from '../errors.ts'
 import { HEARTBEAT_INTERVAL_MS, MAX_STREAMS, MAX_STREAMS_PER_CALLER, STALL_TIMEOUT_MS } from '../limits.ts'
 import { problemOf } from '../problem.ts'
 import { CHAINCODE, CHANNEL, count, object, route, strict, text } from '../schemas.ts'
@@ -74,6 +75,7 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
 /** The open event streams of a server. */
 class EventStreams {
   private readonly callers = new Map<AbortController, Caller>()
+  private readonly slots = new FairPool(MAX_STREAMS)
   private readonly report: (error: unknown) => void
 
   constructor(report: (error: unknown) => void) {
@@ -83,9 +85,11 @@ class EventStreams {
   /** @param start the ID of the starting position, from which a consumer resumes if it gets no event */
   open(caller: Caller, reply: FastifyReply, start: string, read: (signal: AbortSignal) => AsyncIterable<Message>): FastifyReply {
     const own = [...this.callers.values()].filter((each) => each === caller).length
-    if (this.callers.size >= MAX_STREAMS || own >= MAX_STREAMS_PER_CALLER)
-      throw new RestError(
-        'REST_OVERLOADED',
+    const slot = own < MAX_STREAMS_PER_CALLER ? this.slots.take(caller.tenant) : undefined
+    if (slot === undefined)
+      throw overloaded(
+        caller,
+        'streams',
         `too many event streams are open: the limit is ${MAX_STREAMS_PER_CALLER} per identity and ${MAX_STREAMS} in all`,
       )
     const ended = new AbortController()
@@ -97,6 +101,7 @@ class EventStreams {
     void this.pump(read(ended.signal), body, ended.signal).finally(() => {
       clearInterval(heartbeat)
       this.callers.delete(ended)
+      slot.release()
     })
     return reply.type('text/event-stream').header('x-accel-buffering', 'no').send(body)
   }
