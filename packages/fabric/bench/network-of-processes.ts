@@ -103,7 +103,7 @@ export class NetworkOfProcesses {
         peers: await Promise.all(ORGANIZATIONS.map((organization) => target('peer', organization, `peer0.${organization}`))),
         orderers: await Promise.all(ordererNames.map((name) => target('orderer', 'orderer', name))),
         sendsToAll: ordering === '@heddle/consensus-bft',
-        ...(await clientIdentity(folder)),
+        ...(await clientIdentity(folder, 'Org1')),
       }
       return new NetworkOfProcesses(folder, nodes, plan, metricsPorts)
     } catch (error) {
@@ -128,11 +128,12 @@ export class NetworkOfProcesses {
   }
 }
 
-/** Reads the identity of Org1's client, which `heddle node prepare` has written. */
-async function clientIdentity(folder: string) {
-  const msp = join(folder, 'data/organizations/peerOrganizations/org1/users/Client@org1/msp')
+/** Reads the identity of an organization's client, which `heddle node prepare` has written. */
+export async function clientIdentity(folder: string, organization: 'Org1' | 'Org2') {
+  const domain = organization.toLowerCase()
+  const msp = join(folder, `data/organizations/peerOrganizations/${domain}/users/Client@${domain}/msp`)
   const onlyFile = async (name: string) => readFile(join(msp, name, (await readdir(join(msp, name)))[0]!), 'utf8')
-  return { mspId: 'Org1MSP', certificate: await onlyFile('signcerts'), privateKey: await onlyFile('keystore') }
+  return { mspId: `${organization}MSP`, certificate: await onlyFile('signcerts'), privateKey: await onlyFile('keystore') }
 }
 
 /** Waits for the line that `heddle node start --json` prints when the node is ready. */
