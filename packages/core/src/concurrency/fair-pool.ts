@@ -126,10 +126,16 @@ export class FairPool<T = void> {
     return lease
   }
 
-  /** Returns the leases of the identity that uses the most in the organization that uses the most, oldest first. */
-  largest(): readonly Lease<T>[] {
+  /**
+   * Returns the leases of the identity that uses the most in the organization that uses the most.
+   *
+   * @param first which lease comes first in the result, and which tenant wins a tie
+   */
+  largest(first: 'oldest' | 'newest' = 'oldest'): readonly Lease<T>[] {
     if (this.organizations.size === 0) return []
-    return mostUsed(mostUsed(this.organizations.values()).values()).all()
+    const ordered = <V>(all: Iterable<V>): V[] => (first === 'oldest' ? [...all] : [...all].reverse())
+    const identities = mostUsed(ordered(this.organizations.values()))
+    return ordered(mostUsed(ordered(identities.values())))
   }
 
   private wake(): void {
@@ -138,7 +144,6 @@ export class FairPool<T = void> {
   }
 }
 
-/** Ties go to the last, which is the most recent arrival. */
-function mostUsed<T>(all: Iterable<Usage<T>>): T {
-  return [...all].reduce((a, b) => (b.used >= a.used ? b : a)).parts
+function mostUsed<T>(all: readonly Usage<T>[]): T {
+  return all.reduce((a, b) => (b.used > a.used ? b : a)).parts
 }

@@ -26,10 +26,10 @@ export class FairQueue<T> {
 
   /** Appends an item, and returns the handle with which `delete` removes it. */
   push({ mspId, id }: Tenant, item: T): InFlightHandle<T> {
-    let identities = this.organizations.get(mspId)
-    if (identities === undefined) this.organizations.set(mspId, (identities = new Map()))
-    let items = identities.get(id)
-    if (items === undefined) identities.set(id, (items = new InFlightSet()))
+    const identities = this.organizations.get(mspId) ?? new Map<string, InFlightSet<T>>()
+    const items = identities.get(id) ?? new InFlightSet<T>()
+    if (identities.size === 0) this.organizations.set(mspId, identities)
+    if (items.size === 0) identities.set(id, items)
     this.count++
     return items.add(item)
   }

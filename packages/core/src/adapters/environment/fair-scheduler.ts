@@ -1,13 +1,14 @@
 import { FairQueue, type Tenant } from '../../concurrency/fair-queue.ts'
 import {
+  ANONYMOUS_COST_FACTOR,
   BYTES_PER_COST,
-  CONTENDED_TURN_COST,
-  HEAVY_LOAD_FACTOR,
-  MAX_RESERVED_IDLE_MS,
-  MAX_RESERVED_PERIOD_MS,
-  MIN_LOAD,
-  OVERLOAD_UTILIZATION,
-  PERIOD_MS,
+  CONTENTION_MS,
+  DRAINED_IDLE_MS,
+  IDENTITY_QUOTA,
+  MAX_ANTICIPATION_MS,
+  MAX_DRAIN_MS,
+  MS_PER_COST,
+  ORGANIZATION_QUOTA,
   TURN_COST,
 } from './limits.ts'
 
@@ -18,23 +19,17 @@ export interface EventLoop {
   idleTime(): number
 }
 
-/** The recent demand of an organization or an identity. */
-interface Account {
-  /** The cost of recent requests. It halves with each period, but never falls below `queued`. */
-  load: number
-  queued: number
-  isHeavy: boolean
-}
-
-interface Organization extends Account {
-  readonly identities: Map<string, Account>
-}
-
 interface Task {
-  readonly organization: Organization
-  readonly identity: Account
+  readonly tenant: Tenant
   readonly cost: number
   readonly start: () => void
+}
+
+/** What an organization has started in the current round. */
+interface Spending {
+  total: number
+  /** The cost for each identity, and the loop's idle time when its last request started. */
+  readonly identities: Map<string, { cost: number; readonly idleTime: number }>
 }
 
 /**
@@ -43,17 +38,24 @@ interface Task {
  * Requests start once the loop has read all sockets, so that those that arrived together share their messages to orderers,
  * chaincode threads and signature workers. Organizations, and then identities, take turns.
  *
- * Taking turns does not protect a caller that waits for each response, because every step of its request queues behind the
- * work that others have started. A period in which the loop was overloaded is therefore followed by an equally long one that
- * is reserved for the callers that demand no more than the average. It ends early if they leave the loop idle.
+ * Turns alone protect nobody, because starting is cheap and each later step queues behind all that others have started. While
+ * there are several callers, each therefore has a quota for a round, and the round lasts until the loop has worked it off. A
+ * caller that waits for each response cannot use its quota in that time, so the round then goes on for as long again, unless
+ * such callers leave the loop idle.
  */
 export class FairScheduler {
   private readonly loop: EventLoop
   private readonly queue = new FairQueue<Task>()
-  private readonly organizations = new Map<string, Organization>()
-  private period = { isReserved: false, began: 0, length: 0, idleTime: 0 }
-  /** The loop's idle time when a request of a caller that is not heavy last started. */
-  private idleAtLightStart = 0
+  private readonly spent = new Map<string, Spending>()
+  private roundBegan = 0
+  private idleAtBegin = 0
+  /** When the round ends at the latest, once its work has drained. */
+  private roundEnds: number | undefined
+  /** The loop's idle time when a caller last used up its quota; undefined if none has in this round. */
+  private idleAtExhaustion: number | undefined
+  private lastTenant: Tenant | undefined
+  private hasNewTenant = false
+  private contendedUntil = 0
   private isTurnDue = false
   private recheck: NodeJS.Timeout | undefined
 
@@ -68,21 +70,14 @@ export class FairScheduler {
    * @param start must not throw
    */
   run(tenant: Tenant, bytes: number, start: () => void): void {
-    const { organizations } = this
-    let organization = organizations.get(tenant.mspId)
-    if (organization === undefined) organizations.set(tenant.mspId, (organization = { ...UNUSED, identities: new Map() }))
-    let identity = organization.identities.get(tenant.id)
-    if (identity === undefined) organization.identities.set(tenant.id, (identity = { ...UNUSED }))
-    const cost = 1 + Math.floor(bytes / BYTES_PER_COST)
-    organization.load += cost
-    organization.queued += cost
-    identity.load += cost
-    identity.queued += cost
-    this.queue.push(tenant, { organization, identity, cost, start })
+    const { mspId, id } = this.lastTenant ?? tenant
+    this.hasNewTenant ||= mspId !== tenant.mspId || id !== tenant.id
+    this.lastTenant = tenant
+    this.queue.push(tenant, { tenant, cost: 1 + Math.floor(bytes / BYTES_PER_COST), start })
     this.requestTurn()
   }
 
-  /** Charges work that has been done, such as a large response. It takes the tenant's next turn. */
+  /** Charges work that has been done, such as a large response. */
   charge(tenant: Tenant, bytes: number): void {
     if (bytes >= BYTES_PER_COST) this.run(tenant, bytes, () => {})
   }
@@ -96,60 +91,75 @@ export class FairScheduler {
   private turn(): void {
     this.isTurnDue = false
     clearTimeout(this.recheck)
-    const idleTime = this.loop.idleTime()
-    this.advancePeriod(this.loop.now(), idleTime)
-    const isReady = this.period.isReserved ? isLight : () => true
-    for (let left = this.isContended ? CONTENDED_TURN_COST : TURN_COST; left > 0; ) {
-      const task = this.queue.shift(isReady)
+    const now = this.loop.now()
+    if (this.hasNewTenant) this.contendedUntil = now + CONTENTION_MS
+    this.hasNewTenant = false
+    const isContended = now < this.contendedUntil
+    const idleTime = isContended ? this.loop.idleTime() : 0
+    if (isContended) this.advanceRound(now, idleTime)
+    for (let left = TURN_COST; left > 0; ) {
+      const task = this.queue.shift(({ tenant }) => !isContended || this.hasQuota(tenant))
       if (task === undefined) {
         if (this.queue.size > 0) this.recheck = setTimeout(() => this.requestTurn(), 1)
         return
       }
-      if (isLight(task)) this.idleAtLightStart = idleTime
-      task.organization.queued -= task.cost
-      task.identity.queued -= task.cost
       left -= task.cost
-      task.start()
+      if (isContended) this.startAndCharge(task, idleTime)
+      else task.start()
     }
     if (this.queue.size > 0) this.requestTurn()
   }
 
-  private get isContended(): boolean {
-    const [first] = this.organizations.values()
-    return this.organizations.size > 1 || (first?.identities.size ?? 0) > 1
+  private hasQuota({ mspId, id }: Tenant): boolean {
+    const spent = this.spent.get(mspId)
+    return spent === undefined || (spent.total < ORGANIZATION_QUOTA && (spent.identities.get(id)?.cost ?? 0) < IDENTITY_QUOTA)
   }
 
-  private advancePeriod(now: number, idleTime: number): void {
-    const { period } = this
-    const elapsed = now - period.began
-    const isUnused = idleTime - this.idleAtLightStart > MAX_RESERVED_IDLE_MS
-    if (elapsed < period.length && !(period.isReserved && isUnused)) return
-    let isReserved = false
-    if (!period.isReserved) {
-      const decay = 0.5 ** (elapsed / PERIOD_MS)
-      for (const { identities } of this.organizations.values()) review(identities, decay)
-      review(this.organizations, decay)
-      isReserved = !isUnused && idleTime - period.idleTime < elapsed * (1 - OVERLOAD_UTILIZATION)
+  private startAndCharge({ tenant, cost: estimate, start }: Task, idleTime: number): void {
+    const began = this.loop.now()
+    start()
+    const measured = Math.floor((this.loop.now() - began) / MS_PER_COST)
+    const cost = estimate * (tenant.mspId === '' ? ANONYMOUS_COST_FACTOR : 1) + measured
+    const spent: Spending = this.spent.get(tenant.mspId) ?? { total: 0, identities: new Map() }
+    this.spent.set(tenant.mspId, spent)
+    spent.total += cost
+    spent.identities.set(tenant.id, { cost: cost + (spent.identities.get(tenant.id)?.cost ?? 0), idleTime })
+    if (!this.hasQuota(tenant)) this.idleAtExhaustion = idleTime
+  }
+
+  private advanceRound(now: number, idleTime: number): void {
+    const elapsed = now - this.roundBegan
+    const isDrained = idleTime - (this.idleAtExhaustion ?? this.idleAtBegin) >= DRAINED_IDLE_MS
+    if (!isDrained && elapsed < MAX_DRAIN_MS) return
+    if (this.idleAtExhaustion !== undefined) {
+      this.roundEnds ??= now + Math.min(elapsed, MAX_DRAIN_MS)
+      if (now < this.roundEnds && this.expectsRequest(idleTime)) return
     }
-    this.period = { isReserved, began: now, length: isReserved ? Math.min(elapsed, MAX_RESERVED_PERIOD_MS) : PERIOD_MS, idleTime }
+    this.forgiveQuota()
+    this.roundBegan = now
+    this.idleAtBegin = idleTime
+    this.roundEnds = undefined
+    this.idleAtExhaustion = undefined
   }
-}
 
-const UNUSED: Account = { load: 0, queued: 0, isHeavy: false }
+  /** What a caller has spent beyond its quota counts against the next round. */
+  private forgiveQuota(): void {
+    for (const [mspId, spent] of this.spent) {
+      for (const [id, identity] of spent.identities) {
+        identity.cost -= IDENTITY_QUOTA
+        if (identity.cost <= 0) spent.identities.delete(id)
+      }
+      spent.total = Math.max(0, spent.total - ORGANIZATION_QUOTA)
+      if (spent.total === 0 && spent.identities.size === 0) this.spent.delete(mspId)
+    }
+  }
 
-function isLight({ organization, identity }: Task): boolean {
-  return !organization.isHeavy && !identity.isHeavy
-}
-
-/** Marks the accounts that demand more than the average, ages all of them, and forgets those that have gone quiet. */
-function review(accounts: Map<string, Account>, decay: number): void {
-  let total = 0
-  for (const { load } of accounts.values()) total += load
-  const threshold = (HEAVY_LOAD_FACTOR * total) / accounts.size
-  for (const [key, account] of accounts) {
-    account.isHeavy = account.load > threshold
-    account.load = Math.max(account.load * decay, account.queued)
-    if (account.load < MIN_LOAD) accounts.delete(key)
+  /** Whether a caller that has quota left was active just now. */
+  private expectsRequest(idleTime: number): boolean {
+    for (const [mspId, { identities }] of this.spent)
+      for (const [id, last] of identities)
+        if (idleTime - last.idleTime < MAX_ANTICIPATION_MS && this.hasQuota({ mspId, id })) return true
+    return false
   }
 }
 

@@ -1,26 +1,27 @@
-// The tuning of the request scheduler. A request costs 1, and 1 more for each BYTES_PER_COST.
+// The tuning of the request scheduler. A request costs 1, plus what its size and the time that it takes to start add.
 
 /** Hashing and copying this much takes about as long as a small request. */
 export const BYTES_PER_COST = 32 * 1024
 
-/** The cost of the requests that start in one turn of the event loop, while there is one caller and while there are several. */
+/** About what a small request takes in all. Starting one includes decoding it. */
+export const MS_PER_COST = 0.25
+
+/** An unauthenticated request costs this many times more. It may be verified twice, and a member makes few of them. */
+export const ANONYMOUS_COST_FACTOR = 3
+
+/** The cost of the requests that start in one turn of the event loop. */
 export const TURN_COST = 512
-export const CONTENDED_TURN_COST = 16
 
-/** The length of a period in which all requests may start. The work that they leave behind must drain in a fraction of it. */
-export const PERIOD_MS = 50
+/** How long quotas apply after requests of two different callers have followed each other. */
+export const CONTENTION_MS = 1000
 
-/** The share of a period for which an overloaded event loop is busy. */
-export const OVERLOAD_UTILIZATION = 0.8
+/** What an identity and an organization may start in a round: enough to batch signatures, and about 20 ms of work. */
+export const IDENTITY_QUOTA = 96
+export const ORGANIZATION_QUOTA = 128
 
-/** A reserved period adds its length to the latency of heavy callers. */
-export const MAX_RESERVED_PERIOD_MS = 500
+/** The idle time which shows that the event loop has worked off a round, and the time after which that is assumed. */
+export const DRAINED_IDLE_MS = 0.5
+export const MAX_DRAIN_MS = 100
 
-/** How long a reserved period waits for the next request: enough for a client to receive a response or a commit, and go on. */
-export const MAX_RESERVED_IDLE_MS = 10
-
-/** A caller is heavy if its load exceeds the average by this factor. Two equal callers are heavy beside a third, but not alone. */
-export const HEAVY_LOAD_FACTOR = 1.25
-
-/** A caller whose load has decayed below this is forgotten, three periods after a single request. */
-export const MIN_LOAD = 1 / 8
+/** How long a round waits for a caller's next request: enough for a client to receive a response or a commit, and go on. */
+export const MAX_ANTICIPATION_MS = 10
