@@ -18,6 +18,7 @@ export const counter = defineChaincode({
   echo: (stub) => stub.getBufferArgs()[1],
   announce: (stub, payload = '') => stub.setEvent('announced', payload),
   quote: (stub, key = '') => stub.putPrivateData('prices', key, stub.getTransient().get('price')!),
+  blob: (_stub, bytes = '') => 'x'.repeat(Number(bytes)),
   fail: () => Promise.reject(new Error('against the rules')),
 })
 

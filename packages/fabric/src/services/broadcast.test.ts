@@ -1,6 +1,6 @@
 import type { OrdererServices } from '@heddle/core/host'
 import { ChannelHeader, Envelope, Payload, SerializedIdentity, SignatureHeader } from '@heddle/core/model'
-import type { Tenant } from '@heddle/core/plugin'
+import { anonymous, type Tenant } from '@heddle/core/plugin'
 import { expect, it } from 'vitest'
 import { CallLimiter } from '../grpc/call-limiter.ts'
 import type { StreamCall, StreamMethod, StreamReceiver } from '../grpc/method.ts'
@@ -20,10 +20,10 @@ it('does not evict a stream with ordered envelopes in favor of idle streams from
   const evicted: string[] = []
   const open = (name: string): StreamReceiver => {
     const onEvicted = () => void evicted.push(name)
-    const slot = limiter.unauthenticated.hold({ mspId: 'proxy', id: 'connection' }, 1, onEvicted)
+    const slot = limiter.receiving.hold({ origin: { mspId: 'proxy', id: name }, tenant: anonymous(name) }, 1, onEvicted)
     const markWaiting = (client: Tenant): void => {
       slot.release()
-      limiter.members.hold(client, 1, onEvicted)
+      limiter.waiting.hold(client, 1, onEvicted)
     }
     return method.open({
       send: () => true,

@@ -177,6 +177,15 @@ describe('the pull server', () => {
     expect(numbers(await pull('d', { from: 0, count: 1 }))).toEqual([0])
   })
 
+  it("serves another organization while one organization's peers hold every slot", async () => {
+    const { server, pull, clock } = setUp()
+    const stuck = ['a', 'b', 'c'].map((peer) => stuckAt(server, peer))
+    await new Promise(setImmediate)
+    expect(numbers(await pull('foreign', { from: 0, count: 1 }))).toEqual([0])
+    clock.advance(10_000)
+    await Promise.all(stuck.map(({ served }) => served))
+  })
+
   it('times out a stream on which no request arrives', async () => {
     const { server, clock } = setUp()
     const [, theirs] = Pipe.pair()

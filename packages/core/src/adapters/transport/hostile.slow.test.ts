@@ -28,11 +28,11 @@ async function server(options: Parameters<TestNetwork['node']>[1] = {}) {
 }
 
 /** Connects an authenticated raw client, which the test then makes misbehave. */
-async function member(role: 'peer' | 'client' = 'peer'): Promise<RawClient> {
+async function member(role: 'peer' | 'client' = 'peer', hello: Parameters<RawClient['hello']>[1] = {}): Promise<RawClient> {
   const name = `x${network.started.length}${role}${Math.random().toString(36).slice(2)}`
   if (role === 'peer') network.nodes.set(name, { mspId: 'Org1MSP', role: 'peer' })
   const raw = await RawClient.connect(network.nodes.get('b')!.address!, network.enroll('Org1MSP', name, role).credentials)
-  raw.hello('b')
+  raw.hello('b', hello)
   expect(await raw.handshakeSucceeded()).toBe(true)
   return raw
 }
@@ -315,6 +315,51 @@ describe('members that violate the TCP protocol', () => {
     raw.socket.destroy()
   })
 
+  it('share the memory for unread responses across their connections, and get it back when they disconnect', async () => {
+    const { b, metrics } = await server({ limits: { maxUnreadResponseBytes: 20 << 20 } })
+    const response = new Uint8Array(16 << 20)
+    let asked = 0
+    b.onRequest('large', 'c', async () => {
+      asked++
+      return response
+    })
+    const ask = async (isReading: boolean) => {
+      const raw = await member('client', { maxMessageBytes: 32 << 20 })
+      if (!isReading) raw.socket.pause()
+      raw.route('large', 'c')
+      raw.send(FrameType.REQUEST, Flag.FIRST | Flag.LAST, 1, Buffer.from([0, 0]))
+      return raw
+    }
+    const isRefused = async (): Promise<boolean> => {
+      const raw = await ask(true)
+      const { flags } = (await raw.frame(FrameType.RESPONSE))!
+      raw.socket.destroy()
+      return (flags & Flag.ERROR) !== 0
+    }
+    const stalled = await ask(false)
+    await expect.poll(() => asked).toBe(1)
+    expect(await isRefused()).toBe(true)
+    expect(metrics.value('heddle_requests_refused_total', { node: 'b', limit: 'transport.maxUnreadResponseBytes' })).toBe(1)
+    stalled.socket.destroy()
+    await expect.poll(isRefused).toBe(false)
+  })
+
+  it('cannot exceed the limit on requests by canceling those whose handlers go on', async () => {
+    const { b } = await server({ limits: { maxRequests: 3 } })
+    let running = 0
+    b.onRequest('slow', 'c', () => new Promise(() => void running++))
+    const raw = await member()
+    raw.route('slow', 'c')
+    for (let id = 1; id <= 3; id++) {
+      raw.send(FrameType.REQUEST, Flag.FIRST | Flag.LAST, id, Buffer.from([0, 0]))
+      await expect.poll(() => running).toBe(id)
+      raw.send(FrameType.CANCEL, 0, id)
+    }
+    raw.send(FrameType.REQUEST, Flag.FIRST | Flag.LAST, 4, Buffer.from([0, 0]))
+    expect((await raw.frame(FrameType.RESPONSE))?.body.toString()).toContain('TRANSPORT_BUSY')
+    raw.socket.destroy()
+  })
+
   it('are disconnected if they flood pings and read no pongs', async () => {
     const { metrics } = await server()
     const raw = await member()
@@ -388,7 +433,9 @@ describe('members that violate the TCP protocol', () => {
     for (const raw of [node, client]) raw.send(FrameType.REQUEST, 0, 1, Buffer.alloc(CHUNK_BYTES))
     client.send(FrameType.PING, 0, 1)
     await client.frame(FrameType.PONG)
+    // Another identity may overdraw the budget by half, but no more.
     other.send(FrameType.REQUEST, Flag.FIRST, 1, header(CHUNK_BYTES * 10, CHUNK_BYTES))
+    other.send(FrameType.REQUEST, 0, 1, Buffer.alloc(CHUNK_BYTES))
     expect(await other.byeReason()).toBe('PROTOCOL')
     // A client's share of the budget is released when it disconnects.
     client.socket.destroy()
@@ -396,6 +443,7 @@ describe('members that violate the TCP protocol', () => {
     const third = await member('client')
     third.route('echo', 'c')
     third.send(FrameType.REQUEST, Flag.FIRST, 1, header(CHUNK_BYTES * 10, CHUNK_BYTES))
+    third.send(FrameType.REQUEST, 0, 1, Buffer.alloc(CHUNK_BYTES))
     third.send(FrameType.PING, 0, 1)
     expect(await third.frame(FrameType.PONG)).toBeDefined()
     expect(node.closed).toBe(false)

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest'
 import { Block } from '../../model/block.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import { ChainTail } from './chain-tail.ts'
+import { MAX_STREAMED_BYTES, RESERVED_BLOCK_BYTES } from './limits.ts'
 
 it('gives readers the original objects of the last group written, and caches older blocks undecoded', async () => {
   const tail = new ChainTail({ height: 1 } as BlockStore)
@@ -69,4 +70,32 @@ it.each(['aborted', 'returned'])('caches nothing for a reader that has %s', asyn
   else await reader.return()
   grow(100)
   expect(atHand()).toBe(12)
+})
+
+it("makes streams wait, before they read, while their reader's share is held by blocks that it has not taken", async () => {
+  const data = [new Uint8Array(RESERVED_BLOCK_BYTES)]
+  let reads = 0
+  const get = async (number: number): Promise<Block | undefined> => {
+    reads++
+    return Block.of({ number, previousHash: new Uint8Array(0), dataHash: new Uint8Array(0) }, data, [])
+  }
+  const tail = new ChainTail({ height: 1, get } as BlockStore)
+  const open = (mspId: string) => {
+    const abort = new AbortController()
+    const blocks = tail.follow(0, 0, abort.signal, { mspId, id: 'reader' })
+    return { abort, blocks, first: blocks.next() }
+  }
+  const fitting = MAX_STREAMED_BYTES / RESERVED_BLOCK_BYTES
+  const streams = Array.from({ length: fitting + 3 }, () => open('Org1MSP'))
+  await new Promise(setImmediate)
+  expect(reads).toBe(fitting)
+  expect((await open('Org2MSP').blocks.next()).done).toBe(true)
+  expect(reads).toBe(fitting + 1)
+
+  await streams[0]!.blocks.next()
+  expect((await streams[fitting]!.first).value?.number).toBe(0)
+  streams[1]!.abort.abort()
+  expect((await streams[fitting + 1]!.first).value?.number).toBe(0)
+  streams[fitting + 2]!.abort.abort()
+  expect((await streams[fitting + 2]!.first).done).toBe(true)
 })

@@ -145,6 +145,17 @@ describe('ingress', () => {
     await configured
   })
 
+  it("accepts another organization's envelope while one has filled the in-flight limit", async () => {
+    await using orderer = await testOrderer({ options: { limits: { envelopes: 2, bytes: 1e6 } } })
+    const accepted = [orderer.host.broadcast(await envelope('a')), orderer.host.broadcast(await envelope('b'))]
+    await settled()
+    await expect(orderer.host.broadcast(await envelope('c'))).rejects.toEqual(code('ORDERER_OVERLOADED'))
+    accepted.push(orderer.host.broadcast(await envelope('d', { signer: ordererAdmin })))
+    await settled()
+    orderer.consensus.decideAll()
+    expect(await Promise.all(accepted)).toHaveLength(3)
+  })
+
   it('rejects envelopes beyond the in-flight limit with a typed error, and accepts again when there is room', async () => {
     await using orderer = await testOrderer({ options: { limits: { envelopes: 2, bytes: 1e6 } } })
     const first = [orderer.host.broadcast(await envelope('a')), orderer.host.broadcast(await envelope('b'))]

@@ -329,6 +329,7 @@ describe('_lifecycle', () => {
     ['metadata that is null', gzipSync(tar({ 'metadata.json': 'null', 'code.tar.gz': '' })), "invalid label 'undefined'"],
     ['a label with a slash', chaincodePackage('a/b', 'ccaas', {}), "invalid label 'a/b'"],
     ['a link in place of a file', gzipSync(tar({ 'code.tar.gz': '' }, '2')), 'is not a regular file'],
+    ['a small archive that grows to 64 MiB', gzipSync(Buffer.alloc(64 << 20)), 'error reading as gzip stream'],
     ['a decompression bomb', bomb(), 'error reading as gzip stream'],
   ])('refuses to install %s', async (_name, bytes, message) => {
     const peer = lifecyclePeer()

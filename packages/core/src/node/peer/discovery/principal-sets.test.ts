@@ -4,6 +4,7 @@ import { fakeMembership, identityBytes } from '../../../../test/support/endorse/
 import type { PolicyShape } from '../../../channel/policy/policy.ts'
 import { parseSignaturePolicy } from '../../../channel/policy/policy-text.ts'
 import { compileSignaturePolicy } from '../../../channel/policy/signature-policy.ts'
+import { SerializedIdentity } from '../../../model/messages/identities.ts'
 import { MSPPrincipalClassification, MSPRole, MSPRoleType } from '../../../model/messages/msp-principal.ts'
 import type { SignaturePolicy } from '../../../model/messages/policies.ts'
 import { bothOf, combinedPrincipalSets, type PrincipalSet, principalSets } from './principal-sets.ts'
@@ -46,6 +47,22 @@ describe('principal sets', () => {
       ...Array.from({ length: 15 }, (_, i) => shape(`OR('M${i}.peer')`)),
     ])
     expect(several.map((set) => set.length)).toEqual([15])
+  })
+
+  it('reads a large principal once however many rules name it, and charges for rules and certificates', () => {
+    const identity = (idBytes: Uint8Array) => ({
+      principalClassification: MSPPrincipalClassification.IDENTITY,
+      principal: SerializedIdentity.encode({ mspid: 'A', idBytes }),
+    })
+    const anyOf = (count: number, identities: ReturnType<typeof identity>[]): PolicyShape => {
+      const rules = Array.from({ length: count }, (_, i) => ({ signedBy: i % identities.length, nOutOf: undefined }))
+      return { kind: 'signature', envelope: { version: 0, identities, rule: { signedBy: undefined, nOutOf: { n: 1, rules } } } }
+    }
+    const large = [identity(new Uint8Array(500_000))]
+    expect(principalSets(anyOf(1000, large)).map((set) => set.map(({ id }) => id.length))).toEqual([[66]])
+    expect(() => principalSets(anyOf(9000, large))).toThrow(/limited to \d+ steps/)
+    const certificates = Array.from({ length: 100 }, (_, i) => identity(Uint8Array.of(i)))
+    expect(() => principalSets(anyOf(100, certificates))).toThrow(/limited to \d+ steps/)
   })
 
   it('combines a threshold of the sub-policies of an implicit meta policy', () => {
