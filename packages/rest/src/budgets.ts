@@ -74,7 +74,10 @@ const pendingOfSocket = new WeakMap<Socket, Set<Lease>>()
 
 /** A pipelined response that waits behind another gets no event when its connection closes, so the socket is watched too. */
 function releaseWhenSent(lease: Lease, { raw, request: { socket } }: FastifyReply): void {
-  if (socket.destroyed) return lease.release()
+  if (socket.destroyed) {
+    lease.release()
+    return
+  }
   const pending = pendingOfSocket.get(socket) ?? new Set()
   if (!pendingOfSocket.has(socket))
     socket.once('close', () => {

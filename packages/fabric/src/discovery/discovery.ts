@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { HeddleError } from '@heddle/core'
 import type { PeerServices } from '@heddle/core/host'
 import {
@@ -22,7 +22,9 @@ import { lengthDelimited } from '../services/length-delimited.ts'
 import {
   DISCOVERY_CONCURRENCY,
   MAX_DISCOVERY_CALLS,
+  MAX_DISCOVERY_ELEMENTS,
   MAX_DISCOVERY_INTERESTS,
+  MAX_DISCOVERY_PAUSE_MS,
   MAX_DISCOVERY_QUERIES,
   MAX_DISCOVERY_RESPONSE_BYTES,
 } from '../services/limits.ts'
@@ -46,6 +48,7 @@ type Result = Parameters<typeof DiscoveryResult.encode>[0]
 
 /** An error may quote the request. */
 const MAX_FAILURE_CHARS = 2000
+const DECODE_LIMITS = { ...requestDecodeLimits, maxElements: MAX_DISCOVERY_ELEMENTS }
 const DENIED = failure('access denied')
 const UNKNOWN_QUERY = failure('unknown or missing request type')
 
@@ -78,7 +81,7 @@ class DiscoveryService {
 
   async discover(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
     const { payload, signature } = decoding('SignedRequest', () => SignedDiscoveryRequest.decode(bytes))
-    const { authentication, queries } = parsing(() => DiscoveryRequest.decode(payload, requestDecodeLimits))
+    const { authentication, queries } = parsing(() => DiscoveryRequest.decode(payload, DECODE_LIMITS))
     // Fabric's handler returns plain errors here, which gRPC reports as UNKNOWN.
     if (authentication === undefined) throw requestError('access denied, no authentication info in request')
     const { clientIdentity: identity, clientTlsCertHash } = authentication
@@ -91,7 +94,7 @@ class DiscoveryService {
       checkCalls(call, ccQuery?.interests ?? (peerQuery?.filter ? [peerQuery.filter] : []))
     checkCount(call, 'the request', interests, 'chaincode interests', MAX_DISCOVERY_INTERESTS)
     const clients = new Map<string, Tenant | undefined>()
-    const response = new ResponseParts(call)
+    const response = new ResponseBuilder(call)
     for (const query of queries) {
       if (!clients.has(query.channel)) clients.set(query.channel, await this.authorize(query.channel, signed))
       const client = clients.get(query.channel)
@@ -116,7 +119,7 @@ class DiscoveryService {
   }
 
   /** Returns a serialized discovery.QueryResult. */
-  private async answer(query: DiscoveryQuery, client: Tenant, call: Call, response: ResponseParts): Promise<Uint8Array> {
+  private async answer(query: DiscoveryQuery, client: Tenant, call: Call, response: ResponseBuilder): Promise<Uint8Array> {
     const { channel, configQuery, peerQuery, ccQuery, localPeers } = query
     const inTurn: InTurn = (work) => this.inTurn(client, call, work)
     try {
@@ -131,14 +134,15 @@ class DiscoveryService {
     }
   }
 
-  /** Produces and encodes a result in the client's turn, and yields to the event loop before the next. */
+  /** Produces and encodes a result in the client's turn. The next turn waits, so that discovery takes at most half of the event loop. */
   private async inTurn(client: Tenant, call: Call, work: () => Promise<Result>): Promise<Uint8Array> {
     const turn = await this.turns.acquire(client, 1, call.signal)
+    const before = performance.eventLoopUtilization()
     try {
       return DiscoveryResult.encode(await work())
     } finally {
-      await nextTurn()
-      turn.release()
+      const busyMs = Math.min(performance.eventLoopUtilization(before).active, MAX_DISCOVERY_PAUSE_MS)
+      void (busyMs < 1 ? nextTurn() : sleep(busyMs)).then(() => turn.release())
     }
   }
 
@@ -172,7 +176,7 @@ class DiscoveryService {
     channel: string,
     interests: readonly ChaincodeInterest[],
     inTurn: InTurn,
-    parts: ResponseParts,
+    parts: ResponseBuilder,
   ): Promise<Uint8Array> {
     if (interests.length === 0) return failure('chaincode query must have at least one chaincode interest')
     for (const { chaincodes } of interests) {
@@ -212,7 +216,7 @@ class DescriptorFailure extends Error {}
 type InTurn = (work: () => Promise<Result>) => Promise<Uint8Array>
 
 /** The encoded parts of a response, within a size limit. Protobuf merges messages that are concatenated. */
-class ResponseParts {
+class ResponseBuilder {
   private readonly call: Call
   private readonly parts: Uint8Array[] = []
   private bytes: number
@@ -223,8 +227,8 @@ class ResponseParts {
   }
 
   /** Returns an empty list that may grow to what this one leaves of the limit. */
-  rest(): ResponseParts {
-    return new ResponseParts(this.call, this.bytes)
+  rest(): ResponseBuilder {
+    return new ResponseBuilder(this.call, this.bytes)
   }
 
   checkRoom(bytes: number): void {

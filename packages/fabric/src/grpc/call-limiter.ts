@@ -13,17 +13,15 @@ export function isIdentified({ tenant }: Caller): boolean {
   return tenant.mspId !== ''
 }
 
-/** Chooses the lease to end among those of one tenant, which are in order of arrival. */
-type Choice = (leases: readonly Lease<() => void>[]) => Lease<() => void>
-
-/** Capacity whose holders can be ended at any time. When it overflows, the tenant that holds the most loses a lease. */
+/** Capacity whose holders can be ended at any time. When it overflows, the tenant that holds the most loses its heaviest lease. */
 export class EvictingPool {
   private readonly pool: FairPool<() => void>
-  private readonly choose: Choice
+  private readonly tie: 'oldest' | 'newest'
 
-  constructor(limit: number, choose: Choice) {
+  /** @param tie which of several equal leases is evicted */
+  constructor(limit: number, tie: 'oldest' | 'newest') {
     this.pool = new FairPool(limit)
-    this.choose = choose
+    this.tie = tie
   }
 
   /** @param onEvicted called once if the lease is taken away, possibly before this method returns */
@@ -31,7 +29,7 @@ export class EvictingPool {
     const { pool } = this
     const lease = pool.add(tenant, weight, onEvicted)
     while (pool.used > pool.limit) {
-      const victim = this.choose(pool.largest())
+      const victim = pool.largest(this.tie).reduce((a, b) => (b.weight > a.weight ? b : a))
       victim.release()
       victim.holder()
     }
@@ -39,43 +37,40 @@ export class EvictingPool {
   }
 }
 
-/**
- * Limits the concurrent calls of one method. There are three pools of `limit` slots each: active calls, calls that wait
- * for a message from an unauthenticated client, and authenticated calls that wait for an event that may never happen.
- *
- * Waiting is nearly free, so a client could occupy all waiting slots indefinitely. When a waiting pool is full, the
- * client that holds the most slots therefore loses one.
- */
-export class CallLimiter {
-  readonly active: FairPool
-  readonly unauthenticated: EvictingPool
-  readonly members: EvictingPool
-
-  constructor(limit: number) {
-    this.active = new FairPool(limit)
-    // A legitimate client authenticates quickly, so the oldest call of a connection is evicted first.
-    this.unauthenticated = new EvictingPool(limit, (calls) => calls[0]!)
-    this.members = new EvictingPool(limit, (calls) => calls.at(-1)!)
-  }
-}
-
-/**
- * The memory of the requests that are being received or handled. Members and unauthenticated connections have half of it
- * each, so that neither can evict the other.
- */
-export class RequestMemory {
+/** Capacity that members and unauthenticated connections have separately, `limit` each, so that neither can evict the other. */
+export class CallerPools {
   private readonly unauthenticated: EvictingPool
   private readonly members: EvictingPool
 
   constructor(limit: number) {
-    const heaviest: Choice = (leases) => leases.reduce((a, b) => (b.weight > a.weight ? b : a))
-    this.unauthenticated = new EvictingPool(limit / 2, heaviest)
-    this.members = new EvictingPool(limit / 2, heaviest)
+    // A legitimate client sends its request quickly, so the oldest is evicted first.
+    this.unauthenticated = new EvictingPool(limit, 'oldest')
+    this.members = new EvictingPool(limit, 'oldest')
   }
 
-  hold(caller: Caller, bytes: number, onEvicted: () => void): Lease<unknown> {
+  hold(caller: Caller, weight: number, onEvicted: () => void): Lease<unknown> {
     return isIdentified(caller)
-      ? this.members.hold(caller.tenant, bytes, onEvicted)
-      : this.unauthenticated.hold(caller.origin, bytes, onEvicted)
+      ? this.members.hold(caller.tenant, weight, onEvicted)
+      : this.unauthenticated.hold(caller.origin, weight, onEvicted)
+  }
+}
+
+/**
+ * Limits the concurrent calls of one method. Each state of a call has `limit` slots.
+ *
+ * Waiting is nearly free, so a client could occupy all waiting slots indefinitely. When they are full, the client that holds the most
+ * therefore loses one.
+ */
+export class CallLimiter {
+  /** Calls that wait for their client's request. */
+  readonly receiving: CallerPools
+  readonly active: FairPool
+  /** Authenticated calls that wait for an event that may never happen. */
+  readonly waiting: EvictingPool
+
+  constructor(limit: number) {
+    this.receiving = new CallerPools(limit)
+    this.active = new FairPool(limit)
+    this.waiting = new EvictingPool(limit, 'newest')
   }
 }

@@ -44,6 +44,9 @@ export const DEFAULT_LIMITS: ServerLimits = Object.freeze({
 /** A smaller message is not counted against the memory limits. The limits on the number of calls bound their total. */
 export const MIN_COUNTED_BYTES = 16 * 1024
 
+/** How many refused calls wait for their caller's turn, which slows down a client that retries at once. Further ones do not wait. */
+export const MAX_DELAYED_REFUSALS = 20_000
+
 /** The HTTP/2 stream window: how much the remote side may send before it is read. */
 export const STREAM_WINDOW_BYTES = 1024 * 1024
 

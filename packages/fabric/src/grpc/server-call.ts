@@ -1,7 +1,7 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import { requestScheduler } from '@heddle/core/host'
 import type { FairPool, Lease, Tenant } from '@heddle/core/plugin'
-import { type Caller, type CallLimiter, isIdentified, type RequestMemory } from './call-limiter.ts'
+import { type Caller, type CallerPools, type CallLimiter, isIdentified } from './call-limiter.ts'
 import { timeoutOf } from './deadline.ts'
 import { FrameReader, frame, prefixFor } from './frame-reader.ts'
 import { HALF_CLOSE_LINGER_MS, MIN_COUNTED_BYTES, type ServerLimits, STREAM_WINDOW_BYTES } from './limits.ts'
@@ -12,7 +12,7 @@ import { encodeMessage, GrpcStatus, Status } from './status.ts'
 export interface CallContext {
   readonly limits: ServerLimits
   readonly caller: Caller
-  readonly memory: RequestMemory
+  readonly memory: CallerPools
   readonly unreadResponses: FairPool
   /** Undefined for a method without its own concurrency limit. */
   readonly limiter: CallLimiter | undefined
@@ -73,7 +73,7 @@ export class ServerCall implements StreamCall {
     stream.on('error', () => {})
     stream.on('close', () => this.close())
     stream.on('drain', () => this.wake())
-    this.slot = context.limiter?.unauthenticated.hold(context.caller.origin, 1, () => this.end(this.overLimit()))
+    this.slot = context.limiter?.receiving.hold(context.caller, 1, () => this.end(this.overLimit()))
     if (this.ended) return
     const timeout = timeoutOf(headers['grpc-timeout'] as string | undefined)
     if (Number.isNaN(timeout)) this.end(new GrpcStatus(Status.INVALID_ARGUMENT, 'malformed grpc-timeout header'))
@@ -171,7 +171,7 @@ export class ServerCall implements StreamCall {
     this.context.caller.tenant = client
     if (this.ended) return
     this.slot?.release()
-    this.slot = this.context.limiter?.members.hold(client, 1, () => this.end(this.overLimit()))
+    this.slot = this.context.limiter?.waiting.hold(client, 1, () => this.end(this.overLimit()))
   }
 
   countRefusal(limit: string): void {

@@ -10,14 +10,15 @@ import {
 } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { countRefusal } from '@heddle/core/host'
+import { countRefusal, requestScheduler } from '@heddle/core/host'
 import { anonymous, FairPool, type InFlightHandle, InFlightSet, type Logger, type Metrics } from '@heddle/core/plugin'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
-import { type Caller, CallLimiter, RequestMemory } from './call-limiter.ts'
+import { type Caller, CallerPools, CallLimiter } from './call-limiter.ts'
 import {
   CONNECTION_WINDOW_BYTES,
   DEFAULT_LIMITS,
+  MAX_DELAYED_REFUSALS,
   MAX_HEADER_BYTES,
   RESET_BURST,
   RESETS_PER_SECOND,
@@ -56,15 +57,16 @@ export class GrpcServer {
   /** Connections by client address, including those still in the handshake. */
   private readonly sockets = new Map<string, Set<Socket>>()
   private readonly limiter = new Map<Method, CallLimiter>()
-  private readonly memory: RequestMemory
+  private readonly memory: CallerPools
   private readonly unreadResponses: FairPool
   private readonly countRefusal = (limit: string): void => this.options.metrics && countRefusal(this.options.metrics, limit)
+  private delayedRefusals = 0
   private stopping = false
 
   private constructor(options: GrpcServerOptions) {
     this.options = options
     this.limits = { ...DEFAULT_LIMITS, ...options.limits }
-    this.memory = new RequestMemory(this.limits.memory)
+    this.memory = new CallerPools(this.limits.memory / 2)
     this.unreadResponses = new FairPool(this.limits.unreadResponseBytes)
     this.logger = options.logger.child({ subsystem: 'grpc' })
     const settings = {
@@ -191,27 +193,13 @@ export class GrpcServer {
     const { session } = stream
     const caller = session && this.sessions.get(session)
     // The connection has closed.
-    if (caller === undefined) return void stream.on('error', () => {})
+    if (caller === undefined) {
+      stream.on('error', () => {})
+      return
+    }
     const rejection = this.rejection(headers, method, caller)
     if (rejection !== undefined || method === undefined) {
-      stream.on('error', () => {})
-      if (stream.closed || stream.destroyed) return
-      const { status, message } = rejection ?? UNKNOWN_METHOD
-      if (status === UNSUPPORTED_MEDIA) stream.respond({ ':status': UNSUPPORTED_MEDIA }, { endStream: true })
-      else
-        stream.respond(
-          {
-            ':status': 200,
-            'content-type': 'application/grpc',
-            'grpc-status': String(status),
-            'grpc-message': encodeMessage(message),
-          },
-          { endStream: true },
-        )
-      // Discard the rest of the request.
-      stream.resume()
-      const late = resetAfterLinger(stream)
-      stream.on('close', () => clearTimeout(late))
+      this.refuse(stream, rejection ?? UNKNOWN_METHOD, caller)
       return
     }
     const call = new ServerCall(
@@ -231,6 +219,26 @@ export class GrpcServer {
       () => this.calls.delete(handle),
     )
     const handle: InFlightHandle<ServerCall> = this.calls.add(call)
+  }
+
+  private refuse(stream: ServerHttp2Stream, { status, message }: Rejection, { tenant }: Caller): void {
+    stream.on('error', () => {})
+    // Discard the rest of the request.
+    stream.resume()
+    const respond = (): void => {
+      this.delayedRefusals--
+      if (stream.closed || stream.destroyed) return
+      const trailers = {
+        'content-type': 'application/grpc',
+        'grpc-status': String(status),
+        'grpc-message': encodeMessage(message),
+      }
+      stream.respond(status === UNSUPPORTED_MEDIA ? { ':status': status } : { ':status': 200, ...trailers }, { endStream: true })
+      const late = resetAfterLinger(stream)
+      stream.on('close', () => clearTimeout(late))
+    }
+    if (++this.delayedRefusals > MAX_DELAYED_REFUSALS) respond()
+    else requestScheduler.run(tenant, 0, respond)
   }
 
   private rejection(headers: IncomingHttpHeaders, method: Method | undefined, caller: Caller): Rejection | undefined {

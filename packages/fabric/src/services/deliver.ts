@@ -10,8 +10,11 @@ import {
   FilteredBlock,
   HeaderType,
   PeerDeliverResponse,
+  requestDecodeLimits,
   sha256,
+  Transaction,
   TxPvtReadWriteSet,
+  TxValidationCode,
   varint,
 } from '@heddle/core/model'
 import type { BlockWriteSet, Identity } from '@heddle/core/plugin'
@@ -220,6 +223,8 @@ export function filter(block: Block): FilteredBlock {
       const { type, txId: txid } = view
       channelId = view.channelId
       if (type !== HeaderType.ENDORSER_TRANSACTION) return { txid, type, txValidationCode, transactionActions: undefined }
+      // An invalid transaction may consist of half a million empty actions. It is then treated as malformed.
+      if (txValidationCode !== TxValidationCode.VALID) Transaction.decode(view.data, requestDecodeLimits)
       return { txid, type, txValidationCode, transactionActions: { chaincodeActions: eventsOf(view) } }
     } catch (error) {
       // A block may contain a malformed envelope. It was marked invalid, changed nothing, and has no usable transaction

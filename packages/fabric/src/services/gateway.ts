@@ -4,11 +4,8 @@ import {
   ChaincodeEventsResponse,
   CommitStatusRequest,
   CommitStatusResponse,
-  decoded,
   EndorseRequest,
   EndorseResponse,
-  Envelope,
-  EnvelopeView,
   EvaluateRequest,
   EvaluateResponse,
   requestDecodeLimits,
@@ -118,11 +115,7 @@ class GatewayHandler {
     if (envelope === undefined) throw invalid('a prepared transaction is required')
     if (envelope.signature.length === 0) throw invalid('prepared transaction must be signed')
     const { payload, signature } = envelope
-    if (call.isAnonymous) {
-      const identity = decoded(() => new EnvelopeView(Envelope.encode(envelope)).creator)
-      const signer = identity && (await this.peer.signer(channelId, { identity, data: payload, signature }))
-      if (signer !== undefined) call.identify(signer)
-    }
+    // An envelope does not identify the connection, because every member can copy one from a block.
     await withTimeout(call, SUBMIT_TIMEOUT_MS, 'submit timeout expired while broadcasting to ordering service', (signal) =>
       this.peer.gateway.submit({ channel: channelId, transactionId, payload, signature }, signal),
     ).catch((error) => Promise.reject(submitStatus(error, channelId, this.addressOf)))
@@ -132,8 +125,8 @@ class GatewayHandler {
   async commitStatus(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
     const { request, signature } = decoding('SignedCommitStatusRequest', () => SignedCommitStatusRequest.decode(bytes))
     if (request.length === 0) throw invalid('a commit status request is required')
-    const fields = decoding('invalid status request', () => CommitStatusRequest.decode(request))
-    const { identity, channelId: channel, transactionId } = fields
+    const decoded = decoding('invalid status request', () => CommitStatusRequest.decode(request))
+    const { identity, channelId: channel, transactionId } = decoded
     if (identity.length === 0) throw invalid('no identity provided')
     if (channel === '') throw invalid('no channel ID provided')
     if (transactionId === '') throw invalid('transaction ID should not be empty')
@@ -149,8 +142,8 @@ class GatewayHandler {
   async events(bytes: Uint8Array, call: StreamCall): Promise<void> {
     const { request, signature } = decoding('SignedChaincodeEventsRequest', () => SignedChaincodeEventsRequest.decode(bytes))
     if (request.length === 0) throw invalid('a chaincode events request is required')
-    const fields = decoding('invalid chaincode events request', () => ChaincodeEventsRequest.decode(request))
-    const { identity, channelId: channel, chaincodeId: chaincode, startPosition, afterTransactionId } = fields
+    const decoded = decoding('invalid chaincode events request', () => ChaincodeEventsRequest.decode(request))
+    const { identity, channelId: channel, chaincodeId: chaincode, startPosition, afterTransactionId } = decoded
     if (identity.length === 0) throw invalid('no identity provided')
     if (channel === '') throw invalid('no channel ID provided')
     if (chaincode === '') throw invalid('no chaincode name provided')

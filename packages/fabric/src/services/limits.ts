@@ -39,6 +39,12 @@ export const MAX_DISCOVERY_QUERIES = 100
 export const MAX_DISCOVERY_INTERESTS = 100
 export const MAX_DISCOVERY_CALLS = 100
 
+/** Maximum number of elements in the repeated fields of a discovery request. The rules of its policies are decoded and compiled. */
+export const MAX_DISCOVERY_ELEMENTS = 20_000
+
+/** The longest pause after a discovery query. One that waited for other peers did not cause all the work that was done meanwhile. */
+export const MAX_DISCOVERY_PAUSE_MS = 100
+
 /** Maximum size of a discovery response. A plan with the most layouts takes about 1 MiB, and a config is at most a block. */
 export const MAX_DISCOVERY_RESPONSE_BYTES = 16 * 1024 * 1024
 

@@ -193,14 +193,15 @@ export class InboundCalls {
     // The caller canceled the request, or the connection is closed.
     if (this.#closed || (bytes !== undefined && !this.#requests.has(id))) return
     const { self, maxResponseBytes, budgets, limits } = this.#deps
-    const fail = (failure: unknown): void => this.#put(FrameType.RESPONSE, id, encodeError(failure), true)
-    if (bytes === undefined) return fail(error)
-    if (bytes.length > maxResponseBytes) return fail(tooLarge(bytes.length, maxResponseBytes))
-    if (bytes.length < MIN_COUNTED_RESPONSE_BYTES) return this.#put(FrameType.RESPONSE, id, bytes, false)
-    requestScheduler.charge(this.#tenant, bytes.length)
-    const memory = budgets.response(this.#tenant, bytes.length)
-    if (memory === undefined) return fail(unread(self, limits.maxUnreadResponseBytes))
-    this.#put(FrameType.RESPONSE, id, bytes, false, memory)
+    let failure = bytes !== undefined && bytes.length > maxResponseBytes ? tooLarge(bytes.length, maxResponseBytes) : error
+    let memory: Lease | undefined
+    if (failure === undefined && bytes!.length >= MIN_COUNTED_RESPONSE_BYTES) {
+      requestScheduler.charge(this.#tenant, bytes!.length)
+      memory = budgets.response(this.#tenant, bytes!.length)
+      if (memory === undefined) failure = unread(self, limits.maxUnreadResponseBytes)
+    }
+    const body = failure === undefined ? bytes! : encodeError(failure)
+    this.#put(FrameType.RESPONSE, id, body, failure !== undefined, memory)
   }
 
   /** Queues a response. It counts against the limits until it is sent. */

@@ -8,7 +8,7 @@ import {
   MAX_STREAMED_BYTES,
   MIN_CACHED_BLOCKS,
   MIN_COUNTED_BLOCK_BYTES,
-  MIN_RESERVED_BLOCK_BYTES,
+  RESERVED_BLOCK_BYTES,
 } from './limits.ts'
 
 /**
@@ -32,7 +32,6 @@ export class ChainTail {
   private readonly readers = new Set<{ next: number }>()
   private readonly waiters = new Set<() => void>()
   private readonly streamed = new FairPool(MAX_STREAMED_BYTES)
-  private largestBlockBytes = MIN_RESERVED_BLOCK_BYTES
   private closeReason: Error | undefined
   private isWithdrawn = false
 
@@ -116,7 +115,7 @@ export class ChainTail {
         if (block === undefined && number < this.first) throw PrunedError.of(`block ${number}`, this.first)
         if (block === undefined) throw new RangeError(`block ${number} is below the height of the chain but not in its store`)
         reader.next = number + 1
-        if (reserving !== undefined) this.settle(lease!, block)
+        if (reserving !== undefined) settle(lease!, sizeOf(block))
         yield block
         lease?.release()
       }
@@ -135,16 +134,8 @@ export class ChainTail {
   /** Reserves memory for a block before it is read. Resolves with no lease if the signal aborts. */
   private reserve(number: number, tenant: Tenant, signal: AbortSignal | undefined): Promise<Lease | undefined> | undefined {
     const cached = this.recentBlock(number)
-    const bytes = cached === undefined ? this.largestBlockBytes : sizeOf(cached)
+    const bytes = cached === undefined ? RESERVED_BLOCK_BYTES : Math.min(sizeOf(cached), RESERVED_BLOCK_BYTES)
     return bytes < MIN_COUNTED_BLOCK_BYTES ? undefined : this.streamed.acquire(tenant, bytes, signal).catch(() => undefined)
-  }
-
-  /** Replaces a reservation with the block's size. */
-  private settle(lease: Lease, block: Block): void {
-    const bytes = sizeOf(block)
-    this.largestBlockBytes = Math.max(this.largestBlockBytes, bytes)
-    if (bytes < MIN_COUNTED_BLOCK_BYTES) lease.release()
-    else lease.resize(bytes)
   }
 
   /** Returns how many blocks the slowest reader is behind, among the readers whose next block is cached. */
@@ -177,6 +168,12 @@ export class ChainTail {
 }
 
 const CLOSED = new Error('closed')
+
+/** Replaces a reservation with the size of the block. */
+function settle(lease: Lease, bytes: number): void {
+  if (bytes < MIN_COUNTED_BLOCK_BYTES) lease.release()
+  else lease.resize(bytes)
+}
 
 function sizeOf(block: Block): number {
   let sum = 0

@@ -34,6 +34,8 @@ const MAX_EFFORT = 3_000_000
 /** The cost of creating a set, and of sorting and looking up one principal of a set. */
 const SET_COST = 8
 const SORT_COST = 10
+/** The cost of considering one more sub-policy. */
+const RULE_COST = 24
 /** The cost of a principal that names a role or unit, and of one that is a certificate, which must be validated. */
 const PRINCIPAL_COST = 2_000
 const CERTIFICATE_COST = 60_000
@@ -90,7 +92,11 @@ function enumerate(shape: PolicyShape, effort: Effort): readonly PrincipalSet[] 
       // Many rules may name one large principal, so each is decoded once.
       const known: Principal[] = []
       const { rule, identities } = shape.envelope
-      return enumerateRule(rule, (index) => identities[index] && (known[index] ??= comparable(identities[index], effort)), effort)
+      const principalAt = (index: number): Principal | undefined => {
+        if (identities[index] !== undefined) known[index] ??= comparable(identities[index], effort)
+        return known[index]
+      }
+      return enumerateRule(rule, principalAt, effort)
     }
     case 'implicit-meta':
       return outOf(
@@ -131,7 +137,7 @@ function outOf(threshold: number, deps: readonly (readonly PrincipalSet[])[], ef
       if (count > threshold || count + left < threshold || size === 0) return
       const found = next.get(count) ?? []
       checkCount(found.length + size)
-      spend(effort, SET_COST + (found.length + size) / SET_COST)
+      spend(effort, RULE_COST + (found.length + size) / SET_COST)
       next.set(count, found.concat(sets()))
     }
     for (const [count, sets] of ways) {
