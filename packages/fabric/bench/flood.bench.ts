@@ -15,7 +15,7 @@ const { values: options } = parseArgs({
   },
 })
 const PHASE_MS = Number(options.seconds) * 1000
-const SETTLE_MS = 1000
+const SETTLE_MS = 2000
 
 const FLOODS = {
   valid: { connections: 1, inFlight: 2000 },

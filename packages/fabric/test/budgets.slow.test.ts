@@ -43,7 +43,10 @@ afterAll(async () => {
   await network.stop()
 })
 
-const clientOf = (organization: string) => network.organization(organization).identity('client')
+function clientOf(organization: string) {
+  const { mspId, identity, signer } = network.organization(organization).identity('client')
+  return { mspId, identity, sign: async (message: Uint8Array) => signer!.sign(message) }
+}
 
 /** A connection that reads a response only on demand. */
 function connection(node = 'peer0.org1') {
@@ -77,7 +80,7 @@ async function proposal(
 ): Promise<Uint8Array> {
   const draft = network.gateway(organization).contract(contract).newProposal(name, { arguments: args })
   const { proposalBytes } = ProposedTransaction.decode(draft.getBytes()).proposal!
-  return SignedProposal.encode({ proposalBytes, signature: await clientOf(organization).signer.sign(proposalBytes) })
+  return SignedProposal.encode({ proposalBytes, signature: await clientOf(organization).sign(proposalBytes) })
 }
 
 async function refusals(limit: string): Promise<number> {
@@ -135,7 +138,7 @@ describe('a gRPC server', () => {
   })
 
   it('bounds the chaincode interests of a discovery request across its queries', async () => {
-    const { identity, signer } = clientOf('Org1')
+    const { identity, sign } = clientOf('Org1')
     const query = { channel: 'main', ccQuery: { interests: Array(50).fill({ chaincodes: [{ name: 'probe' }] }) } }
     const discover = async (queries: number) => {
       const payload = DiscoveryRequest.encode({
@@ -144,7 +147,7 @@ describe('a gRPC server', () => {
       })
       return connection().call(
         '/discovery.Discovery/Discover',
-        SignedDiscoveryRequest.encode({ payload, signature: await signer.sign(payload) }),
+        SignedDiscoveryRequest.encode({ payload, signature: await sign(payload) }),
       )
     }
     expect(await discover(2)).toBeInstanceOf(Buffer)
@@ -153,8 +156,7 @@ describe('a gRPC server', () => {
   })
 
   it('orders pipelined envelopes in the order sent, although their sender is identified in between', async () => {
-    const { identity, signer } = clientOf('Org1')
-    const sender = { identity, sign: async (message: Uint8Array) => signer.sign(message) }
+    const sender = clientOf('Org1')
     const envelopes = await Promise.all(
       Array.from({ length: 600 }, () =>
         signedEnvelope(HeaderType.MESSAGE, 'main', new Uint8Array(0), sender, { timestamp: Date.now(), nonce: randomBytes(24) }),

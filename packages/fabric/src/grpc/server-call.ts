@@ -181,9 +181,14 @@ export class ServerCall implements StreamCall {
   /** Moves the call to the active pool. Returns false if the caller has used its share. */
   private activate(): boolean {
     const { limiter, caller } = this.context
+    if (limiter === undefined) return true
+    // An active call that is identified must not count against itself. Any other keeps its slot if it is refused.
+    if (this.isHandling) this.slot?.release()
+    const slot = limiter.active.take(caller.tenant)
+    if (slot === undefined) return false
     this.slot?.release()
-    this.slot = limiter?.active.take(caller.tenant)
-    return limiter === undefined || this.slot !== undefined
+    this.slot = slot
+    return true
   }
 
   private overLimit(): GrpcStatus {
@@ -259,7 +264,11 @@ export class ServerCall implements StreamCall {
     if (this.requested) throw new GrpcStatus(Status.INVALID_ARGUMENT, 'a unary call takes only one message')
     this.requested = true
     this.onRequestReceived()
-    if (!this.activate()) throw this.overLimit()
+    if (!this.activate()) {
+      // A client that retries at once would otherwise get the event loop without waiting for its turn.
+      this.inTurn(0, () => this.end(this.overLimit()))
+      return
+    }
     this.holdMemory(message.length, 0)
     this.isHandling = true
     requestScheduler.run(this.context.caller.tenant, message.length, () => void this.handle(method, message))

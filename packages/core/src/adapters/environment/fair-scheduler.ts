@@ -14,6 +14,7 @@ import {
 
 /** The event loop, as the scheduler observes it. Times are in milliseconds since an arbitrary origin. */
 export interface EventLoop {
+  /** A monotonic time. */
   now(): number
   /** The total time for which the loop has waited for events. */
   idleTime(): number
