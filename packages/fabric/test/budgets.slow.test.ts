@@ -179,10 +179,15 @@ describe('a gRPC server', () => {
 })
 
 it('refuses results beyond the share of a client that asks for many large ones at once', async () => {
-  const result = new Uint8Array(40 << 20)
+  const result = Promise.withResolvers<Uint8Array>()
+  let invocations = 0
+  const get = (): Promise<Uint8Array> => {
+    if (++invocations === 10) result.resolve(new Uint8Array(40 << 20))
+    return result.promise
+  }
   await using own = await createNetwork({
     organizations: ['Org1'],
-    chaincodes: { large: { chaincode: defineChaincode({ get: () => result }) } },
+    chaincodes: { large: { chaincode: defineChaincode({ get }) } },
   })
   const outcomes = await Promise.allSettled(
     Array.from({ length: 10 }, () => own.gateway('Org1').contract('large').evaluate('get')),

@@ -8,7 +8,7 @@ export const MAX_CACHED_BYTES = 8 * 1024 * 1024
  * The total size of the blocks that the streams of one chain have read but their consumers have not taken. A block is in memory up to
  * four times: as read, twice encoded, and as a response.
  */
-export const MAX_STREAMED_BYTES = 48 * 1024 * 1024
+export const MAX_STREAMED_BYTES = 32 * 1024 * 1024
 /** A smaller block is not counted. The limits on the number of streams bound their total. */
 export const MIN_COUNTED_BLOCK_BYTES = 16 * 1024
 /** What is reserved for a block before it is read: enough to keep concurrent reads few, and little enough to fit a share. */
