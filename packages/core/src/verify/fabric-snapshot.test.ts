@@ -13,7 +13,7 @@ import { openSnapshotFolder } from '../adapters/disk/snapshot-folder.ts'
 import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
 import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
 import { MemoryStateDB } from '../adapters/state-db/memory/memory-state-db.ts'
-import { chaincodeWithoutHistory, collectionsAt, historyWrite } from '../flow/commit/collection-history.ts'
+import { chaincodeWithoutHistory, historyWrite, pastCollections } from '../flow/commit/collection-history.ts'
 import { ADDITIONAL_METADATA, SIGNABLE_METADATA } from '../flow/snapshot/format.ts'
 import { restoreState } from '../flow/snapshot/restore-state.ts'
 import { SnapshotReader } from '../flow/snapshot/snapshot-reader.ts'
@@ -113,9 +113,9 @@ describe("Fabric's snapshots", () => {
     const state = new MemoryStateDB()
     await restoreState(snapshot, state)
     const records = await collect(snapshot.collectionHistory())
-    const { chaincode, block } = records.at(-1)!
-    expect(await collectionsAt(state, chaincode, block)).toEqual([])
-    expect(await collectionsAt(state, chaincode, block + 1)).not.toEqual([])
+    const { chaincode } = records.at(-1)!
+    expect((await Array.fromAsync(pastCollections(state, chaincode))).flat()).not.toEqual([])
+    expect(await Array.fromAsync(pastCollections(state, chaincode.slice(0, -1)))).toEqual([])
     expect(await chaincodeWithoutHistory(state)).toBeUndefined()
     state.commit(
       records.map((record) => ({ ...historyWrite(record), value: undefined })),

@@ -9,7 +9,7 @@ import type { UpdateBatch } from '../validate/update-batch.ts'
 
 /**
  * The state namespace that records the collections of every chaincode definition that had any. Snapshots carry this
- * history, because access to old private data depends on the definition of its time.
+ * history, as Fabric's do. It tells which organizations were removed from a collection.
  *
  * Fabric: core/ledger/confighistory.
  */
@@ -28,13 +28,12 @@ export interface CollectionRecord {
   readonly collections: Uint8Array
 }
 
-/** Returns the collections that were defined for a chaincode before a block. */
-export async function collectionsAt(state: StateReader, chaincode: string, block: number): Promise<StaticCollectionConfig[]> {
-  if (block === 0) return []
-  const iterator = state.range(COLLECTION_HISTORY_NAMESPACE, historyKey(chaincode, block - 1), `${collectionsKey(chaincode)}~`)
+/** Yields the collections of every definition that a chaincode has had, newest first. */
+export async function* pastCollections(state: StateReader, chaincode: string): AsyncGenerator<StaticCollectionConfig[]> {
+  const iterator = state.range(COLLECTION_HISTORY_NAMESPACE, collectionsKey(chaincode), `${collectionsKey(chaincode)}~`)
   try {
-    const [newest] = await iterator.next(1)
-    return newest === undefined ? [] : staticCollections(newest.value)
+    for (let page = await iterator.next(PAGE_ENTRIES); page.length > 0; page = await iterator.next(PAGE_ENTRIES))
+      for (const { value } of page) yield staticCollections(value)
   } finally {
     await iterator.close()
   }

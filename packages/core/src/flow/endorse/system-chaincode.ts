@@ -15,8 +15,6 @@ export interface SystemInvocation {
   readonly channel: EndorserChannel | undefined
   /** Undefined for a proposal without a channel, and for a system chaincode that does not simulate. */
   readonly simulator: TransactionSimulator | undefined
-  /** False when the caller is another chaincode. */
-  readonly isOuter: boolean
   /**
    * @param channel the channel whose ACLs apply; by default the proposal's
    * @throws EndorserError ENDORSER_ACCESS_DENIED
@@ -29,6 +27,11 @@ export interface SystemChaincode {
   readonly name: string
   /** Whether it reads and writes the channel's state through the simulator. */
   readonly simulates: boolean
+  /**
+   * Whether other chaincodes may call it. Default: false. Such a call has the rights of the proposal's creator, who may be an
+   * administrator and does not choose its arguments.
+   */
+  readonly acceptsChaincodeCalls?: boolean
   /** Returns whether a call loads a whole block. Few such calls run at a time, since a small request then takes much memory. */
   isBulkRead?(args: readonly Uint8Array[]): boolean
   invoke(invocation: SystemInvocation): Awaitable<ChaincodeResponse>

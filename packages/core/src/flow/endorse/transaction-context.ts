@@ -13,7 +13,7 @@ import type { SimulationLimits } from './limits.ts'
 import type { ParsedProposal } from './proposal.ts'
 import { cannotRun, type EndorsementDefinition, type RunningDefinitions } from './running-definitions.ts'
 import type { TransactionSimulator } from './simulator.ts'
-import { SYSTEM_CHAINCODE_VERSION, type SystemChaincode } from './system-chaincode.ts'
+import { failure, SYSTEM_CHAINCODE_VERSION, type SystemChaincode } from './system-chaincode.ts'
 
 /** The key in a chaincode's namespace that records which version was initialized (Fabric's InitializedKeyName). */
 const INITIALIZED = '\u0000\u{10ffff}initialized'
@@ -171,15 +171,17 @@ export class TransactionContext {
   }
 
   private callSystem(system: SystemChaincode, scope: CallScope, args: readonly Uint8Array[], depth: number): Awaitable<Outcome> {
-    const response = system.invoke({
-      proposal: this.proposal,
-      args,
-      creator: scope.creator,
-      channel: scope.channel,
-      simulator: scope.simulator,
-      isOuter: depth === 1,
-      checkAccess: (resource, channel) => this.checkAccess(resource, scope, channel),
-    })
+    const isAllowed = depth === 1 || system.acceptsChaincodeCalls === true
+    const response = isAllowed
+      ? system.invoke({
+          proposal: this.proposal,
+          args,
+          creator: scope.creator,
+          channel: scope.channel,
+          simulator: scope.simulator,
+          checkAccess: (resource, channel) => this.checkAccess(resource, scope, channel),
+        })
+      : failure(500, `${system.name} cannot be invoked by another chaincode`)
     return andThen(response, (answer) => ({ response: answer, event: undefined, version: SYSTEM_CHAINCODE_VERSION }))
   }
 

@@ -37,11 +37,9 @@ export class ConfigChaincode implements SystemChaincode {
   }
 
   async invoke(invocation: SystemInvocation): Promise<ChaincodeResponse> {
-    const { args, isOuter, proposal } = invocation
+    const { args } = invocation
     const name = args.length === 0 ? '' : Buffer.from(args[0]!).toString()
     if (args.length < (WITHOUT_ARGUMENT.has(name) ? 1 : 2)) return failure(500, `Incorrect number of arguments, ${args.length}`)
-    if (!isOuter)
-      return failure(500, `Rejecting invoke of CSCC from another chaincode, original invocation for '${proposal.chaincode}'`)
     try {
       return await this.call(name, args[1] ?? new Uint8Array(0), invocation)
     } catch (error) {

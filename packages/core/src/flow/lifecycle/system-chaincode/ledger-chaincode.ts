@@ -51,11 +51,10 @@ export class LedgerChaincode implements SystemChaincode {
     return !WITHOUT_BLOCK.has(Buffer.from(name).toString())
   }
 
-  async invoke({ args, isOuter, checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {
+  async invoke({ args, checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {
     if (args.length < 2) return failure(500, `Incorrect number of arguments, ${args.length}`)
     const name = Buffer.from(args[0]!).toString()
     const channelId = Buffer.from(args[1]!).toString()
-    if (!isOuter) return failure(500, 'Rejecting invoke of QSCC from another chaincode because of potential for deadlocks')
     const query = this.queries.get(name)
     if (query === undefined) return failure(500, `Requested function ${name.slice(0, 100)} not found.`)
     const resource = ADDITIONS.get(name) ?? name

@@ -1,11 +1,12 @@
 import { HeddleError } from '../../../model/errors.ts'
-import { LIFECYCLE_NAMESPACE, privateNamespace } from '../../../model/namespace.ts'
+import { isLocalNamespace, LIFECYCLE_NAMESPACE, privateNamespace } from '../../../model/namespace.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
 import type { Height, QueryStatistics, StateReader } from '../../../ports/state-db.ts'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { historyPage, listState, queryState, type StatePage } from '../../endorse/state-pages.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
+import { readCollection } from '../../private-data/collections.ts'
 import { fieldKey, NAMESPACES } from '../state-layout.ts'
 
 /** The system chaincode behind `heddle state`. Its functions `get`, `list`, `query` and `history` take a {@link StateRequest} as JSON. */
@@ -54,9 +55,7 @@ export class StateChaincode implements SystemChaincode {
     this.channel = channel
   }
 
-  async invoke({ args, isOuter, checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {
-    // Otherwise any chaincode that an administrator invokes could read the state of all others.
-    if (!isOuter) return failure(403, `${STATE_CHAINCODE} cannot be invoked by another chaincode`)
+  async invoke({ args, creator, checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {
     try {
       checkAccess('_state/Read')
       const read = Buffer.from(args[0] ?? []).toString()
@@ -64,7 +63,7 @@ export class StateChaincode implements SystemChaincode {
       const request = requestOf(args[1])
       const channel = this.channel(request.channel)
       if (channel === undefined) throw badRequest(`this peer is not on channel ${request.channel.slice(0, 250)}`)
-      const response = read === 'history' ? await history(channel, request) : await current(channel, read, request)
+      const response = read === 'history' ? await history(channel, request) : await current(channel, read, request, creator.mspId)
       return success(Buffer.from(JSON.stringify(response)))
     } catch (error) {
       if (error instanceof HeddleError) return failure(500, `${error.message} (${error.code})`)
@@ -73,9 +72,10 @@ export class StateChaincode implements SystemChaincode {
   }
 }
 
-async function current(channel: EndorserChannel, read: string, request: StateRequest): Promise<StateResponse> {
+async function current(channel: EndorserChannel, read: string, request: StateRequest, mspId: string): Promise<StateResponse> {
   const snapshot = await channel.snapshot()
   try {
+    await checkMember(snapshot, channel, request, mspId)
     const { entries, bookmark, statistics } = await pageOf(snapshot, read, request)
     // An empty answer for a misspelled name would mislead.
     if (entries.length === 0 && !(await snapshot.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, request.chaincode, 'Sequence'))))
@@ -89,6 +89,16 @@ async function current(channel: EndorserChannel, read: string, request: StateReq
   } finally {
     await snapshot.release()
   }
+}
+
+/** A peer keeps the values of a collection from which its organization was removed, but does not serve them. */
+async function checkMember(state: StateReader, channel: EndorserChannel, request: StateRequest, mspId: string): Promise<void> {
+  const { chaincode, collection } = request
+  if (collection === undefined) return
+  const members = (await readCollection(state, chaincode, collection))?.members ?? []
+  if (members.includes(mspId) && channel.config.membership.mspIds.includes(mspId)) return
+  const message = `${mspId} is not a member of collection ${collection.slice(0, 250)} of chaincode ${chaincode.slice(0, 250)}`
+  throw new ChaincodeError('PRIVATE_DATA_ACCESS_DENIED', message)
 }
 
 async function pageOf(
@@ -125,7 +135,7 @@ function requestOf(bytes: Uint8Array | undefined): StateRequest {
     const request = JSON.parse(Buffer.from(bytes!).toString()) as StateRequest
     const { channel, chaincode, collection = '', argument, bookmark = '' } = request
     const areStrings = [channel, chaincode, collection, argument, bookmark].every((each) => typeof each === 'string')
-    if (areStrings) return request
+    if (areStrings && !isLocalNamespace(chaincode)) return request
   } catch {
     // Reported below.
   }

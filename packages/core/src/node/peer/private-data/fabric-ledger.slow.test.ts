@@ -46,7 +46,7 @@ function clientOf(mspId: string): Uint8Array {
   return creators.findLast((creator) => SerializedIdentity.decode(creator).mspid === mspId)!
 }
 
-it("a new peer of Org2 obtains the private data of Fabric's ledger, and delivers to each client what Fabric's peer did", async () => {
+it("a new peer of Org2 obtains the private data of Fabric's ledger, and delivers to each client what Fabric's peer did, by the current definitions", async () => {
   const hub = inProcessHub()
   const [transport, holder] = ['peer', 'holder'].map((name) => hub.connect({ name, identity: new Uint8Array(0) }))
   await Promise.all([transport!.start(), holder!.start()])
@@ -90,7 +90,14 @@ it("a new peer of Org2 obtains the private data of Fabric's ledger, and delivers
         for (const { txNumber, collection, rwset } of await channel.privateData.readable(number, reader))
           actual.push(`${number} ${txNumber} ${collection} ${Buffer.from(rwset).toString('hex')}`)
       // Fabric sends an empty set where all keys were purged, and Heddle sends none.
-      const expected = delivered.filter((each) => each.peer === 2 && each.client === client && each.rwset !== '')
+      const sent = delivered.filter((each) => each.peer === 2 && each.client === client && each.rwset !== '')
+      // Heddle differs on purpose. Org1's client does not get Org2's implicit collection. Org2 was added to `org1only` later, so
+      // its client also gets the earlier values, as it does from chaincode.
+      const isAdded = ({ peer, collection }: Delivered) => peer === 2 && collection === 'org1only'
+      const expected =
+        client === 1
+          ? sent.filter(({ collection }) => collection !== '_implicit_org_Org2MSP')
+          : [...sent.filter((each) => !isAdded(each)), ...delivered.filter((each) => each.client === 1 && isAdded(each))]
       expect(actual.sort()).toEqual(
         expected.map(({ block, tx, collection, rwset }) => `${block} ${tx} ${collection} ${rwset}`).sort(),
       )

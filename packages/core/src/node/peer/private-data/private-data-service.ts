@@ -1,8 +1,9 @@
-import { collectionsAt, touchesDefinitions } from '../../../flow/commit/collection-history.ts'
-import { findCollection, isCollectionMember } from '../../../flow/private-data/collections.ts'
+import { pastCollections, touchesDefinitions } from '../../../flow/commit/collection-history.ts'
+import { findCollection, isCollectionMember, readCollection } from '../../../flow/private-data/collections.ts'
 import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
 import type { Block } from '../../../model/block.ts'
 import type { Environment } from '../../../ports/environment.ts'
+import type { Identity } from '../../../ports/identity.ts'
 import type { BlockWriteSet } from '../../../ports/private-data.ts'
 import { coreToken } from '../../../ports/tokens.ts'
 import type { Committer } from '../committer.ts'
@@ -43,29 +44,40 @@ export class PrivateDataService {
   }
 
   /**
-   * Returns the write sets of a committed block that a reader of the channel may see. As in Fabric (core/peer/deliverevents.go),
-   * only `memberOnlyRead` hides any, by the definition that preceded the block.
+   * Returns the write sets of a committed block that a reader of the channel may see now.
    *
    * @param reader a serialized identity that is valid under the current config
    */
   async readable(blockNumber: number, reader: Uint8Array): Promise<BlockWriteSet[]> {
-    const { ledger } = this.exchange
-    const { membership } = this.committer.config
-    const identity = membership.identity(reader)
-    const isReadable = async ({ namespace, collection }: BlockWriteSet): Promise<boolean> => {
-      const earlier = findCollection(await collectionsAt(ledger.state, namespace, blockNumber), namespace, collection)
-      // A state that was built before the history of definitions was kept lacks the old ones.
-      const definition = earlier ?? (await this.exchange.collections.get({ namespace, collection }))
-      return definition !== undefined && (!definition.memberOnlyRead || isCollectionMember(definition, identity, membership))
-    }
+    const identity = this.committer.config.membership.identity(reader)
     const decisions = new Map<string, boolean>()
     const sets: BlockWriteSet[] = []
-    for (const set of await ledger.privateData.get(blockNumber)) {
+    for (const set of await this.exchange.ledger.privateData.get(blockNumber)) {
       const name = `${set.namespace}\u0000${set.collection}`
-      if (!decisions.has(name)) decisions.set(name, await isReadable(set))
+      if (!decisions.has(name)) decisions.set(name, await this.mayStream(set, identity))
       if (decisions.get(name) === true) sets.push(set)
     }
     return sets.sort((a, b) => a.txNumber - b.txNumber)
+  }
+
+  /**
+   * Members may read. As in Fabric (core/peer/deliverevents.go), so may others unless the collection is `memberOnlyRead`. Unlike
+   * in Fabric, the current definition decides, and that exception covers neither removed members nor implicit collections.
+   */
+  private async mayStream({ namespace, collection: name }: BlockWriteSet, reader: Identity): Promise<boolean> {
+    const { state } = this.exchange.ledger
+    // The cache of definitions is cleared a moment after a commit, which a stream may already have seen.
+    const collection = await readCollection(state, namespace, name)
+    if (collection === undefined) return false
+    const { membership } = this.committer.config
+    if (isCollectionMember(collection, reader, membership)) return true
+    if (collection.memberOnlyRead || collection.memberPolicy === undefined) return false
+    for await (const configs of pastCollections(state, namespace)) {
+      const earlier = findCollection(configs, namespace, name)
+      const wasRemoved = earlier?.members.includes(reader.mspId) === true && !collection.members.includes(reader.mspId)
+      if (wasRemoved) return false
+    }
+    return true
   }
 
   private committed(block: Block, validated: ValidatedBlock): void {
