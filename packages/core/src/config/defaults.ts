@@ -99,6 +99,10 @@ export const DEFAULTS = {
     reason: 'This leaves room for the rest of the transaction. All endorsers of a channel need the same value.',
   },
   'limits.responseBytes': { value: 48 * 1024 * 1024, reason: "Fabric's messages of up to 100 MiB carry a response twice." },
+  'limits.proposalTimeWindow': {
+    value: 15 * 60 * 1000,
+    reason: "Fabric's window. A client can move the time that chaincode sees by this many milliseconds in either direction.",
+  },
   'limits.stateCacheBytes': {
     value: 64 << 20,
     reason: "Each peer's cache of values from a state database in a server. Fabric's cache for CouchDB has the same size.",

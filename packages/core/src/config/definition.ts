@@ -273,6 +273,8 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
     /** The size of one chaincode response. Default: 48 MiB. */
     readonly responseBytes?: number
     readonly stateCacheBytes?: number
+    /** How far a proposal's timestamp may be from the endorser's clock, in milliseconds. Default: 15 minutes. */
+    readonly proposalTimeWindow?: number
   }
 }
 
@@ -443,6 +445,7 @@ export interface NetworkConfig {
     readonly valueBytes: number | undefined
     readonly responseBytes: number
     readonly stateCacheBytes: number
+    readonly proposalTimeWindow: number
   }
 }
 

@@ -138,6 +138,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       privateDataTimeout: definition.limits?.privateDataTimeout ?? DEFAULTS['limits.privateDataTimeout'].value,
       transientStoreBytes: definition.limits?.transientStoreBytes ?? DEFAULTS['limits.transientStoreBytes'].value,
       stateCacheBytes: definition.limits?.stateCacheBytes ?? DEFAULTS['limits.stateCacheBytes'].value,
+      proposalTimeWindow: definition.limits?.proposalTimeWindow ?? DEFAULTS['limits.proposalTimeWindow'].value,
     },
   }
   throwIfAny(

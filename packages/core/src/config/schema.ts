@@ -318,6 +318,10 @@ export const NETWORK_SCHEMA: Schema = {
           description: 'Maximum bytes of uncommitted private data that a peer holds for each channel.',
         }),
         stateCacheBytes: withDefault('limits.stateCacheBytes', COUNT(2 ** 32)),
+        proposalTimeWindow: withDefault('limits.proposalTimeWindow', {
+          ...COUNT(Number.MAX_SAFE_INTEGER),
+          description: "Maximum difference between a proposal's timestamp and the endorser's clock in milliseconds.",
+        }),
       },
     },
   },

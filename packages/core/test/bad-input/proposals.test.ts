@@ -250,10 +250,10 @@ describe('extreme but well-formed proposals', () => {
     expect(['answered', 'ENDORSER_BAD_PROPOSAL']).toContain(outcome)
   })
 
-  it('leaves timestamps before 1970, after 9999 or missing to the chaincode', async () => {
+  it('refuses timestamps before 1970, after 9999 or missing', async () => {
     for (const timestamp of [undefined, { seconds: -1e12, nanos: -5 }, { seconds: 1e15, nanos: 2_000_000_000 }]) {
-      const response = await endorserOf(network).processProposal(signedProposal(mallory, { timestamp, args: ['put', 't', '1'] }))
-      expect(response.response?.status).toBe(200)
+      const endorsing = endorserOf(network).processProposal(signedProposal(mallory, { timestamp, args: ['put', 't', '1'] }))
+      await expect(endorsing).rejects.toMatchObject({ code: 'ENDORSER_BAD_TIMESTAMP' })
     }
     await expectHealthy(network)
   })

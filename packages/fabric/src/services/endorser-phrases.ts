@@ -61,6 +61,7 @@ const REJECTIONS = new Map<string, Phrase>([
     ({ transactionId, creator }) =>
       `duplicate transaction found [${transactionId}]. Creator [${Buffer.from(creator?.bytes ?? []).toString('hex')}]`,
   ],
+  ['ENDORSER_BAD_TIMESTAMP', () => 'request unauthorized due to incorrect timestamp'],
   ['ENDORSER_ACCESS_DENIED', () => 'failed evaluating policy on signed data during check policy'],
 ])
 

@@ -4,6 +4,7 @@ import {
   fakeConfig,
   fakeSignature,
   identityBytes,
+  NOW,
   object,
   type ProposalOptions,
   rwsetOf,
@@ -24,6 +25,7 @@ import type { StateHolder } from '../commit/commit-lock.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { defaultSimulationLimits } from './limits.ts'
 import { parseProposal } from './proposal.ts'
+import { success } from './system-chaincode.ts'
 
 const text = (payload: Uint8Array | undefined): string => Buffer.from(payload ?? []).toString()
 
@@ -58,6 +60,57 @@ async function peerWith(options: TestPeerOptions = {}): Promise<TestPeer> {
   await peer.define('cc', object(basic))
   return peer
 }
+
+describe("a proposal's timestamp (CVE-2024-45244)", () => {
+  const at = (offsetSeconds: number, nanos = 0) => ({ seconds: NOW / 1000 + offsetSeconds, nanos })
+
+  it.each([-900, 0, 900])('may be %d s from the clock', async (offset) => {
+    const { endorsement } = await (await peerWith()).invoke({ args: ['put', 'a', '1'], timestamp: at(offset) })
+    expect(endorsement).toBeDefined()
+  })
+
+  it.each<[string, ProposalOptions['timestamp']]>([
+    ['too early', at(-901)],
+    ['too late', at(900, 1_000_000)],
+    ['missing', undefined],
+    ['beyond the range of Date', { seconds: 2n ** 63n - 1n, nanos: 0 }],
+    ['negative in its nanoseconds', at(0, -1)],
+    ['a second in its nanoseconds', at(0, 1e9)],
+  ])('must not be %s', async (_name, timestamp) => {
+    const invoking = (await peerWith()).invoke({ args: ['get', 'a'], timestamp })
+    await expect(invoking).rejects.toMatchObject({ code: 'ENDORSER_BAD_TIMESTAMP', duty: 'fix-input' })
+  })
+
+  it("is compared with the peer's clock, within the configured window", async () => {
+    const peer = await peerWith({ timeWindow: 60_000 })
+    await expect(peer.invoke({ args: ['get', 'a'], timestamp: at(120) })).rejects.toThrow('limits.proposalTimeWindow')
+    peer.clock.advance(120_000)
+    expect((await peer.invoke({ args: ['get', 'a'], timestamp: at(120) })).response?.status).toBe(200)
+  })
+})
+
+it.each([
+  ['on its channel', ['calls']],
+  ['on another channel', ['callsOn', 'other']],
+])('a chaincode can call a system chaincode %s only if that opts in', async (_name, call) => {
+  const invoked: string[] = []
+  const system = (name: string) => ({
+    name,
+    simulates: false,
+    invoke() {
+      invoked.push(name)
+      return success()
+    },
+  })
+  const peer = await peerWith({
+    systemChaincodes: [system('closed'), { ...system('open'), acceptsChaincodeCalls: true }],
+    otherChannels: [{ ...testPeer().channel, name: 'other' }],
+  })
+  for (const name of ['closed', 'open']) await peer.invoke({ args: [...call, name] })
+  expect(invoked).toEqual(['open'])
+  await peer.invoke({ chaincode: 'closed' })
+  expect(invoked).toEqual(['open', 'closed'])
+})
 
 describe('a proposal is rejected', () => {
   it.each<[string, ProposalOptions, string]>([

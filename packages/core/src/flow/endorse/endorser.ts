@@ -23,10 +23,11 @@ import {
   MAX_CONCURRENT_BULK_READS,
   MAX_PENDING_RESULT_BYTES,
   MIN_COUNTED_RESULT_BYTES,
+  PROPOSAL_TIME_WINDOW_MS,
   type SimulationLimits,
   simulationLimits,
 } from './limits.ts'
-import { type ParsedProposal, parseProposal } from './proposal.ts'
+import { checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
 import { RunningDefinitions } from './running-definitions.ts'
 import { type SimulationResults, TransactionSimulator } from './simulator.ts'
 import type { SystemChaincode } from './system-chaincode.ts'
@@ -42,6 +43,8 @@ export interface EndorserOptions {
   readonly timeLimit?: number
   /** The limit of concurrent proposals, which their creators share; 2,500 by default, as in Fabric. Further ones are rejected, not queued. */
   readonly maxConcurrent?: number
+  /** How far a proposal's timestamp may be from the peer's clock, in milliseconds; 15 minutes by default, as in Fabric. */
+  readonly timeWindow?: number
   /** Replaces the limits that follow from each channel's configuration. */
   readonly limits?: Partial<SimulationLimits>
 }
@@ -68,7 +71,7 @@ export const EndorserOptionsToken = coreToken<EndorserOptions>('EndorserOptions'
  * Endorses proposals: checks them, simulates their chaincode on a snapshot of the state, and signs the read-write set.
  *
  * The checks and their order are Fabric's (core/endorser/endorser.go): structure, creator, signature, duplicate,
- * access. Chaincode runs only if all of them pass.
+ * access. The timestamp is checked after the signature. Chaincode runs only if all of them pass.
  */
 @injectable()
 export class Endorser {
@@ -167,6 +170,7 @@ export class Endorser {
       ])
       const verdicts = verifying instanceof Promise ? await verifying : verifying
       if (verdicts[0] !== true) throw badSignature(creator)
+      checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
       slot = this.slots.take(creator)
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')
       if (channel !== undefined) {

@@ -14,6 +14,11 @@ export class EndorserError extends errorFamily('EndorserError', {
     meaning: "The certificate of the proposal's creator has expired; enroll again.",
   },
   ENDORSER_BAD_SIGNATURE: { duty: 'fix-input', meaning: 'The signature of the proposal does not match its creator.' },
+  ENDORSER_BAD_TIMESTAMP: {
+    duty: 'fix-input',
+    meaning:
+      "The proposal's timestamp is missing, or further from the peer's clock than `limits.proposalTimeWindow`. Check both clocks, and create a new proposal.",
+  },
   ENDORSER_ACCESS_DENIED: {
     duty: 'fix-input',
     meaning: 'The creator of the proposal does not satisfy the policy of the resource.',

@@ -98,7 +98,12 @@ describe('simulating the proposals of a recorded Fabric ledger gives the bytes t
         { mspId, identity: new Uint8Array([1]), sign: () => new Uint8Array([2]) },
         { verifyAll: (items) => items.map(() => true) },
         { clock: new ManualClock(), metrics: noMetrics },
-        { channel: () => channel, systemChaincodes: [new LifecycleChaincode(mspId, new PackageRegistry())] },
+        {
+          // The proposals have the times at which they were recorded.
+          timeWindow: Number.POSITIVE_INFINITY,
+          channel: () => channel,
+          systemChaincodes: [new LifecycleChaincode(mspId, new PackageRegistry())],
+        },
       )
       endorsers.set(mspId, { endorser, instances })
     }

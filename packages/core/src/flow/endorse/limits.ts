@@ -25,6 +25,9 @@ export const MIN_COUNTED_RESULT_BYTES = 64 * 1024
 /** How many proposals that read a whole block run at a time. The others wait. */
 export const MAX_CONCURRENT_BULK_READS = 2
 
+/** How far a proposal's timestamp may be from the endorser's clock. Fabric's `peer.authentication.timewindow`. */
+export const PROPOSAL_TIME_WINDOW_MS = 15 * 60 * 1000
+
 /** The room that the limit on a value leaves for the rest of its transaction. */
 const TRANSACTION_OVERHEAD_BYTES = 2 * 1024 * 1024
 

@@ -5,6 +5,7 @@ import {
   fakeConfig,
   fakeProvider,
   identityBytes,
+  NOW,
   object,
   signedProposal,
 } from '../../../test/support/endorse/endorsement.fixture.ts'
@@ -136,7 +137,7 @@ class TestPeer {
     const endorser = new Endorser(
       signer,
       fakeProvider,
-      { clock: new ManualClock(), metrics: noMetrics },
+      { clock: new ManualClock(NOW), metrics: noMetrics },
       { channel: () => channel },
     )
     const proposal = {

@@ -60,6 +60,7 @@ export function endorserOptions(
     localMembership: () => administration.localMembership(),
     timeLimit: Math.max(DEFAULTS['chaincodes.timeout'].value, ...config.chaincodes.map(({ timeout }) => timeout)),
     maxConcurrent: config.limits.concurrentEndorsements,
+    timeWindow: config.limits.proposalTimeWindow,
     limits: {
       maxResponseBytes: responseBytes,
       ...(readWriteSetBytes === undefined ? {} : { maxResultsBytes: readWriteSetBytes }),

@@ -108,12 +108,16 @@ export interface ProposalOptions {
   readonly transient?: Record<string, Uint8Array>
   readonly type?: number
   readonly epoch?: number
+  readonly timestamp?: { readonly seconds: number | bigint; readonly nanos: number } | undefined
   readonly txId?: string
   readonly signature?: Uint8Array
   /** Raw bytes that replace the corresponding fields of the message. */
   readonly extension?: Uint8Array
   readonly payload?: Uint8Array
 }
+
+/** The time of a test peer's clock and of a proposal, in milliseconds. */
+export const NOW = 1_700_000_000_000
 
 let nonces = 0
 
@@ -128,7 +132,7 @@ export function signedProposal(parts: ProposalOptions = {}): Uint8Array {
   const nonce = parts.nonce ?? sha256(text(`nonce ${++nonces}`)).subarray(0, 24)
   const channelHeader = ChannelHeader.encode({
     type,
-    timestamp: { seconds: 1_700_000_000, nanos: 123_456_789 },
+    timestamp: 'timestamp' in parts ? parts.timestamp : { seconds: NOW / 1000, nanos: 123_456_789 },
     channelId: channel,
     txId: parts.txId ?? transactionId(nonce, creator),
     epoch: parts.epoch ?? 0,
@@ -201,7 +205,7 @@ export function testPeer(options: TestPeerOptions = {}): TestPeer {
     ...endorserOptions
   } = options
   const state = new MemoryStateDB()
-  const clock = new ManualClock(1_000_000)
+  const clock = new ManualClock(NOW)
   const distributed: PrivateWriteSet[] = []
   const runtime = options.runtime ?? new InlineRuntime(mspId)
   const instances = new Map<string, ChaincodeInstance>()

@@ -7,6 +7,7 @@ import {
   fakeProvider,
   fakeSignature,
   identityBytes,
+  NOW,
   object,
   signedProposal,
   type TestPeer,
@@ -444,7 +445,7 @@ describe('qscc and cscc', () => {
   const endorser = new Endorser(
     signer,
     fakeProvider,
-    { clock: new ManualClock(), metrics: noMetrics },
+    { clock: new ManualClock(NOW), metrics: noMetrics },
     {
       channel: find,
       localMembership: () => fakeMembership(['Org1MSP']),
