@@ -47,7 +47,9 @@ export class CouchClient {
     this.#wasAccepted ||= status < 300
     if (status < 300 || expected.includes(status)) return reply
     const { error, reason } = reply.body as { error?: string; reason?: string }
-    const message = `${method} /${path} returned ${status} ${error ?? ''}: ${reason ?? ''}`
+    // Other reasons may quote a document.
+    const detail = [401, 403, 404].includes(status) ? `: ${reason ?? ''}` : ''
+    const message = `${method} /${path} returned ${status} ${errorName(error)}${detail}`
     if (status === 401 || status === 403) {
       this.#authorization = undefined
       throw this.#error('denied', message)
@@ -76,8 +78,8 @@ export class CouchClient {
     const { socket: connection, statusCode: status = 0 } = response
     const text = (await buffer(response)).toString()
     // A proxy's error page is not JSON. Neither is a stream of rows that CouchDB had to break off, which must fail.
-    const parsed = status >= 300 && !text.startsWith('{') ? { error: response.statusMessage } : JSON.parse(text)
-    if (status < 300 && parsed.error !== undefined) throw new Error(`the response was truncated: ${parsed.error}`)
+    const parsed = status >= 300 && !text.startsWith('{') ? { error: response.statusMessage } : parseBody(text)
+    if (status < 300 && parsed.error !== undefined) throw new Error(`the response was truncated: ${errorName(parsed.error)}`)
     return { status, body: parsed as T, connection }
   }
 
@@ -87,5 +89,19 @@ export class CouchClient {
     const code = ({ denied, unavailable: 'STATE_DB_UNAVAILABLE', failed: 'STATE_DB_FAILED' } as const)[kind]
     const advice = kind === 'denied' ? ' (check username, password and tls in the options of stateDb)' : ''
     return new StateError(code, `CouchDB at ${this.url}: ${reason}${advice}`, { url: this.url }, { cause })
+  }
+}
+
+/** Returns the `error` field of a response if it is a name. After a crash it is an Erlang term, which may hold a document. */
+export function errorName(error: unknown): string {
+  return typeof error === 'string' && /^[\w -]{1,60}$/.test(error) ? error : 'unknown_error'
+}
+
+function parseBody(text: string): { readonly error?: unknown } {
+  try {
+    return JSON.parse(text)
+  } catch {
+    // The parser's message quotes the text.
+    throw new Error('the response is not complete JSON')
   }
 }

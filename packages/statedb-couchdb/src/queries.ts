@@ -9,10 +9,10 @@ import {
   Mutex,
   OrderedIndex,
   planQuery,
+  QueryError,
   type QueryPosition,
   readPages,
   type StateEntry,
-  StateError,
   type StateIterator,
   statePath,
   statePathEnd,
@@ -128,8 +128,7 @@ export class CouchQueries {
       const body = couchJson({ ...range, limit: limit + 1, reduce: false })
       const { rows, reason } = await this.#deps.request<{ rows?: ViewRow[]; reason?: string }>('POST', path, body, [400])
       // CouchDB refuses a range that ends before it starts.
-      if (rows === undefined && !reason?.startsWith('No rows can match'))
-        throw new StateError('STATE_DB_FAILED', `${path}: ${reason}`)
+      if (rows === undefined && !reason?.startsWith('No rows can match')) throw refused()
       return (rows ?? []).filter((row) => row.id !== id).slice(0, limit)
     })
     return {
@@ -151,7 +150,8 @@ export class CouchQueries {
     const pages = readPages<StateEntry>(async (_last, limit) => {
       // CouchDB never chooses a partial index by itself, so it reads this range of IDs in order.
       const body = couchJson({ selector: { _id, $and: tests }, limit, ...(bookmark && { bookmark }) })
-      const found = await this.#deps.request<{ docs: ValueDocument[]; bookmark: string }>('POST', '_find', body)
+      const found = await this.#deps.request<{ docs?: ValueDocument[]; bookmark: string }>('POST', '_find', body, [400])
+      if (found.docs === undefined) throw refused()
       const entries = await this.#deps.decode(found.docs)
       bookmark = found.bookmark
       return entries
@@ -176,6 +176,11 @@ export class CouchQueries {
       }
     }
   }
+}
+
+/** The error for status 400. The server's reason is omitted, because it may quote a key from the index. */
+function refused(): QueryError {
+  return new QueryError('QUERY_MALFORMED', 'CouchDB refused the conditions or the bookmark of the query')
 }
 
 function isScalar(value: Json | undefined): value is string | number | boolean | null {

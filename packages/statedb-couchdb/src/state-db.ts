@@ -14,7 +14,7 @@ import {
   statePath,
   valueChecksum,
 } from '@heddle/core/plugin'
-import type { CouchClient } from './client.ts'
+import { type CouchClient, errorName } from './client.ts'
 import {
   attachment,
   decodeBatch,
@@ -237,12 +237,12 @@ export class CouchStateDB extends RemoteStateDB {
     let docs: string[] = []
     let bytes = 0
     const flush = async (): Promise<void> => {
-      type Result = { id: string; rev: string; error?: string; reason?: string }
+      type Result = { id: string; rev: string; error?: string }
       const results = await this.#request<Result[]>('POST', '_bulk_docs', `{"docs":[${docs}]}`)
-      for (const { id, rev, error, reason } of results) {
+      for (const { id, rev, error } of results) {
         // After a conflict, recovery reads the revisions again.
         const code = error === 'forbidden' ? 'STATE_DB_FAILED' : 'STATE_DB_UNAVAILABLE'
-        if (error !== undefined) throw new StateError(code, `${this.label} refused a document: ${error}: ${reason}`)
+        if (error !== undefined) throw new StateError(code, `${this.label} refused a document: ${errorName(error)}`)
         this.#remember(id, documents.get(id) === undefined ? ABSENT : rev)
       }
       docs = []

@@ -8,6 +8,8 @@ const NO_TIMEOUT_MS = 2 ** 31 - 1
 const TRANSIENT = /^(08|40|53|57|58|55P03|25006|25P03)/
 /** Invalid authorization, a missing database, and insufficient privilege. */
 const DENIED = /^(28|3D000|42501)/
+/** Data exceptions, constraint violations, errors of triggers and internal errors, whose messages may quote a value. */
+const QUOTES_DATA = /^(22|23|P0|XX)/
 
 /** A connection. Values always go into parameters: only identifiers and fixed text are ever part of a statement. */
 export interface Session {
@@ -96,8 +98,9 @@ export class Pool {
     const denied = this.#wasAccepted ? 'STATE_DB_UNAVAILABLE' : 'STATE_DB_ACCESS_DENIED'
     const code = isDenied ? denied : state === undefined || TRANSIENT.test(state) ? 'STATE_DB_UNAVAILABLE' : 'STATE_DB_FAILED'
     const advice = isDenied ? ' (check url, username, password and tls in the options of stateDb)' : ''
-    // The cause is omitted, because the details of a server's error may quote private data.
-    throw new StateError(code, `PostgreSQL at ${this.url}: ${cause.message || cause.code}${advice}`, { url: this.url, state })
+    // The cause is omitted, because the details of a server's error may quote a value.
+    const reason = state !== undefined && QUOTES_DATA.test(state) ? `SQLSTATE ${state}` : cause.message || cause.code
+    throw new StateError(code, `PostgreSQL at ${this.url}: ${reason}${advice}`, { url: this.url, state })
   }
 }
 

@@ -27,6 +27,7 @@ const MISSING = {
   durable: 'the data does not survive a restart',
   restart: 'the blocks do not survive a restart of their node',
   log: 'the plugin is not built on orderingFromLog',
+  richQuery: 'the store does not declare rich queries',
   crash: 'no crash hook was given',
   disconnect: 'no disconnect hook was given',
   trim: 'no trim hook was given',

@@ -76,6 +76,9 @@ export interface StateReader {
   /**
    * Runs a query in the store's own query language. Required if `capabilities.richQuery` is set. Results are not
    * protected against phantom reads.
+   *
+   * The query and the bookmark are hostile input. If the store cannot run them, the iterator throws an error with the duty
+   * `fix-input`, which the chaincode may handle. Any other error counts as a failure of the store. No error may quote a value.
    */
   query?(namespace: Namespace, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator
 }

@@ -92,8 +92,7 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
       try {
         return pageView(await queryState(ledger.state, namespace, queryText(request.body), request.query))
       } catch (cause) {
-        // The store blames the chaincode for a bad query, but here the caller wrote it.
-        if (!(cause instanceof HeddleError && cause.duty === 'fix-chaincode')) throw cause
+        if (!(cause instanceof HeddleError && cause.duty === 'fix-input')) throw cause
         throw new RestError('REST_BAD_REQUEST', cause.message, {}, { cause })
       }
     },

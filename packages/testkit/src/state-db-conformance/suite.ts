@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import type { Height, KeyedValue, StateReader, StateWrite } from '@heddle/core/plugin'
 import { RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { badQueryRules } from './bad-queries.ts'
 import { contentRules } from './contents.ts'
 import { modelRules } from './model.ts'
 import { drain, type StateDbSubject } from './subject.ts'
@@ -337,7 +338,7 @@ export function stateDbConformance(api: TestApi, suite: StateDbSuite): void {
     api,
     {
       name: `StateDB: ${suite.name}`,
-      rules: { ...tests, ...contentRules, ...modelRules },
+      rules: { ...tests, ...contentRules, ...badQueryRules, ...modelRules },
       create: () => suite.create(),
       dispose: (subject) => subject.dispose(),
       features: ({ db, crash, disconnect }) => ({ ...db.capabilities, crash, disconnect }),

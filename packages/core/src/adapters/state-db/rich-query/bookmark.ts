@@ -1,5 +1,6 @@
-import { QueryError } from './errors.ts'
-import { canonicalJson, type Json } from './json.ts'
+import { QueryError, tooExpensive } from './errors.ts'
+import { canonicalJson, isDeeper, type Json } from './json.ts'
+import { MAX_BOOKMARK_CHARS, MAX_DOCUMENT_DEPTH } from './limits.ts'
 
 /** A result's position in the sort order. A page's bookmark is the position of its last result. */
 export interface QueryPosition {
@@ -15,13 +16,16 @@ export function writeBookmark({ order, key }: QueryPosition): string {
   return Buffer.from(canonicalJson([key, ...order])).toString('base64url')
 }
 
-/** Decodes a bookmark for a query with `fields` sort fields. Throws QueryError QUERY_BAD_BOOKMARK. */
+/** Decodes a bookmark for a query with `fields` sort fields. Throws QueryError QUERY_BAD_BOOKMARK, QUERY_TOO_EXPENSIVE. */
 export function readBookmark(bookmark: string, fields: number): QueryPosition {
+  if (bookmark.length > MAX_BOOKMARK_CHARS)
+    throw tooExpensive('the bookmark is too long', 'MAX_BOOKMARK_CHARS', MAX_BOOKMARK_CHARS)
   try {
     const [key, ...order] = JSON.parse(Buffer.from(bookmark, 'base64url').toString()) as readonly [string, ...Json[]]
-    if (typeof key === 'string' && order.length === fields) return { order, key }
+    const isKey = typeof key === 'string' && key.isWellFormed()
+    if (isKey && order.length === fields && !isDeeper(order, MAX_DOCUMENT_DEPTH)) return { order, key }
   } catch {
     // Reported below.
   }
-  throw new QueryError('QUERY_BAD_BOOKMARK', 'the bookmark does not belong to this query', { bookmark: bookmark.slice(0, 100) })
+  throw new QueryError('QUERY_BAD_BOOKMARK', 'the bookmark does not belong to this query')
 }

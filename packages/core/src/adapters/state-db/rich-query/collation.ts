@@ -14,9 +14,32 @@ export function rank(value: Json): number {
   return isObject(value) ? 6 : 5
 }
 
+/** Combining marks, and every other character that has no primary weight. */
+const MARK =
+  '[\\p{M}\\p{Cf}\\0-\\x08\\x0e-\\x1f\\x7f-\\x84\\x86-\\x9f\\u0640\\u07fa\\u0824\\u0828\\u180a\\u1cd3\\u1cf2\\u1cf3\\ufc5e-\\ufc63\\ufcf2-\\ufcf4\\ufe70-\\ufe7f\\uff9e\\uff9f]'
+/** The longest run of marks in stream-safe text (UAX #15), which covers every language. */
+const MAX_MARKS = 30
+const MARKS = new RegExp(`${MARK}{1,4096}`, 'gu')
+
+/**
+ * Returns the part of a text that is collated, which omits the end of each overlong run of marks. ICU's time is quadratic in
+ * the length of a run: one value of 40 KB would block a peer for seconds, also when it is indexed at commit.
+ */
+export function collated(original: string): string {
+  if (original.length <= MAX_MARKS) return original
+  let runEnd = -1
+  // A run is matched in pieces, because an unbounded repetition would overflow the stack of the regular expression.
+  return original.replace(MARKS, (marks, at: number) => {
+    const continues = at === runEnd
+    runEnd = at + marks.length
+    if (continues) return ''
+    return marks.length <= MAX_MARKS ? marks : [...marks.slice(0, 2 * MAX_MARKS)].slice(0, MAX_MARKS).join('')
+  })
+}
+
 function compareText(a: string, b: string): number {
   text ??= new Intl.Collator('en')
-  return a === b ? 0 : text.compare(a, b)
+  return a === b ? 0 : text.compare(collated(a), collated(b))
 }
 
 /**

@@ -1,6 +1,7 @@
-import { compareJson } from './collation.ts'
 import { type FieldPath, formatField, parseField } from './field-path.ts'
 import { isObject, type Json } from './json.ts'
+import { MAX_STORE_CONDITION_CHARS, MAX_STORE_CONDITIONS } from './limits.ts'
+import type { StepMeter } from './step-meter.ts'
 
 /** What every result of a query satisfies: the field exists, and its value is within the bounds in CouchDB's collation. */
 export interface FieldCondition {
@@ -14,18 +15,24 @@ export interface FieldCondition {
   readonly excludesUpper?: boolean
 }
 
-/** Returns the conditions that follow from a valid selector and from the sort fields, which must exist. One per field. */
-export function conditionsOf(selector: Json, sort: readonly FieldPath[]): FieldCondition[] {
+/**
+ * Returns conditions that follow from a valid selector and from the sort fields, which must exist. One per field. It omits
+ * what is too much for a store, which only widens the search.
+ */
+export function conditionsOf(selector: Json, sort: readonly FieldPath[], meter: StepMeter): FieldCondition[] {
   const conditions = new Map<string, FieldCondition>()
 
   function add(path: FieldPath, operator: string, bound: Json): void {
     if (path.length === 0) return
     const field = formatField(path)
+    if (field.length > MAX_STORE_CONDITION_CHARS || (conditions.size === MAX_STORE_CONDITIONS && !conditions.has(field))) return
     let condition = conditions.get(field) ?? { field, path }
+    conditions.set(field, condition)
+    if (!/^\$(eq|[gl]te?)$/.test(operator) || JSON.stringify(bound).length > MAX_STORE_CONDITION_CHARS) return
     const { lower, upper } = condition
-    if (/^\$(eq|gte?)$/.test(operator) && (lower === undefined || compareJson(bound, lower) > 0))
+    if (/^\$(eq|gte?)$/.test(operator) && (lower === undefined || meter.compare(bound, lower) > 0))
       condition = { ...condition, lower: bound, excludesLower: operator === '$gt' }
-    if (/^\$(eq|lte?)$/.test(operator) && (upper === undefined || compareJson(bound, upper) < 0))
+    if (/^\$(eq|lte?)$/.test(operator) && (upper === undefined || meter.compare(bound, upper) < 0))
       condition = { ...condition, upper: bound, excludesUpper: operator === '$lt' }
     conditions.set(field, condition)
   }

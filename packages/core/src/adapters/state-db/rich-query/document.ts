@@ -1,7 +1,6 @@
 import { isDeeper, type JsonObject } from './json.ts'
+import { MAX_DOCUMENT_DEPTH } from './limits.ts'
 
-/** A value that is nested deeper is not treated as a document. Comparing it would overflow the stack in any client's query. */
-const MAX_DEPTH = 500
 const decoder = new TextDecoder('utf-8', { fatal: true })
 const OPENING_BRACE = 0x7b
 
@@ -16,7 +15,9 @@ export function documentOf(key: string, value: Uint8Array): JsonObject | undefin
   try {
     const content = JSON.parse(decoder.decode(value)) as JsonObject
     // Each level needs at least two bytes.
-    return value.length > 2 * MAX_DEPTH && isDeeper(content, MAX_DEPTH) ? undefined : Object.assign(content, { _id: key })
+    return value.length > 2 * MAX_DOCUMENT_DEPTH && isDeeper(content, MAX_DOCUMENT_DEPTH)
+      ? undefined
+      : Object.assign(content, { _id: key })
   } catch {
     return undefined
   }

@@ -7,7 +7,7 @@ export type FieldPath = readonly string[]
 /** Parses a dotted field name such as `address.city`. A backslash escapes a dot. */
 export function parseField(field: string): FieldPath {
   const path = field.split(/(?<!\\)\./).map((name) => name.replaceAll('\\', ''))
-  if (path.includes('')) throw malformed(`a part of the field name ${JSON.stringify(field)} is empty`)
+  if (path.includes('')) throw malformed(`a part of the field name ${JSON.stringify(field.slice(0, 100))} is empty`)
   return path
 }
 

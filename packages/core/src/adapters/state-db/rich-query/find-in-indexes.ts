@@ -3,6 +3,7 @@ import type { Awaitable } from '../../../ports/lifecycle.ts'
 import type { KeyedValue, StateIterator, VersionedValue } from '../../../ports/state-db.ts'
 import type { QueryPosition } from './bookmark.ts'
 import { type IndexRange, indexRange, planQuery } from './index-plan.ts'
+import { MAX_PASS_RESULTS } from './limits.ts'
 import type { OrderedIndex } from './ordered-index.ts'
 import type { JsonQuery } from './parse-query.ts'
 import type { Candidates } from './query-source.ts'
@@ -27,8 +28,6 @@ export interface IndexedSource {
 /** The rows and values that `KeyOrder` reads in each turn. They cost about the same. */
 const ROWS_PER_TURN = 1024
 const VALUES_PER_TURN = 256
-/** The number of keys that one pass over an index collects. */
-const KEYS_PER_PASS = 10_000
 
 /** Implements `QuerySource.find` for a store that keeps the entries of `OrderedIndex`. Returns undefined if no index fits. */
 export function findInIndexes(source: IndexedSource, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
@@ -69,7 +68,7 @@ class KeyOrder implements Candidates {
   readonly index: string
   readonly #source: IndexedSource
   readonly #scan: () => IndexScan
-  readonly #collected = new Smallest(KEYS_PER_PASS, compareUtf8)
+  readonly #collected = new Smallest<string>(MAX_PASS_RESULTS, compareUtf8, (key) => key.length)
   #rows: IndexScan | undefined
   #values: StateIterator | undefined
   /** The keys from a finished pass that have not been returned. */

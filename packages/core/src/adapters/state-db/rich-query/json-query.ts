@@ -2,23 +2,23 @@ import { setImmediate } from 'node:timers/promises'
 import { compareUtf8 } from '../../../model/utf8.ts'
 import type { KeyedValue, QueryStatistics, StateQueryIterator } from '../../../ports/state-db.ts'
 import { NO_RESULTS, type QueryPosition, readBookmark, writeBookmark } from './bookmark.ts'
-import { compareJson } from './collation.ts'
 import { documentOf } from './document.ts'
 import { type FieldPath, fieldAt, isPresent } from './field-path.ts'
 import { canonicalJson, emptyObject, isObject, type Json } from './json.ts'
+import { MAX_PASS_RESULTS } from './limits.ts'
 import { type JsonQuery, parseQuery } from './parse-query.ts'
 import type { Candidates, QuerySource } from './query-source.ts'
 import { Smallest } from './smallest.ts'
 import { sortKeyOfAll } from './sort-key.ts'
+import { StepMeter } from './step-meter.ts'
 
-/**
- * The scan yields to the event loop after this many values or milliseconds. A query can make each value arbitrarily
- * expensive.
- */
+/** The scan yields to the event loop after this many values or milliseconds. */
 const VALUES_PER_SLICE = 256
 const TIME_SLICE_MS = 10
-/** The maximum number of results that are sorted in memory. Further results take another pass over the candidates. */
-const RESULTS_PER_PASS = 10_000
+/** The price of one part of a path in `sort` or `fields`, for each document. */
+const PATH_STEPS = 20
+/** The price of encoding one sort value as an index does. */
+const SORT_KEY_STEPS = 2_000
 
 /** A result and its position in the sort order. */
 interface Match extends QueryPosition {
@@ -36,6 +36,8 @@ export class JsonQueryIterator implements StateQueryIterator {
   readonly #text: string
   readonly #pageSize: number
   readonly #bookmark: string
+  readonly #meter = new StepMeter()
+  #sliceStart = 0
   #results: AsyncGenerator<Match> | undefined
   #last: Match | undefined
   #index: string | undefined
@@ -45,12 +47,12 @@ export class JsonQueryIterator implements StateQueryIterator {
   constructor(source: QuerySource, query: string, page?: { readonly size: number; readonly bookmark: string }) {
     this.#source = source
     this.#text = query
-    this.#pageSize = page?.size || RESULTS_PER_PASS
+    this.#pageSize = page?.size || MAX_PASS_RESULTS
     this.#bookmark = page?.bookmark || NO_RESULTS
   }
 
   async next(count: number): Promise<readonly KeyedValue[]> {
-    this.#results ??= this.#run(parseQuery(this.#text))
+    this.#results ??= this.#run()
     const page: KeyedValue[] = []
     const before = this.#last
     try {
@@ -82,16 +84,30 @@ export class JsonQueryIterator implements StateQueryIterator {
     await this.#results?.return(undefined)
   }
 
-  async *#run(query: JsonQuery): AsyncGenerator<Match, undefined> {
+  get #isSliceOver(): boolean {
+    return performance.now() - this.#sliceStart > TIME_SLICE_MS
+  }
+
+  async #yieldToEventLoop(): Promise<void> {
+    await setImmediate()
+    this.#sliceStart = performance.now()
+  }
+
+  async *#run(): AsyncGenerator<Match, undefined> {
+    this.#sliceStart = performance.now()
+    this.#meter.begin('compiling the query')
+    const query = parseQuery(this.#text, this.#meter)
+    if (this.#isSliceOver) await this.#yieldToEventLoop()
     let after: QueryPosition | undefined = this.#last
     if (this.#bookmark !== NO_RESULTS) after ??= readBookmark(this.#bookmark, query.sort.length)
     let skip = after === undefined ? query.skip : 0
-    const wanted = Math.min(this.#pageSize + skip, RESULTS_PER_PASS)
+    const wanted = Math.min(this.#pageSize + skip, MAX_PASS_RESULTS)
     for (const pass = { isComplete: false }; !pass.isComplete && !this.#closed; ) {
       for await (const match of this.#pass(query, after, wanted, pass)) {
         after = match
+        if (this.#isSliceOver) await this.#yieldToEventLoop()
         if (skip > 0) skip--
-        else yield query.fields === undefined ? match : { ...match, entry: project(query.fields, match.entry) }
+        else yield query.fields === undefined ? match : { ...match, entry: project(query.fields, match.entry, this.#meter) }
       }
     }
   }
@@ -107,16 +123,17 @@ export class JsonQueryIterator implements StateQueryIterator {
     pass: { isComplete: boolean },
   ): AsyncGenerator<Match, undefined> {
     const compare = (a: QueryPosition, b: QueryPosition): number => {
-      const order = compareJson(a.order, b.order) || compareUtf8(a.key, b.key)
+      const order = this.#compareOrders(a.order, b.order) || compareUtf8(a.key, b.key)
       return query.descending ? -order : order
     }
     const candidates = (await this.#source.find?.(query, after)) ?? this.#everything(query, after)
     this.#index = candidates.index
-    const run = new Smallest<Match>(wanted, compare)
+    const run = new Smallest<Match>(wanted, compare, ({ key, entry }) => key.length + entry.value.length)
     let current: string | undefined
     for await (const match of this.#matches(query, candidates, wanted)) {
+      this.#meter.begin('sorting one document')
       if (after !== undefined && compare(after, match) >= 0) continue
-      const name = runOf(match, candidates, query)
+      const name = runOf(match, candidates, query, this.#meter)
       if (current !== undefined && name !== current) {
         const { items, isComplete } = run.take()
         yield* items
@@ -132,6 +149,14 @@ export class JsonQueryIterator implements StateQueryIterator {
     pass.isComplete = isComplete
   }
 
+  #compareOrders(a: readonly Json[], b: readonly Json[]): number {
+    for (let i = 0; i < a.length; i++) {
+      const order = this.#meter.compare(a[i]!, b[i]!)
+      if (order !== 0) return order
+    }
+    return 0
+  }
+
   #everything({ sort }: JsonQuery, after: QueryPosition | undefined): Candidates {
     // A key's immediate successor is the key followed by a zero byte.
     const range = this.#source.range(after === undefined || sort.length > 0 ? '' : `${after.key}\0`)
@@ -145,22 +170,19 @@ export class JsonQueryIterator implements StateQueryIterator {
         const entries = await candidates.next(count)
         if (entries.length === 0) return
         this.#examined += entries.length
-        let sliceStart = performance.now()
         for (const entry of entries) {
-          if (performance.now() - sliceStart > TIME_SLICE_MS) {
-            await setImmediate()
-            sliceStart = performance.now()
-            if (this.#closed) return
-          }
+          if (this.#isSliceOver) await this.#yieldToEventLoop()
+          if (this.#closed) return
+          this.#meter.begin('testing one document')
           const document = documentOf(entry.key, entry.value) ?? { _id: entry.key }
           if (!matches(document)) continue
-          const order = sort.map((path) => fieldAt(document, path))
+          const order = sort.map((path) => meteredField(document, path, this.#meter))
           // A document that lacks a sort field is not in the index by which CouchDB sorts.
           if (order.every(isPresent)) yield { entry, order, key: entry.key }
         }
         // An in-memory state responds synchronously, so yield to the event loop for timers such as the chaincode
         // timeout.
-        await setImmediate()
+        await this.#yieldToEventLoop()
       }
     } finally {
       await candidates.close()
@@ -169,23 +191,33 @@ export class JsonQueryIterator implements StateQueryIterator {
 }
 
 /** Names the run of candidates that a match belongs to, or returns undefined if the match is in its final position. */
-function runOf(match: Match, { order, tiesByKey }: Candidates, { sort }: JsonQuery): string | undefined {
+function runOf(match: Match, { order, tiesByKey }: Candidates, { sort }: JsonQuery, meter: StepMeter): string | undefined {
   if (sort.length === 0) return order === 'key' ? undefined : ''
   if (order !== 'sort') return ''
+  meter.spend(match.order.length * SORT_KEY_STEPS)
   const { bytes, isExact } = sortKeyOfAll(match.order)
   return isExact && tiesByKey ? undefined : bytes.join()
 }
 
 /** Returns the entry with only the given fields of its document. */
-function project(fields: readonly FieldPath[], entry: KeyedValue): KeyedValue {
+function project(fields: readonly FieldPath[], entry: KeyedValue, meter: StepMeter): KeyedValue {
+  meter.begin('projecting one document')
   const content = documentOf(entry.key, entry.value)
   if (content === undefined) return entry
   const projected = emptyObject()
   for (const path of fields) {
-    const value = fieldAt(content, path)
-    if (isPresent(value) && path[0] !== '_id') put(projected, path, value)
+    const value = meteredField(content, path, meter)
+    if (!isPresent(value) || path[0] === '_id') continue
+    // Different paths, such as `a.0` and `a.00`, can copy the same value.
+    meter.spendOn(value)
+    put(projected, path, value)
   }
   return { ...entry, value: Buffer.from(canonicalJson(projected)) }
+}
+
+function meteredField(document: Json, path: FieldPath, meter: StepMeter): ReturnType<typeof fieldAt> {
+  meter.spend(path.length * PATH_STEPS)
+  return fieldAt(document, path)
 }
 
 function put(object: { [name: string]: Json }, path: FieldPath, value: Json): void {

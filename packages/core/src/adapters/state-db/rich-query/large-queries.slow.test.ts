@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { LevelStateDB } from '../level/level-state-db.ts'
+import { MAX_PASS_BYTES } from './limits.ts'
 import { Smallest } from './smallest.ts'
 
 /** More than twice what one pass holds in memory. */
@@ -58,18 +59,17 @@ describe.each([[false], [true]])('queries with more results than fit into one pa
   })
 })
 
-it('sorting a page compares no more than two pages at a time', () => {
-  let largest = 0
-  const held = new Set<number>()
-  const smallest = new Smallest<number>(10, (a, b) => {
-    held.add(a).add(b)
-    return a - b
-  })
-  for (const i of all) {
-    smallest.add(COUNT - i)
-    largest = Math.max(largest, held.size)
-    held.clear()
+it('sorting keeps one page, or less if the results are large', () => {
+  const smallestOf = (bytes: number) => {
+    const smallest = new Smallest<number>(
+      10,
+      (a, b) => a - b,
+      () => bytes,
+    )
+    for (const i of all) smallest.add(((i * 7919) % COUNT) + 1)
+    return smallest.take()
   }
-  expect(smallest.take()).toEqual({ items: all.slice(1, 11), isComplete: false })
-  expect(largest).toBe(20)
+  expect(smallestOf(1)).toEqual({ items: all.slice(1, 11), isComplete: false })
+  expect(smallestOf(MAX_PASS_BYTES / 3)).toEqual({ items: [1, 2, 3], isComplete: false })
+  expect(smallestOf(2 * MAX_PASS_BYTES)).toEqual({ items: [1], isComplete: false })
 })

@@ -5,7 +5,7 @@ import type { QuerySource } from './query-source.ts'
 /**
  * Implements `StateReader.query` with CouchDB's query language, over the values that a store provides. Results are in
  * the order of the query's `sort` and then of their keys. `next` rejects with a QueryError if the query or the bookmark
- * is invalid.
+ * is invalid, or if the query exceeds its limits.
  */
 export function openJsonQuery(
   source: QuerySource,

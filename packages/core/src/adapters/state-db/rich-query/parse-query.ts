@@ -1,14 +1,16 @@
 import { conditionsOf, type FieldCondition } from './conditions.ts'
-import { malformed } from './errors.ts'
+import { malformed, tooExpensive } from './errors.ts'
 import { type FieldPath, parseField } from './field-path.ts'
-import { isObject, type Json, type JsonObject } from './json.ts'
+import { isDeeper, isObject, type Json, type JsonObject } from './json.ts'
+import { MAX_DOCUMENT_DEPTH, MAX_QUERY_CHARS } from './limits.ts'
 import { compileSelector } from './selector.ts'
+import { StepMeter } from './step-meter.ts'
 
 /** A parsed rich query. */
 export interface JsonQuery {
-  /** The selector as the chaincode wrote it. */
+  /** The selector as the chaincode wrote it. It may be large: send a server only the `conditions`. */
   readonly selector: JsonObject
-  /** Tests a document against the selector. */
+  /** Tests a document against the selector. Throws QueryError QUERY_TOO_EXPENSIVE. */
   readonly matches: (document: Json) => boolean
   /** Conditions that every result satisfies. A store can use them to narrow its search. */
   readonly conditions: readonly FieldCondition[]
@@ -41,8 +43,13 @@ const IGNORED_OPTIONS = new Set([
 ])
 const KNOWN_OPTIONS = new Set(['selector', 'sort', 'fields', 'skip', 'use_index', ...IGNORED_OPTIONS])
 
-/** Parses a query in the syntax of CouchDB's `_find`. Throws QueryError QUERY_MALFORMED. */
-export function parseQuery(text: string): JsonQuery {
+/** The price of one character of a name in `sort` or `fields`. */
+const FIELD_CHAR_STEPS = 100
+
+/** Parses a query in the syntax of CouchDB's `_find`. Throws QueryError QUERY_MALFORMED, QUERY_TOO_EXPENSIVE. */
+export function parseQuery(text: string, meter = new StepMeter()): JsonQuery {
+  if (text.length > MAX_QUERY_CHARS) throw tooExpensive('the query is too long', 'MAX_QUERY_CHARS', MAX_QUERY_CHARS)
+  meter.spend(text.length)
   let query: Json
   try {
     query = JSON.parse(text) as Json
@@ -50,17 +57,19 @@ export function parseQuery(text: string): JsonQuery {
     throw malformed(`the query is not JSON: ${(error as Error).message}`)
   }
   if (!isObject(query)) throw malformed('the query must be an object with a selector')
+  if (isDeeper(query, MAX_DOCUMENT_DEPTH)) throw malformed(`the query is nested more than ${MAX_DOCUMENT_DEPTH} deep`)
   for (const name of Object.keys(query))
-    if (!KNOWN_OPTIONS.has(name)) throw malformed(`unknown query option ${JSON.stringify(name)}`)
+    if (!KNOWN_OPTIONS.has(name)) throw malformed(`unknown query option ${JSON.stringify(name.slice(0, 100))}`)
   const { selector, skip = 0 } = query
   if (selector === undefined) throw malformed('the query has no selector')
   if (!Number.isInteger(skip) || (skip as number) < 0) throw malformed('skip must be a non-negative integer')
-  const matches = compileSelector(selector)
+  meter.spend(JSON.stringify([query.sort, query.fields, query.use_index]).length * FIELD_CHAR_STEPS)
+  const matches = compileSelector(selector, meter)
   const { sort, descending } = sorting(query)
   return {
     selector: selector as JsonObject,
     matches,
-    conditions: conditionsOf(selector, sort),
+    conditions: conditionsOf(selector, sort, meter),
     useIndex: preferredIndex(query),
     sort,
     descending,

@@ -1,13 +1,19 @@
-import { RE2JS } from 're2js'
-import { compareJson } from './collation.ts'
 import { malformed } from './errors.ts'
 import { type FieldPath, fieldAt, isPresent, MISSING, parseField } from './field-path.ts'
 import { canonicalJson, isObject, type Json } from './json.ts'
+import { MAX_SELECTOR_DEPTH } from './limits.ts'
+import { compileRegex } from './regex.ts'
+import { StepMeter } from './step-meter.ts'
 
 export type Predicate = (value: Json) => boolean
 
-/** The maximum nesting depth of a selector. */
-const MAX_DEPTH = 100
+/** The price of compiling one operator or field, and one character of the path that leads to it. */
+const COMPILE_STEPS = 120
+const PATH_CHAR_STEPS = 16
+/** The price of testing a value against one operator. */
+const TEST_STEPS = 4
+/** The price of listing one name of an object. */
+const LIST_NAME_STEPS = 20
 
 const OPPOSITE: Readonly<Record<string, string>> = {
   $lt: '$gte',
@@ -28,31 +34,44 @@ const OPPOSITE: Readonly<Record<string, string>> = {
  * `{size: {$lte: 5}}` and is also false without a size. Inside `$elemMatch`, `$allMatch` and `$keyMapMatch`, negation
  * is plain logic and is true for missing fields.
  *
- * @throws QueryError QUERY_MALFORMED
+ * @param meter is charged for compiling, and by the predicate for each test
+ * @throws QueryError QUERY_MALFORMED, QUERY_TOO_EXPENSIVE
  */
-export function compileSelector(selector: Json): Predicate {
+export function compileSelector(selector: Json, meter = new StepMeter()): Predicate {
   if (!isObject(selector)) throw malformed('the selector must be an object')
   const names = Object.keys(selector)
   if (names.length === 0) return () => true
   if (names.length === 1 && names[0]!.startsWith('$') && !(names[0]! in COMBINATIONS))
-    throw malformed(`${names[0]} needs a field name before it`)
-  return compile(selector, { path: [], negated: false, isInner: false, depth: 0 })
+    throw malformed(`${names[0]!.slice(0, 100)} needs a field name before it`)
+  return compile(selector, { path: [], pathChars: 0, negated: false, isInner: false, depth: 0, meter })
 }
 
 interface Context {
   /** The path from the tested value to the field that the selector applies to. */
   readonly path: FieldPath
+  readonly pathChars: number
   /** Whether the selector is inside an odd number of negations. */
   readonly negated: boolean
   /** Whether the tested value is an array element or an object key. */
   readonly isInner: boolean
   readonly depth: number
+  readonly meter: StepMeter
 }
 
 type Compile = (argument: Json, context: Context) => Predicate
 
 function compile(selector: Json, context: Context): Predicate {
-  if (context.depth > MAX_DEPTH) throw malformed(`the selector is nested more than ${MAX_DEPTH} deep`)
+  if (context.depth > MAX_SELECTOR_DEPTH) throw malformed(`the selector is nested more than ${MAX_SELECTOR_DEPTH} deep`)
+  const { meter, pathChars } = context
+  meter.spend(COMPILE_STEPS + pathChars * PATH_CHAR_STEPS)
+  const test = compilePart(selector, context)
+  return (value) => {
+    meter.spend(TEST_STEPS + pathChars)
+    return test(value)
+  }
+}
+
+function compilePart(selector: Json, context: Context): Predicate {
   const nested = { ...context, depth: context.depth + 1 }
   const names = isObject(selector) ? Object.keys(selector) : []
   const [name] = names
@@ -65,7 +84,12 @@ function compile(selector: Json, context: Context): Predicate {
     )
   const argument = selector[name]!
   if (name.startsWith('$')) return COMBINATIONS[name]?.(argument, nested) ?? condition(name, argument, nested)
-  return compile(argument, { ...nested, path: [...context.path, ...parseField(name)] })
+  context.meter.spend(name.length * PATH_CHAR_STEPS)
+  return compile(argument, {
+    ...nested,
+    path: [...context.path, ...parseField(name)],
+    pathChars: context.pathChars + name.length,
+  })
 }
 
 const all = (tests: readonly Predicate[]): Predicate => {
@@ -101,15 +125,16 @@ const COMBINATIONS: Readonly<Record<string, Compile>> = {
 }
 
 /** Compiles a condition on the field at the end of the path. */
-function condition(name: string, argument: Json, { path, negated, depth }: Context): Predicate {
+function condition(name: string, argument: Json, context: Context): Predicate {
+  const { path, negated } = context
   if (name === '$exists') {
     if (typeof argument !== 'boolean') throw badArgument(name, 'true or false', argument)
     return argument !== negated ? (value) => isPresent(fieldAt(value, path)) : (value) => fieldAt(value, path) === MISSING
   }
   const counterpart = negated ? OPPOSITE[name] : undefined
   const make = CONDITIONS[counterpart ?? name]
-  if (make === undefined) throw malformed(`unknown or unsupported operator ${name}`)
-  const test = make(argument, depth)
+  if (make === undefined) throw malformed(`unknown or unsupported operator ${name.slice(0, 100)}`)
+  const test = make(argument, context)
   const holds = negated && counterpart === undefined ? not(test) : test
   if (path.length === 0) return holds
   return (value) => {
@@ -119,48 +144,54 @@ function condition(name: string, argument: Json, { path, negated, depth }: Conte
 }
 
 const ordered =
-  (holds: (order: number) => boolean): ((argument: Json) => Predicate) =>
-  (argument) =>
+  (holds: (order: number) => boolean): Compile =>
+  (argument, { meter }) =>
   (value) =>
-    holds(compareJson(value, argument))
+    holds(meter.compare(value, argument))
 
 /** Compiles the selector for an array's elements or an object's keys. */
-function inner(name: string, argument: Json, depth: number): Predicate {
+function inner(name: string, argument: Json, context: Context): Predicate {
   if (!isObject(argument)) throw badArgument(name, 'a selector', argument)
-  return compile(argument, { path: [], negated: false, isInner: true, depth })
+  return compile(argument, { ...context, path: [], pathChars: 0, negated: false, isInner: true })
 }
 
-const CONDITIONS: Readonly<Record<string, (argument: Json, depth: number) => Predicate>> = {
+const CONDITIONS: Readonly<Record<string, Compile>> = {
   $lt: ordered((order) => order < 0),
   $lte: ordered((order) => order <= 0),
   $eq: ordered((order) => order === 0),
   $ne: ordered((order) => order !== 0),
   $gte: ordered((order) => order >= 0),
   $gt: ordered((order) => order > 0),
-  $in: (argument) => isIn('$in', argument),
-  $nin(argument) {
-    return not(isIn('$nin', argument))
+  $in: (argument, { meter }) => isIn('$in', argument, meter),
+  $nin(argument, { meter }) {
+    return not(isIn('$nin', argument, meter))
   },
-  $all(argument) {
+  $all(argument, { meter }) {
     if (!Array.isArray(argument)) throw badArgument('$all', 'an array', argument)
-    const expected = argument.map(canonicalJson)
+    meter.spendOn(argument)
+    const expected = [...new Set(argument.map(canonicalJson))]
     return (value) => {
       if (!Array.isArray(value) || expected.length === 0) return false
+      meter.spendOn(value)
       const present = new Set(value.map(canonicalJson))
-      return expected.every((each) => present.has(each)) || (expected.length === 1 && expected[0] === canonicalJson(value))
+      return expected.every((each) => present.has(each)) || (argument.length === 1 && expected[0] === canonicalJson(value))
     }
   },
-  $elemMatch(argument, depth) {
-    const test = inner('$elemMatch', argument, depth)
+  $elemMatch(argument, context) {
+    const test = inner('$elemMatch', argument, context)
     return (value) => Array.isArray(value) && value.some(test)
   },
-  $allMatch(argument, depth) {
-    const test = inner('$allMatch', argument, depth)
+  $allMatch(argument, context) {
+    const test = inner('$allMatch', argument, context)
     return (value) => Array.isArray(value) && value.length > 0 && value.every(test)
   },
-  $keyMapMatch(argument, depth) {
-    const test = inner('$keyMapMatch', argument, depth)
-    return (value) => isObject(value) && Object.keys(value).some(test)
+  $keyMapMatch(argument, context) {
+    const test = inner('$keyMapMatch', argument, context)
+    return (value) => {
+      const names = isObject(value) ? Object.keys(value) : []
+      context.meter.spend(names.length * LIST_NAME_STEPS)
+      return names.some(test)
+    }
   },
   $type(argument) {
     if (typeof argument !== 'string') throw badArgument('$type', 'the name of a type', argument)
@@ -177,14 +208,17 @@ const CONDITIONS: Readonly<Record<string, (argument: Json, depth: number) => Pre
     // Adding zero turns −0 into 0.
     return (value) => Number.isInteger(value) && ((value as number) % (divisor as number)) + 0 === remainder
   },
-  $beginsWith(argument) {
+  $beginsWith(argument, { meter }) {
     if (typeof argument !== 'string') throw badArgument('$beginsWith', 'a string', argument)
-    return (value) => typeof value === 'string' && value.startsWith(argument)
+    return (value) => {
+      meter.spend(argument.length)
+      return typeof value === 'string' && value.startsWith(argument)
+    }
   },
-  $regex(argument) {
+  $regex(argument, { meter }) {
     if (typeof argument !== 'string') throw badArgument('$regex', 'a regular expression', argument)
-    const expression = regularExpression(argument)
-    return (value) => typeof value === 'string' && expression.test(value)
+    const test = compileRegex(argument, meter)
+    return (value) => typeof value === 'string' && test(value)
   },
 }
 
@@ -192,17 +226,18 @@ const CONDITIONS: Readonly<Record<string, (argument: Json, depth: number) => Pre
  * An array is in the list if any of its elements is. Both can be long and come from different clients, hence the binary
  * search.
  */
-function isIn(name: string, argument: Json): Predicate {
+function isIn(name: string, argument: Json, meter: StepMeter): Predicate {
   if (!Array.isArray(argument)) throw badArgument(name, 'an array', argument)
-  const list: readonly Json[] = [...argument].sort(compareJson)
+  const list: readonly Json[] = [...argument].sort(meter.compare)
   const contains = (value: Json): boolean => {
+    meter.spend(TEST_STEPS)
     let low = 0
     for (let high = list.length; low < high; ) {
       const middle = (low + high) >>> 1
-      if (compareJson(list[middle]!, value) < 0) low = middle + 1
+      if (meter.compare(list[middle]!, value) < 0) low = middle + 1
       else high = middle
     }
-    return low < list.length && compareJson(list[low]!, value) === 0
+    return low < list.length && meter.compare(list[low]!, value) === 0
   }
   return (value) => (Array.isArray(value) ? value.some(contains) : contains(value))
 }
@@ -210,15 +245,6 @@ function isIn(name: string, argument: Json): Predicate {
 function typeOf(value: Json): string {
   if (value === null) return 'null'
   return Array.isArray(value) ? 'array' : typeof value
-}
-
-// Expressions often come from clients and run on the peer, so matching must not take exponential time.
-function regularExpression(source: string): RE2JS {
-  try {
-    return RE2JS.compile(source)
-  } catch (error) {
-    throw malformed(`$regex: ${(error as Error).message} (look-around and back references are not supported)`)
-  }
 }
 
 function badArgument(name: string, expected: string, argument: Json): Error {

@@ -1,34 +1,47 @@
-/** Keeps the `limit` smallest of the items that are added, holding at most twice as many. */
+import { MAX_PASS_BYTES } from './limits.ts'
+
+/**
+ * Keeps the smallest of the items that are added: at most `limit`, and beyond the first no more than MAX_PASS_BYTES. Each is
+ * inserted in its place, because sorting them all at once would block the event loop.
+ */
 export class Smallest<T> {
   readonly #limit: number
   readonly #compare: (a: T, b: T) => number
+  readonly #bytesOf: (item: T) => number
   #items: T[] = []
-  /** The largest item that is kept, once one has been dropped. */
-  #largest: T | undefined
+  #bytes = 0
+  /** The smallest item that was dropped. */
+  #dropped: T | undefined
 
-  constructor(limit: number, compare: (a: T, b: T) => number) {
+  constructor(limit: number, compare: (a: T, b: T) => number, bytesOf: (item: T) => number) {
     this.#limit = limit
     this.#compare = compare
+    this.#bytesOf = bytesOf
   }
 
   add(item: T): void {
-    if (this.#largest !== undefined && this.#compare(item, this.#largest) > 0) return
-    if (this.#items.push(item) >= 2 * this.#limit) this.#trim()
+    if (this.#dropped !== undefined && this.#compare(item, this.#dropped) >= 0) return
+    const items = this.#items
+    let low = 0
+    for (let high = items.length; low < high; ) {
+      const middle = (low + high) >>> 1
+      if (this.#compare(items[middle]!, item) < 0) low = middle + 1
+      else high = middle
+    }
+    items.splice(low, 0, item)
+    this.#bytes += this.#bytesOf(item)
+    while (items.length > this.#limit || (this.#bytes > MAX_PASS_BYTES && items.length > 1)) {
+      this.#dropped = items.pop()!
+      this.#bytes -= this.#bytesOf(this.#dropped)
+    }
   }
 
   /** Removes the items and returns them in ascending order. `isComplete` is false if any was dropped. */
   take(): { readonly items: readonly T[]; readonly isComplete: boolean } {
-    this.#trim()
-    const taken = { items: this.#items, isComplete: this.#largest === undefined }
+    const taken = { items: this.#items, isComplete: this.#dropped === undefined }
     this.#items = []
-    this.#largest = undefined
+    this.#bytes = 0
+    this.#dropped = undefined
     return taken
-  }
-
-  #trim(): void {
-    this.#items.sort(this.#compare)
-    if (this.#items.length <= this.#limit) return
-    this.#items.length = this.#limit
-    this.#largest = this.#items.at(-1)
   }
 }

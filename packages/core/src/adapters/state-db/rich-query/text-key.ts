@@ -11,7 +11,7 @@
  * lexicographic.
  */
 
-import { compareJson } from './collation.ts'
+import { collated, compareJson } from './collation.ts'
 
 /** A text or JSON value as bytes. If `a` sorts before `b`, its bytes are not greater. No key is a prefix of another. */
 export interface SortKey {
@@ -84,7 +84,7 @@ function alphabet(size: number): Alphabet {
 export function textKey(original: string): SortKey {
   const isAscii = /^\p{ASCII}*$/u.test(original)
   // The collation ignores control characters other than white space.
-  const text = isAscii ? original.replace(/[^\t-\r -~]/g, '') : original
+  const text = isAscii ? original.replace(/[^\t-\r -~]/g, '') : collated(original)
   // The larger alphabet takes a fraction of a second to compute.
   if (isAscii) ascii ??= alphabet(0x80)
   else unicode ??= alphabet(0x10000)

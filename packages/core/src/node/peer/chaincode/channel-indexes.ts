@@ -1,3 +1,4 @@
+import { yieldToEventLoop } from '../../../adapters/environment/yield.ts'
 import { planQuery } from '../../../adapters/state-db/rich-query/index-plan.ts'
 import { OrderedIndex } from '../../../adapters/state-db/rich-query/ordered-index.ts'
 import { Mutex } from '../../../concurrency/mutex.ts'
@@ -18,6 +19,8 @@ import { type ChaincodeRegistry, ChaincodeRegistryToken } from './chaincode-regi
 const RETRY_MS = 30_000
 /** Clients can invent kinds of queries, so only this many are reported. */
 const MAX_WARNINGS = 1_000
+/** Each check compiles its query again. Under load, further queries are not checked. */
+const MAX_QUEUED_CHECKS = 16
 
 export const ChannelIndexesToken = coreToken<ChannelIndexes>('ChannelIndexes')
 
@@ -34,6 +37,8 @@ export class ChannelIndexes {
   private readonly built = new Map<string, string>()
   private readonly reads = new Mutex()
   private readonly builds = new Mutex()
+  private readonly checks = new Mutex()
+  private queuedChecks = 0
   private readonly warned = new Set<string>()
   private readonly unsubscribe: (() => void)[] = []
   private retry: Timer | undefined
@@ -70,9 +75,11 @@ export class ChannelIndexes {
 
   /** Logs a warning for the first query of its kind that no index serves. It names fields, but no values. */
   async check(namespace: string, text: string): Promise<void> {
-    if (this.warned.size >= MAX_WARNINGS) return
+    if (this.warned.size >= MAX_WARNINGS || this.queuedChecks >= MAX_QUEUED_CHECKS) return
+    this.queuedChecks++
     try {
-      const query = (await import('../../../adapters/state-db/rich-query/parse-query.ts')).parseQuery(text)
+      const { parseQuery } = await import('../../../adapters/state-db/rich-query/parse-query.ts')
+      const query = await this.checks.run(() => yieldToEventLoop().then(() => parseQuery(text)))
       await this.reads.idle()
       if (planQuery(this.declared.get(namespace) ?? [], query) !== undefined) return
       const fields = query.conditions.slice(0, 10).map(({ field }) => field.slice(0, 100))
@@ -85,6 +92,8 @@ export class ChannelIndexes {
       )
     } catch {
       // The query is malformed, which the state database reports, or it is in that database's own language.
+    } finally {
+      this.queuedChecks--
     }
   }
 
