@@ -99,6 +99,10 @@ export const DEFAULTS = {
     reason: 'This leaves room for the rest of the transaction. All endorsers of a channel need the same value.',
   },
   'limits.responseBytes': { value: 48 * 1024 * 1024, reason: "Fabric's messages of up to 100 MiB carry a response twice." },
+  'limits.readBytes': {
+    value: 256 * 1024 * 1024,
+    reason: 'Enough for the largest query, 100,000 results of 2 KB. All endorsers of a channel need the same value.',
+  },
   'limits.proposalTimeWindow': {
     value: 15 * 60 * 1000,
     reason: "Fabric's window. A client can move the time that chaincode sees by this many milliseconds in either direction.",

@@ -270,8 +270,10 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
     readonly readWriteSetBytes?: number
     /** The size of one value or event. Default: 2 MiB less than `readWriteSetBytes`, at least 8 MiB. */
     readonly valueBytes?: number
-    /** The size of one chaincode response. Default: 48 MiB. */
+    /** The size of one chaincode response, and of what one call of the ledger returns. Default: 48 MiB. */
     readonly responseBytes?: number
+    /** The size of the keys and values that one transaction reads. Default: 256 MiB. */
+    readonly readBytes?: number
     readonly stateCacheBytes?: number
     /** How far a proposal's timestamp may be from the endorser's clock, in milliseconds. Default: 15 minutes. */
     readonly proposalTimeWindow?: number
@@ -444,6 +446,7 @@ export interface NetworkConfig {
     /** Undefined if the limit follows the channel. */
     readonly valueBytes: number | undefined
     readonly responseBytes: number
+    readonly readBytes: number
     readonly stateCacheBytes: number
     readonly proposalTimeWindow: number
   }

@@ -134,6 +134,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       readWriteSetBytes: definition.limits?.readWriteSetBytes,
       valueBytes: definition.limits?.valueBytes,
       responseBytes: definition.limits?.responseBytes ?? DEFAULTS['limits.responseBytes'].value,
+      readBytes: definition.limits?.readBytes ?? DEFAULTS['limits.readBytes'].value,
       pendingBlocks: definition.limits?.pendingBlocks ?? DEFAULTS['limits.pendingBlocks'].value,
       privateDataTimeout: definition.limits?.privateDataTimeout ?? DEFAULTS['limits.privateDataTimeout'].value,
       transientStoreBytes: definition.limits?.transientStoreBytes ?? DEFAULTS['limits.transientStoreBytes'].value,

@@ -308,6 +308,10 @@ export const NETWORK_SCHEMA: Schema = {
         readWriteSetBytes: withDefault('limits.readWriteSetBytes', BYTES("Size of one transaction's reads and writes.")),
         valueBytes: withDefault('limits.valueBytes', BYTES('Size of one value or event.')),
         responseBytes: withDefault('limits.responseBytes', BYTES('Size of one chaincode response.')),
+        readBytes: withDefault('limits.readBytes', {
+          ...COUNT(Number.MAX_SAFE_INTEGER),
+          description: 'Size of the keys and values that one transaction reads.',
+        }),
         pendingBlocks: withDefault('limits.pendingBlocks', COUNT(1000)),
         privateDataTimeout: withDefault('limits.privateDataTimeout', {
           ...COUNT(600_000),

@@ -76,17 +76,21 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
   CHAINCODE_RUNTIME_STOPPED: { duty: 'retry', meaning: 'The chaincode runtime has been stopped.' },
 
   CHAINCODE_BAD_KEY: {
-    duty: 'fix-chaincode',
+    duty: 'fix-input',
     meaning: 'A key, or a component of a composite key, is empty, is too long, or contains a forbidden character.',
   },
   CHAINCODE_BAD_ARGUMENT: {
-    duty: 'fix-chaincode',
+    duty: 'fix-input',
     meaning: 'A stub method was called with an argument of the wrong type or out of range.',
   },
-  CHAINCODE_VALUE_TOO_LARGE: { duty: 'fix-chaincode', meaning: 'A value, metadata entry or event exceeds the size limit.' },
-  CHAINCODE_RESULTS_TOO_LARGE: { duty: 'fix-chaincode', meaning: 'The reads and writes of a transaction exceed the limit.' },
+  CHAINCODE_VALUE_TOO_LARGE: { duty: 'fix-input', meaning: 'A value, metadata entry or event exceeds the size limit.' },
+  CHAINCODE_RESULTS_TOO_LARGE: { duty: 'fix-input', meaning: 'The reads and writes of a transaction exceed the limit.' },
+  CHAINCODE_READS_TOO_LARGE: {
+    duty: 'fix-input',
+    meaning: 'A transaction reads more than `limits.readBytes`, or one call returns more than `limits.responseBytes`.',
+  },
   CHAINCODE_QUERY_TOO_LARGE: {
-    duty: 'fix-chaincode',
+    duty: 'fix-input',
     meaning: 'A query returned more results than the limit allows. Use pagination.',
   },
   CHAINCODE_TOO_MANY_QUERIES: {

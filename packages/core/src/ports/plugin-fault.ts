@@ -11,7 +11,10 @@ export interface CallSite {
 
 /** Returns the error for an exception that the port does not declare. */
 export function undeclaredError(site: CallSite, cause: unknown): PluginError {
-  return fault('PLUGIN_FAILED', site, messageOf(cause), 'throw only the typed errors of the port', cause)
+  const rule = 'throw only the typed errors of the port'
+  // These errors are logged, and the message of `JSON.parse` quotes its input, which may be a stored value.
+  if (cause instanceof SyntaxError) return fault('PLUGIN_FAILED', site, 'it threw a SyntaxError', rule)
+  return fault('PLUGIN_FAILED', site, messageOf(cause), rule, cause)
 }
 
 /** Returns the error for a result that breaks a rule of the port. It does not quote objects or strings, which may be private data. */

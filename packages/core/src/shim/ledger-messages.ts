@@ -1,4 +1,4 @@
-import { messageOf } from '../model/errors.ts'
+import { errorCatalog, HeddleError, messageOf } from '../model/errors.ts'
 import type { LedgerAccess } from '../ports/chaincode.ts'
 import { ChaincodeError } from '../ports/chaincode-errors.ts'
 
@@ -15,15 +15,17 @@ export interface PlainError {
   readonly data: Readonly<Record<string, unknown>> | undefined
 }
 
-/** Converts an error to plain data. Only a ChaincodeError keeps its code and data. */
+/** Converts an error to plain data. Only a ChaincodeError or a refusal of the input keeps its code and data. */
 export function plainError(error: unknown): PlainError {
-  if (error instanceof ChaincodeError) return { code: error.code, message: error.message, data: error.data }
+  const isKept = error instanceof ChaincodeError || (error instanceof HeddleError && error.duty === 'fix-input')
+  if (isKept) return { code: error.code, message: error.message, data: error.data }
   const message = messageOf(error)
   return { code: undefined, message, data: undefined }
 }
 
 export function restoredError({ code, message, data }: PlainError): Error {
   if (code === undefined) return new Error(message)
+  if (errorCatalog.get(code)?.family !== 'ChaincodeError') return new HeddleError(code, 'fix-input', message, data)
   return new ChaincodeError(code as ChaincodeError['code'], message, data)
 }
 

@@ -1,5 +1,4 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { inspect } from 'node:util'
 import { ChaincodeError } from '../ports/chaincode-errors.ts'
 import { thrownResponse } from './response.ts'
 
@@ -49,6 +48,14 @@ export class StrayErrors {
   }
 }
 
+/** Logs where an error was thrown. Its message is omitted, because it may quote a value, as that of `JSON.parse` does. */
 function log(kind: string, error: unknown): void {
-  process.stderr.write(`${kind}: ${inspect(error, { customInspect: false })}\n`)
+  process.stderr.write(`${kind}: ${error instanceof Error ? traceOf(error) : `a value of type ${typeof error}`}\n`)
+}
+
+function traceOf({ name, message, stack }: Error): string {
+  const text = String(stack)
+  const end = text.indexOf(String(message))
+  const frames = end < 0 ? [] : (text.slice(end + String(message).length).match(/^ +at .*$/gm) ?? [])
+  return [name, ...frames].join('\n')
 }

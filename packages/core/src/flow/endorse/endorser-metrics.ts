@@ -39,6 +39,11 @@ export class EndorserMetrics {
     this.metrics.counter('heddle_endorser_failed_total', help, { channel, code }).add()
   }
 
+  refusedRead(channel: string, code: string): void {
+    const help = 'Simulations in which a read or query was refused as malformed or over a limit, by error code.'
+    this.metrics.counter('heddle_endorser_refused_reads_total', help, { channel, code }).add()
+  }
+
   private of(channel: string, chaincode: string): ChaincodeInstruments {
     let known = this.chaincodes.get(channel)
     if (known === undefined) {

@@ -129,10 +129,16 @@ export class Endorser {
         }
         return found
       },
-      simulator: (channel, holder) =>
+      simulator: (channel, holder, budget) =>
         andThen(
           channel.snapshot(holder),
-          (snapshot) => new TransactionSimulator(snapshot, { limits: limitsOf(channel), channel }),
+          (snapshot) =>
+            new TransactionSimulator(snapshot, {
+              limits: limitsOf(channel),
+              channel,
+              budget,
+              onRefusedRead: (code) => this.metrics.refusedRead(channel.name, code),
+            }),
         ),
       identify: (creator, channel) => this.identify(creator, channel.config.membership),
     }

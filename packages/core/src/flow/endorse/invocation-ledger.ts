@@ -184,16 +184,10 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   private async historyPage(iterator: AsyncIterator<KeyModification>, id: string): Promise<HistoryPage> {
-    const results: KeyModification[] = []
-    while (results.length < HISTORY_BATCH_ENTRIES) {
-      const { done, value } = await iterator.next()
-      if (done === true) {
-        this.cursors?.delete(id)
-        return { results, cursor: undefined }
-      }
-      results.push(value)
-    }
-    return { results, cursor: id }
+    const results = await this.simulator.history(iterator, HISTORY_BATCH_ENTRIES)
+    if (results.length === HISTORY_BATCH_ENTRIES) return { results, cursor: id }
+    this.cursors?.delete(id)
+    return { results, cursor: undefined }
   }
 
   private closeCursor(cursor: Scan | AsyncIterator<KeyModification>): void {

@@ -4,10 +4,12 @@ export interface SimulationLimits {
   readonly maxKeyBytes: number
   /** The size of one value, metadata entry or event. */
   readonly maxValueBytes: number
-  /** The size of a response's message and payload. */
+  /** The size of a response's message and payload, and of what one call of the ledger returns. */
   readonly maxResponseBytes: number
   /** The estimated size that reads, writes and queries add to the read-write set. */
   readonly maxResultsBytes: number
+  /** The size of the keys and values that a transaction reads. Each read and each result also counts READ_OVERHEAD_BYTES. */
+  readonly maxReadBytes: number
   /** The number of results of one query. */
   readonly maxQueryResults: number
   /** The number of open queries of one invocation. */
@@ -28,6 +30,17 @@ export const MAX_CONCURRENT_BULK_READS = 2
 /** How far a proposal's timestamp may be from the endorser's clock. Fabric's `peer.authentication.timewindow`. */
 export const PROPOSAL_TIME_WINDOW_MS = 15 * 60 * 1000
 
+/** What a read counts beyond its key and value, so that the limit on bytes also bounds the number of reads. */
+export const READ_OVERHEAD_BYTES = 256
+/** A transaction yields to the event loop after it has read this much, which takes about 10 ms. */
+export const READ_SLICE_BYTES = 512 * 1024
+/** The reads of one transaction that a store works on at a time. Their values are charged only when they arrive. */
+export const MAX_CONCURRENT_READS = 32
+/** A call that returns many values reads a few first, and then as many as fit into a chunk, judging by the largest so far. */
+export const FIRST_READ_CHUNK_ENTRIES = 8
+export const MAX_READ_CHUNK_ENTRIES = 256
+export const READ_CHUNK_BYTES = 4 * 1024 * 1024
+
 /** The room that the limit on a value leaves for the rest of its transaction. */
 const TRANSACTION_OVERHEAD_BYTES = 2 * 1024 * 1024
 
@@ -40,6 +53,7 @@ export const defaultSimulationLimits: SimulationLimits = Object.freeze({
   // payload.
   maxResponseBytes: 48 * 1024 * 1024,
   maxResultsBytes: 10 * 1024 * 1024,
+  maxReadBytes: 256 * 1024 * 1024,
   // Fabric's ledger.state.totalQueryLimit. Fabric truncates silently; Heddle fails, so that a partial result is never
   // mistaken for a complete one.
   maxQueryResults: 100_000,

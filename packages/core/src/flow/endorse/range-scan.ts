@@ -4,6 +4,7 @@ import { QUERY_BATCH_RESULTS } from '../../model/protocol-limits.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { KeyedValue, StateIterator, StateQueryIterator } from '../../ports/state-db.ts'
 import { RangeMerkle } from '../range-query/merkle.ts'
+import type { ReadBudget } from './read-budget.ts'
 import { kvRead } from './read-write-set.ts'
 
 export interface Batch {
@@ -21,26 +22,31 @@ export interface Scan {
 
 type Observe = (result: KeyedValue | undefined) => void
 
-/** Fetches `count` results, or all that remain. A store may return fewer in one call; only an empty page marks the end. */
-function take(iterator: StateIterator, count: number, taken: KeyedValue[] = []): Awaitable<readonly KeyedValue[]> {
-  while (taken.length < count) {
-    const page = iterator.next(count - taken.length)
-    if (page instanceof Promise)
-      return page.then((results) => (results.length === 0 ? taken : take(iterator, count, taken.concat(results))))
-    if (page.length === 0) break
-    for (const result of page) taken.push(result)
+/** Fetches `count` results, or all that remain, and passes each to `observe`. */
+type Take = (count: number, observe: Observe) => Awaitable<readonly KeyedValue[]>
+
+/** Returns the `Take` of an iterator, which charges a budget. @param isRichQuery whether finding a result can take long */
+function takeFrom(iterator: StateIterator, budget: ReadBudget, isRichQuery: boolean): Take {
+  return (count, observe) => {
+    const fetch = (size: number) =>
+      andThen(iterator.next(size), (results) => {
+        for (const result of results) observe(result)
+        return results
+      })
+    return budget.many(count, fetch, isRichQuery)
   }
-  return taken
 }
 
 /** Returns results in batches. `observe` receives each result as it is fetched, and undefined at the end. */
 class BatchedScan implements Scan {
   private readonly iterator: StateIterator
+  private readonly take: Take
   private readonly observe: Observe
   /** The result read ahead. */
   private pending: KeyedValue[] = []
 
-  constructor(iterator: StateIterator, observe: Observe) {
+  constructor(iterator: StateIterator, take: Take, observe: Observe) {
+    this.take = take
     this.iterator = iterator
     this.observe = observe
   }
@@ -48,8 +54,7 @@ class BatchedScan implements Scan {
   next(): Awaitable<Batch> {
     // Like Fabric's peer, read one result ahead to know whether there are more. That result also counts as read.
     const wanted = QUERY_BATCH_RESULTS + 1 - this.pending.length
-    return andThen(take(this.iterator, wanted), (fetched) => {
-      for (const result of fetched) this.observe(result)
+    return andThen(this.take(wanted, this.observe), (fetched) => {
       const results = this.pending.concat(fetched)
       if (fetched.length < wanted) {
         this.observe(undefined)
@@ -68,11 +73,13 @@ class BatchedScan implements Scan {
 /** Returns one page, with the key of the next result as its bookmark. As in Fabric, that key is not recorded. */
 class PagedScan implements Scan {
   private readonly iterator: StateIterator
+  private readonly take: Take
   private readonly size: number
   private readonly observe: Observe
   private readonly bookmark: (() => Awaitable<string>) | undefined
 
-  constructor(iterator: StateQueryIterator, size: number, observe: Observe) {
+  constructor(iterator: StateQueryIterator, take: Take, size: number, observe: Observe) {
+    this.take = take
     this.iterator = iterator
     this.size = size
     this.observe = observe
@@ -80,12 +87,14 @@ class PagedScan implements Scan {
   }
 
   next(): Awaitable<Batch> {
-    return andThen(take(this.iterator, this.size), (results) => {
-      for (const result of results) this.observe(result)
+    return andThen(this.take(this.size, this.observe), (results) => {
       if (results.length < this.size) this.observe(undefined)
       if (this.bookmark !== undefined) return andThen(this.bookmark(), (bookmark) => ({ results, more: false, bookmark }))
       if (results.length < this.size) return { results, more: false, bookmark: '' }
-      return andThen(this.iterator.next(1), ([following]) => ({ results, more: false, bookmark: following?.key ?? '' }))
+      return andThen(
+        this.take(1, () => {}),
+        ([following]) => ({ results, more: false, bookmark: following?.key ?? '' }),
+      )
     })
   }
 
@@ -94,8 +103,17 @@ class PagedScan implements Scan {
   }
 }
 
-export function openScan(iterator: StateQueryIterator, size: number | undefined, observe: Observe): Scan {
-  return size === undefined ? new BatchedScan(iterator, observe) : new PagedScan(iterator, size, observe)
+export function openScan(
+  iterator: StateQueryIterator,
+  {
+    size,
+    budget,
+    isRichQuery,
+  }: { readonly size: number | undefined; readonly budget: ReadBudget; readonly isRichQuery: boolean },
+  observe: Observe,
+): Scan {
+  const take = takeFrom(iterator, budget, isRichQuery)
+  return size === undefined ? new BatchedScan(iterator, take, observe) : new PagedScan(iterator, take, size, observe)
 }
 
 /** The record of a range query in the read set, for phantom protection. */

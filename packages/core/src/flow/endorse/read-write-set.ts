@@ -44,7 +44,8 @@ interface NamespaceEntries {
   reads: Map<string, Height | undefined> | undefined
   writes: Map<string, Uint8Array | undefined> | undefined
   metadataWrites: Map<string, KVMetadataEntry[]> | undefined
-  ranges: RangeQueryInfo[] | undefined
+  /** By bounds and exhaustion flag, in the order in which they were opened. */
+  ranges: Map<string, RangeQueryInfo> | undefined
   collections: Map<string, CollectionEntries> | undefined
 }
 
@@ -84,11 +85,9 @@ export class ReadWriteSetBuilder {
   /** Records a range query, unless one with the same bounds and exhaustion flag is already recorded. */
   range(namespace: string, query: RangeQueryInfo): void {
     const entries = this.entries(namespace)
-    entries.ranges ??= []
-    const known = entries.ranges.some(
-      (other) => other.startKey === query.startKey && other.endKey === query.endKey && other.itrExhausted === query.itrExhausted,
-    )
-    if (!known) entries.ranges.push(query)
+    entries.ranges ??= new Map()
+    const id = JSON.stringify([query.startKey, query.endKey, query.itrExhausted])
+    if (!entries.ranges.has(id)) entries.ranges.set(id, query)
   }
 
   readHashed(namespace: string, collection: string, key: string, version: Height | undefined): void {
@@ -210,9 +209,9 @@ function writeNamespace(writer: Writer, { reads, ranges, writes, metadataWrites 
     for (let i = keys.length - 1; i >= 0; i--) writeWrite(writer, keys[i]!, writes.get(keys[i]!))
   }
   if (ranges !== undefined) {
-    for (let i = ranges.length - 1; i >= 0; i--) {
+    for (const range of [...ranges.values()].reverse()) {
       const end = writer.written
-      RangeQueryInfo.write(ranges[i]!, writer)
+      RangeQueryInfo.write(range, writer)
       writer.close(end, 0x12)
     }
   }

@@ -1,9 +1,11 @@
 import { andThen, releaseQuietly } from '../../concurrency/awaitable.ts'
+import { HeddleError } from '../../model/errors.ts'
 import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
 import type { ChaincodeInterest } from '../../model/messages/proposal-response.ts'
 import { hashedKey, hashedNamespace, LIFECYCLE_NAMESPACE, privateNamespace } from '../../model/namespace.ts'
 import { RANGE_MERKLE_DEGREE } from '../../model/protocol-limits.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
+import type { KeyModification } from '../../ports/chaincode.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { PrivateWriteSet } from '../../ports/private-data.ts'
@@ -13,7 +15,8 @@ import { checkKey, checkWritten } from './argument-checks.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { interestOf } from './interest.ts'
 import { defaultSimulationLimits, raiseLimit, type SimulationLimits } from './limits.ts'
-import { openScan, RangeRecord, type Scan } from './range-scan.ts'
+import { type Batch, openScan, RangeRecord, type Scan } from './range-scan.ts'
+import { ReadBudget } from './read-budget.ts'
 import { ReadWriteSetBuilder } from './read-write-set.ts'
 
 export interface SimulationResults {
@@ -29,6 +32,15 @@ export interface Page {
   readonly bookmark: string
 }
 
+export interface SimulatorOptions {
+  readonly limits?: SimulationLimits
+  readonly channel?: Pick<EndorserChannel, 'packageIds' | 'onQuery'>
+  /** The budget of the transaction, if it already has a simulator on another channel. */
+  readonly budget?: ReadBudget | undefined
+  /** Called for the first read that is refused, which the chaincode may handle without telling anyone. */
+  readonly onRefusedRead?: (code: string) => void
+}
+
 /** The estimated overhead of an entry in the read-write set, beyond its key and value. */
 const ENTRY_BYTES = 24
 
@@ -36,13 +48,15 @@ const ENTRY_BYTES = 24
  * Runs one transaction against a snapshot of the state. Reads come from the snapshot and are recorded; writes are only
  * collected. A transaction therefore never reads its own writes, and only its last write to a key counts.
  *
- * A ChaincodeError means that the chaincode is at fault. Any other error comes from the state database and fails the
- * simulation: `results` rethrows it, so a chaincode that swallows it is not endorsed.
+ * The chaincode may handle a ChaincodeError, and a store's error with the duty `fix-input`, such as that for a bad query. Any
+ * other error is a failure of the store: `results` rethrows it, so a chaincode that swallows it is not endorsed.
  */
 export class TransactionSimulator {
   private readonly snapshot: StateSnapshot
   readonly limits: SimulationLimits
-  private readonly channel: Pick<EndorserChannel, 'packageIds' | 'onQuery'> | undefined
+  readonly budget: ReadBudget
+  private readonly channel: SimulatorOptions['channel']
+  private onRefusedRead: SimulatorOptions['onRefusedRead']
   private readonly set = new ReadWriteSetBuilder()
   private readonly ranges: RangeRecord[] = []
   private scans: Set<Scan> | undefined
@@ -54,13 +68,12 @@ export class TransactionSimulator {
   private failed = false
   private released = false
 
-  constructor(
-    snapshot: StateSnapshot,
-    options: { limits?: SimulationLimits; channel?: Pick<EndorserChannel, 'packageIds' | 'onQuery'> } = {},
-  ) {
+  constructor(snapshot: StateSnapshot, options: SimulatorOptions = {}) {
     this.snapshot = snapshot
     this.limits = options.limits ?? defaultSimulationLimits
+    this.budget = options.budget ?? new ReadBudget(this.limits)
     this.channel = options.channel
+    this.onRefusedRead = options.onRefusedRead
   }
 
   /** Returns the value, metadata and version of a key, and records the read. An absent key is recorded without a version. */
@@ -78,14 +91,13 @@ export class TransactionSimulator {
 
   getStates(namespace: string, keys: readonly string[]): Awaitable<(Uint8Array | undefined)[]> {
     for (const key of keys) this.checkReadKey(key)
+    const fetch = (size: number, offset: number) =>
+      andThen(this.snapshot.getMany(namespace, keys.slice(offset, offset + size)), (found) =>
+        found.map((entry, i) => this.recordRead(namespace, keys[offset + i]!, entry)),
+      )
     return this.guard(
-      () => this.snapshot.getMany(namespace, keys),
-      (found) =>
-        found.map((entry, i) => {
-          this.charge(keys[i]!.length)
-          this.set.read(namespace, keys[i]!, entry?.version)
-          return entry?.value
-        }),
+      () => this.budget.many(keys.length, fetch),
+      (found) => found.map((entry) => entry?.value),
     )
   }
 
@@ -135,19 +147,25 @@ export class TransactionSimulator {
     this.checkReadKey(start)
     this.checkReadKey(end)
     if (collection !== undefined)
-      return this.scanPrivate(page, () => this.snapshot.range(privateNamespace(namespace, collection), start, end))
+      return this.scanPrivate(page, false, () => this.snapshot.range(privateNamespace(namespace, collection), start, end))
     const size = this.openPage(page)
     const from = page === undefined || page.bookmark === '' ? start : page.bookmark
+    this.checkReadKey(from)
     if (compareUtf8(from, start) < 0 || (end !== '' && from !== start && compareUtf8(from, end) >= 0)) {
       throw new ChaincodeError('CHAINCODE_BAD_BOOKMARK', 'the bookmark lies outside the range', { bookmark: from, start, end })
     }
+    this.charge(from.length + end.length)
     const record = new RangeRecord(namespace, from, end)
     this.ranges.push(record)
     let count = 0
-    const scan = openScan(this.snapshot.range(namespace, from, end), size, (result) => {
-      if (result !== undefined) this.countResult(++count, result.key.length)
-      record.observe(result)
-    })
+    const scan = openScan(
+      this.snapshot.range(namespace, from, end),
+      { size, budget: this.budget, isRichQuery: false },
+      (result) => {
+        if (result !== undefined) this.countResult(++count, result.key.length)
+        record.observe(result)
+      },
+    )
     return this.track(scan)
   }
 
@@ -158,16 +176,26 @@ export class TransactionSimulator {
     }
     const queried = collection === undefined ? namespace : privateNamespace(namespace, collection)
     this.channel?.onQuery?.(queried, query)
-    if (collection !== undefined) return this.scanPrivate(page, () => this.snapshot.query!(queried, query))
+    if (collection !== undefined) return this.scanPrivate(page, true, () => this.snapshot.query!(queried, query))
     const size = this.openPage(page)
     const iterator = this.snapshot.query(namespace, query, size === undefined ? undefined : { size, bookmark: page!.bookmark })
     let count = 0
-    const scan = openScan(iterator, size, (result) => {
+    const scan = openScan(iterator, { size, budget: this.budget, isRichQuery: true }, (result) => {
       if (result === undefined) return
       this.countResult(++count, result.key.length)
       this.set.read(namespace, result.key, result.version)
     })
     return this.track(scan)
+  }
+
+  /** Returns the next `count` modifications of a key, or all that remain. They are not recorded. */
+  history(iterator: AsyncIterator<KeyModification>, count: number): Awaitable<KeyModification[]> {
+    // Each modification is read from its block.
+    const fetch = () => iterator.next().then(({ done, value }) => (done === true ? [] : [value]))
+    return this.guard(
+      () => this.budget.many<KeyModification>(count, fetch, true),
+      (results) => results,
+    )
   }
 
   closeScan(scan: Scan): void {
@@ -243,7 +271,7 @@ export class TransactionSimulator {
   /** Reads from the snapshot. An error of the store fails the simulation. */
   private stored(namespace: string, key: string): Awaitable<VersionedValue | undefined> {
     try {
-      const found = this.snapshot.get(namespace, key)
+      const found = this.budget.one(() => this.snapshot.get(namespace, key))
       return found instanceof Promise ? found.catch((error: unknown) => this.fail(error)) : found
     } catch (error) {
       return this.fail(error)
@@ -253,7 +281,7 @@ export class TransactionSimulator {
   private readHashed(namespace: string, collection: string, key: string): Awaitable<VersionedValue | undefined> {
     this.checkReadKey(key)
     return this.guard(
-      () => this.snapshot.get(hashedNamespace(namespace, collection), hashedKey(key)),
+      () => this.budget.one(() => this.snapshot.get(hashedNamespace(namespace, collection), hashedKey(key))),
       (found) => {
         this.charge(32)
         this.set.readHashed(namespace, collection, key, found?.version)
@@ -263,13 +291,14 @@ export class TransactionSimulator {
   }
 
   /** Peers that are not members could not validate a query of private data, so it is not recorded and excludes all writes. */
-  private scanPrivate(page: Page | undefined, open: () => StateIterator): Scan {
+  private scanPrivate(page: Page | undefined, isRichQuery: boolean, open: () => StateIterator): Scan {
     if (page !== undefined) throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'a query of private data cannot be paginated')
     if (this.wrote) throw privateQueryAndWrite('Queries on pvt data is supported only in a read-only transaction')
     this.openPage(undefined)
     this.queriedPrivate = true
     let count = 0
-    return this.track(openScan(open(), undefined, (result) => result && this.countResult(++count, 0)))
+    const options = { size: undefined, budget: this.budget, isRichQuery }
+    return this.track(openScan(open(), options, (result) => result && this.countResult(++count, 0)))
   }
 
   private openPage(page: Page | undefined): number | undefined {
@@ -287,15 +316,27 @@ export class TransactionSimulator {
   }
 
   private track(scan: Scan): Scan {
+    let failure: { readonly error: unknown } | undefined
+    // A failed batch has skipped results, so the scan must not continue. The chaincode may also have no cursor to close.
+    const abandon = (error: unknown): never => {
+      failure ??= { error }
+      this.closeScan(tracked)
+      return this.fail(error)
+    }
+    const finish = (batch: Batch): Batch => {
+      if (!batch.more) this.closeScan(tracked)
+      return batch
+    }
     const tracked: Scan = {
-      next: () =>
-        this.guard(
-          () => scan.next(),
-          (batch) => {
-            if (!batch.more) this.closeScan(tracked)
-            return batch
-          },
-        ),
+      next() {
+        if (failure !== undefined) throw failure.error
+        try {
+          const batch = scan.next()
+          return batch instanceof Promise ? batch.then(finish, abandon) : finish(batch)
+        } catch (error) {
+          return abandon(error)
+        }
+      },
       close: () => scan.close(),
     }
     this.scans ??= new Set()
@@ -338,7 +379,7 @@ export class TransactionSimulator {
     }
   }
 
-  /** Runs a read. Any error other than a ChaincodeError fails the simulation. */
+  /** Runs a read. A failure of the store fails the simulation. */
   private guard<T, R>(read: () => Awaitable<T>, next: (value: T) => R): Awaitable<R> {
     try {
       const value = read()
@@ -349,7 +390,10 @@ export class TransactionSimulator {
   }
 
   private fail(error: unknown): never {
-    if (!(error instanceof ChaincodeError) && !this.failed) {
+    if (error instanceof ChaincodeError || (error instanceof HeddleError && error.duty === 'fix-input')) {
+      this.onRefusedRead?.(error.code)
+      this.onRefusedRead = undefined
+    } else if (!this.failed) {
       this.failed = true
       this.failure = error
     }

@@ -11,6 +11,7 @@ import { EndorserError } from './errors.ts'
 import { InvocationLedger, type PendingEvent } from './invocation-ledger.ts'
 import type { SimulationLimits } from './limits.ts'
 import type { ParsedProposal } from './proposal.ts'
+import type { ReadBudget } from './read-budget.ts'
 import { cannotRun, type EndorsementDefinition, type RunningDefinitions } from './running-definitions.ts'
 import type { TransactionSimulator } from './simulator.ts'
 import { failure, SYSTEM_CHAINCODE_VERSION, type SystemChaincode } from './system-chaincode.ts'
@@ -33,7 +34,7 @@ export interface TransactionHost {
   readonly localMembership: Membership | undefined
   channel(name: string): EndorserChannel | undefined
   definitions(channel: string): RunningDefinitions
-  simulator(channel: EndorserChannel, holder: StateHolder): Awaitable<TransactionSimulator>
+  simulator(channel: EndorserChannel, holder: StateHolder, budget?: ReadBudget): Awaitable<TransactionSimulator>
   identify(creator: Uint8Array, channel: EndorserChannel): Identity
 }
 
@@ -250,7 +251,7 @@ export class TransactionContext {
     const creator = this.host.identify(this.proposal.creator, channel)
     this.checkCall(target, channel, creator)
     const { holder } = this.own
-    const simulator = await this.host.simulator(channel, holder)
+    const simulator = await this.host.simulator(channel, holder, this.own.simulator?.budget)
     try {
       this.checkRunning()
       return (await this.call({ channel, simulator, creator, holder }, target, args, false, depth)).response

@@ -41,7 +41,7 @@ export function endorserOptions(
   { packages }: ChaincodeRegistry,
   administration: PeerAdministration,
 ): EndorserOptions {
-  const { readWriteSetBytes, valueBytes, responseBytes } = config.limits
+  const { readWriteSetBytes, valueBytes, responseBytes, readBytes } = config.limits
   const channel = (name: string) => channels.get(name)
   const all = () => [...channels.values()]
   return {
@@ -63,6 +63,7 @@ export function endorserOptions(
     timeWindow: config.limits.proposalTimeWindow,
     limits: {
       maxResponseBytes: responseBytes,
+      maxReadBytes: readBytes,
       ...(readWriteSetBytes === undefined ? {} : { maxResultsBytes: readWriteSetBytes }),
       ...(valueBytes === undefined ? {} : { maxValueBytes: valueBytes }),
     },
