@@ -236,6 +236,9 @@ describe('request validation', () => {
     const member = await service.member('plain')
     const request = { certificate_request: newKeyFor('plain').request, profile: 'ca' }
     expect(await service.request(member, 'POST', 'reenroll', request)).toMatchObject({ status: 403, code: Code.AUTHORIZATION })
+    const denied = await service.member('denied', { attrs: [{ name: 'hf.IntermediateCA', value: 'false' }] })
+    const own = { ...request, certificate_request: newKeyFor('denied').request }
+    expect(await service.request(denied, 'POST', 'reenroll', own)).toMatchObject({ status: 403, code: Code.AUTHORIZATION })
     const reply = await service.request(service.admin, 'POST', 'reenroll', {
       ...request,
       certificate_request: newKeyFor('admin').request,

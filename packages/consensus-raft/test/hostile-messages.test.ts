@@ -90,6 +90,27 @@ describe('hostile messages', () => {
     await stranger.stop()
   })
 
+  it('that are empty, or forward an envelope without a payload, do not stop the leader (CVE-2021-43667)', async () => {
+    const leader = await cluster.leader()
+    const follower = await cluster.follower()
+    await follower.stop()
+    const impostor = await connectAs(follower.name)
+    const { term } = leader.raft
+    // Nothing, only a signature, and a payload without a header.
+    const envelopes = [[], [0x12, 1, 0], [0x0a, 2, 0x12, 0, 0x12, 1, 0]].flatMap((bytes) =>
+      [false, true].map((isConfig) => ({ bytes: Uint8Array.from(bytes), isConfig, configSequence: 0 })),
+    )
+    const forward = { kind: 'forward', term, session: 8, first: 1, rejectionsSeen: 0, envelopes } as const
+    impostor.send(leader, new Uint8Array(0))
+    impostor.send(leader, encodeMessage(cluster.genesis.hash(), forward))
+    await turn()
+    await cluster.submit(leader, 'after')
+    await impostor.stop()
+    await follower.start()
+    expect(await cluster.agree()).toContain('after')
+    expect(leader.raft.term).toBe(term)
+  })
+
   it('for a wrong receiver or network, garbage and old sessions have no effect', async () => {
     const victim = await cluster.follower()
     const leader = await cluster.leader()

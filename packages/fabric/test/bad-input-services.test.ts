@@ -32,6 +32,8 @@ beforeAll(async () => {
     organizations: ['Org1', 'Org2'],
     base: import.meta.url,
     clock,
+    // The client stamps its proposals with the system's time.
+    limits: { proposalTimeWindow: Number.MAX_SAFE_INTEGER },
     chaincodes: { asset: { chaincode: asset } },
   })
   short = memberOf(network, 'Org1')

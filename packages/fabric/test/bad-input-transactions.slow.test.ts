@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { connect as connectTcp, type Socket } from 'node:net'
 import * as grpc from '@grpc/grpc-js'
 import { createNetwork, defineChaincode, manualClock, type Network } from '@heddle/core'
-import { ChannelHeader } from '@heddle/core/model'
+import { ChaincodeProposalPayload, ChannelHeader, Proposal } from '@heddle/core/model'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
 import { common, gateway, orderer, peer } from '@hyperledger/fabric-protos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -223,6 +223,28 @@ describe('gateway.Gateway', () => {
       await expect(atPeer.unary(`/gateway.Gateway/${method}`, bytes)).rejects.toMatchObject({
         code: grpc.status.INVALID_ARGUMENT,
       })
+  })
+
+  it.each(['Evaluate', 'Endorse'])('%s rejects a proposal that lacks any of its parts (CVE-2022-36023)', async (method) => {
+    const signed = await signedProposal({ channel: 'main', chaincode: 'store', args: ['get', 'a'], as: member() })
+    const { header, payload } = Proposal.decode(signed.getProposalBytes_asU8())
+    const withInput = (...input: number[]) => ({
+      header,
+      payload: ChaincodeProposalPayload.encode({ input: Uint8Array.from(input) }),
+    })
+    // The last two have no specification, and an empty one.
+    for (const proposal of [{}, { payload }, { header }, withInput(0x12, 0), withInput(0x0a, 0)]) {
+      const bytes = Proposal.encode(proposal)
+      signed.setProposalBytes(bytes)
+      signed.setSignature(await signature(member(), bytes))
+      // Both requests have the proposal in the same field.
+      const request = new gateway.EvaluateRequest()
+      request.setProposedTransaction(signed)
+      await expect(atPeer.unary(`/gateway.Gateway/${method}`, request.serializeBinary())).rejects.toMatchObject({
+        code: expect.toBeOneOf([grpc.status.INVALID_ARGUMENT, grpc.status.FAILED_PRECONDITION]),
+      })
+    }
+    await expect(evaluate(member())).resolves.toBeDefined()
   })
 
   it.each(UNARY)('%s rejects an oversized message with RESOURCE_EXHAUSTED', async (method) => {

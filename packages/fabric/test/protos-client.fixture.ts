@@ -1,6 +1,7 @@
 import { createHash, createPrivateKey, randomBytes } from 'node:crypto'
 import * as grpc from '@grpc/grpc-js'
 import type { Network } from '@heddle/core'
+import { ChannelHeader } from '@heddle/core/model'
 import { signers } from '@hyperledger/fabric-gateway'
 import { common, discovery, msp, peer } from '@hyperledger/fabric-protos'
 
@@ -54,7 +55,9 @@ export async function signedProposal(invocation: Invocation): Promise<peer.Signe
   signatureHeader.setCreator(creator)
   signatureHeader.setNonce(nonce)
   const header = new common.Header()
-  header.setChannelHeader(channelHeader.serializeBinary())
+  // The package does not export its Timestamp class.
+  const timestamp = { seconds: Math.floor((invocation.timestamp ?? new Date()).getTime() / 1000), nanos: 0 }
+  header.setChannelHeader(ChannelHeader.encode({ ...ChannelHeader.decode(channelHeader.serializeBinary()), timestamp }))
   header.setSignatureHeader(signatureHeader.serializeBinary())
   const input = new peer.ChaincodeInput()
   input.setArgsList(args.map((arg) => Buffer.from(arg)))

@@ -114,8 +114,8 @@ describe("Fabric's snapshots", () => {
     await restoreState(snapshot, state)
     const records = await collect(snapshot.collectionHistory())
     const { chaincode } = records.at(-1)!
-    expect((await Array.fromAsync(pastCollections(state, chaincode))).flat()).not.toEqual([])
-    expect(await Array.fromAsync(pastCollections(state, chaincode.slice(0, -1)))).toEqual([])
+    expect((await collect(pastCollections(state, chaincode))).flat()).not.toEqual([])
+    expect(await collect(pastCollections(state, chaincode.slice(0, -1)))).toEqual([])
     expect(await chaincodeWithoutHistory(state)).toBeUndefined()
     state.commit(
       records.map((record) => ({ ...historyWrite(record), value: undefined })),

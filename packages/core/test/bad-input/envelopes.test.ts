@@ -90,6 +90,7 @@ describe('the orderer rejects an envelope before consensus', () => {
   })
 
   it('if it names another channel or none', async () => {
+    expect(await rejectionCode(signedEnvelope(mallory, Payload.encode({ data: GARBAGE })))).toBe('ORDER_WRONG_CHANNEL')
     for (const channel of ['', 'other', 'MAIN', '__proto__'])
       expect(await rejectionCode(signedEnvelope(mallory, payloadOf(mallory.identity, NONE, { channel })))).toBe(
         'ORDER_WRONG_CHANNEL',

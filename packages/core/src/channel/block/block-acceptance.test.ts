@@ -60,6 +60,17 @@ describe('a block from any source is rejected', () => {
     expect(await refusal(await signed(Block.create(5, lastHash, [await envelope(), trailing])))).toBe('BLOCK_NOT_CANONICAL')
   })
 
+  it('if the boundaries of its envelopes were moved, which leaves its hash and signature valid (CVE-2023-46132)', async () => {
+    const [first, second] = [await envelope(), await envelope()]
+    const genuine = Block.create(5, lastHash, [first, second])
+    const bytes = Buffer.concat([first, second])
+    for (let cut = 0; cut <= bytes.length; cut++) {
+      const moved = Block.create(5, lastHash, cut === 0 ? [bytes] : [bytes.subarray(0, cut), bytes.subarray(cut)])
+      expect(moved.hash()).toEqual(genuine.hash())
+      expect(await refusal(await signed(moved))).toBe(cut === first.length ? 'accepted' : 'BLOCK_NOT_CANONICAL')
+    }
+  })
+
   it('if it belongs to another channel', async () => {
     const other = await transaction({}, { channel: 'other' })
     expect(await refusal(await signed(Block.create(5, lastHash, [other])))).toBe('BLOCK_WRONG_CHANNEL')
