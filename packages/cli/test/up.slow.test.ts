@@ -332,6 +332,26 @@ describe('a running network', { timeout: 300_000 }, () => {
     })
   })
 
+  it('upgrades only the settings that its options name, and reports them', async () => {
+    const upgrade = async (...options: string[]) => {
+      for (const organization of ['Org1', 'Org2'])
+        await heddle(...to('chaincode', 'approve', 'counter', ...options, '--organization', organization))
+      return heddle(...to('chaincode', 'commit', 'counter', ...options))
+    }
+    const approved = async () =>
+      (
+        json(await heddle(...to('chaincode', 'query', 'approved', 'counter', '--json'))).approved as { sequence: number }[]
+      ).toSorted((a, b) => b.sequence - a.sequence)[0]
+    const before = await approved()
+    const endorsement = "AND('Org1MSP.peer', 'Org2MSP.peer')"
+    await upgrade('--endorsement', endorsement, '--init-required')
+    expect(json(await upgrade('--chaincode-version', '2.0', '--json'))).toMatchObject({
+      changes: [{ setting: 'version', from: '1.0', to: '2.0', weakens: false }],
+    })
+    expect(await approved()).toEqual({ ...before, sequence: 4, version: '2.0', endorsement, initRequired: true })
+    expect((await upgrade('--no-init-required')).out).toContain('initRequired: true -> false (weakens a protection)')
+  })
+
   it('measures throughput and latency', async () => {
     const measured = json(await heddle(...to('bench', 'store', 'put', 'b-{run}-{n}', 'v', '--transactions', '20', '--json')))
     expect(measured).toMatchObject({

@@ -59,6 +59,13 @@ export { checkConfigEdit, previewConfigUpdate, readChannelConfig } from './netwo
 export { listMspMembers } from './network/consortium/adopt-msp-folder.ts'
 export { summarizeCertificate } from './network/consortium/config-block.ts'
 export { describeOrderers } from './network/consortium/describe-orderers.ts'
+export {
+  describeChange,
+  type LedgerSettings,
+  settingChange,
+  settingChanges,
+  upgradedSettings,
+} from './network/deployment/upgrade.ts'
 export type { NetworkCertificates, RenewableCertificate } from './network/network-certificates.ts'
 export { RebuildError } from './network/rebuild/errors.ts'
 export type { RebuildProgress, RebuiltChannel } from './network/rebuild/rebuild-channel.ts'
@@ -70,6 +77,7 @@ export { type LedgerNode, nodesOf } from './node/channel-nodes.ts'
 export type { ConsenterNodes } from './node/consenter-nodes.ts'
 export type { BroadcastEndpoint } from './node/directory.ts'
 export type { OrdererServices } from './node/orderer/orderer-services.ts'
+export { packageIdOf as configuredPackageId } from './node/peer/chaincode/chaincode-registry.ts'
 export type { DiscoveredOrganization, Discovery } from './node/peer/discovery/discovery.ts'
 export type { EndorsementDescriptor, KnownPeer } from './node/peer/discovery/endorsers.ts'
 export type { PeerAdministration } from './node/peer/endorser-options.ts'

@@ -132,6 +132,7 @@ export {
   startNetwork,
 } from './network/create-network.ts'
 export type { DeployedChaincode } from './network/deployment/network-chaincodes.ts'
+export type { SettingChange } from './network/deployment/upgrade.ts'
 export type {
   MigrateOptions,
   MigrationEnd,

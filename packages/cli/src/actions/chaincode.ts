@@ -1,21 +1,28 @@
 import { basename, join, resolve } from 'node:path'
+import type { SettingChange } from '@heddle/core'
+import {
+  collectionPackage,
+  configuredPackageId,
+  readCollectionsFile,
+  settingChange,
+  settingChanges,
+  upgradedSettings,
+} from '@heddle/core/host'
 import {
   ApproveChaincodeDefinitionForMyOrgArgs,
   CheckCommitReadinessArgs,
   CheckCommitReadinessResult,
-  CollectionConfigPackage,
+  type CollectionConfigPackage,
   CommitChaincodeDefinitionArgs,
   InstallChaincodeArgs,
   InstallChaincodeResult,
-  QueryApprovedChaincodeDefinitionArgs,
-  QueryApprovedChaincodeDefinitionResult,
   QueryApprovedChaincodeDefinitionsArgs,
   QueryApprovedChaincodeDefinitionsResult,
   QueryInstalledChaincodesArgs,
   QueryInstalledChaincodesResult,
 } from '@heddle/core/model'
 import { committedDefinitions, definitionWithApprovals, evaluate, LIFECYCLE } from '../chaincode/committed.ts'
-import { collectionsIn, policyBytes, readable } from '../chaincode/definition.ts'
+import { printChanges, readable, settingsOf } from '../chaincode/definition.ts'
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
@@ -41,7 +48,7 @@ export interface DefinitionOptions extends ClientOptions {
   readonly chaincodeVersion?: string
   readonly endorsement?: string
   readonly collectionsConfig?: string
-  readonly initRequired?: true
+  readonly initRequired?: boolean
   readonly packageId?: string
   readonly json?: true
 }
@@ -105,10 +112,21 @@ export function install(file: string, options: JsonClientOptions, output: Output
  */
 export function approve(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
-    const committed = await committedDefinition(client, name, options)
-    if (committed?.isApproved === true) return printDefinition(output, options, 'approved', committed.definition, client)
-    const definition = committed?.definition ?? (await definitionOf(client, name, options))
-    const { packageId } = options
+    const next = await definitionOf(client, name, options)
+    const { current } = next
+    const own = await ownApprovals(client, name)
+    const isApproved = current !== undefined && (await definitionWithApprovals(client, name)).approvals.get(client.mspId) === true
+    // An organization that approved without a package can add one now. Replacing a package requires the next definition.
+    const running = isApproved ? own.find(({ sequence }) => sequence === current.sequence)?.packageId : undefined
+    const replacesPackage = options.packageId !== undefined && running !== undefined
+    const isCurrent = current !== undefined && options.sequence === undefined && next.changes.length === 0 && !replacesPackage
+    const proposed = isCurrent ? { ...next, ...current } : next
+    if (isCurrent && isApproved && options.packageId === undefined)
+      return printDefinition(output, options, 'approved', proposed, client)
+    const packageId = options.packageId ?? keptPackage(own, proposed)
+    const packageChanges =
+      running === undefined || packageId === undefined ? [] : settingChange('package', running, packageId, false)
+    const definition = { ...proposed, changes: [...proposed.changes, ...packageChanges] }
     const source =
       packageId === undefined
         ? { unavailable: {}, localPackage: undefined }
@@ -141,7 +159,7 @@ export function readiness(name: string, options: DefinitionOptions, output: Outp
     const definition = await definitionOf(client, name, options)
     const organizations = await approvalsOf(client, definition)
     const { sequence, version } = definition
-    if (options.json === true) return output.json({ name, sequence, version, organizations })
+    if (options.json === true) return output.json({ name, sequence, version, organizations, ...changesOf(definition) })
     output.print(
       table(
         organizations.map(({ organization, approves, differs }) => [
@@ -151,6 +169,7 @@ export function readiness(name: string, options: DefinitionOptions, output: Outp
         ]),
       ),
     )
+    printChanges(output, definition.changes)
   })
 }
 
@@ -204,58 +223,49 @@ interface Proposed {
   readonly validationParameter: Uint8Array
   readonly initRequired: boolean
   readonly collections: CollectionConfigPackage | undefined
+  /** How it differs from the committed definition. */
+  readonly changes: readonly SettingChange[]
 }
 
-async function definitionOf(client: NetworkClient, name: string, options: DefinitionOptions): Promise<Proposed> {
-  const { sequence, chaincodeVersion, endorsement, initRequired } = options
+/** Returns the definition that the options describe, and the committed one, whose settings stay unless an option names them. */
+async function definitionOf(client: NetworkClient, name: string, options: DefinitionOptions) {
+  const { sequence, chaincodeVersion: version, endorsement, initRequired, collectionsConfig } = options
   if (sequence !== undefined && !/^[1-9]\d{0,14}$/.test(sequence))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--sequence ${sequence}: expected a positive integer`)
+  const collections = collectionsConfig === undefined ? undefined : readCollectionsFile(collectionsConfig)
+  const committed = (await committedDefinitions(client)).find((each) => each.name === name)
+  const current = committed && { ...committed, sequence: Number(committed.sequence) }
+  const before = current && settingsOf(current)
+  const after = upgradedSettings({ version, endorsement, initRequired, collections }, before)
   return {
+    ...after,
     name,
-    sequence: sequence === undefined ? await nextSequence(client, name) : Number(sequence),
-    version: chaincodeVersion ?? '1.0',
-    endorsementPlugin: 'escc',
-    validationPlugin: 'vscc',
-    validationParameter: policyBytes(endorsement),
-    initRequired: initRequired === true,
-    collections: collectionsIn(options.collectionsConfig),
+    sequence: sequence === undefined ? (current?.sequence ?? 0) + 1 : Number(sequence),
+    collections: after.collections.length === 0 ? undefined : collectionPackage(after.collections),
+    changes: before === undefined ? [] : settingChanges(before, after),
+    current,
   }
 }
 
-/**
- * Returns the committed definition if the options can refer only to it. `isApproved` is true if the organization has
- * already approved it.
- */
-async function committedDefinition(client: NetworkClient, name: string, options: DefinitionOptions) {
-  const { sequence, chaincodeVersion, endorsement, initRequired, packageId } = options
-  if (sequence !== undefined || (await nextSequence(client, name)) === 1) return undefined
-  const committed = await definitionWithApprovals(client, name)
-  const collections = collectionsIn(options.collectionsConfig)
-  const isOther =
-    (collections !== undefined &&
-      Buffer.compare(CollectionConfigPackage.encode(collections), CollectionConfigPackage.encode(committed.collections ?? {})) !==
-        0) ||
-    (chaincodeVersion !== undefined && chaincodeVersion !== committed.version) ||
-    (endorsement !== undefined && Buffer.compare(policyBytes(endorsement), committed.validationParameter) !== 0) ||
-    (initRequired === true && !committed.initRequired)
-  const isApproved = committed.approvals.get(client.mspId) === true
-  const definition = { ...committed, name, sequence: Number(committed.sequence) }
-  if (isOther) return undefined
-  if (!isApproved || packageId === undefined) return { isApproved, definition }
-  // An organization that approved without a package can add one now. Replacing a package requires the next definition.
-  return (await packageApproved(client, definition)) === undefined ? { isApproved: false, definition } : undefined
+/** Returns the organization's approvals of a chaincode, newest first. */
+async function ownApprovals(client: NetworkClient, name: string) {
+  const bytes = await evaluate(client, 'QueryApprovedChaincodeDefinitions', QueryApprovedChaincodeDefinitionsArgs.encode({}))
+  return QueryApprovedChaincodeDefinitionsResult.decode(bytes)
+    .approvedChaincodeDefinitions.filter((each) => each.name === name)
+    .map(({ sequence, version, source }) => ({ sequence: Number(sequence), version, packageId: source?.localPackage?.packageId }))
+    .sort((a, b) => b.sequence - a.sequence)
 }
 
-/** Returns the package ID in the organization's approval of a definition. */
-async function packageApproved(client: NetworkClient, { name, sequence }: Pick<Proposed, 'name' | 'sequence'>) {
-  const args = QueryApprovedChaincodeDefinitionArgs.encode({ name, sequence })
-  const bytes = await evaluate(client, 'QueryApprovedChaincodeDefinition', args)
-  return QueryApprovedChaincodeDefinitionResult.decode(bytes).source?.localPackage?.packageId
-}
-
-async function nextSequence(client: NetworkClient, name: string): Promise<number> {
-  const committed = await committedDefinitions(client)
-  return Number(committed.find((each) => each.name === name)?.sequence ?? 0) + 1
+/** Returns the package that the organization last approved, up to the proposed sequence. */
+function keptPackage(
+  approvals: Awaited<ReturnType<typeof ownApprovals>>,
+  { name, sequence, version }: Proposed,
+): string | undefined {
+  const last = approvals.find((each) => each.sequence <= sequence)
+  if (last === undefined) return undefined
+  // Configured code belongs to one version, and the peers find that of another version by themselves.
+  const isOutdated = last.version !== version && last.packageId === configuredPackageId(name, last.version)
+  return isOutdated ? undefined : last.packageId
 }
 
 async function approvalsOf(client: NetworkClient, definition: Proposed) {
@@ -300,6 +310,14 @@ function printDefinition(
   client: NetworkClient,
 ): void {
   const { name, sequence, version } = definition
-  if (options.json === true) output.json({ event, organization: client.mspId, ...readable(name, definition) })
-  else output.print(`${event} ${name} ${version}, sequence ${sequence}, by ${client.mspId}\n`)
+  if (options.json === true) {
+    output.json({ event, organization: client.mspId, ...readable(name, definition), ...changesOf(definition) })
+    return
+  }
+  output.print(`${event} ${name} ${version}, sequence ${sequence}, by ${client.mspId}\n`)
+  printChanges(output, definition.changes)
+}
+
+function changesOf({ changes }: Proposed): { readonly changes?: readonly SettingChange[] } {
+  return changes.length === 0 ? {} : { changes }
 }

@@ -1,4 +1,5 @@
 import { type DeployedChaincode, startNetwork } from '@heddle/core'
+import { printChanges } from '../chaincode/definition.ts'
 import { CommandError } from '../errors.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { terminalLogger } from '../network/terminal-logger.ts'
@@ -40,10 +41,11 @@ export async function deploy({ config: file, json }: DeployOptions, output: Outp
     const results = deployed.filter((each) => each.name === name)
     const unchanged = results.filter(({ isNew }) => !isNew).map(({ channel }) => channel)
     const pending = results.flatMap(({ channel, awaiting }) => (awaiting === undefined ? [] : { channel, awaiting }))
-    return { name, version, channels, unchanged, pending }
+    const changes = results.flatMap(({ channel, changes = [] }) => changes.map((each) => ({ channel, ...each })))
+    return { name, version, channels, unchanged, pending, ...(changes.length > 0 && { changes }) }
   })
   if (json === true) return output.json({ event: 'deployed', chaincodes })
-  for (const { name, version, channels, unchanged, pending } of chaincodes) {
+  for (const { name, version, channels, unchanged, pending, changes = [] } of chaincodes) {
     const changed = channels.filter((each) => !unchanged.includes(each) && !pending.some(({ channel }) => channel === each))
     if (changed.length > 0) output.print(`deployed ${name} ${version} to ${changed.join(', ')}\n`)
     const approved = config.consortium ? ', and is approved by this organization' : ''
@@ -52,6 +54,10 @@ export async function deploy({ config: file, json }: DeployOptions, output: Outp
       output.print(
         `approved ${name} ${version} on ${channel}; it is committed once enough of ${awaiting.join(', ')} deploy it too\n`,
       )
+    printChanges(
+      output,
+      channels.length === 1 ? changes : changes.map((each) => ({ ...each, setting: `${each.setting} on ${each.channel}` })),
+    )
   }
   if (!config.consortium && deployed.every(({ isNew }) => !isNew))
     output.log('if the code changed, set a new `version` and the next `sequence` in the file, and restart the peers')

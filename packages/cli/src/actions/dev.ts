@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import type { ChaincodeDefinition } from '@heddle/core'
+import { printChanges } from '../chaincode/definition.ts'
 import { devArguments } from '../dev/arguments.ts'
 import { findDevConfig } from '../dev/client-config.ts'
 import { Deployment } from '../dev/deployment.ts'
@@ -127,8 +128,9 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const redeploy = ({ name, deployment }: (typeof developed)[number]): void => {
     deployment.next(network.network).then(
       (done) => {
-        if (options.json === true) output.json({ event: 'deployed', chaincode: name, ...done })
-        else output.print(`redeployed ${name} as ${done.version} (${Math.round(done.milliseconds)} ms)\n`)
+        if (options.json === true) return output.json({ event: 'deployed', chaincode: name, ...done })
+        output.print(`redeployed ${name} as ${done.version} (${Math.round(done.milliseconds)} ms)\n`)
+        printChanges(output, done.changes ?? [])
       },
       ({ code, message }: Error & { code?: string }) => {
         if (options.json === true) output.json({ event: 'failed', chaincode: name, code: code ?? 'UNKNOWN', message })

@@ -1,6 +1,7 @@
-import { parseSignaturePolicy, signaturePolicyToString } from '@heddle/core'
-import { collectionConfigs, collectionPackage, readCollectionsFile } from '@heddle/core/host'
+import { type SettingChange, signaturePolicyToString } from '@heddle/core'
+import { describeChange, type LedgerSettings } from '@heddle/core/host'
 import { ApplicationPolicy, type CollectionConfigPackage, DecodeError } from '@heddle/core/model'
+import type { Output } from '../output.ts'
 
 /** A chaincode definition in readable form. */
 export interface ReadableDefinition {
@@ -31,19 +32,15 @@ export function readable(name: string, definition: Definition): ReadableDefiniti
   }
 }
 
-/** Reads the collections of a definition from a collections_config.json. @throws ConfigError */
-export function collectionsIn(file: string | undefined): CollectionConfigPackage | undefined {
-  return file === undefined ? undefined : collectionPackage(collectionConfigs(readCollectionsFile(file)))
+/** Returns the settings of a definition that `_lifecycle` has returned. */
+export function settingsOf(definition: Omit<LedgerSettings, 'collections'> & Pick<Definition, 'collections'>): LedgerSettings {
+  const collections = definition.collections?.config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? []) ?? []
+  return { ...definition, collections }
 }
 
-/** Encodes a signature policy or a reference to a channel policy. @throws PolicyError */
-export function policyBytes(text = '/Channel/Application/Endorsement'): Uint8Array {
-  const trimmed = text.trim()
-  return ApplicationPolicy.encode(
-    trimmed.startsWith('/')
-      ? { signaturePolicy: undefined, channelConfigPolicyReference: trimmed }
-      : { signaturePolicy: parseSignaturePolicy(trimmed), channelConfigPolicyReference: undefined },
-  )
+/** Prints the changes of an upgrade, indented below the line that reports it. */
+export function printChanges(output: Output, changes: readonly SettingChange[]): void {
+  for (const change of changes) output.print(`  ${describeChange(change)}\n`)
 }
 
 function policyText(bytes: Uint8Array): string {

@@ -50,7 +50,7 @@ export function chaincodeCommand(program: Command, output: Output): void {
     )
   withDefinition(withClient(chaincode.command('approve')))
     .description('approve a definition for an organization: the committed one if it is not yet approved, otherwise the next')
-    .option('--package-id <id>', 'installed package for the organization to run (default: approve without a package)')
+    .option('--package-id <id>', 'installed package for the organization to run (default: the current one, or none)')
     .addHelpText('after', example('heddle chaincode approve orders --package-id orders_1:9f... --organization Org2'))
     .action(async (name: string, options: DefinitionOptions) =>
       (await import('../actions/chaincode.ts')).approve(name, options, output),
@@ -83,12 +83,16 @@ function withDefinition(command: Command): Command {
   return command
     .argument('<name>', 'chaincode name')
     .option('--sequence <number>', 'definition sequence (default: the next one)')
-    .option('--chaincode-version <version>', 'chaincode version (default: 1.0)')
+    .option('--chaincode-version <version>', 'chaincode version (default: the current one, or 1.0)')
     .option(
       '--endorsement <policy>',
-      "endorsement policy, such as AND('Org1MSP.peer','Org2MSP.peer'), or the path of a channel policy",
+      "endorsement policy, such as AND('Org1MSP.peer','Org2MSP.peer'), or the path of a channel policy (default: the current one)",
     )
-    .option('--collections-config <file>', "private data collections, in the format of Fabric's collections_config.json")
-    .option('--init-required', 'require a call to Init before any other invocation')
+    .option(
+      '--collections-config <file>',
+      "private data collections, in the format of Fabric's collections_config.json (default: the current ones)",
+    )
+    .option('--init-required', 'require a call to Init before any other invocation (default: as currently)')
+    .option('--no-init-required', 'no longer require a call to Init')
     .option('--json', 'print one JSON object')
 }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import type { Network } from '@heddle/core'
+import type { Network, SettingChange } from '@heddle/core'
 import { Mutex } from '@heddle/core/plugin'
 import { releasePorts } from './inspect-ports.ts'
 import type { InspectSetup } from './inspect-preload.ts'
@@ -10,7 +10,7 @@ export interface DeploymentOptions {
   readonly channel: string
   /** The chaincode name on the channel. */
   readonly name: string
-  /** A signature policy, or undefined for the channel's default, a majority. */
+  /** A signature policy, or undefined for the current one, which at first is a majority. */
   readonly endorsement: string | undefined
   /** The path of a collections_config.json, or undefined for the one in the project's folder, if any. */
   readonly collectionsConfig?: string | undefined
@@ -46,17 +46,20 @@ export class Deployment {
   /**
    * Builds the project and deploys it. Calls run one at a time, in order.
    *
-   * @returns the version and the elapsed milliseconds
+   * @returns the version, the elapsed milliseconds, and the changes of other settings if there are any
    * @throws ChaincodeError CHAINCODE_LOAD_FAILED, NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED
    */
-  next(network: Network): Promise<{ readonly version: string; readonly milliseconds: number }> {
+  next(
+    network: Network,
+  ): Promise<{ readonly version: string; readonly milliseconds: number; readonly changes?: readonly SettingChange[] }> {
     return this.mutex.run(async () => {
       const started = performance.now()
       const { channel, name, inspect } = this.options
       const definition = this.nextDefinition()
       if (inspect !== undefined) await releasePorts(inspect)
-      await network.channel(channel).deploy(name, definition)
-      return { version: definition.version, milliseconds: performance.now() - started }
+      const deployed = await network.channel(channel).deploy(name, definition)
+      const changes = deployed.changes.filter(({ setting }) => setting !== 'version')
+      return { version: definition.version, milliseconds: performance.now() - started, ...(changes.length > 0 && { changes }) }
     })
   }
 }

@@ -77,9 +77,14 @@ export const PEER_PROVIDERS: readonly Provider[] = [
   // Endorse
   useFactory(EndorserChannelsToken, [], { create: () => new Map() }),
   useFactory(OwnSignaturesToken, [], { create: () => new OwnSignatures() }),
-  useFactory(EndorserOptionsToken, [Config, Signer, EndorserChannelsToken, ChaincodeRegistryToken, PeerAdministrationToken], {
-    create: endorserOptions,
-  }),
+  useFactory(
+    EndorserOptionsToken,
+    [Config, Signer, EndorserChannelsToken, ChaincodeRegistryToken, PeerAdministrationToken, Environment, Plugins],
+    {
+      create: (config, signer, channels, registry, administration, environment, plugins) =>
+        endorserOptions(config, signer, channels, registry, administration, environment, plugins.chaincodeRuntime.capabilities),
+    },
+  ),
   useClass(Tokens.Endorser, Endorser),
 
   // Receive blocks, and store their state

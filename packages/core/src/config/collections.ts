@@ -77,18 +77,30 @@ function isAnyOf(rule: SignaturePolicy | undefined): boolean {
   return rule?.nOutOf === undefined || (rule.nOutOf.n === 1 && rule.nOutOf.rules.every(isAnyOf))
 }
 
-/** Converts valid collections to their form in a chaincode definition, as Fabric's `peer` does. */
-export function collectionConfigs(collections: readonly CollectionDefinition[]): StaticCollectionConfig[] {
-  return collections.map((each) => ({
-    name: each.name,
-    memberOrgsPolicy: { signaturePolicy: parseSignaturePolicy(each.policy) },
-    requiredPeerCount: each.requiredPeerCount ?? 0,
-    maximumPeerCount: each.maxPeerCount ?? MAX_PEER_COUNT,
-    blockToLive: each.blockToLive ?? 0,
-    memberOnlyRead: each.memberOnlyRead ?? false,
-    memberOnlyWrite: each.memberOnlyWrite ?? false,
-    endorsementPolicy: applicationPolicy(each.endorsementPolicy ?? {}),
-  }))
+/**
+ * Converts valid collections to their form in a chaincode definition, as Fabric's `peer` does.
+ *
+ * @param current the collections of the definition that is upgraded. They and their properties stay unless they are named.
+ */
+export function collectionConfigs(
+  collections: readonly CollectionDefinition[],
+  current: readonly StaticCollectionConfig[] = [],
+): StaticCollectionConfig[] {
+  const named = collections.map((each): StaticCollectionConfig => {
+    const kept = current.find(({ name }) => name === each.name)
+    return {
+      name: each.name,
+      memberOrgsPolicy: { signaturePolicy: parseSignaturePolicy(each.policy) },
+      requiredPeerCount: each.requiredPeerCount ?? kept?.requiredPeerCount ?? 0,
+      maximumPeerCount: each.maxPeerCount ?? kept?.maximumPeerCount ?? MAX_PEER_COUNT,
+      blockToLive: each.blockToLive ?? kept?.blockToLive ?? 0,
+      memberOnlyRead: each.memberOnlyRead ?? kept?.memberOnlyRead ?? false,
+      memberOnlyWrite: each.memberOnlyWrite ?? kept?.memberOnlyWrite ?? false,
+      endorsementPolicy:
+        each.endorsementPolicy === undefined ? kept?.endorsementPolicy : applicationPolicy(each.endorsementPolicy),
+    }
+  })
+  return [...named, ...current.filter(({ name }) => !named.some((each) => each.name === name))]
 }
 
 /** Wraps collections in the message that the lifecycle functions take. */

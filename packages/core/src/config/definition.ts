@@ -349,6 +349,8 @@ export interface ChaincodeConfig {
   readonly indexes: readonly ChaincodeIndex[]
   readonly server: ChaincodeServerConfig | undefined
   readonly runtime: PluginReference<'chaincodeRuntime'> | undefined
+  /** The settings that have their defaults because the definition does not name them. An upgrade keeps their current values. */
+  readonly unnamed?: readonly ('endorsement' | 'initRequired' | 'timeout' | 'indexes' | 'code')[]
 }
 
 /** An external chaincode process. Exactly one of `address` and `listen` is set. */

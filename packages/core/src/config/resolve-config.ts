@@ -238,6 +238,7 @@ function chaincode(
     indexes: given.indexes ?? [],
     server: given.server === undefined ? undefined : serverConfig(given.server),
     runtime: given.runtime === undefined ? undefined : reference(given.runtime, ''),
+    unnamed: (['endorsement', 'initRequired', 'timeout', 'indexes'] as const).filter((key) => given[key] === undefined),
   }
 }
 

@@ -27,6 +27,7 @@ import { NetworkError } from '../ports/network-errors.ts'
 import { committedDefinition, mostAdvancedPeer, waitForHeight } from './channel-peers.ts'
 import { parametersOf } from './deployment/definition-parameters.ts'
 import { LifecycleClient } from './deployment/lifecycle-client.ts'
+import type { SettingChange } from './deployment/upgrade.ts'
 import { CONFIG_UPDATE_TIMEOUT_MS } from './limits.ts'
 import type { MigrateOptions, MigrationResult } from './migration/types.ts'
 import type { NetworkComponents } from './open-network.ts'
@@ -333,7 +334,7 @@ export class NetworkChannel {
       if (chaincode.organizations?.includes(organization.name) === false) continue
       const committed = await committedDefinition(() => deps.nodes.channelPeers(name), chaincode.name)
       if (committed === undefined) continue
-      const parameters = parametersOf(chaincode, committed.sequence)
+      const parameters = parametersOf(chaincode, committed.sequence, committed)
       if (!(await approver.hasApproved(parameters))) await approver.approve(parameters)
     }
     await waitForHeight(deps.nodes.channelPeers(name), this.height)
@@ -341,18 +342,20 @@ export class NetworkChannel {
 
   /**
    * Deploys or upgrades a chaincode: installs the code, approves the definition for each organization, and commits it.
-   * An upgrade may change the code (with a new version), the endorsement policy or the collections. Deployments of one
-   * chaincode run in the order of the calls.
+   * An upgrade keeps every setting that it does not name. New code, and a new runtime, timeout or indexes, need a new
+   * version. Deployments of one chaincode run in the order of the calls.
    *
    * Transactions continue during an upgrade. Those that are endorsed before the definition commits and ordered after it
    * fail with an MVCC conflict and can be proposed again.
    *
+   * @returns the settings that the upgrade has changed, each marked if it weakens a protection
    * @throws ConfigError if the definition is invalid or conflicts with the committed one
    * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED if it is rejected; NETWORK_DEPLOY_UNAVAILABLE if required nodes
    * are down
    */
-  async deploy(name: string, definition: ChaincodeDefinition): Promise<void> {
-    await this.deps.chaincodes.deploy(this.name, name, definition)
+  async deploy(name: string, definition: ChaincodeDefinition): Promise<{ readonly changes: readonly SettingChange[] }> {
+    const { changes = [] } = await this.deps.chaincodes.deploy(this.name, name, definition)
+    return { changes }
   }
 
   /** The serialized identities of the orderers that this process knows. */

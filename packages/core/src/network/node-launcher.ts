@@ -154,6 +154,7 @@ export class NodeLauncher {
     for (const chaincode of chaincodes.code(channel))
       if (chaincode.organizations?.includes(organization.name) ?? true)
         await Promise.all(joined.map((peer) => peer.chaincodes.install(chaincode)))
+    await chaincodes.recordSettings()
   }
 
   private inThisProcess(names: readonly string[]): readonly string[] {

@@ -10,7 +10,7 @@ import { Scope } from '../compose/scope.ts'
 import { Tokens } from '../compose/tokens.ts'
 import { keepAlive } from '../concurrency/keep-alive.ts'
 import { joinedChannelNames } from '../config/consortium.ts'
-import type { NetworkConfig } from '../config/definition.ts'
+import type { ChaincodeConfig, NetworkConfig } from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
 import { consenterLookup } from '../node/consenter-nodes.ts'
 import { LocalDirectory } from '../node/rpc/local-directory.ts'
@@ -20,6 +20,8 @@ import { openPreparedIdentities } from '../pki/prepared-identity-store.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { ChannelRegistry } from './channel-registry.ts'
 import { checkOnly } from './check-only.ts'
+import { logChanges } from './deployment/chaincode-deployment.ts'
+import { keepLocalSettings, recordedSettings } from './deployment/local-settings.ts'
 import { NetworkChaincodes } from './deployment/network-chaincodes.ts'
 import { Generation } from './generation.ts'
 import { NetworkGateways } from './network-gateways.ts'
@@ -63,7 +65,8 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const configured = scope.get(Context.Config)
   const plugins = scope.get(Context.Plugins)
   const setups = await OrderingSetups.open(configured, plugins.ordering)
-  const config = setups.withAllOrderers()
+  const disks = new NodeDisks(configured.folder)
+  const config = { ...setups.withAllOrderers(), chaincodes: await keptChaincodes(scope, disks, selected) }
   scope.set(Context.Setups, setups).set(Context.Config, config)
   if (selected !== undefined) checkOnly(config, selected)
   // A process that was not limited to some nodes creates and stores identities. In a consortium it still runs only part of the network.
@@ -91,7 +94,6 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
       ? undefined
       : new (await import('../node/rpc/tcp-wire.ts')).TcpWire(config, provider, store.organizations, directory)
   const nodes = new NodeRegistry()
-  const disks = new NodeDisks(config.folder)
   const generation = new Generation()
   const local = localNodes(
     () => [...nodes.orderers.keys(), ...nodes.peers.keys()],
@@ -102,7 +104,7 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const shared = { config, setups, only, scope, environment, clock, organizations, channels, directory, nodes, generation }
   const consentersOf = consenterLookup(directory)
   const gateways = new NetworkGateways({ ...shared, wire, consentersOf, override: overrides.gateway })
-  const chaincodes = new NetworkChaincodes({ ...shared, gateways })
+  const chaincodes = new NetworkChaincodes({ ...shared, disks, gateways })
   const nodeDeps: PeerDeps = {
     scope,
     overrides,
@@ -119,6 +121,25 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const launcher = new NodeLauncher({ ...shared, nodeDeps, chaincodes })
   const snapshots = new Snapshots({ ...shared, disks, chaincodes })
   return { ...shared, ownsFolder, plugins, disks, gateways, chaincodes, launcher, snapshots }
+}
+
+/** Returns the configured chaincodes, with the local settings that they do not name as the peers of this process last had them. */
+async function keptChaincodes(
+  scope: Scope,
+  disks: NodeDisks,
+  selected: readonly string[] | undefined,
+): Promise<ChaincodeConfig[]> {
+  const config = scope.get(Context.Config)
+  if (config.folder === undefined || config.chaincodes.length === 0) return [...config.chaincodes]
+  const peers = config.organizations.flatMap(({ peers }) => peers).filter((peer) => selected?.includes(peer) ?? true)
+  const recorded = await recordedSettings(disks, peers)
+  return Promise.all(
+    config.chaincodes.map(async (named) => {
+      const { chaincode, changes } = await keepLocalSettings(named, recorded.get(named.name), config)
+      logChanges(scope.get(NetworkEnvironmentToken).logger, { chaincode: named.name }, changes)
+      return chaincode
+    }),
+  )
 }
 
 /** Stores identities and genesis blocks, and with a data folder also what the processes of single nodes need. */
@@ -158,6 +179,7 @@ export async function startNodes(network: NetworkComponents, allowMigration: boo
   for (const organization of config.organizations) await launcher.startPeers(organization)
   if (config.folder !== undefined) await checkLedgers(network, allowMigration || config.previousOrdering !== undefined)
   for (const chaincode of config.chaincodes) await chaincodes.install(chaincode)
+  await chaincodes.recordSettings()
   // With several processes, `Network.deploy` commits the definitions once all nodes run.
   if (only !== undefined) return
   // A peer that was behind at the last stop would answer from stale state, and its organization would approve a definition twice.

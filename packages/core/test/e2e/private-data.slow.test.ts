@@ -233,7 +233,8 @@ it('takes collections from a collections_config.json, and changes them only by a
   await open()
   const upgrade = (collections: CollectionDefinition[]) =>
     network.channel('main').deploy('vault', { chaincode: vault, collections })
-  await expect(upgrade(more.slice(1))).rejects.toThrow('existing collection [kept] missing')
-  await upgrade(more)
+  await expect(upgrade([{ name: 'kept', ...own, blockToLive: 5 }])).rejects.toThrow(/BlockToLive/i)
+  await upgrade(more.slice(1))
+  expect(await put('kept', 'a')).toBe(await get('kept', 'a'))
   expect(await put('later', 'a')).toBe(await get('later', 'a'))
 })

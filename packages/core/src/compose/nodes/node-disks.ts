@@ -24,6 +24,11 @@ export class NodeDisks {
     return opened.disk
   }
 
+  /** Returns a node's disk for files that the network maintains, whether or not the node runs. */
+  of(node: string): Promise<Disk> {
+    return this.diskAt('nodes', node)
+  }
+
   /** Disconnects a running node from its disk, so that it cannot write any more. */
   sever(node: string): void {
     this.opened.get(node)?.sever()

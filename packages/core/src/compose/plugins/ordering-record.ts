@@ -46,7 +46,7 @@ export async function writeOptions(folder: string, setups: readonly OrderingSetu
 }
 
 /** Options that were given in code may hold functions or connections. A plugin must not start with part of its options. */
-function storable(options: unknown): unknown {
+export function storable(options: unknown): unknown {
   const isJson = (value: unknown, depth: number): boolean => {
     if (typeof value !== 'object' || value === null) return !['function', 'symbol', 'bigint'].includes(typeof value)
     const isPlain = Array.isArray(value) || [Object.prototype, null].includes(Object.getPrototypeOf(value))

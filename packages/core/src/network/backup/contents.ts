@@ -44,6 +44,7 @@ const PATHS: readonly RegExp[] = [
   /^chaincodes\/[0-9a-f]{64}\.tar\.gz$/,
   /^services\/[^/]+@[^/]+\.json$/,
   /^state-owner$/,
+  /^chaincode-settings\.json$/,
   // The only copy of an older release's chaincode approvals, until each channel has opened and imported them.
   /^private\/values$/,
   /^(msp|tls)\/.+$/,

@@ -16,7 +16,7 @@ it('accepts that another process has already passed an intermediate sequence', a
   const evaluate = async (): Promise<Uint8Array> => {
     if (queries++ === 0) throw new EvaluateError('EVALUATE_REFUSED', 'not defined', { status: 404 } as never)
     return QueryChaincodeDefinitionResult.encode({
-      ...parametersOf(chaincode, 3),
+      ...parametersOf(chaincode, 3, undefined),
       collections: undefined,
       approvals: new Map([['Org1MSP', true]]),
     })

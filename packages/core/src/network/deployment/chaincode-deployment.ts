@@ -14,6 +14,7 @@ import {
   parametersOf,
 } from './definition-parameters.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
+import { describeChange, type SettingChange, settingChanges } from './upgrade.ts'
 
 /** One transaction of a deployment: an approval or the commit. */
 export interface DeploymentStep {
@@ -37,6 +38,8 @@ export interface Readiness {
 export interface DeploymentResult {
   /** False if the channel already had this definition, regardless of the code that the peers run under its version. */
   readonly isNew: boolean
+  /** What an upgrade changes. Absent for a first deployment, and if nothing changes. */
+  readonly changes?: readonly SettingChange[]
   /** Present if the definition is approved but not committed: the MSP IDs of the other members that have not approved it. */
   readonly awaiting?: readonly string[]
 }
@@ -80,7 +83,7 @@ export async function deployChaincode(
 ): Promise<DeploymentResult> {
   const { name, version } = chaincode
   const previous = await peers.definition()
-  const parameters = parametersOf(chaincode, intermediate ?? chaincode.sequence ?? previous?.sequence ?? 1)
+  const parameters = parametersOf(chaincode, intermediate ?? chaincode.sequence ?? previous?.sequence ?? 1, previous)
   const isCommitted = (found: Definition | undefined): boolean => {
     if (found === undefined || found.sequence < parameters.sequence) return false
     // Another process that deploys the same configuration may already be past an intermediate sequence.
@@ -88,6 +91,8 @@ export async function deployChaincode(
     return true
   }
   const isNew = !isCommitted(previous)
+  const changes = isNew && previous !== undefined ? settingChanges(previous, parameters, peers.config) : []
+  const result = { isNew, ...(changes.length > 0 && { changes }) }
   let needsApprovals = isNew
   let awaiting: readonly string[] = []
   const approvals = new Map<string, Promise<LifecycleClient>>()
@@ -104,7 +109,7 @@ export async function deployChaincode(
           const remedy = `restart them with a configuration that names it, or install ${name} as a package, which needs no restart: heddle chaincode install, approve, commit`
           throw notDeployed(channel, name, `the peers of ${approver.mspId} do not have version ${version}; ${remedy}`, undefined)
         }
-        await approver.approve(parameters)
+        await approver.approve(parameters, chaincode.unnamed?.includes('code') === true ? previous : undefined)
       },
     })
     return approver
@@ -150,7 +155,7 @@ export async function deployChaincode(
       .finally(() => {
         needsApprovals = false
       })
-    if (awaiting.length > 0) return { isNew, awaiting }
+    if (awaiting.length > 0) return { ...result, awaiting }
     await peers.waitForDefinition(parameters.sequence, [...approvals.values()])
   }
   for (const err of await rejections(startApprovals())) {
@@ -158,7 +163,18 @@ export async function deployChaincode(
     if (peers.readiness !== undefined) throw err
     logger.warn({ err, channel, chaincode: name }, 'chaincode deployed without the approval of an organization')
   }
-  return { isNew }
+  return result
+}
+
+/** Logs the changes of an upgrade, as a warning if one weakens a protection. */
+export function logChanges(
+  logger: Logger,
+  subject: { readonly channel?: string; readonly chaincode: string },
+  changes: readonly SettingChange[],
+): void {
+  const fields = { ...subject, changes: changes.map(describeChange) }
+  if (changes.some(({ weakens }) => weakens)) logger.warn(fields, 'a chaincode upgrade weakens a protection')
+  else if (changes.length > 0) logger.info(fields, 'a chaincode upgrade changes settings')
 }
 
 /**

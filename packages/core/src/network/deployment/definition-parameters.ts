@@ -1,38 +1,26 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { compileApplicationPolicy, parseApplicationPolicy } from '../../channel/policy/application-policy.ts'
 import { unsatisfiableReasons } from '../../channel/policy/satisfiability.ts'
-import { collectionConfigs, collectionPackage } from '../../config/collections.ts'
+import { collectionPackage } from '../../config/collections.ts'
 import type { ChaincodeConfig } from '../../config/definition.ts'
 import { ConfigError } from '../../config/errors.ts'
 import { suggestion } from '../../config/nearest.ts'
-import { ApplicationPolicy } from '../../model/messages/application-policy.ts'
-import { CollectionConfigPackage, type StaticCollectionConfig } from '../../model/messages/collection.ts'
+import { CollectionConfigPackage } from '../../model/messages/collection.ts'
+import { type LedgerSettings, upgradedSettings } from './upgrade.ts'
 
 /** The fields of a chaincode definition that organizations approve. */
 export type DefinitionParameters = ReturnType<typeof parametersOf>
 
 /** The fields by which a committed definition is compared with a configured one. */
-export type Definition = Pick<
-  DefinitionParameters,
-  'sequence' | 'version' | 'validationParameter' | 'initRequired' | 'collections'
->
+export type Definition = LedgerSettings & { readonly sequence: number }
 
-export function parametersOf(
-  { name, version, endorsement, initRequired, collections: declared }: ChaincodeConfig,
-  sequence: number,
-) {
-  const collections: readonly StaticCollectionConfig[] = collectionConfigs(declared)
-  const validationParameter = ApplicationPolicy.encode(parseApplicationPolicy(endorsement))
-  return {
-    sequence,
-    name,
-    version,
-    endorsementPlugin: 'escc',
-    validationPlugin: 'vscc',
-    validationParameter,
-    initRequired,
-    collections,
-  }
+/** @param current the committed definition, whose settings stay unless the chaincode's configuration names them */
+export function parametersOf(chaincode: ChaincodeConfig, sequence: number, current: LedgerSettings | undefined) {
+  const { name, version, collections, unnamed = [] } = chaincode
+  const endorsement = unnamed.includes('endorsement') ? undefined : chaincode.endorsement
+  const initRequired = unnamed.includes('initRequired') ? undefined : chaincode.initRequired
+  // The version is never kept, because peers find configured code by it.
+  return { sequence, name, ...upgradedSettings({ version, endorsement, initRequired, collections }, current) }
 }
 
 /** Describes how two definitions differ, apart from their sequence. */

@@ -8,6 +8,8 @@ import {
   CheckCommitReadinessArgs,
   CheckCommitReadinessResult,
   CommitChaincodeDefinitionArgs,
+  QueryApprovedChaincodeDefinitionArgs,
+  QueryApprovedChaincodeDefinitionResult,
   QueryChaincodeDefinitionArgs,
   QueryChaincodeDefinitionResult,
   QueryInstalledChaincodesArgs,
@@ -81,8 +83,11 @@ export class LifecycleClient {
     return installedChaincodes.some(({ packageId }) => packageId === packageIdOf(name, version))
   }
 
-  async approve(parameters: DefinitionParameters): Promise<void> {
-    const source = { localPackage: { packageId: packageIdOf(parameters.name, parameters.version) } }
+  /** @param current the committed definition, if a package that was installed and approved for it is to stay */
+  async approve(parameters: DefinitionParameters, current?: Definition): Promise<void> {
+    const { name, version } = parameters
+    const kept = current && (await this.installedPackage(name, current))
+    const source = { localPackage: { packageId: kept ?? packageIdOf(name, version) } }
     const args = ApproveChaincodeDefinitionForMyOrgArgs.encode({ ...argumentsOf(parameters), source })
     await this.contract.submit('ApproveChaincodeDefinitionForMyOrg', args, this.ownPeers)
   }
@@ -101,6 +106,15 @@ export class LifecycleClient {
   async channelConfig(): Promise<Config> {
     const { gateway, channel, ownPeers } = this
     return Config.decode(await gateway.channel(channel).contract('cscc').evaluate('GetChannelConfig', channel, ownPeers))
+  }
+
+  /** Returns the package in the organization's approval of the committed definition, unless that is configured code. */
+  private async installedPackage(name: string, { sequence, version }: Definition): Promise<string | undefined> {
+    if ((await this.definition(name))?.approvals.get(this.mspId) !== true) return undefined
+    const args = QueryApprovedChaincodeDefinitionArgs.encode({ name, sequence })
+    const result = await this.contract.evaluate('QueryApprovedChaincodeDefinition', args, this.ownPeers)
+    const packageId = QueryApprovedChaincodeDefinitionResult.decode(result).source?.localPackage?.packageId
+    return packageId === packageIdOf(name, version) ? undefined : packageId
   }
 
   private get contract() {

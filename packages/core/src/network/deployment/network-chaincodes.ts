@@ -1,6 +1,9 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { NodeDisks } from '../../compose/nodes/node-disks.ts'
 import { isSameCode } from '../../compose/plugins/chaincode-source.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
 import { KeyedMutex } from '../../concurrency/keyed-mutex.ts'
+import { Mutex } from '../../concurrency/mutex.ts'
 import type { ChaincodeConfig, ChaincodeDefinition, NetworkConfig } from '../../config/definition.ts'
 import { resolveChaincode } from '../../config/resolve-config.ts'
 import type { Environment } from '../../ports/environment.ts'
@@ -11,10 +14,12 @@ import type { Generation } from '../generation.ts'
 import type { NetworkGateways } from '../network-gateways.ts'
 import type { NodeRegistry } from '../node-registry.ts'
 import type { OrganizationRegistry } from '../organization-registry.ts'
-import { type DeploymentResult, deployChaincode } from './chaincode-deployment.ts'
-import { checkSame, parametersOf } from './definition-parameters.ts'
+import { type DeploymentResult, deployChaincode, logChanges } from './chaincode-deployment.ts'
+import { checkSame, type Definition, parametersOf } from './definition-parameters.ts'
 import { localPeers, readinessAt, remotePeers } from './deployment-peers.ts'
 import { LifecycleClient } from './lifecycle-client.ts'
+import { keepLocalSettings, localSettingsOf, recordedSettings, recordLocalSettings } from './local-settings.ts'
+import type { SettingChange } from './upgrade.ts'
 
 export interface NetworkChaincodesDeps {
   readonly config: NetworkConfig
@@ -22,6 +27,7 @@ export interface NetworkChaincodesDeps {
   readonly only: readonly string[] | undefined
   readonly environment: Environment
   readonly nodes: NodeRegistry
+  readonly disks: NodeDisks
   readonly channels: ChannelRegistry
   readonly organizations: OrganizationRegistry
   readonly gateways: Pick<NetworkGateways, 'admin'>
@@ -46,6 +52,7 @@ export class NetworkChaincodes {
    */
   private retained: readonly ChaincodeConfig[] = []
   private readonly deployments = new KeyedMutex()
+  private readonly recording = new Mutex()
 
   constructor(deps: NetworkChaincodesDeps) {
     this.deps = deps
@@ -72,6 +79,17 @@ export class NetworkChaincodes {
     await awaitAll(peers.map((peer) => peer.chaincodes.install(chaincode)))
   }
 
+  /** Has each peer of this process record the settings of the chaincodes that it runs, for upgrades after a restart. */
+  recordSettings(): Promise<void> {
+    const { nodes, disks, config } = this.deps
+    return this.recording.run(async () => {
+      const installed = [...this.installed.keys()].flatMap((channel) => this.of(channel))
+      // A member of a consortium installs a configured chaincode only when it joins a channel.
+      const all = [...config.chaincodes.filter(({ name }) => !installed.some((each) => each.name === name)), ...installed]
+      await awaitAll([...nodes.peers.keys()].map((peer) => recordLocalSettings(disks, peer, all, config)))
+    })
+  }
+
   /** Deploys the definitions of all configured chaincodes, whether their peers run in this process or in others. */
   async deployConfigured(): Promise<readonly DeployedChaincode[]> {
     const { only, config } = this.deps
@@ -85,13 +103,17 @@ export class NetworkChaincodes {
   }
 
   /** Installs a chaincode and deploys its definition. Deployments of one chaincode run in the order of the calls. */
-  deploy(channel: string, name: string, definition: ChaincodeDefinition): Promise<void> {
+  deploy(channel: string, name: string, definition: ChaincodeDefinition): Promise<DeploymentResult> {
     const generation = this.deps.generation.current
     return this.deployments.run(`${channel}/${name}`, () => this.installAndDefine(channel, name, definition, generation))
   }
 
-  /** Deploys the definition of an installed chaincode through the peers of this process. */
-  define(channel: string, chaincode: ChaincodeConfig): Promise<DeploymentResult> {
+  /** Deploys the definition of an installed chaincode through the peers of this process, and logs what that changes. */
+  async define(
+    channel: string,
+    chaincode: ChaincodeConfig,
+    localChanges: readonly SettingChange[] = [],
+  ): Promise<DeploymentResult> {
     const { nodes, environment } = this.deps
     // Skips organizations that have left the channel or have no running peer. The channel's policy decides whether the
     // rest suffice.
@@ -103,7 +125,10 @@ export class NetworkChaincodes {
         .map(({ name, mspId }) => new LifecycleClient(mspId, this.deps.gateways.admin(name), channel))
     }
     const peers = localPeers(channel, chaincode, () => nodes.channelPeers(channel), approvers)
-    return deployChaincode(channel, chaincode, peers, environment.logger)
+    const result = await deployChaincode(channel, chaincode, peers, environment.logger)
+    const changes = [...(result.changes ?? []), ...localChanges]
+    logChanges(environment.logger, { channel, chaincode: chaincode.name }, changes)
+    return changes.length === 0 ? result : { ...result, changes }
   }
 
   /** Returns the installed chaincodes for a network snapshot. */
@@ -117,15 +142,17 @@ export class NetworkChaincodes {
     for (const [channel, installed] of copy(image.installed)) this.installed.set(channel, installed)
   }
 
-  /** Peers identify code by name and version, so different code under the same version would silently never run. */
+  /** Peers identify code by name and version, so different code or settings under the same version would silently not apply. */
   private checkCode(chaincode: ChaincodeConfig): void {
     const { name, version } = chaincode
     for (const peer of this.deps.nodes.peers.values()) {
       const known = peer.chaincodes.find(name, version)
-      if (known === undefined || isSameCode(known, chaincode)) continue
+      if (known === undefined || (isSameCode(known, chaincode) && hasSameSettings(known, chaincode))) continue
       throw new NetworkError(
         'NETWORK_CHAINCODE_NOT_DEPLOYED',
-        `the peers already run other code as version '${version}' of chaincode ${name}; give the new code a new version`,
+        isSameCode(known, chaincode)
+          ? `the peers already run version '${version}' of chaincode ${name} with another runtime, timeout or indexes; give it a new version`
+          : `the peers already run other code as version '${version}' of chaincode ${name}; give the new code a new version`,
         { chaincode: name, version },
       )
     }
@@ -136,22 +163,17 @@ export class NetworkChaincodes {
     name: string,
     definition: ChaincodeDefinition = {},
     generation: number,
-  ): Promise<void> {
-    const sequence = definition.sequence ?? ((await this.committed(channel, name))?.sequence ?? 0) + 1
+  ): Promise<DeploymentResult> {
+    const { chaincode, changes } = await this.resolve(channel, name, definition, await this.committed(channel, name))
     this.deps.generation.assertStill(generation)
-    const chaincode = resolveChaincode(
-      name,
-      { ...definition, sequence, channels: [channel] },
-      this.deps.channels.members,
-      this.deps.config.base,
-    )
     const replaced = this.installed.get(channel)?.get(name)
     let isInstalled = false
+    let result: DeploymentResult
     if (replaced !== undefined) this.retained = [...this.retained, replaced]
     try {
       await this.install(chaincode)
       isInstalled = true
-      await this.define(channel, chaincode)
+      result = await this.define(channel, chaincode, changes)
     } catch (error) {
       // A revert has already restored the installed chaincodes.
       this.deps.generation.assertStill(generation)
@@ -161,11 +183,48 @@ export class NetworkChaincodes {
         if (replaced === undefined) installed?.delete(name)
         else installed?.set(name, replaced)
         if (isInstalled) this.retained = [...this.retained, chaincode]
-      }
+      } else await this.recordSettings()
       throw error
     }
     this.retained = this.retained.filter((each) => each.name !== name || !each.channels.includes(channel))
     if (replaced !== undefined) this.retire(replaced)
+    await this.recordSettings()
+    return result
+  }
+
+  /** Resolves a definition. If it is an upgrade, the code and the local settings that it does not name are the current ones. */
+  private async resolve(channel: string, name: string, definition: ChaincodeDefinition, committed: Definition | undefined) {
+    const { config, channels, nodes, disks } = this.deps
+    const current = committed && this.installed.get(channel)?.get(name)
+    const version = definition.version ?? committed?.version
+    const namesCode = [definition.chaincode, definition.module, definition.project, definition.server].some(
+      (each) => each !== undefined,
+    )
+    // After an upgrade to a package, the configured code is no longer the current one.
+    const code = !namesCode && current?.version === committed?.version ? current : undefined
+    const kept = {
+      ...(code && {
+        chaincode: code.chaincode,
+        module: code.module,
+        export: code.export,
+        project: code.project,
+        server: code.server,
+      }),
+      version,
+      sequence: (committed?.sequence ?? 0) + 1,
+      organizations: current?.organizations,
+    }
+    const given = Object.entries(kept)
+      .concat(Object.entries(definition))
+      .filter(([, value]) => value !== undefined)
+    const named = resolveChaincode(name, { ...Object.fromEntries(given), channels: [channel] }, channels.members, config.base)
+    // A package cannot be given a runtime.
+    const keepsPackage = code !== undefined && definition.runtime === undefined
+    const unnamed = keepsPackage ? [...named.unnamed!, 'code' as const] : named.unnamed!
+    // Another channel may already run this version.
+    const loaded = current ?? [...nodes.peers.values()].flatMap((peer) => peer.chaincodes.find(name, named.version) ?? [])[0]
+    const recorded = async () => committed && (await recordedSettings(disks, nodes.peers.keys())).get(name)
+    return keepLocalSettings({ ...named, unnamed }, loaded ? await localSettingsOf(loaded, config) : await recorded(), config)
   }
 
   private committed(channel: string, chaincode: string) {
@@ -177,7 +236,7 @@ export class NetworkChaincodes {
     try {
       const committed = await this.committed(channel, chaincode.name)
       if (committed === undefined) return false
-      checkSame(channel, parametersOf(chaincode, committed.sequence), chaincode.sequence, committed)
+      checkSame(channel, parametersOf(chaincode, committed.sequence, committed), chaincode.sequence, committed)
       return true
     } catch {
       return false
@@ -209,6 +268,10 @@ export class NetworkChaincodes {
       peers.readiness = (committer, parameters) => readinessAt(channel, committer, parameters, organizations.provider)
     return deployChaincode(channel, chaincode, peers, environment.logger)
   }
+}
+
+function hasSameSettings(one: ChaincodeConfig, other: ChaincodeConfig): boolean {
+  return (['runtime', 'timeout', 'indexes'] as const).every((key) => isDeepStrictEqual(one[key], other[key]))
 }
 
 function copy(installed: ReadonlyMap<string, ReadonlyMap<string, ChaincodeConfig>>): Map<string, Map<string, ChaincodeConfig>> {

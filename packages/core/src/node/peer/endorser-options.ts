@@ -9,9 +9,11 @@ import { LifecycleChaincode } from '../../flow/lifecycle/system-chaincode/lifecy
 import { StateChaincode } from '../../flow/lifecycle/system-chaincode/state-chaincode.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import type { Block } from '../../model/block.ts'
+import type { Environment } from '../../ports/environment.ts'
 import type { Membership, Signer } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
+import { checkStaysInSandbox } from './chaincode/recorded-settings.ts'
 import type { ChannelNode } from './service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
@@ -40,6 +42,8 @@ export function endorserOptions(
   channels: ReadonlyMap<string, EndorserChannel>,
   { packages }: ChaincodeRegistry,
   administration: PeerAdministration,
+  { disk }: Pick<Environment, 'disk'>,
+  defaultRuntime: { readonly sandboxed?: boolean },
 ): EndorserOptions {
   const { readWriteSetBytes, valueBytes, responseBytes, readBytes } = config.limits
   const channel = (name: string) => channels.get(name)
@@ -47,7 +51,12 @@ export function endorserOptions(
   return {
     channel,
     systemChaincodes: [
-      new LifecycleChaincode(mspId, packages, () => packageReferences(all(), mspId)),
+      new LifecycleChaincode(
+        mspId,
+        packages,
+        () => packageReferences(all(), mspId),
+        defaultRuntime.sandboxed === true ? undefined : (approval) => checkStaysInSandbox(disk, approval),
+      ),
       new LedgerChaincode(channel, (name) => administration.nodes(name)),
       new StateChaincode(channel),
       new ConfigChaincode({

@@ -31,6 +31,9 @@ import { LifecycleRefusal } from './refusal.ts'
 
 const NONE = new Uint8Array(0)
 
+/** Rejects with a LifecycleRefusal if the peer must not run a package as a chaincode. */
+type PackageCheck = (approval: { name: string; version: string; packageId: string }) => Promise<void>
+
 type LifecycleFunction = (args: Uint8Array, invocation: SystemInvocation) => Promise<Uint8Array> | Uint8Array
 
 /**
@@ -43,20 +46,24 @@ export class LifecycleChaincode implements SystemChaincode {
   private readonly mspId: string
   private readonly packages: PackageRegistry
   private readonly references: () => Promise<ReadonlyMap<string, PackageReferences>>
+  private readonly checkPackage: PackageCheck
   private readonly functions: ReadonlyMap<string, LifecycleFunction>
 
   /**
    * @param mspId the organization of the peer, on whose behalf it approves
    * @param references returns the chaincodes that use the installed packages, by package ID
+   * @param checkPackage the peer's own rule for approvals
    */
   constructor(
     mspId: string,
     packages: PackageRegistry,
     references: () => Promise<ReadonlyMap<string, PackageReferences>> = async () => new Map(),
+    checkPackage: PackageCheck = async () => {},
   ) {
     this.mspId = mspId
     this.packages = packages
     this.references = references
+    this.checkPackage = checkPackage
     this.functions = new Map<string, LifecycleFunction>([
       ['InstallChaincode', (args) => this.install(args)],
       ['QueryInstalledChaincode', (args) => this.installed(args)],
@@ -99,7 +106,9 @@ export class LifecycleChaincode implements SystemChaincode {
     const args = ApproveChaincodeDefinitionForMyOrgArgs.decode(bytes, requestDecodeLimits)
     await flow.checkInput(args.name, args.version, args.collections)
     const definition = proposedDefinition(args, config)
-    await flow.approve(args.name, definition, args.source?.localPackage?.packageId ?? '')
+    const packageId = args.source?.localPackage?.packageId ?? ''
+    await this.checkPackage({ name: args.name, version: args.version, packageId })
+    await flow.approve(args.name, definition, packageId)
     return NONE
   }
 
