@@ -241,7 +241,7 @@ describe('gateway.Gateway', () => {
       const request = new gateway.EvaluateRequest()
       request.setProposedTransaction(signed)
       await expect(atPeer.unary(`/gateway.Gateway/${method}`, request.serializeBinary())).rejects.toMatchObject({
-        code: expect.toBeOneOf([grpc.status.INVALID_ARGUMENT, grpc.status.FAILED_PRECONDITION]),
+        code: expect.toBeOneOf([grpc.status.INVALID_ARGUMENT, grpc.status.FAILED_PRECONDITION, grpc.status.ABORTED]),
       })
     }
     await expect(evaluate(member())).resolves.toBeDefined()

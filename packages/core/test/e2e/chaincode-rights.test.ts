@@ -4,6 +4,14 @@ import { text } from '../support/network/asset.fixture.ts'
 
 const chaincode = defineChaincode({
   call: async (stub, name, ...args) => (await stub.invokeChaincode(name!, args)).message,
+  async spin(stub) {
+    let hasYielded = false
+    setImmediate(() => {
+      hasYielded = true
+    })
+    for (let i = 0; i < 10_000; i++) await stub.getState('key')
+    return String(hasYielded)
+  },
   time: (stub) => String(stub.getTxTimestamp().seconds),
 })
 
@@ -31,4 +39,16 @@ it('limits.proposalTimeWindow sets how far a client can move the time that chain
   const earlier = Date.now() - 1_800_000
   expect(text(await timeAt(earlier))).toBe(String(Math.floor(earlier / 1000)))
   await expect(timeAt(earlier - 3_600_000)).rejects.toThrow('limits.proposalTimeWindow')
+})
+
+it('a chaincode that reads in a loop lets the event loop run, and stops at limits.readBytes', async () => {
+  for (const readBytes of [10 << 20, 1 << 20]) {
+    await using network = await createNetwork({
+      organizations: ['Org1'],
+      chaincodes: { guest: { chaincode } },
+      limits: { readBytes },
+    })
+    const outcome = await network.gateway('Org1').contract('guest').evaluate('spin').then(text, String)
+    expect(outcome).toContain(readBytes === 1 << 20 ? 'limits.readBytes' : 'true')
+  }
 })

@@ -28,6 +28,7 @@ import {
   simulationLimits,
 } from './limits.ts'
 import { checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
+import { ReadBudget } from './read-budget.ts'
 import { RunningDefinitions } from './running-definitions.ts'
 import { type SimulationResults, TransactionSimulator } from './simulator.ts'
 import type { SystemChaincode } from './system-chaincode.ts'
@@ -45,6 +46,8 @@ export interface EndorserOptions {
   readonly maxConcurrent?: number
   /** How far a proposal's timestamp may be from the peer's clock, in milliseconds; 15 minutes by default, as in Fabric. */
   readonly timeWindow?: number
+  /** Called between the reads of a transaction that reads much. Without it, such a transaction blocks the event loop. */
+  readonly yieldToEventLoop?: () => Promise<void>
   /** Replaces the limits that follow from each channel's configuration. */
   readonly limits?: Partial<SimulationLimits>
 }
@@ -136,7 +139,7 @@ export class Endorser {
             new TransactionSimulator(snapshot, {
               limits: limitsOf(channel),
               channel,
-              budget,
+              budget: budget ?? new ReadBudget(limitsOf(channel), options.yieldToEventLoop),
               onRefusedRead: (code) => this.metrics.refusedRead(channel.name, code),
             }),
         ),

@@ -1,11 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { object, testPeer } from '../../../test/support/endorse/endorsement.fixture.ts'
 import { MemoryMetrics } from '../../adapters/environment/metrics.ts'
+import { yieldToEventLoop } from '../../adapters/environment/yield.ts'
 import { StateError } from '../../adapters/state-db/memory/errors.ts'
 import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
 import type { StateSnapshot, VersionedValue } from '../../ports/state-db.ts'
 import { defineChaincode } from '../../shim/chaincode.ts'
 import { defaultSimulationLimits, MAX_CONCURRENT_READS, type SimulationLimits } from './limits.ts'
+import { ReadBudget } from './read-budget.ts'
 import { TransactionSimulator } from './simulator.ts'
 
 const version = { blockNumber: 1, txNumber: 0 }
@@ -26,7 +28,8 @@ function endless(valueBytes: number, limits: Partial<SimulationLimits> = {}, ove
     query: range,
     release() {},
   }
-  const simulator = new TransactionSimulator({ ...snapshot, ...overrides }, { limits: { ...defaultSimulationLimits, ...limits } })
+  const budget = new ReadBudget({ ...defaultSimulationLimits, ...limits }, yieldToEventLoop)
+  const simulator = new TransactionSimulator({ ...snapshot, ...overrides }, { budget })
   return { simulator, counts }
 }
 

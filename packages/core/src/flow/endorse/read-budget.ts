@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises'
 import { Mutex } from '../../concurrency/mutex.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
@@ -24,14 +23,16 @@ type Fetch<T> = (size: number, offset: number) => Awaitable<readonly T[]>
  */
 export class ReadBudget {
   private readonly limits: SimulationLimits
+  private readonly yieldToEventLoop: () => Promise<void>
   private bytes = 0
   private bytesAtYield = 0
   private inFlight = 0
   private queued = 0
   private queue: Mutex | undefined
 
-  constructor(limits: SimulationLimits) {
+  constructor(limits: SimulationLimits, yieldToEventLoop = async (): Promise<void> => {}) {
     this.limits = limits
+    this.yieldToEventLoop = yieldToEventLoop
   }
 
   /** Reads one key. */
@@ -80,7 +81,7 @@ export class ReadBudget {
     return this.queue.run(async () => {
       try {
         if (isSlow || this.isSliceOver) {
-          await setImmediate()
+          await this.yieldToEventLoop()
           this.bytesAtYield = this.bytes
         }
         this.charge(READ_OVERHEAD_BYTES)

@@ -35,7 +35,7 @@ export interface Page {
 export interface SimulatorOptions {
   readonly limits?: SimulationLimits
   readonly channel?: Pick<EndorserChannel, 'packageIds' | 'onQuery'>
-  /** The budget of the transaction, if it already has a simulator on another channel. */
+  /** The budget of the transaction, which its simulators on all channels share. */
   readonly budget?: ReadBudget | undefined
   /** Called for the first read that is refused, which the chaincode may handle without telling anyone. */
   readonly onRefusedRead?: (code: string) => void

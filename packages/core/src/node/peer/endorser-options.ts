@@ -1,3 +1,4 @@
+import { yieldToEventLoop } from '../../adapters/environment/yield.ts'
 import { DEFAULTS } from '../../config/defaults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import type { EndorserOptions } from '../../flow/endorse/endorser.ts'
@@ -69,6 +70,7 @@ export function endorserOptions(
     localMembership: () => administration.localMembership(),
     timeLimit: Math.max(DEFAULTS['chaincodes.timeout'].value, ...config.chaincodes.map(({ timeout }) => timeout)),
     maxConcurrent: config.limits.concurrentEndorsements,
+    yieldToEventLoop,
     timeWindow: config.limits.proposalTimeWindow,
     limits: {
       maxResponseBytes: responseBytes,

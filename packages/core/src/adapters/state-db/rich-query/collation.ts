@@ -14,6 +14,11 @@ export function rank(value: Json): number {
   return isObject(value) ? 6 : 5
 }
 
+/** Whether a text has only Latin, Greek and Cyrillic letters and ASCII, which collate fast. Others can expand to 18 weights. */
+export function isSimpleText(original: string): boolean {
+  return !/[^\t-\r -~\u00a0-\u00ac\u00ae-\u02ff\u0370-\u0482]/.test(original)
+}
+
 /** Combining marks, and every other character that has no primary weight. */
 const MARK =
   '[\\p{M}\\p{Cf}\\0-\\x08\\x0e-\\x1f\\x7f-\\x84\\x86-\\x9f\\u0640\\u07fa\\u0824\\u0828\\u180a\\u1cd3\\u1cf2\\u1cf3\\ufc5e-\\ufc63\\ufcf2-\\ufcf4\\ufe70-\\ufe7f\\uff9e\\uff9f]'
@@ -26,7 +31,7 @@ const MARKS = new RegExp(`${MARK}{1,4096}`, 'gu')
  * the length of a run: one value of 40 KB would block a peer for seconds, also when it is indexed at commit.
  */
 export function collated(original: string): string {
-  if (original.length <= MAX_MARKS) return original
+  if (original.length <= MAX_MARKS || isSimpleText(original)) return original
   let runEnd = -1
   // A run is matched in pieces, because an unbounded repetition would overflow the stack of the regular expression.
   return original.replace(MARKS, (marks, at: number) => {

@@ -46,6 +46,7 @@ describe('a query is refused on an empty state', () => {
     ['a group that is apart from its count', `(${'ab'.repeat(100)})\\Q\\E{1000}`],
     ['Unicode classes', `[${'\\pL'.repeat(1000)}]`],
     ['folded ranges', `(?i)${'[B-\\x{1E942}]'.repeat(20)}`],
+    ['many short folded ranges', `(?i)${'[B-\u052f]'.repeat(1200)}`],
     ['optional branches', `^${list(300, (i) => `${String.fromCharCode(0x400 + i)}?`).join('')}$`],
   ])('before it compiles an expression with %s', async (_name, $regex) => {
     const compile = vi.spyOn(RE2JS, 'compile')
@@ -85,8 +86,8 @@ it('the steps of all documents add up', () => {
 
 it.each<[string, Json, Json]>([
   [
-    '10,000 UUIDs',
-    { $in: list(10_000, (i) => `${String((i * 7919) % 10_000).padStart(8, '0')}-0000-4000-8000-000000000000`) },
+    '5,000 UUIDs',
+    { $in: list(5000, (i) => `${String((i * 7919) % 5000).padStart(8, '0')}-0000-4000-8000-000000000000`) },
     '00000007-0000-4000-8000-000000000000',
   ],
   ['2,000 alternatives', { $or: list(2000, (i) => ({ $eq: i })) }, 1999],

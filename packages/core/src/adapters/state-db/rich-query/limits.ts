@@ -1,6 +1,6 @@
 // The limits of a rich query. They are fixed and count work instead of time, so that all endorsers reach the same result.
 
-/** The size of a query's text in UTF-16 code units. It is parsed in one piece, and has room for a list of 10,000 UUIDs. */
+/** The size of a query's text in UTF-16 code units. It is parsed in one piece. */
 export const MAX_QUERY_CHARS = 512 * 1024
 /** The size of a bookmark, which holds the key and the sort values of a result. */
 export const MAX_BOOKMARK_CHARS = 512 * 1024

@@ -6,13 +6,15 @@ import type { StepMeter } from './step-meter.ts'
 const SOURCE_CHAR_STEPS = 200
 const INSTRUCTION_STEPS = 400
 /** A class such as `\pL` has hundreds of ranges. */
-const UNICODE_CLASS_STEPS = 20_000
-/** A case-insensitive range is folded character by character. */
-const FOLDED_RANGE_STEPS = 400_000
+const UNICODE_CLASS_STEPS = 30_000
+/** A case-insensitive range is folded character by character. A wide one ends beyond the Cyrillic script. */
+const FOLDED_RANGE_STEPS = 20_000
+const FOLDED_WIDE_RANGE_STEPS = 500_000
 /** The analysis of an anchored expression compares its branches with each other. */
-const BRANCH_PAIR_STEPS = 150
-/** For each instruction and each character of the text. */
+const BRANCH_PAIR_STEPS = 200
+/** For each instruction and each character of the text. A Unicode class takes longer to search. */
 const MATCH_STEPS = 2
+const UNICODE_MATCH_STEPS = 4
 /** RE2 refuses repetitions whose counts multiply to more than this. */
 const MAX_REPEAT = 1000
 
@@ -31,9 +33,9 @@ export function compileRegex(source: string, meter: StepMeter): (text: string) =
   } catch (error) {
     throw malformed(`$regex: ${(error as Error).message.slice(0, 200)} (look-around and back references are not supported)`)
   }
-  const size = expression.programSize()
+  const charSteps = expression.programSize() * (/\\p/i.test(source) ? UNICODE_MATCH_STEPS : MATCH_STEPS)
   return (text) => {
-    meter.spend(size * (text.length + 1) * MATCH_STEPS)
+    meter.spend(charSteps * (text.length + 1))
     // `test` would build a cache of states, which takes tens of megabytes for each expression.
     return expression.matcher(text).find()
   }
@@ -42,11 +44,14 @@ export function compileRegex(source: string, meter: StepMeter): (text: string) =
 /** Estimates the cost of compiling from the source alone. It takes an escaped character for an operator, and so errs high. */
 function compileSteps(source: string): number {
   const count = (pattern: RegExp): number => source.match(pattern)?.length ?? 0
-  const wideRanges = /\(\?[a-zA-Z-]*i/.test(source) ? count(/-(?:[^\0-\u052f]|\\x\{|\\Q)/g) : 0
+  const isFolded = /\(\?[a-zA-Z-]*i/.test(source)
+  const foldingSteps =
+    count(/-(?:[^ -~]|\\)/g) * FOLDED_RANGE_STEPS +
+    count(/-(?:[\u0530-\uffff]|\\x\{|\\[\u0530-\uffff])/g) * FOLDED_WIDE_RANGE_STEPS
   return (
     programSizeBound(source) * INSTRUCTION_STEPS +
     count(/\\p/gi) * UNICODE_CLASS_STEPS +
-    wideRanges * FOLDED_RANGE_STEPS +
+    (isFolded ? foldingSteps : 0) +
     count(/[?*|{]/g) ** 2 * BRANCH_PAIR_STEPS
   )
 }

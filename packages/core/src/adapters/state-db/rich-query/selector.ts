@@ -14,6 +14,8 @@ const PATH_CHAR_STEPS = 16
 const TEST_STEPS = 4
 /** The price of listing one name of an object. */
 const LIST_NAME_STEPS = 20
+/** The price of adding one element of an array to a set. */
+const SET_ELEMENT_STEPS = 40
 
 const OPPOSITE: Readonly<Record<string, string>> = {
   $lt: '$gte',
@@ -168,10 +170,12 @@ const CONDITIONS: Readonly<Record<string, Compile>> = {
   },
   $all(argument, { meter }) {
     if (!Array.isArray(argument)) throw badArgument('$all', 'an array', argument)
+    meter.spend(argument.length * SET_ELEMENT_STEPS)
     meter.spendOn(argument)
     const expected = [...new Set(argument.map(canonicalJson))]
     return (value) => {
       if (!Array.isArray(value) || expected.length === 0) return false
+      meter.spend(value.length * SET_ELEMENT_STEPS)
       meter.spendOn(value)
       const present = new Set(value.map(canonicalJson))
       return expected.every((each) => present.has(each)) || (argument.length === 1 && expected[0] === canonicalJson(value))

@@ -1,4 +1,4 @@
-import { compareJson, rank } from './collation.ts'
+import { compareJson, isSimpleText, rank } from './collation.ts'
 import { tooExpensive } from './errors.ts'
 import type { Json } from './json.ts'
 import { MAX_QUERY_STEPS, MAX_STEPS_AT_ONCE } from './limits.ts'
@@ -8,8 +8,7 @@ const SCALAR_STEPS = 2
 const ELEMENT_STEPS = 8
 /** The names of an object are sorted before it is compared or serialized. */
 const MEMBER_STEPS = 60
-/** Latin, Greek and Cyrillic letters collate fast. Others can expand to 18 weights. */
-const SIMPLE_TEXT = /^[\t-\r -\u02ff\u0370-\u0482]*$/
+const TEXT_STEPS = 10
 const SIMPLE_CHARS_PER_STEP = 4
 const OTHER_CHAR_STEPS = 12
 
@@ -37,8 +36,8 @@ export class StepMeter {
   spendOn(value: Json): void {
     this.spend(SCALAR_STEPS)
     if (typeof value === 'string') {
-      this.spend(value.length / SIMPLE_CHARS_PER_STEP)
-      if (!SIMPLE_TEXT.test(value)) this.spend(value.length * OTHER_CHAR_STEPS)
+      this.spend(TEXT_STEPS + value.length / SIMPLE_CHARS_PER_STEP)
+      if (!isSimpleText(value)) this.spend(value.length * OTHER_CHAR_STEPS)
     } else if (Array.isArray(value)) {
       this.spend(value.length * ELEMENT_STEPS)
       for (const each of value) this.spendOn(each)
