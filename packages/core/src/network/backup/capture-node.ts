@@ -22,7 +22,7 @@ import { type IntactPart, LiveFile } from './live-file.ts'
 
 /** The entries of a node's folder that a backup contains, or that a restored node does without. */
 const KNOWN_ENTRY =
-  /^(joined|ledgers|chaincodes|services|state-owner|msp|tls|snapshots|private|gossip|raft|bft|recovery|LOCK\..*)$/
+  /^(joined|ledgers|chaincodes|chaincode-settings\.json|services|state-owner|msp|tls|snapshots|private|gossip|raft|bft|recovery|LOCK\..*)$/
 
 /** A consistent view of a node's data. */
 export interface NodeCapture {
@@ -63,7 +63,13 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
 
   const early = new Map<string, Uint8Array>()
   const starts = names.map((name) => `${ledgerFolder(name)}/blocks/${START_FILE}`)
-  for (const path of [...(await filesIn(disk, 'services')), ...(await filesIn(disk, 'joined')), ...starts, 'state-owner'])
+  for (const path of [
+    ...(await filesIn(disk, 'services')),
+    ...(await filesIn(disk, 'joined')),
+    ...starts,
+    'state-owner',
+    'chaincode-settings.json',
+  ])
     if (await disk.exists(path)) early.set(path, await readFile(join(folder, path)).catch(changedIfMissing))
   const chains: Chain[] = []
   for (const name of names) chains.push(await fixChain(disk, name, dataFolder).catch(changedIfMissing))

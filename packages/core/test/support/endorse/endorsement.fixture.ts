@@ -223,7 +223,12 @@ export function testPeer(options: TestPeerOptions = {}): TestPeer {
     options.signer ?? { mspId, identity, sign: (message) => fakeSignature(message, identity) },
     options.identityProvider ?? fakeProvider,
     { clock: options.clock ?? clock, metrics: options.metrics ?? noMetrics },
-    { channel: (name) => [channel, ...otherChannels].find((each) => each.name === name), ...endorserOptions },
+    {
+      channel: (name) => [channel, ...otherChannels].find((each) => each.name === name),
+      // Proposals have a fixed time, which only the default clock is set to.
+      ...(options.clock && { timeWindow: Number.POSITIVE_INFINITY }),
+      ...endorserOptions,
+    },
   )
   let block = 0
   const commit = (writes: readonly Omit<StateWrite, 'version'>[]): void => {
