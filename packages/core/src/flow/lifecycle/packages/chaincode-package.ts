@@ -8,7 +8,7 @@ import { readTar } from './tar.ts'
 export const MAX_PACKAGE_BYTES: number = 100 * 1024 * 1024
 /** The largest unpacked size of a package or its code, which guards against decompression bombs. */
 const MAX_UNPACKED_BYTES = 256 * 1024 * 1024
-/** A smaller archive may grow by this factor, or to MIN_UNPACKED_BYTES. Source code grows by a factor of five to ten. */
+/** A new, smaller archive may grow by this factor, or to MIN_UNPACKED_BYTES. Source code grows by a factor of five to ten. */
 const MAX_EXPANSION = 24
 const MIN_UNPACKED_BYTES = 24 * 1024 * 1024
 /** The longest label. Fabric has no limit, but the label is part of every package ID. */
@@ -29,12 +29,17 @@ export interface ChaincodePackage {
   readonly code: Uint8Array
 }
 
-/** Parses a package as Fabric's core/chaincode/persistence/chaincode_package.go does. @throws LifecycleRefusal */
-export async function parseChaincodePackage(bytes: Uint8Array): Promise<ChaincodePackage> {
+/**
+ * Parses a package as Fabric's core/chaincode/persistence/chaincode_package.go does.
+ *
+ * @param isNew whether it is being installed. An installed package stays usable however much it expands.
+ * @throws LifecycleRefusal
+ */
+export async function parseChaincodePackage(bytes: Uint8Array, isNew = false): Promise<ChaincodePackage> {
   if (bytes.length > MAX_PACKAGE_BYTES) throw invalidPackage(`${bytes.length} bytes exceed the limit of ${MAX_PACKAGE_BYTES}`)
   let metadata: Uint8Array | undefined
   let code: Uint8Array | undefined
-  for (const { name, type, content } of entriesOf(await unpacked(bytes))) {
+  for (const { name, type, content } of entriesOf(await unpacked(bytes, isNew))) {
     if (type !== '0') throw invalidPackage(`tar entry ${name.slice(0, 100)} is not a regular file, type ${type.charCodeAt(0)}`)
     if (name === 'metadata.json') metadata = content
     if (name === 'code.tar.gz') code = content
@@ -49,9 +54,9 @@ export async function parseChaincodePackage(bytes: Uint8Array): Promise<Chaincod
  *
  * @throws LifecycleRefusal if a path or a link leads outside the archive
  */
-export async function codeFiles({ code }: ChaincodePackage): Promise<ReadonlyMap<string, Uint8Array>> {
+export async function codeFiles({ code }: ChaincodePackage, isNew = false): Promise<ReadonlyMap<string, Uint8Array>> {
   const files = new Map<string, Uint8Array>()
-  for (const { name, type, link, content } of entriesOf(await unpacked(code))) {
+  for (const { name, type, link, content } of entriesOf(await unpacked(code, isNew))) {
     // Old releases of Fabric begin each name with a slash.
     const path = name.replace(/^(\.\/)+|^\/(?=src\/|META-INF\/)/, '')
     const target = posix.normalize(type === SYMBOLIC_LINK && !link.startsWith('/') ? `${posix.dirname(path)}/${link}` : link)
@@ -97,8 +102,9 @@ function* entriesOf(archive: Uint8Array): ReturnType<typeof readTar> {
   }
 }
 
-async function unpacked(bytes: Uint8Array): Promise<Uint8Array> {
-  const maxOutputLength = Math.min(MAX_UNPACKED_BYTES, Math.max(MIN_UNPACKED_BYTES, MAX_EXPANSION * bytes.length))
+async function unpacked(bytes: Uint8Array, isNew: boolean): Promise<Uint8Array> {
+  const allowed = isNew ? Math.max(MIN_UNPACKED_BYTES, MAX_EXPANSION * bytes.length) : MAX_UNPACKED_BYTES
+  const maxOutputLength = Math.min(MAX_UNPACKED_BYTES, allowed)
   try {
     return await unzip(bytes, { maxOutputLength })
   } catch (cause) {

@@ -107,14 +107,14 @@ export class PackageRegistry {
   private async persist(bytes: Uint8Array): Promise<InstalledPackage> {
     const { store } = this
     if (store === undefined) throw new LifecycleRefusal('this peer has no storage for chaincode packages')
-    const contents = await parseChaincodePackage(bytes)
+    const contents = await parseChaincodePackage(bytes, true)
     const hash = sha256Hex(bytes)
     const packageId = `${contents.label}:${hash}`
     if (this.packages.has(packageId))
       throw new LifecycleRefusal(`chaincode already successfully installed (package ID '${packageId}')`)
     if (this.packages.size >= MAX_PACKAGES) throw new LifecycleRefusal(`more than ${MAX_PACKAGES} packages are installed`)
     const installed = packageOf(contents, hash)
-    const { indexes, problems } = parseIndexFiles(await codeFiles(contents))
+    const { indexes, problems } = parseIndexFiles(await codeFiles(contents, true))
     if (problems.length > 0) throw new LifecycleRefusal(`could not install chaincode: ${problems[0]}`)
     await this.build(installed, contents, true)
     await store.put(hash, bytes)
