@@ -12,6 +12,7 @@ import { ledgerFolder } from '../../adapters/disk/ledger-folder.ts'
 import { PRIVATE_FILE_FORMAT } from '../../adapters/private-data/private-file-store.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { Block } from '../../model/block.ts'
+import { CHAINCODE_SETTINGS_FILE } from '../../node/peer/chaincode/recorded-settings.ts'
 import { numbersIn } from '../../node/peer/snapshots/base.ts'
 import { KEY_FOLDERS } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
@@ -68,7 +69,7 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     ...(await filesIn(disk, 'joined')),
     ...starts,
     'state-owner',
-    'chaincode-settings.json',
+    CHAINCODE_SETTINGS_FILE,
   ])
     if (await disk.exists(path)) early.set(path, await readFile(join(folder, path)).catch(changedIfMissing))
   const chains: Chain[] = []

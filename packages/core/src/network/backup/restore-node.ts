@@ -4,6 +4,7 @@ import { ledgerFolder } from '../../adapters/disk/ledger-folder.ts'
 import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { CHAINCODE_SETTINGS_FILE } from '../../node/peer/chaincode/recorded-settings.ts'
 import { finishRestore, KEY_FOLDERS, RESTORE_COMMITTED, RESTORE_STAGING } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -22,7 +23,8 @@ export interface RestoreReport {
 }
 
 /**
- * Restores a stopped node from the files of `captureNode`, into a folder that has at most the node's keys. It is atomic: the node does not
+ * Restores a stopped node from the files of `captureNode`, into a folder that has at most the node's keys and chaincode
+ * settings, which stay. It is atomic: the node does not
  * start until the restore has succeeded, and an interrupted restore can be run again. An orderer must then recover each of its channels
  * before it orders; see `Recovery`.
  *
@@ -46,7 +48,8 @@ export async function restoreNode(
     await finishRestore(disk)
     const entries = await disk.list('')
     const data = entries.filter(
-      (name) => ![...KEY_FOLDERS, RESTORE_STAGING].includes(name) && !/^(LOCK\.|lost\+found$)/.test(name),
+      (name) =>
+        ![...KEY_FOLDERS, RESTORE_STAGING, CHAINCODE_SETTINGS_FILE].includes(name) && !/^(LOCK\.|lost\+found$)/.test(name),
     )
     if (data.length > 0) {
       const message = `${folder} has data (${data.join(', ')}); move that to another place and keep it until the restored node works`

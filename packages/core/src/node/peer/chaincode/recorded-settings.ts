@@ -6,7 +6,7 @@ import { readFile } from '../../../storage/read-file.ts'
 import { writeAtomic } from '../../../storage/write-atomic.ts'
 import { packageIdOf } from './chaincode-registry.ts'
 
-const FILE = 'chaincode-settings.json'
+export const CHAINCODE_SETTINGS_FILE = 'chaincode-settings.json'
 const FORMAT = 1
 
 /** Where a chaincode can run, from the least confined to the most. An external server has a network, and a sandbox has none. */
@@ -29,16 +29,16 @@ export interface LocalSettings {
  * @throws NetworkError NETWORK_DATA_CORRUPT; DiskError
  */
 export async function readSettings(disk: Disk): Promise<Map<string, LocalSettings>> {
-  if (!(await disk.exists(FILE))) return new Map()
-  const text = (await readFile(disk, FILE)).toString()
+  if (!(await disk.exists(CHAINCODE_SETTINGS_FILE))) return new Map()
+  const text = (await readFile(disk, CHAINCODE_SETTINGS_FILE)).toString()
   try {
     const { format, chaincodes } = JSON.parse(text) as { format: number; chaincodes: Record<string, LocalSettings> }
     if (format === FORMAT) return new Map(Object.entries(chaincodes))
   } catch {
     // Reported below.
   }
-  const message = `a peer's ${FILE} is damaged or of a newer release; name the runtime of every chaincode, and delete the file`
-  throw new NetworkError('NETWORK_DATA_CORRUPT', message, { path: FILE })
+  const message = `a peer's ${CHAINCODE_SETTINGS_FILE} is damaged or of a newer release; name the runtime of every chaincode, and delete the file`
+  throw new NetworkError('NETWORK_DATA_CORRUPT', message, { path: CHAINCODE_SETTINGS_FILE })
 }
 
 /** Records the settings of some chaincodes, and keeps those of the others. They must be JSON. */
@@ -47,7 +47,7 @@ export async function recordSettings(disk: Disk, settings: ReadonlyMap<string, L
     JSON.stringify({ format: FORMAT, chaincodes: Object.fromEntries(all) }, undefined, 2)
   const recorded = await readSettings(disk)
   const text = encode([...recorded, ...settings])
-  if (text !== encode(recorded)) await writeAtomic(disk, FILE, Buffer.from(`${text}\n`))
+  if (text !== encode(recorded)) await writeAtomic(disk, CHAINCODE_SETTINGS_FILE, Buffer.from(`${text}\n`))
 }
 
 /**
