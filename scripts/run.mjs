@@ -154,6 +154,14 @@ const tasks = {
     about: 'check random histories of networks against a simple model',
     steps: () => [['packages/testkit/histories/main.ts', args]],
   },
+  'test:hostile': {
+    about: 'let one organization attack the others with all of its keys',
+    steps: () =>
+      (args.includes('--full') ? [['--mutations'], ['--seeds', '0..200']] : [['--seeds', '0..8']]).map((mode) => [
+        'packages/testkit/sim/main.ts',
+        ['--scenario', 'hostile-member', ...mode],
+      ]),
+  },
   'test:crash': { about: 'kill a node under load, at least 50 times', steps: () => [['packages/testkit/crash/main.ts', args]] },
 }
 

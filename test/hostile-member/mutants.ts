@@ -52,4 +52,32 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     replace: '',
     isExposedBy: after('fillConfig'),
   },
+  {
+    name: 'budgets: unread responses are not counted',
+    file: 'packages/fabric/src/grpc/server-call.ts',
+    find: 'if (message.length >= MIN_COUNTED_BYTES) {',
+    replace: 'if (false) {',
+    isExposedBy: after('unreadResponses'),
+  },
+  {
+    name: 'budgets: unread blocks are not counted',
+    file: `${core}/flow/deliver/chain-tail.ts`,
+    find: 'tenant && this.reserve(number, tenant, signal)',
+    replace: 'undefined',
+    isExposedBy: after('unreadResponses'),
+  },
+  {
+    name: 'budgets: discovery is not charged for its search',
+    file: `${core}/node/peer/discovery/principal-sets.ts`,
+    find: 'if (effort.left < 0)',
+    replace: 'if (false)',
+    isExposedBy: after('discoveryProducts'),
+  },
+  {
+    name: 'budgets: rich queries are not charged for their steps',
+    file: `${core}/adapters/state-db/rich-query/step-meter.ts`,
+    find: 'if (this.#current > MAX_STEPS_AT_ONCE)',
+    replace: 'if (false)',
+    isExposedBy: after('expensiveQueries'),
+  },
 ]

@@ -17,7 +17,7 @@ import { CHAINCODE, SHARED } from './consortium.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB
-const SIZES = [KIB, 32 * KIB, MIB]
+const SIZES = [KIB, 32 * KIB, 384 * KIB, MIB]
 /** Without a budget, the unread responses of one attack hold more than twice as much. */
 const MAX_HELD_BYTES = 256 * MIB
 const UNREAD_CALLS = 70
@@ -63,9 +63,14 @@ const discoveryProducts: Attack = async (arena) => {
       rule: { nOutOf: { n: 1, rules } },
       identities: [{ principalClassification: MSPPrincipalClassification.IDENTITY, principal }],
     }
+    // Thousands of ways to choose two rules, each of which is joined with all the rules.
+    const both = [{ nOutOf: { n: rules.length, rules } }, { nOutOf: { n: 2, rules: rules.slice(0, 140) } }]
+    const product = { ...policy, rule: { nOutOf: { n: 2, rules: both } } }
     const interest = { chaincodes: [{ name: CHAINCODE }] }
     for (const queries of [
-      [{ ccQuery: { interests: [{ chaincodes: [{ name: CHAINCODE, keyPolicies: [policy] }] }] } }],
+      ...[policy, product].map((each) => [
+        { ccQuery: { interests: [{ chaincodes: [{ name: CHAINCODE, keyPolicies: [each] }] }] } },
+      ]),
       [{ ccQuery: { interests: Array(Math.min(5000, bytes / 16)).fill(interest) } }],
       Array(Math.min(5000, bytes / 16)).fill(rng.pick([{ configQuery: {} }, { peerQuery: {} }])),
     ]) {
@@ -108,39 +113,40 @@ function heldBytes(): number {
   return heapUsed + arrayBuffers
 }
 
-/** Orders a large block, asks for it many times, and reads nothing. */
+/** Orders two large blocks, asks many times for the one that is no longer cached, and reads nothing. */
 const unreadResponses: Attack = async (arena) => {
-  const { attacker, honest, rng } = arena
+  const { attacker, honest } = arena
   const [buyer] = honest
   const key = await attacker.key('client')
-  const { isOrdered } = await broadcast(arena, await attacker.envelope(HeaderType.MESSAGE, SHARED, Buffer.alloc(8 * MIB), key))
-  if (!isOrdered) return
+  const orderBlock = async (): Promise<boolean> =>
+    (await broadcast(arena, await attacker.envelope(HeaderType.MESSAGE, SHARED, Buffer.alloc(8 * MIB), key))).isOrdered
+  if (!(await orderBlock())) return
   const number = buyer.peer.height(SHARED) - 1
+  await orderBlock()
   const seek = SeekInfo.encode({ start: { specified: { number } }, stop: { specified: { number } } })
   const deliver = await attacker.envelope(HeaderType.DELIVER_SEEK_INFO, SHARED, seek, key)
-  const [node, path, message] = rng.pick<[string, string, Uint8Array]>([
-    [
-      buyer.peer.name,
-      '/protos.Endorser/ProcessProposal',
-      await attacker.proposal(key, SHARED, 'qscc', 'GetBlockByNumber', SHARED, `${number}`),
-    ],
-    [buyer.peer.name, '/protos.Deliver/Deliver', deliver],
-    [buyer.network.orderers[0]!.name, '/orderer.AtomicBroadcast/Deliver', deliver],
-  ])
+  const query = await attacker.proposal(key, SHARED, 'qscc', 'GetBlockByNumber', SHARED, `${number}`)
+  await leaveUnread(arena, buyer.peer.name, '/protos.Endorser/ProcessProposal', query)
+  await leaveUnread(arena, buyer.peer.name, '/protos.Deliver/Deliver', deliver)
+  await leaveUnread(arena, buyer.network.orderers[0]!.name, '/orderer.AtomicBroadcast/Deliver', deliver)
+  arena.count('unread responses')
+}
+
+async function leaveUnread(arena: Arena, node: string, path: string, message: Uint8Array): Promise<void> {
+  const { attacker, honest } = arena
   const before = heldBytes()
-  const session = attacker.session(buyer, node)
-  let quiet = Promise.resolve()
+  const session = attacker.session(honest[0], node)
   for (let i = 0; i < UNREAD_CALLS; i++) {
     const call = attacker.start(session, path, message)
-    const answered = new Promise<void>((resolve) => call.once('response', () => resolve()).once('close', resolve))
-    // A node may hold a call back instead of refusing it, so each gets only a moment after the one before.
-    quiet = quiet.then(() => Promise.race([answered, new Promise<void>((resolve) => setTimeout(resolve, 20))]))
+    // A node may hold a call back instead of refusing it, so each gets only a moment.
+    await new Promise((resolve) => {
+      call.once('response', resolve).once('close', resolve)
+      setTimeout(resolve, 30)
+    })
   }
-  await quiet
   const held = heldBytes() - before
   if (held > MAX_HELD_BYTES)
     arena.violation('budget', `unread responses of ${path} hold ${Math.round(held / MIB)} MiB in ${node}`)
-  arena.count('unread responses')
 }
 
 function post(url: string, body: Uint8Array | string): Promise<void> {

@@ -18,7 +18,9 @@ async function heddle(...args: string[]) {
   let json: Record<string, unknown> = {}
   await run([...args, '--json', '--config', join(folder, 'network.yaml')], {
     print: () => {},
-    json: (value) => void (json = JSON.parse(JSON.stringify(value))),
+    json: (value) => {
+      json = JSON.parse(JSON.stringify(value))
+    },
     log: () => {},
   })
   process.exitCode = undefined

@@ -45,6 +45,7 @@ export function scenarioNames(): string[] {
 export async function runScenario(name: string, options: SimOptions, output: Output): Promise<number> {
   if (!scenarioNames().includes(name)) throw new RangeError(`unknown scenario ${name}; use one of ${scenarioNames().join(', ')}`)
   const scenario: Scenario<unknown> = (await import(pathToFileURL(join(root, 'test', name, 'scenario.ts')).href)).default
+  for (const mutant of scenario.mutants) checkMutant(mutant)
   if (options.mutations) return mutations(name, scenario, options, output)
   if (options.seeds !== undefined) return campaign(name, scenario, options, output)
   const plan = options.plan === undefined ? scenario.planOf(options.seed!) : JSON.parse(readFileSync(options.plan, 'utf8'))
@@ -86,7 +87,8 @@ async function campaign(name: string, scenario: Scenario<unknown>, options: SimO
       )
     for (const { seed, checker, message, replay } of violations)
       out(`\nVIOLATION in seed ${seed}: ${checker}: ${message}\n  replay: ${replay}\n`)
-    if (violations.length === 0) out('\nno violations\n')
+    const failed = new Set(violations.map(({ seed }) => seed)).size
+    out(`\n${seeds.length - failed} passed, ${failed} failed\n`)
   }
   return violations.length > 0 || missed.length > 0 ? 1 : 0
 }
@@ -95,7 +97,6 @@ async function campaign(name: string, scenario: Scenario<unknown>, options: SimO
 async function mutations(name: string, scenario: Scenario<unknown>, options: SimOptions, { out, log }: Output): Promise<number> {
   const mutants = scenario.mutants.filter((mutant) => mutant.name === (options.only ?? mutant.name))
   if (mutants.length === 0) throw new RangeError('no mutant matches')
-  for (const mutant of mutants) checkMutant(mutant)
   const reports = new Map<string, MutantReport>()
   await inParallel(mutants, options.jobs, async (mutant) => {
     let report: MutantReport = { name: mutant.name, seed: null, plugin: name, checker: null, file: mutant.file, unsound: [] }
