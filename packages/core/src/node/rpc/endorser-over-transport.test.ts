@@ -88,7 +88,7 @@ it('reports no state for a peer that withholds it, does not wait for it again, a
   const stateOf = (bytes: number) =>
     Buffer.concat([
       Buffer.alloc(8),
-      encodePeerState({ height: 7, chaincodes: [], membershipInfo: identity, stateInfo: Buffer.alloc(bytes) }),
+      encodePeerState({ height: 7, chaincodes: [], membershipInfo: identity, stateInfo: Buffer.alloc(bytes), tlsAuthority: '' }),
     ])
   const withheld = Promise.withResolvers<Uint8Array>()
   let response = withheld.promise
