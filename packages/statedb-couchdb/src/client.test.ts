@@ -15,7 +15,15 @@ it.each([
   const server = createServer((_request, response) => response.writeHead(status).end(body)).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
-  const client = new CouchClient({ url, username: '', password: () => '', tls: undefined, connections: 1, timeoutMs: 30_000 })
+  const client = new CouchClient({
+    url,
+    username: '',
+    password: () => '',
+    tls: undefined,
+    prefix: 'heddle',
+    connections: 1,
+    timeoutMs: 30_000,
+  })
   onTestFinished(() => {
     client.close()
     server.close()
