@@ -4,6 +4,8 @@
 export const MAX_ATTRIBUTES = 100
 export const MAX_NAME_LENGTH = 256
 export const MAX_VALUE_LENGTH = 4096
+/** The elements of a list of roles or attribute names, each of which is compared with each of the registrar's. */
+export const MAX_LIST_ELEMENTS = 256
 export const MAX_CSR_LENGTH = 32 * 1024
 export const MAX_HOSTS = 50
 /** A longer enrollment ID would not fit in a certificate's common name. */

@@ -129,9 +129,9 @@ describe('a gRPC server', () => {
     const draft = network
       .gateway('Org1')
       .contract('probe')
-      .newProposal('blob', { arguments: Array(50_000).fill('') })
+      .newProposal('blob', { arguments: Array(120_000).fill('') })
     const { proposalBytes } = ProposedTransaction.decode(draft.getBytes()).proposal!
-    expect(await call(PROPOSE, SignedProposal.encode({ proposalBytes, signature: Uint8Array.of(1) }))).toMatch('at most 50000')
+    expect(await call(PROPOSE, SignedProposal.encode({ proposalBytes, signature: Uint8Array.of(1) }))).toMatch('at most 120000')
     expect(
       await call('/gateway.Gateway/Endorse', EndorseRequest.encode({ endorsingOrganizations: Array(1001).fill('') })),
     ).toMatch('at most 1000')

@@ -1,4 +1,5 @@
 import { type Gateway, HeddleError } from '@heddle/core'
+import { MAX_METADATA_BYTES } from './limits.ts'
 
 /** A function of a contract. */
 export interface ContractFunction {
@@ -19,6 +20,9 @@ export interface ContractMetadata {
 /** The contract that the contract APIs for Node, Go and Java all add to a chaincode. */
 const SYSTEM_CONTRACT = 'org.hyperledger.fabric'
 
+/** A contract's name is repeated for each of its functions. */
+const MAX_NAME_CHARS = 256
+
 /** The metadata as the contract APIs write it. Go calls the tags `tag`, and each API spells them differently. */
 interface Document {
   readonly contracts: Record<
@@ -35,7 +39,7 @@ interface Transaction {
   readonly parameters?: readonly { readonly name: string; readonly schema?: unknown }[]
 }
 
-/** Queries a chaincode's metadata. Returns undefined if it has none, or if the query fails. */
+/** Queries a chaincode's metadata. Returns undefined if it has none or too much, or if the query fails. */
 export async function contractMetadata(
   gateway: Gateway,
   channel: string,
@@ -48,6 +52,7 @@ export async function contractMetadata(
     if (error instanceof HeddleError) return undefined
     throw error
   }
+  if (bytes.length > MAX_METADATA_BYTES) return undefined
   try {
     return parseMetadata(JSON.parse(Buffer.from(bytes).toString()) as Document)
   } catch {
@@ -61,7 +66,7 @@ function parseMetadata({ contracts, components }: Document): ContractMetadata {
   const functions = own.flatMap(([contract, { transactions = [], ...marks }]) => {
     const isDefault = own.length === 1 || (marks.default ?? marks.contractInstance?.default) === true
     return transactions.map(({ name, tag, tags = tag ?? [], parameters = [] }) => ({
-      name: isDefault ? String(name) : `${contract}:${name}`,
+      name: (isDefault ? String(name) : `${contract.slice(0, MAX_NAME_CHARS)}:${name}`).toWellFormed(),
       isQuery: tags.some((each) => /^evaluate/i.test(each)),
       parameters: parameters.map(({ name, schema = {} }) => ({ name: String(name), schema })),
     }))

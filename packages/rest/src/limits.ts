@@ -43,3 +43,7 @@ export const MIN_TOKEN_LENGTH = 16
 
 /** Maximum number of chaincodes whose functions appear in the OpenAPI document. Each costs a query. */
 export const MAX_DOCUMENTED_CHAINCODES = 50
+/** Maximum number of functions in the OpenAPI document, each of which takes about 4 KiB. */
+export const MAX_DOCUMENTED_FUNCTIONS = 2_000
+/** A chaincode with larger metadata is not documented. */
+export const MAX_METADATA_BYTES = 256 * 1024

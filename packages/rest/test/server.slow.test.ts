@@ -207,6 +207,10 @@ it("adds a contract's functions to the OpenAPI document", async () => {
   const chaincodes = {
     assets: { chaincode: () => JSON.stringify({ contracts, components: { schemas: { Asset: asset } } }) },
     odd: { chaincode: () => '{"contracts":{"x":null}}' },
+    tooManyFunctions: {
+      chaincode: () => JSON.stringify({ contracts: { x: { transactions: Array(2001).fill({ name: 'f' }) } } }),
+    },
+    tooLarge: { chaincode: () => JSON.stringify({ contracts: { x: { transactions: [{ name: 'f'.repeat(300_000) }] } } }) },
     counter: { chaincode: counter },
   }
   await using network = await createNetwork({ ...definition(), chaincodes })

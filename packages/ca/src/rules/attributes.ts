@@ -1,3 +1,4 @@
+import { MAX_LIST_ELEMENTS } from '../limits.ts'
 import type { Attribute, Identity } from '../registry/records.ts'
 
 /** The attributes that the CA itself interprets. */
@@ -108,8 +109,7 @@ function refusalOf(
 ): string | undefined {
   const allowed = attributeOf(registrar, Hf.ATTRIBUTES)
   if (allowed === undefined || allowed === '') return `the registrar has no '${Hf.ATTRIBUTES}' and can register no attributes`
-  const patterns = elements(allowed)
-  if (!isAllowed(name, patterns)) return `'${name}' is not among the registrar's '${Hf.ATTRIBUTES}'`
+  if (!matcherOf(allowed)(name)) return `'${name}' is not among the registrar's '${Hf.ATTRIBUTES}'`
   const kind = KINDS.get(name)
   if (kind === undefined) return name.startsWith('hf.') ? `'${name}' has the reserved prefix 'hf.' and is not known` : undefined
   if (kind === 'fixed') return `'${name}' has a fixed value`
@@ -117,7 +117,8 @@ function refusalOf(
   if (own === undefined) return `'${name}' can be registered only by a registrar that has it`
   if (kind === 'boolean') return refusalOfBoolean(name, value, own)
   if (value === '') return undefined
-  if (name === Hf.ATTRIBUTES) return refusalOfAttributeList(value, requested, subject, elements(own))
+  if (elements(value).length > MAX_LIST_ELEMENTS) return `'${name}' has more than ${MAX_LIST_ELEMENTS} elements`
+  if (name === Hf.ATTRIBUTES) return refusalOfAttributeList(value, requested, subject, matcherOf(own))
   if (!listHas(own, '*') && !isSubset(value, own)) return `the values of '${name}' are not a subset of the registrar's`
   if (name === Hf.DELEGATE_ROLES) return refusalOfDelegation(requested, subject)
   return undefined
@@ -134,10 +135,10 @@ function refusalOfAttributeList(
   value: string,
   requested: readonly Attribute[],
   subject: Holder | undefined,
-  patterns: readonly string[],
+  isAllowed: (name: string) => boolean,
 ): string | undefined {
   for (const element of elements(value)) {
-    if (!isAllowed(element, patterns)) return `'${element}' is not among the registrar's '${Hf.ATTRIBUTES}'`
+    if (!isAllowed(element)) return `'${element}' is not among the registrar's '${Hf.ATTRIBUTES}'`
     if (!element.startsWith('hf.') || requested.some(({ name }) => name === element)) continue
     if (subject === undefined || attributeOf(subject, element) === undefined)
       return `'${element}' in '${Hf.ATTRIBUTES}' is an attribute that the identity does not have`
@@ -156,8 +157,15 @@ function elements(list: string): string[] {
   return list.replaceAll(' ', '').split(',')
 }
 
-function isAllowed(name: string, patterns: readonly string[]): boolean {
-  return patterns.some((pattern) => (pattern.endsWith('*') ? name.startsWith(pattern.replace(/\*+$/, '')) : name === pattern))
+/** Returns a test for the names that a list allows. An element that ends in stars is a prefix. */
+function matcherOf(list: string): (name: string) => boolean {
+  const patterns = elements(list)
+  const prefixes = patterns.flatMap((pattern) => {
+    let end = pattern.length
+    while (pattern[end - 1] === '*') end--
+    return end < pattern.length ? pattern.slice(0, end) : []
+  })
+  return (name) => patterns.includes(name) || prefixes.some((prefix) => name.startsWith(prefix))
 }
 
 /** Compares case-insensitively, as Fabric CA does for roles. */

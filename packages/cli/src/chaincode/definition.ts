@@ -1,4 +1,4 @@
-import { type SettingChange, signaturePolicyToString } from '@heddle/core'
+import { PolicyError, type SettingChange, signaturePolicyToString } from '@heddle/core'
 import { describeChange, type LedgerSettings } from '@heddle/core/host'
 import { ApplicationPolicy, type CollectionConfigPackage, DecodeError } from '@heddle/core/model'
 import type { Output } from '../output.ts'
@@ -48,7 +48,7 @@ function policyText(bytes: Uint8Array): string {
     const { signaturePolicy, channelConfigPolicyReference } = ApplicationPolicy.decode(bytes)
     return signaturePolicy === undefined ? (channelConfigPolicyReference ?? '') : signaturePolicyToString(signaturePolicy)
   } catch (error) {
-    if (error instanceof DecodeError) return `(not readable: ${error.message})`
+    if (error instanceof DecodeError || error instanceof PolicyError) return `(not readable: ${error.message})`
     throw error
   }
 }

@@ -16,12 +16,23 @@ export function withBundle(edited: Config, bundle: OrganizationBundle, current: 
   for (const member of channelMembers(current)) {
     const known = bundleOf(member, current)
     if (member.mspId === bundle.msp.mspId) throw alreadyMember(bundle, known, current.channel)
-    checkBundles([allowConflicts ? { ...known, msp: { mspId: member.mspId, roots: [] }, nodes: [] } : known, bundle])
+    checkBundles([{ ...known, msp: { mspId: member.mspId, roots: [] }, nodes: [] }, bundle])
+    if (!allowConflicts) checkOwnEntries(known, bundle)
   }
   let config = edited
   if (bundle.sections.includes('application')) config = configEdits.addOrganization(config, applicationOrganizationOf(bundle))
   if (bundle.sections.includes('orderer')) config = configEdits.addOrdererOrganization(config, ordererOrganizationOf(bundle))
   return config
+}
+
+function checkOwnEntries(member: OrganizationBundle, newcomer: OrganizationBundle): void {
+  try {
+    checkBundles([member, newcomer])
+  } catch (cause) {
+    if (!(cause instanceof ConsortiumError) || cause.code !== 'BUNDLE_CONFLICT') throw cause
+    const message = `${cause.message}; if ${member.name} has copied it, use --allow-conflicts`
+    throw new ConsortiumError('BUNDLE_CONFLICT', message, cause.data, { cause })
+  }
 }
 
 function alreadyMember(bundle: OrganizationBundle, known: OrganizationBundle, channel: string): ConsortiumError {

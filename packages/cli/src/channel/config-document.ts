@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { parseSignaturePolicy } from '@heddle/core'
+import { hasPrivateKey } from '@heddle/core/host'
 import {
   CONFIG_VALUE_TYPES,
   CONSENSUS_METADATA_TYPES,
@@ -52,6 +53,7 @@ function applyGroup(path: string, before: ConfigGroup | undefined, edited: unkno
         ? known.value
         : valueBytes(name, value as Plain, known?.value),
     )
+    checkNoNewKey(at, bytes, known?.value)
     group.values.set(name, { version: known?.version ?? 0, value: bytes, modPolicy: text(at, mod_policy) })
   }
   for (const [name, each] of entries(`${path}/policies`, document.policies)) {
@@ -61,11 +63,18 @@ function applyGroup(path: string, before: ConfigGroup | undefined, edited: unkno
     const encoded = guarded(at, () =>
       known !== undefined && isDeepStrictEqual(policyDocument(known.policy), policy) ? known.policy : policyOf(policy as Plain),
     )
+    checkNoNewKey(at, encoded?.value, known?.policy?.value)
     group.policies.set(name, { version: known?.version ?? 0, policy: encoded, modPolicy: text(at, mod_policy) })
   }
   for (const [name, each] of entries(`${path}/groups`, document.groups))
     group.groups.set(name, applyGroup(`${path}/${name}`, before?.groups.get(name), each))
   return group
+}
+
+/** Keeps an edit from publishing a private key. What the config already has is ignored, or one member could block every edit. */
+function checkNoNewKey(path: string, bytes: Uint8Array | undefined, before: Uint8Array | undefined): void {
+  const hasKey = (content: Uint8Array | undefined): boolean => hasPrivateKey(Buffer.from(content ?? []).toString('latin1'))
+  if (hasKey(bytes) && !hasKey(before)) throw bad(path, 'it contains a private key; its owner must replace that key')
 }
 
 function valueBytes(name: string, value: Plain, before: Uint8Array | undefined): Uint8Array {

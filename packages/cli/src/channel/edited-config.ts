@@ -152,13 +152,12 @@ async function readDocument(file: string): Promise<unknown> {
   const text = await (file === '-' ? readText(process.stdin) : readFile(file, 'utf8')).catch((cause: Error) => {
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--file ${file}: ${cause.message}`, { file }, { cause })
   })
-  if (hasPrivateKey(text))
-    throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `${file} contains a private key; its owner must replace that key`, {
-      file,
-    })
   try {
     return parse(text)
   } catch (cause) {
+    // The parser's error quotes the text.
+    if (hasPrivateKey(text))
+      throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `${file} is not YAML, and contains a private key`, { file })
     const message = `${file}: ${(cause as Error).message}`
     throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', message, { file }, { cause })
   }

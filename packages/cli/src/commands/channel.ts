@@ -166,7 +166,11 @@ ${example(
     .description('make stopped orderers continue from the longest remaining chain, after a majority was lost or restored')
     .option(...CONFIG)
     .option('--channel <name>', 'channel (default: the only one)')
-    .option('--lost <nodes>', 'orderers and peers that are permanently lost, separated by commas', collect)
+    .option(
+      '--lost <nodes>',
+      'nodes that are permanently lost, separated by commas; @MSPID names all nodes of an organization',
+      collect,
+    )
     .option('--node <name>', 'orderer that recovers (repeatable; default: the remaining ones on this machine)', collect)
     .option('--cancel', 'withdraw a recovery that has not completed')
     .option('-y, --yes', 'do not ask for confirmation')

@@ -79,10 +79,9 @@ export const PEER_PROVIDERS: readonly Provider[] = [
   useFactory(OwnSignaturesToken, [], { create: () => new OwnSignatures() }),
   useFactory(
     EndorserOptionsToken,
-    [Config, Signer, EndorserChannelsToken, ChaincodeRegistryToken, PeerAdministrationToken, Environment, Plugins],
+    [Config, Signer, EndorserChannelsToken, ChaincodeRegistryToken, PeerAdministrationToken, Environment],
     {
-      create: (config, signer, channels, registry, administration, environment, plugins) =>
-        endorserOptions(config, signer, channels, registry, administration, environment, plugins.chaincodeRuntime.capabilities),
+      create: endorserOptions,
     },
   ),
   useClass(Tokens.Endorser, Endorser),

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, expect, it } from 'vitest'
-import type { CollectionDefinition } from './collections.ts'
+import { type CollectionDefinition, collectionConfigs } from './collections.ts'
 import { resolveConfig } from './resolve-config.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'heddle-collections-'))
@@ -49,4 +49,10 @@ it.each<[object, string]>([
   ]
   expect(() => resolve(collections)).toThrow(message)
   expect(() => resolve(inFile(JSON.stringify(collections)))).toThrow(message)
+})
+
+it('keeps the order of the collections, whichever of them an upgrade names', () => {
+  const named = (...names: string[]) => names.map((name) => ({ name, policy: "OR('Org1MSP.member')" }))
+  const upgraded = collectionConfigs(named('new', 'b'), collectionConfigs(named('a', 'b')))
+  expect(upgraded.map(({ name }) => name)).toEqual(['a', 'b', 'new'])
 })

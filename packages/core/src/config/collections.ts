@@ -100,7 +100,11 @@ export function collectionConfigs(
         each.endorsementPolicy === undefined ? kept?.endorsementPolicy : applicationPolicy(each.endorsementPolicy),
     }
   })
-  return [...named, ...current.filter(({ name }) => !named.some((each) => each.name === name))]
+  const namesake = (list: readonly StaticCollectionConfig[], { name }: StaticCollectionConfig) =>
+    list.find((each) => each.name === name)
+  // The order is part of the definition, and must not depend on which collections an organization leaves out.
+  if (current.every((each) => namesake(named, each))) return named
+  return [...current.map((each) => namesake(named, each) ?? each), ...named.filter((each) => !namesake(current, each))]
 }
 
 /** Wraps collections in the message that the lifecycle functions take. */

@@ -114,22 +114,20 @@ export class LedgerPast {
   }
 }
 
-/** Returns the changes in a read-write set, in the order in which validation checks their policies. */
-export function changesOf(rwset: TxRwSet): KeyChange[] {
-  return rwset.namespaces.flatMap(({ namespace: chaincode, kv, collections }) => {
+/** Yields the changes in a read-write set, in the order in which validation checks their policies. */
+export function* changesOf(rwset: TxRwSet): Generator<KeyChange> {
+  for (const { namespace: chaincode, kv, collections } of rwset.namespaces) {
     const change = (collection: string | undefined, key: string, isDelete: boolean, entries?: KVMetadataEntry[]): KeyChange => {
       const namespace = collection === undefined ? chaincode : hashedNamespace(chaincode, collection)
       return { chaincode, collection, namespace, key, isDelete, metadata: entries && KVMetadataWrite.encode({ entries }) }
     }
-    return [
-      ...kv.writes.map(({ key, isDelete, value }) => change(undefined, key, isDelete || value.length === 0)),
-      ...kv.metadataWrites.map(({ key, entries }) => change(undefined, key, false, entries)),
-      ...collections.flatMap(({ name, hashed }) => [
-        ...hashed.hashedWrites.map(({ keyHash, isDelete }) => change(name, keyOfHash(keyHash), isDelete)),
-        ...hashed.metadataWrites.map(({ keyHash, entries }) => change(name, keyOfHash(keyHash), false, entries)),
-      ]),
-    ]
-  })
+    for (const { key, isDelete, value } of kv.writes) yield change(undefined, key, isDelete || value.length === 0)
+    for (const { key, entries } of kv.metadataWrites) yield change(undefined, key, false, entries)
+    for (const { name, hashed } of collections) {
+      for (const { keyHash, isDelete } of hashed.hashedWrites) yield change(name, keyOfHash(keyHash), isDelete)
+      for (const { keyHash, entries } of hashed.metadataWrites) yield change(name, keyOfHash(keyHash), false, entries)
+    }
+  }
 }
 
 function changesOfBlock(block: Block): PastChange[] {
@@ -137,7 +135,7 @@ function changesOfBlock(block: Block): PastChange[] {
     const envelope = block.envelope(txNumber)
     const rwset = codeOf(block, txNumber) === TxValidationCode.VALID ? actionOf(envelope)?.rwset() : undefined
     const at = { blockNumber: block.number, txNumber }
-    return rwset === undefined ? [] : changesOf(rwset).map((change) => ({ ...change, at, transactionId: envelope.txId }))
+    return rwset === undefined ? [] : Array.from(changesOf(rwset), (change) => ({ ...change, at, transactionId: envelope.txId }))
   })
 }
 

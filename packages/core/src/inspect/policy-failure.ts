@@ -72,7 +72,7 @@ async function* governingPolicies(
     return definition && compiler.ofChaincode(definition)
   }
   const invoked = action.chaincodeAction.chaincodeId?.name ?? ''
-  const changes = changesOf(action.rwset()).slice(0, MAX_LIST_ITEMS)
+  const changes = changesOf(action.rwset()).take(MAX_LIST_ITEMS).toArray()
   const metadata = await past.metadataBefore(changes, at)
   for (const chaincode of new Set([invoked, ...changes.map((change) => change.chaincode)])) {
     const policies = await policiesOf(chaincode)

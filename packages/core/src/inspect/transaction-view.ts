@@ -12,7 +12,7 @@ import { HeaderType } from '../model/messages/common.ts'
 import { ConfigEnvelope } from '../model/messages/configtx.ts'
 import { type KVMetadataEntry, KVMetadataWrite } from '../model/messages/kv-rwset.ts'
 import { DecodeError } from '../model/protobuf/errors.ts'
-import type { TxRwSet } from '../model/rwset-view.ts'
+import type { NsRwSet } from '../model/rwset-view.ts'
 import type { Height } from '../ports/state-db.ts'
 import { actionOf, invocationOf, transactionSummary } from './block-view.ts'
 import { configDocument, type GroupDocument } from './config-document.ts'
@@ -20,7 +20,7 @@ import { explainFailure } from './failure.ts'
 import { clipped, heightOf, hex, identityView, valueView } from './field-views.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
 import type { LedgerPast } from './ledger-past.ts'
-import { MAX_LIST_ITEMS } from './limits.ts'
+import { DETAIL_VALUE_BYTES, MAX_LIST_ITEMS } from './limits.ts'
 import type { Plain } from './plain.ts'
 import type { ConfigChange, KeyView, TransactionView, ValueView, WriteView } from './views.ts'
 
@@ -92,59 +92,51 @@ export class TransactionDecoder {
     const { response } = action.chaincodeAction
     view.result = response && valueView(response.payload)
     if (action.events.length > 0) view.event = { name: clipped(action.event.eventName), payload: valueView(action.event.payload) }
-    const { namespaces } = action.rwset()
-    view.reads = this.bounded(
-      namespaces.flatMap(({ namespace, kv, collections }) => [
-        ...kv.reads.map(({ key, version }) => ({ ...publicKey(namespace, key), version: heightOf(version) })),
-        ...collections.flatMap(({ name, hashed }) =>
-          hashed.hashedReads.map(({ keyHash, version }) => ({
-            ...hashedKey(namespace, name, keyHash),
-            version: heightOf(version),
-          })),
-        ),
-      ]),
-    )
-    view.ranges = this.bounded(
-      namespaces.flatMap(({ namespace, kv }) =>
-        kv.rangeQueriesInfo.map(({ startKey, endKey }) => ({
-          chaincode: clipped(namespace),
-          startKey: clipped(startKey),
-          endKey: clipped(endKey),
-        })),
-      ),
-    )
-    // Sequentially, because each previous value may need a block of its own.
+    const reads: TransactionView['reads'][number][] = []
+    const ranges: TransactionView['ranges'][number][] = []
     const writes: WriteView[] = []
-    for (const write of this.bounded(this.writesOf(action.rwset(), mayRead))) writes.push(await write())
-    view.writes = writes
+    Object.assign(view, { reads, ranges, writes })
+    for (const set of action.rwset().namespaces) {
+      const { namespace, kv, collections } = set
+      for (const { key, version } of this.bounded(kv.reads, reads))
+        reads.push({ ...publicKey(namespace, key), version: heightOf(version) })
+      for (const { name, hashed } of collections)
+        for (const { keyHash, version } of this.bounded(hashed.hashedReads, reads))
+          reads.push({ ...hashedKey(namespace, name, keyHash), version: heightOf(version) })
+      for (const { startKey, endKey } of this.bounded(kv.rangeQueriesInfo, ranges))
+        ranges.push({ chaincode: clipped(namespace), startKey: clipped(startKey), endKey: clipped(endKey) })
+      // Sequentially, because each previous value may need a block of its own.
+      await this.addWrites(writes, set, mayRead)
+    }
   }
 
-  /** Returns a function for each write, so that only those that are shown cost a lookup. */
-  private writesOf({ namespaces }: TxRwSet, mayRead: CollectionFilter | undefined): readonly (() => Promise<WriteView>)[] {
-    const policyWrite = (key: KeyView, entries: KVMetadataEntry[]) => async () =>
-      ({ ...key, kind: 'policy', after: policyView(entries) }) as const
-    return namespaces.flatMap(({ namespace, kv, collections }) => [
-      ...kv.writes.map(({ key, isDelete, value }) => async (): Promise<WriteView> => {
-        const previous = await this.past.valueBefore(namespace, key, this.at)
-        const write = { ...publicKey(namespace, key), before: previous && valueView(previous.value) }
-        return isDelete || value.length === 0 ? { ...write, kind: 'delete' } : { ...write, kind: 'put', after: valueView(value) }
-      }),
-      ...kv.metadataWrites.map(({ key, entries }) => policyWrite(publicKey(namespace, key), entries)),
-      ...collections.flatMap(({ name: collection, hashed }) => {
-        let values: ReturnType<TransactionDecoder['privateWrites']> | undefined
-        return [
-          ...hashed.hashedWrites.map(({ keyHash, valueHash, isDelete, isPurge }) => async (): Promise<WriteView> => {
-            values ??= this.privateWrites(namespace, collection, mayRead)
-            const known = (await values)?.get(keyOfHash(keyHash))
-            const key =
-              known === undefined ? hashedKey(namespace, collection, keyHash) : { ...publicKey(namespace, known.key), collection }
-            if (isDelete) return { ...key, kind: isPurge ? 'purge' : 'delete' }
-            return { ...key, kind: 'put', valueHash: hex(valueHash), after: known?.value && valueView(known.value) }
-          }),
-          ...hashed.metadataWrites.map(({ keyHash, entries }) => policyWrite(hashedKey(namespace, collection, keyHash), entries)),
-        ]
-      }),
-    ])
+  private async addWrites(
+    writes: WriteView[],
+    { namespace, kv, collections }: NsRwSet,
+    mayRead: CollectionFilter | undefined,
+  ): Promise<void> {
+    for (const { key, isDelete, value } of this.bounded(kv.writes, writes)) {
+      const previous = await this.past.valueBefore(namespace, key, this.at)
+      const write = { ...publicKey(namespace, key), before: previous && valueView(previous.value) }
+      writes.push(
+        isDelete || value.length === 0 ? { ...write, kind: 'delete' } : { ...write, kind: 'put', after: valueView(value) },
+      )
+    }
+    for (const { key, entries } of this.bounded(kv.metadataWrites, writes))
+      writes.push({ ...publicKey(namespace, key), kind: 'policy', after: policyView(entries) })
+    for (const { name: collection, hashed } of collections) {
+      const shown = this.bounded(hashed.hashedWrites, writes)
+      const values = shown.length === 0 ? undefined : await this.privateWrites(namespace, collection, mayRead)
+      for (const { keyHash, valueHash, isDelete, isPurge } of shown) {
+        const known = values?.get(keyOfHash(keyHash))
+        const key =
+          known === undefined ? hashedKey(namespace, collection, keyHash) : { ...publicKey(namespace, known.key), collection }
+        if (isDelete) writes.push({ ...key, kind: isPurge ? 'purge' : 'delete' })
+        else writes.push({ ...key, kind: 'put', valueHash: hex(valueHash), after: known?.value && valueView(known.value) })
+      }
+      for (const { keyHash, entries } of this.bounded(hashed.metadataWrites, writes))
+        writes.push({ ...hashedKey(namespace, collection, keyHash), kind: 'policy', after: policyView(entries) })
+    }
   }
 
   /** Returns the transaction's writes to a collection by key hash, if the peer has them and the caller may see them. */
@@ -156,9 +148,11 @@ export class TransactionDecoder {
     return set && decodeWriteSet(set.rwset)
   }
 
-  private bounded<T>(items: readonly T[]): readonly T[] {
-    this.view.omitted += Math.max(0, items.length - MAX_LIST_ITEMS)
-    return items.slice(0, MAX_LIST_ITEMS)
+  /** Returns the items for which a list still has room, and counts the others as omitted. */
+  private bounded<T>(items: readonly T[], list: readonly unknown[] = []): readonly T[] {
+    const shown = items.slice(0, MAX_LIST_ITEMS - list.length)
+    this.view.omitted += items.length - shown.length
+    return shown
   }
 }
 
@@ -173,6 +167,7 @@ function hashedKey(chaincode: string, collection: string, keyHash: Uint8Array): 
 /** Returns a key-level policy as text if it has a text form, or undefined if the write removes the policy. */
 function policyView(entries: KVMetadataEntry[]): ValueView | undefined {
   const bytes = keyPolicy(KVMetadataWrite.encode({ entries }))
+  if (bytes !== undefined && bytes.length > DETAIL_VALUE_BYTES) return valueView(bytes)
   try {
     return bytes && valueView(Buffer.from(signaturePolicyToString(decodeSignaturePolicy(bytes))))
   } catch (error) {

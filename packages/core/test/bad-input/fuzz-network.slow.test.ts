@@ -33,8 +33,8 @@ let mallory: Actor
 /** Peer identities that the attacker controls. Their signatures count as endorsements. */
 let corrupt: readonly Actor[]
 beforeAll(async () => {
-  // Fixed certificates make a run reproducible from its seed.
-  network = await startNetwork({ seed: 'fuzz' })
+  // Fixed certificates and timestamps make a run reproducible from its seed.
+  network = await startNetwork({ seed: 'fuzz', limits: { proposalTimeWindow: Date.now() } })
   mallory = await member(network)
   corrupt = ['Org1', 'Org2'].map((name) => issued(network, name, { enrollmentId: 'corrupt', role: 'peer' }))
 })

@@ -98,3 +98,13 @@ it('signs under the certificate that the policy names for its key', async () => 
   const [signature] = blockSignatures((await channel.block(blockNumber))!, channel.config)
   expect(Buffer.compare(signature!.identity, principal)).toBe(0)
 })
+
+it('takes no envelope while the policy lists another key in place of its own', async () => {
+  await using network = await start('raft', 2)
+  const channel = network.channel('main')
+  const principal = network.organization('Buyer').identity('orderer0.buyer').identity
+  const identities = [{ principalClassification: MSPPrincipalClassification.IDENTITY, principal }]
+  await channel.setPolicy(POLICY, { version: 0, rule: { signedBy: 0, nOutOf: undefined }, identities })
+  const reasons = () => network.orderers.map((orderer) => orderer.status().channels[0]!.notReadyReason)
+  await expect.poll(reasons, { timeout: 60_000 }).toEqual([undefined, expect.stringContaining('does not list the key')])
+})

@@ -1,8 +1,9 @@
+import { setImmediate } from 'node:timers/promises'
 import swagger from '@fastify/swagger'
 import type { FastifyInstance } from 'fastify'
 import type { Caller, CallerOf } from '../caller.ts'
 import { type ContractMetadata, contractMetadata } from '../contract-metadata.ts'
-import { MAX_DOCUMENTED_CHAINCODES } from '../limits.ts'
+import { MAX_DOCUMENTED_CHAINCODES, MAX_DOCUMENTED_FUNCTIONS } from '../limits.ts'
 import { callBody } from '../schemas.ts'
 
 interface Operation {
@@ -27,8 +28,13 @@ export async function openApiRoute(app: FastifyInstance, callerOf: CallerOf): Pr
   app.get('/openapi.json', { schema: { hide: true } }, async (request) => {
     const document = structuredClone(app.swagger()) as unknown as Document
     const caller = callerOf(request)
-    for (const { channel, chaincode, metadata } of await contractsOf(caller))
-      if (metadata !== undefined) addContract(document, app.prefix, channel, chaincode, metadata)
+    let room = MAX_DOCUMENTED_FUNCTIONS
+    for (const { channel, chaincode, metadata } of await contractsOf(caller)) {
+      if (metadata === undefined || metadata.functions.length > room) continue
+      room -= metadata.functions.length
+      addContract(document, app.prefix, channel, chaincode, metadata)
+      await setImmediate()
+    }
     return document
   })
 }

@@ -37,6 +37,17 @@ export function acceptsBlocksOf({ policies, membership }: ChannelConfig, signers
   return policies.policy(BLOCK_VALIDATION)?.evaluate(signers.flatMap((each) => memberOf(membership, each) ?? [])) === true
 }
 
+/** Whether the BlockValidation policy of a channel without BFT names certificates of an orderer's MSP, but not the orderer's own key. */
+export function isUnlistedSigner(channel: ChannelConfig, orderer: Uint8Array): boolean {
+  const shape = channel.policies.policy(BLOCK_VALIDATION)?.shape
+  if (shape?.kind !== 'signature' || channel.ordering.quorum > 0) return false
+  const mspId = memberOf(channel.membership, orderer)?.mspId
+  const namesCertificates = shape.envelope.identities.some(
+    (each) => each.principalClassification === IDENTITY && mspIdOf(each) === mspId,
+  )
+  return mspId !== undefined && namesCertificates && !acceptsBlocksOf(channel, [blockSigningIdentity(channel, orderer)])
+}
+
 /**
  * Whether signatures of identities that are not orderers can satisfy the BlockValidation policy, however it is written.
  *

@@ -138,6 +138,12 @@ describe('printing a signature policy', () => {
     expect(signaturePolicyToString({ version: 0, identities, rule: { signedBy: 0, nOutOf: undefined } })).toBe("OR('A.member')")
   })
 
+  it('refuses to repeat a principal without bound', () => {
+    const { identities } = signaturePolicy(anyOf(signedBy('A'.repeat(1000))))
+    const rule = { nOutOf: { n: 1, rules: Array(1000).fill({ signedBy: 0 }) }, signedBy: undefined }
+    expect(() => signaturePolicyToString({ version: 0, identities, rule })).toThrow('exceeds 65536 bytes')
+  })
+
   it('rejects policies that the text form cannot express', () => {
     const { rule } = parseSignaturePolicy("OR('A.member')")
     const byIdentity = { principalClassification: 2, principal: Uint8Array.of(1) }

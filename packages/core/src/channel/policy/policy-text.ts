@@ -173,24 +173,33 @@ class Parser {
   }
 }
 
+/** Each rule repeats its principal in the text, so a policy of one megabyte could otherwise yield ten gigabytes. */
+const MAX_PRINTED_BYTES = 64 * 1024
+const RULE_BYTES = 8
+/** A principal that is larger than a certificate is described only by its type. */
+const MAX_DESCRIBED_BYTES = 4096
+
 /**
  * Formats a signature policy in the language that {@link parseSignaturePolicy} reads.
  *
- * @throws PolicyError POLICY_NOT_PRINTABLE for non-role principals and gates without rules; POLICY_MALFORMED
+ * @throws PolicyError POLICY_NOT_PRINTABLE for non-role principals, gates without rules and more than 64 KiB of text; POLICY_MALFORMED
  */
 export function signaturePolicyToString(envelope: SignaturePolicyEnvelope): string {
   const { rule } = envelope
-  const text = print(rule, envelope.identities)
+  const text = print(rule, envelope.identities, { left: MAX_PRINTED_BYTES })
   return rule?.nOutOf === undefined ? `OR(${text})` : text
 }
 
-function print(rule: SignaturePolicy | undefined, identities: readonly MSPPrincipal[]): string {
-  if (rule?.nOutOf === undefined) return printPrincipal(identities[rule?.signedBy ?? -1])
+function print(rule: SignaturePolicy | undefined, identities: readonly MSPPrincipal[], budget: { left: number }): string {
+  const principal = identities[rule?.signedBy ?? -1]
+  budget.left -= RULE_BYTES + (principal?.principal.length ?? 0)
+  if (budget.left < 0) throw new PolicyError('POLICY_NOT_PRINTABLE', `the policy's text exceeds ${MAX_PRINTED_BYTES} bytes`)
+  if (rule?.nOutOf === undefined) return printPrincipal(principal)
   const { n, rules } = rule.nOutOf
   if (rules.length === 0 || n < 0 || n > rules.length + 1) {
     throw new PolicyError('POLICY_NOT_PRINTABLE', `${n} out of ${rules.length} rules has no text form`)
   }
-  const parts = rules.map((each) => print(each, identities)).join(', ')
+  const parts = rules.map((each) => print(each, identities, budget)).join(', ')
   if (n === 1) return `OR(${parts})`
   return n === rules.length ? `AND(${parts})` : `OutOf(${n}, ${parts})`
 }
@@ -208,6 +217,7 @@ function printPrincipal(principal: MSPPrincipal | undefined): string {
 /** Returns a principal for display, such as `Org1MSP.peer`. Unlike the policy language, it accepts any principal. */
 export function describePrincipal({ principalClassification, principal }: MSPPrincipal): string {
   const described = decoded(() => {
+    if (principal.length > MAX_DESCRIBED_BYTES) return undefined
     if (principalClassification === MSPPrincipalClassification.IDENTITY)
       return `one identity of ${SerializedIdentity.decode(principal).mspid}`
     if (principalClassification === MSPPrincipalClassification.ORGANIZATION_UNIT) {

@@ -12,7 +12,8 @@ import { plainMsp, plainProvider, plainSigner } from '../../../test/support/chan
 import { bftDefinition } from '../../../test/support/order/bft.fixture.ts'
 import { settled, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
-import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
+import { ChannelHeader, Envelope, HeaderType, Payload } from '../../model/messages/common.ts'
+import { type Config, type ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
 import type { Signer } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
@@ -93,6 +94,17 @@ describe.each(Object.entries(UNFIT))('an update with %s', (_, [reason, create]) 
     await consensus.host.decide({ batch, consenterMetadata: new Uint8Array(0) }).durable
     expect(host.config.sequence).toBe(1)
   })
+})
+
+it('refuses very many signatures or elements before it looks at them', async () => {
+  const update = computeConfigUpdate('trade', channel.config, padded(channel.config, 'Org2', 1))
+  const data = ConfigUpdateEnvelope.encode({ configUpdate: ConfigUpdate.encode(update), signatures: Array(1000).fill({}) })
+  const header = { channelHeader: ChannelHeader.encode({ type: HeaderType.CONFIG_UPDATE, channelId: 'trade' }) }
+  await expect(admit(channel, Envelope.encode({ payload: Payload.encode({ header, data }) }))).rejects.toThrow(
+    /more than \d+ signatures/,
+  )
+  for (let i = 0; i < 6000; i++) update.writeSet!.values.set(`V${i}`, extra)
+  await expect(admit(channel, await signedUpdate(update, admin2))).rejects.toThrow(/more than \d+ elements/)
 })
 
 it('refuses an update without a valid signature, even if its mod_policy needs none', async () => {

@@ -1,14 +1,21 @@
 import type { EnvelopeView } from '../../model/envelope-view.ts'
-import type { ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
+import { type ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
+import { DecodeError } from '../../model/protobuf/errors.ts'
+import { type DecodeLimits, defaultDecodeLimits } from '../../model/protobuf/limits.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { type ConfigElement, type ConfigMap, configMap } from '../config/config-map.ts'
+import { type ConfigElement, type ConfigMap, channelGroupOf, configMap } from '../config/config-map.ts'
 import { checkConsensusMigration } from '../config/config-transition.ts'
 import { ChannelError, ConfigUpdateError } from '../errors.ts'
 import { checkConsenters } from './check-consenters.ts'
 import { computeConfigUpdate } from './compute-update.ts'
 import { type AppliedUpdate, authorizeEnvelope, decodingUpdate, loadUpdate } from './config-transaction.ts'
-import { MAX_UPDATE_FRAMING_BYTES, MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION } from './limits.ts'
+import {
+  MAX_NEW_ELEMENTS,
+  MAX_UPDATE_FRAMING_BYTES,
+  MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION,
+  MIN_SIGNATURE_BYTES,
+} from './limits.ts'
 import { checkQuotas, organizationGroups } from './organization-quota.ts'
 
 const NONE = new Uint8Array(0)
@@ -25,6 +32,7 @@ export async function admitConfigUpdate(
   envelope: EnvelopeView,
   provider: IdentityProvider,
 ): Promise<AppliedUpdate> {
+  decodingUpdate(() => checkCounts(current, envelope))
   const authorized = await authorizeEnvelope(current, envelope, provider)
   const { update, changes, signers, channelGroup } = authorized
   // An organization can give its own elements a mod_policy that no signature is needed for.
@@ -40,6 +48,29 @@ export async function admitConfigUpdate(
   checkConsensusMigration(current, applied.next, update)
   checkConsenters(current, applied.next)
   return applied
+}
+
+/** Bounds the work that any client can cause before the signatures are known. @throws ConfigUpdateError, DecodeError */
+function checkCounts({ config }: ChannelConfig, { data }: EnvelopeView): void {
+  const root = channelGroupOf(config)
+  const signatures = Math.floor(framingLimit(root) / MIN_SIGNATURE_BYTES)
+  const { configUpdate } = withAtMost(signatures, 'signatures', (limits) => ConfigUpdateEnvelope.decode(data, limits))
+  // The read set and the write set may each list every element.
+  withAtMost(2 * configMap(root).size + MAX_NEW_ELEMENTS, 'elements', (limits) => ConfigUpdate.decode(configUpdate, limits))
+}
+
+function withAtMost<T>(limit: number, what: string, decode: (limits: DecodeLimits) => T): T {
+  try {
+    return decode({ ...defaultDecodeLimits, maxElements: limit })
+  } catch (error) {
+    if (!(error instanceof DecodeError) || error.code !== 'DECODE_TOO_MANY') throw error
+    const message = `orderers authorize no update of this channel that has more than ${limit} ${what}`
+    throw new ConfigUpdateError('CONFIG_UPDATE_NOT_AUTHORIZED', message, { limit })
+  }
+}
+
+function framingLimit(root: ConfigGroup): number {
+  return MAX_UPDATE_FRAMING_BYTES + organizationGroups(root).size * MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION
 }
 
 /**
@@ -62,7 +93,7 @@ function checkAllApplied({ writeSet }: ConfigUpdate, changes: ConfigMap, result:
 function checkFraming(envelope: EnvelopeView, changes: ConfigMap, result: ConfigGroup): void {
   const changed = [...changes.values()].reduce((sum, each) => sum + contentOf(each).length + each.item.modPolicy.length, 0)
   const found = envelope.bytes.length - changed
-  const limit = MAX_UPDATE_FRAMING_BYTES + organizationGroups(result).size * MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION
+  const limit = framingLimit(result)
   if (found <= limit) return
   const message = `the update has ${found} bytes apart from the values and policies that it changes; the maximum is ${limit}`
   throw new ChannelError('CHANNEL_TOO_LARGE', message, { found, limit })

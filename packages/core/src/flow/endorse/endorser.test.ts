@@ -15,8 +15,8 @@ import {
 } from '../../../test/support/endorse/endorsement.fixture.ts'
 import { MemoryMetrics } from '../../adapters/environment/metrics.ts'
 import { ChaincodeEvent } from '../../model/messages/chaincode-event.ts'
-import { HeaderType } from '../../model/messages/common.ts'
-import { ChaincodeHeaderExtension } from '../../model/messages/proposal.ts'
+import { Header, HeaderType } from '../../model/messages/common.ts'
+import { ChaincodeHeaderExtension, Proposal, SignedProposal } from '../../model/messages/proposal.ts'
 import { ProposalResponsePayload } from '../../model/messages/proposal-response.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import { defineChaincode } from '../../shim/chaincode.ts'
@@ -24,7 +24,7 @@ import type { ChaincodeStub } from '../../shim/chaincode-stub.ts'
 import type { StateHolder } from '../commit/commit-lock.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { defaultSimulationLimits } from './limits.ts'
-import { parseProposal } from './proposal.ts'
+import { parseProposal, parseProposalParts } from './proposal.ts'
 import { success } from './system-chaincode.ts'
 
 const text = (payload: Uint8Array | undefined): string => Buffer.from(payload ?? []).toString()
@@ -79,6 +79,19 @@ describe("a proposal's timestamp (CVE-2024-45244)", () => {
   ])('must not be %s', async (_name, timestamp) => {
     const invoking = (await peerWith()).invoke({ args: ['get', 'a'], timestamp })
     await expect(invoking).rejects.toMatchObject({ code: 'ENDORSER_BAD_TIMESTAMP', duty: 'fix-input' })
+  })
+
+  it.each([
+    ['a second, empty timestamp', [0x1a, 0]],
+    ['a timestamp inside a field of the wrong type', [0x12, 2, 0x1a, 0]],
+  ])('must not be followed by %s, which a shim would read instead', (_name, suffix) => {
+    const { proposalBytes, signature } = SignedProposal.decode(signedProposal({ args: ['get', 'a'] }))
+    const proposal = Proposal.decode(proposalBytes)
+    const { channelHeader, signatureHeader } = Header.decode(proposal.header)
+    const header = Header.encode({ channelHeader: Uint8Array.of(...channelHeader, ...suffix), signatureHeader })
+    expect(() => parseProposalParts(Proposal.encode({ ...proposal, header }), signature)).toThrow(
+      'two timestamps or a field of the wrong type',
+    )
   })
 
   it("is compared with the peer's clock, within the configured window", async () => {

@@ -1,11 +1,15 @@
+import { andThen } from '../../concurrency/awaitable.ts'
 import { handled } from '../../concurrency/handled.ts'
 import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
 import { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
 import type { ChaincodeCall, ChaincodeInterest } from '../../model/messages/proposal-response.ts'
 import { hashedKey, hashedNamespace } from '../../model/namespace.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
+import { sha256Hex } from '../../model/sha256.ts'
+import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { VersionedValue } from '../../ports/state-db.ts'
+import { MAX_INTEREST_POLICY_BYTES } from './limits.ts'
 import type { NamespaceUse } from './read-write-set.ts'
 
 const KEY_POLICY = 'VALIDATION_PARAMETER'
@@ -16,6 +20,7 @@ const KEY_POLICY = 'VALIDATION_PARAMETER'
  *
  * @param isSystem identifies system chaincodes, which are omitted
  * @param stored reads a key as it was before the transaction
+ * @throws ChaincodeError CHAINCODE_READS_TOO_LARGE
  */
 export function interestOf(
   uses: readonly NamespaceUse[],
@@ -23,9 +28,10 @@ export function interestOf(
   stored: (namespace: string, key: string) => Awaitable<VersionedValue | undefined>,
 ): Awaitable<ChaincodeInterest> {
   const own = uses.filter(({ namespace }) => !isSystem(namespace))
-  const found: Awaitable<VersionedValue | undefined>[] = []
+  const policies = new KeyPolicies()
+  const found: Awaitable<SignaturePolicyEnvelope | undefined>[] = []
   const read = (namespace: string, key: string): void => {
-    const value = stored(namespace, key)
+    const value = andThen(stored(namespace, key), (entry) => policies.of(entry?.metadata))
     // A later read may throw before this one is awaited.
     if (value instanceof Promise) void handled(value)
     found.push(value)
@@ -37,19 +43,19 @@ export function interestOf(
   }
   // Stay synchronous if the store is, because every endorsement for a client passes through here.
   if (found.some((value) => value instanceof Promise)) return Promise.all(found).then((values) => interestIn(own, values))
-  return interestIn(own, found as readonly (VersionedValue | undefined)[])
+  return interestIn(own, found as readonly (SignaturePolicyEnvelope | undefined)[])
 }
 
-/** @param values the committed values of the written keys, in order */
-function interestIn(uses: readonly NamespaceUse[], values: readonly (VersionedValue | undefined)[]): ChaincodeInterest {
+/** @param values the committed policies of the written keys, in order */
+function interestIn(uses: readonly NamespaceUse[], values: readonly (SignaturePolicyEnvelope | undefined)[]): ChaincodeInterest {
   const chaincodes: ChaincodeCall[] = []
   let at = 0
   for (const { namespace: name, written, collections } of uses) {
-    const keyPolicies: SignaturePolicyEnvelope[] = []
+    const keyPolicies = new Set<SignaturePolicyEnvelope>()
     /** Collects the policies of written keys, and returns whether a key has none. */
     const hasPlainKey = (keys: readonly string[]): boolean => {
-      const policies = keys.flatMap(() => policyOf(values[at++]) ?? [])
-      for (const policy of policies) keyPolicies.push(policy)
+      const policies = keys.flatMap(() => values[at++] ?? [])
+      for (const policy of policies) keyPolicies.add(policy)
       return policies.length < keys.length
     }
     // A transaction that only reads needs the chaincode's policy.
@@ -57,8 +63,8 @@ function interestIn(uses: readonly NamespaceUse[], values: readonly (VersionedVa
     // A collection counts if its values are read, or if its policy applies to a written key.
     const needed = collections.filter((each) => hasPlainKey(each.written) || each.isRead)
     // The policies of private keys go with the public entry too.
-    if (isGeneral || keyPolicies.length > 0) {
-      chaincodes.push({ ...CALL, name, keyPolicies, collectionNames: [], disregardNamespacePolicy: !isGeneral })
+    if (isGeneral || keyPolicies.size > 0) {
+      chaincodes.push({ ...CALL, name, keyPolicies: [...keyPolicies], collectionNames: [], disregardNamespacePolicy: !isGeneral })
     }
     for (const { name: collection, isRead } of needed)
       chaincodes.push({ ...CALL, name, keyPolicies: [], collectionNames: [collection], noPrivateReads: !isRead })
@@ -69,10 +75,27 @@ function interestIn(uses: readonly NamespaceUse[], values: readonly (VersionedVa
 /** Fabric's endorser never sets `noPublicWrites`: discovery takes a collection's policy from its own entry. */
 const CALL = { noPrivateReads: false, noPublicWrites: false, disregardNamespacePolicy: false }
 
+/** Decodes each different policy once, up to a total size. Whoever may write a key chooses its policy. */
+class KeyPolicies {
+  private known: Map<string, SignaturePolicyEnvelope | undefined> | undefined
+  private bytes = 0
+
+  of(metadata: Uint8Array | undefined): SignaturePolicyEnvelope | undefined {
+    if (metadata === undefined) return undefined
+    this.known ??= new Map()
+    const id = sha256Hex(metadata)
+    if (this.known.has(id)) return this.known.get(id)
+    this.bytes += metadata.length
+    if (this.bytes > MAX_INTEREST_POLICY_BYTES) {
+      const message = `the key-level policies of the written keys exceed the fixed limit of ${MAX_INTEREST_POLICY_BYTES} bytes; write fewer keys`
+      throw new ChaincodeError('CHAINCODE_READS_TOO_LARGE', message, { limit: MAX_INTEREST_POLICY_BYTES })
+    }
+    return this.known.set(id, policyOf(metadata)).get(id)
+  }
+}
+
 /** Returns undefined if the key has no key-level policy, or a malformed one. */
-function policyOf(stored: VersionedValue | undefined): SignaturePolicyEnvelope | undefined {
-  const { metadata } = stored ?? {}
-  if (metadata === undefined) return undefined
+function policyOf(metadata: Uint8Array): SignaturePolicyEnvelope | undefined {
   return decoded(() => {
     const entry = KVMetadataWrite.decode(metadata).entries.find(({ name }) => name === KEY_POLICY)
     // Removing a policy leaves an entry with an empty value.

@@ -41,6 +41,13 @@ export const FIRST_READ_CHUNK_ENTRIES = 8
 export const MAX_READ_CHUNK_ENTRIES = 256
 export const READ_CHUNK_BYTES = 4 * 1024 * 1024
 
+/** What a character of a rich query counts as a read, since a compiled query is many times larger than its text. */
+export const QUERY_CHAR_BYTES = 16
+/** The rich queries of one transaction that have further results. Each holds its compiled form and up to 8 MiB of sorted results. */
+export const MAX_UNFINISHED_RICH_QUERIES = 16
+/** The total size of the different key-level policies of the keys that a transaction writes. They are decoded for its interest. */
+export const MAX_INTEREST_POLICY_BYTES = 512 * 1024
+
 /** The room that the limit on a value leaves for the rest of its transaction. */
 const TRANSACTION_OVERHEAD_BYTES = 2 * 1024 * 1024
 

@@ -13,6 +13,7 @@ import { DecodeError } from '../../model/protobuf/errors.ts'
 import { requestDecodeLimits } from '../../model/protobuf/limits.ts'
 import { MAX_MESSAGE_BYTES } from '../../model/protocol-limits.ts'
 import { transactionId } from '../../model/transaction-id.ts'
+import { isUnambiguousProposal } from '../../model/unambiguous-proposal.ts'
 import { EndorserError } from './errors.ts'
 
 /** The largest proposal, as in Fabric. It may hold a chaincode package or transient data, which are never ordered. */
@@ -45,6 +46,9 @@ export interface ParsedProposal {
   /** The proposal hash that the endorsement refers to. It excludes transient data. */
   readonly hash: Uint8Array
 }
+
+/** An argument costs less than other elements: it is only a view of the proposal's bytes. */
+const argumentLimits = { ...requestDecodeLimits, maxElements: 120_000 }
 
 /**
  * Decodes and checks a signed proposal as Fabric's endorser does (core/endorser/msgvalidation.go).
@@ -102,6 +106,7 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
   const header = decodeHeader(proposal.header)
   const channelHeader = decodeChannelHeader(header.channelHeader)
   const { creator, nonce } = decodeSignatureHeader(header.signatureHeader)
+  if (!isUnambiguousProposal(proposalBytes)) throw bad('its headers have two timestamps or a field of the wrong type')
   // Fabric's clients use CONFIG to make a peer join a channel. Orderers do not accept such a transaction.
   if (channelHeader.type !== HeaderType.ENDORSER_TRANSACTION && channelHeader.type !== HeaderType.CONFIG)
     throw bad(`invalid header type ${channelHeader.type}`)
@@ -111,7 +116,7 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
   const chaincode = decodeChaincodeHeaderExtension(channelHeader.extension).chaincodeId?.name ?? ''
   if (chaincode === '') throw bad('the header names no chaincode')
   const payload = decodeChaincodeProposalPayload(proposal.payload, requestDecodeLimits)
-  const spec = decodeChaincodeInvocationSpec(payload.input, requestDecodeLimits).chaincodeSpec
+  const spec = decodeChaincodeInvocationSpec(payload.input, argumentLimits).chaincodeSpec
   if (spec === undefined) throw bad('no chaincode specification')
   if (spec.input === undefined) throw bad('no chaincode input')
   // Fabric uses the name in the header. With two different names, a transaction would run one chaincode and display

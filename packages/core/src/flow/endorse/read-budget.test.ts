@@ -4,6 +4,8 @@ import { MemoryMetrics } from '../../adapters/environment/metrics.ts'
 import { yieldToEventLoop } from '../../adapters/environment/yield.ts'
 import { StateError } from '../../adapters/state-db/memory/errors.ts'
 import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
+import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
+import { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
 import type { StateSnapshot, VersionedValue } from '../../ports/state-db.ts'
 import { defineChaincode } from '../../shim/chaincode.ts'
 import { defaultSimulationLimits, MAX_CONCURRENT_READS, type SimulationLimits } from './limits.ts'
@@ -131,4 +133,62 @@ it('calls to another channel share the budget, and a refusal is counted', async 
   expect((await peer.invoke({ args: ['call', '5'] })).response?.status).toBe(200)
   expect((await peer.invoke({ args: ['call', '15'] })).response?.message).toContain('limits.readBytes')
   expect(metrics.value('heddle_endorser_refused_reads_total', { channel: 'other', code: 'CHAINCODE_READS_TOO_LARGE' })).toBe(1)
+})
+
+describe('rich queries', () => {
+  it('may not stay partly read in great numbers', async () => {
+    const { simulator } = endless(1)
+    const scans = keys(17).map(() => simulator.query('cc', '{}'))
+    await Promise.all(scans.slice(0, 16).map((scan) => scan.next()))
+    await expect(scans[16]!.next()).rejects.toMatchObject({ code: 'CHAINCODE_TOO_MANY_QUERIES' })
+    simulator.closeScan(scans[0]!)
+    expect((await simulator.query('cc', '{}').next()).more).toBe(true)
+  })
+
+  it('may run together in any number if each ends with its first batch', async () => {
+    const { simulator } = endless(1)
+    const pages = await Promise.all(keys(100).map(() => simulator.query('cc', '{}', { size: 20, bookmark: '' }).next()))
+    expect(pages.map(({ results }) => results.length)).toEqual(Array(100).fill(20))
+  })
+
+  it('are charged for their text', () => {
+    const { simulator } = endless(1, { maxReadBytes: 1 << 20 })
+    expect(() => simulator.query('cc', ' '.repeat(100_000))).toThrow(expect.objectContaining(TOO_LARGE))
+  })
+})
+
+describe('the chaincode interest', () => {
+  async function interestAfter(writes: number, { simulator }: ReturnType<typeof endless>) {
+    for (const key of keys(writes)) simulator.putState('cc', key, Uint8Array.of(1))
+    return simulator.interest(() => false)
+  }
+  const withPolicies = (versionOf: (key: string) => number) => {
+    const identities = [{ principal: new Uint8Array(100_000) }]
+    const get = (_: string, key: string): VersionedValue => {
+      const value = SignaturePolicyEnvelope.encode({ version: versionOf(key), identities })
+      return { value, metadata: KVMetadataWrite.encode({ entries: [{ name: 'VALIDATION_PARAMETER', value }] }), version }
+    }
+    return endless(0, {}, { get })
+  }
+
+  it('is charged for the current values of the written keys', async () => {
+    await expect(interestAfter(300, endless(1 << 20))).rejects.toMatchObject(TOO_LARGE)
+  })
+
+  it('has each key-level policy once, and only so many different ones', async () => {
+    expect(
+      (
+        await interestAfter(
+          50,
+          withPolicies(() => 0),
+        )
+      ).chaincodes[0]!.keyPolicies,
+    ).toHaveLength(1)
+    await expect(
+      interestAfter(
+        50,
+        withPolicies((key) => Number(key.slice(1))),
+      ),
+    ).rejects.toThrow('key-level policies')
+  })
 })

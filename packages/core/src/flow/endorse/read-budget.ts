@@ -10,6 +10,7 @@ import {
   READ_SLICE_BYTES,
   type SimulationLimits,
 } from './limits.ts'
+import { RichQueries } from './rich-queries.ts'
 
 /** What a read returns for one key. */
 type Entry = { readonly key?: string; readonly value: Uint8Array; readonly metadata?: Uint8Array | undefined } | undefined
@@ -29,10 +30,16 @@ export class ReadBudget {
   private inFlight = 0
   private queued = 0
   private queue: Mutex | undefined
+  private openRichQueries: RichQueries | undefined
 
   constructor(limits: SimulationLimits, yieldToEventLoop = async (): Promise<void> => {}) {
     this.limits = limits
     this.yieldToEventLoop = yieldToEventLoop
+  }
+
+  get richQueries(): RichQueries {
+    this.openRichQueries ??= new RichQueries()
+    return this.openRichQueries
   }
 
   /** Reads one key. */
@@ -111,7 +118,8 @@ export class ReadBudget {
     return this.bytes - this.bytesAtYield > READ_SLICE_BYTES
   }
 
-  private charge(bytes: number): void {
+  /** Counts memory or work as if that many bytes had been read. */
+  charge(bytes: number): void {
     this.bytes += bytes
     if (this.bytes > this.limits.maxReadBytes) throw tooLarge('the transaction', 'readBytes', this.limits.maxReadBytes)
   }

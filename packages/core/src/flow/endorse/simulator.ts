@@ -14,7 +14,7 @@ import { approvedPackage } from './approved-package.ts'
 import { checkKey, checkWritten } from './argument-checks.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { interestOf } from './interest.ts'
-import { defaultSimulationLimits, raiseLimit, type SimulationLimits } from './limits.ts'
+import { defaultSimulationLimits, QUERY_CHAR_BYTES, raiseLimit, type SimulationLimits } from './limits.ts'
 import { type Batch, openScan, RangeRecord, type Scan } from './range-scan.ts'
 import { ReadBudget } from './read-budget.ts'
 import { ReadWriteSetBuilder } from './read-write-set.ts'
@@ -174,6 +174,7 @@ export class TransactionSimulator {
     if (this.snapshot.query === undefined) {
       throw new ChaincodeError('CHAINCODE_QUERY_NOT_SUPPORTED', 'this state database has no rich queries')
     }
+    this.budget.charge(query.length * QUERY_CHAR_BYTES)
     const queried = collection === undefined ? namespace : privateNamespace(namespace, collection)
     this.channel?.onQuery?.(queried, query)
     if (collection !== undefined) return this.scanPrivate(page, true, () => this.snapshot.query!(queried, query))
@@ -185,7 +186,7 @@ export class TransactionSimulator {
       this.countResult(++count, result.key.length)
       this.set.read(namespace, result.key, result.version)
     })
-    return this.track(scan)
+    return this.track(this.budget.richQueries.admit(scan))
   }
 
   /** Returns the next `count` modifications of a key, or all that remain. They are not recorded. */
@@ -248,7 +249,7 @@ export class TransactionSimulator {
 
   /** Returns the chaincode interest with which discovery finds further endorsers. Call it before `release`. */
   interest(isSystem: (namespace: string) => boolean): Awaitable<ChaincodeInterest> {
-    return interestOf(this.set.uses(), isSystem, (namespace, key) => this.snapshot.get(namespace, key))
+    return interestOf(this.set.uses(), isSystem, (namespace, key) => this.stored(namespace, key))
   }
 
   /** Releases the snapshot and its iterators. It must always be called. */
@@ -298,7 +299,8 @@ export class TransactionSimulator {
     this.queriedPrivate = true
     let count = 0
     const options = { size: undefined, budget: this.budget, isRichQuery }
-    return this.track(openScan(open(), options, (result) => result && this.countResult(++count, 0)))
+    const scan = openScan(open(), options, (result) => result && this.countResult(++count, 0))
+    return this.track(isRichQuery ? this.budget.richQueries.admit(scan) : scan)
   }
 
   private openPage(page: Page | undefined): number | undefined {

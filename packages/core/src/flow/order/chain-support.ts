@@ -1,3 +1,4 @@
+import { isUnlistedSigner } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
@@ -14,6 +15,9 @@ import type { MigrationSupport } from './migration/epoch.ts'
 import { OrderedChain, type OrderedChainEvents } from './ordered-chain.ts'
 import { PluginHost } from './plugin-host.ts'
 import { ChannelRecovery, type RecoveryRecord } from './recovery.ts'
+
+const UNLISTED_SIGNER =
+  'the BlockValidation policy does not list the key of this orderer; run `heddle channel update --block-signers` through an orderer that has a listed key'
 
 /** What an orderer's channel knows about the other nodes, and its limits. */
 export interface OrderingOptions {
@@ -66,6 +70,7 @@ export class ChainSupport {
   ingress = 0
   /** Set by the ordering host, which is created after the ordering service and before that is started. */
   listener: ChainListener | undefined
+  private signer: { readonly config: ChannelConfig; readonly isUnlisted: boolean } | undefined
 
   private constructor(
     private readonly deps: ChainSupportDeps,
@@ -79,7 +84,7 @@ export class ChainSupport {
     const furthestPeer = new FurthestPeerFinder({ ...deps, chain, peers: deps.peers ?? (() => []) })
     const identityOf = deps.identityOf ?? (() => undefined)
     const nodes = (): readonly string[] => [...members(), ...(deps.peers?.(chain.config) ?? [])]
-    const recovery = deps.recovery && new ChannelRecovery({ ...deps, record: deps.recovery, chain, catchUp, nodes })
+    const recovery = deps.recovery && new ChannelRecovery({ ...deps, record: deps.recovery, chain, catchUp, nodes, identityOf })
     const support = this
     const load = {
       get ingress() {
@@ -124,6 +129,13 @@ export class ChainSupport {
     )
     support = new ChainSupport(deps, chain)
     return support
+  }
+
+  /** Why this orderer must not take envelopes: a block that peers refuse would stop them for good. */
+  get signerProblem(): string | undefined {
+    const { config } = this.chain
+    if (this.signer?.config !== config) this.signer = { config, isUnlisted: isUnlistedSigner(config, this.deps.signer.identity) }
+    return this.signer.isUnlisted ? UNLISTED_SIGNER : undefined
   }
 
   /** Returns whether consensus receives the messages of a node. */

@@ -153,6 +153,8 @@ export class OrderingHost {
   broadcast(envelope: Uint8Array | EnvelopeView, signal?: AbortSignal): Promise<Ordered> {
     try {
       this.assertServing()
+      const { signerProblem } = this.support
+      if (signerProblem !== undefined) throw new OrderError('ORDER_UNAVAILABLE', signerProblem, { channel: this.channel })
       const view = envelope instanceof Uint8Array ? new EnvelopeView(envelope) : envelope
       const kind = this.support.filters.classify(view)
       if (signal?.aborted === true) {
@@ -226,7 +228,7 @@ export class OrderingHost {
       inFlight: { envelopes: this.inFlight.count, bytes: this.inFlight.bytes },
       halted: halted && { code: halted instanceof HeddleError ? halted.code : halted.name, message: halted.message },
       damage: this.store.damage,
-      notReadyReason: halted === undefined ? this.service.notReadyReason : undefined,
+      notReadyReason: halted === undefined ? (this.service.notReadyReason ?? this.support.signerProblem) : undefined,
       consensus: this.service.status(),
     }
   }

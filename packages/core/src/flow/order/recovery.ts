@@ -1,4 +1,5 @@
 import { sleep } from '../../concurrency/sleep.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Recovery } from '../../ports/recovery.ts'
 import type { CatchUp } from './catch-up.ts'
@@ -20,18 +21,26 @@ export interface ChannelRecoveryDeps {
   readonly catchUp: CatchUp
   /** Returns the channel's orderers and peers under the current configuration. */
   readonly nodes: () => readonly string[]
+  /** Returns the serialized identity of a node. */
+  readonly identityOf: (node: string) => Uint8Array | undefined
 }
 
 /** The recovery of one channel on an orderer. */
 export class ChannelRecovery implements Recovery {
   readonly isRestored: boolean
-  readonly lost: readonly string[] | undefined
   waitingFor: readonly string[] = []
   isComplete = false
 
   constructor(private readonly deps: ChannelRecoveryDeps) {
     this.isRestored = deps.record.isRestored
-    this.lost = deps.record.lost
+  }
+
+  /** The record may have `@MSPID` for all nodes of an organization, since a member can list any number of nodes under any names. */
+  get lost(): readonly string[] | undefined {
+    const { record, nodes, identityOf } = this.deps
+    return record.lost?.flatMap((name) =>
+      name.startsWith('@') ? nodes().filter((node) => `@${mspIdOf(identityOf(node))}` === name) : name,
+    )
   }
 
   async pullLongest(signal: AbortSignal, isEnough?: (unconfirmed: readonly string[]) => boolean): Promise<void> {
@@ -41,8 +50,10 @@ export class ChannelRecovery implements Recovery {
     const asked = new Set([transport.self])
     const confirmed = new Set(asked)
     // A lost node is asked once: it may still have the longest chain, but it must not hold up the recovery.
-    const unconfirmed = (): string[] =>
-      nodes().filter((node) => !confirmed.has(node) && !(asked.has(node) && this.lost?.includes(node)))
+    const unconfirmed = (): string[] => {
+      const { lost } = this
+      return nodes().filter((node) => !confirmed.has(node) && !(asked.has(node) && lost?.includes(node)))
+    }
     let warnAt = clock.monotonic() + RECOVERY_FIRST_WARNING_MS
     for (this.waitingFor = unconfirmed(); !signal.aborted; await sleep(clock, RECOVERY_RETRY_INTERVAL_MS, signal)) {
       for (const node of this.waitingFor) asked.add(node)
@@ -57,7 +68,7 @@ export class ChannelRecovery implements Recovery {
       warnAt = clock.monotonic() + RECOVERY_WARNING_INTERVAL_MS
       logger.warn(
         { channel, nodes: this.waitingFor },
-        'recovery is waiting for nodes that may have newer blocks; start them, or name them in `heddle channel recover --lost`',
+        'recovery is waiting for nodes that may have newer blocks; start them, or give their names or @MSPID to `heddle channel recover --lost`',
       )
     }
     this.waitingFor = []
@@ -67,4 +78,8 @@ export class ChannelRecovery implements Recovery {
     await this.deps.record.clear()
     this.isComplete = true
   }
+}
+
+function mspIdOf(identity: Uint8Array | undefined): string {
+  return identity === undefined ? '' : SerializedIdentity.decode(identity).mspid
 }

@@ -10,7 +10,7 @@ import { RETRIER } from '../../compose/plugins/plugin-faults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
 import type { Block } from '../../model/block.ts'
-import { nodesOf } from '../../node/channel-nodes.ts'
+import { nodesOf, qualifiedName } from '../../node/channel-nodes.ts'
 import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { lockNodeFolder } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
@@ -34,7 +34,10 @@ export interface RecoveryPlan {
 export interface RecoverOptions {
   /** Default: the configured orderers that are not lost and have a folder on this machine. */
   readonly orderers?: readonly string[] | undefined
-  /** The orderers and peers that are permanently lost. Undefined cancels a recovery that has not completed. */
+  /**
+   * The orderers and peers that are permanently lost. `@MSPID` stands for all nodes of an organization. Undefined cancels a recovery that has
+   * not completed.
+   */
   readonly lost: readonly string[] | undefined
   /** Called before anything is written. It throws to abort. */
   readonly confirm: (plan: RecoveryPlan) => Promise<void>
@@ -50,13 +53,15 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
   const { lost = [] } = options
   const impossible = (reason: string) => new BackupError('RECOVERY_NOT_POSSIBLE', reason, { channel })
   const configured = config.orderers.flatMap(({ nodes }) => nodes)
+  const isLost = (name: string, mspId = config.orderers.find(({ nodes }) => nodes.includes(name))?.mspId): boolean =>
+    lost.includes(name) || lost.includes(`@${mspId}`)
   const present = config.folder === undefined ? [] : await fileDisk(join(config.folder, 'nodes')).list('')
-  const names = [...new Set(options.orderers ?? configured.filter((name) => present.includes(name) && !lost.includes(name)))]
+  const names = [...new Set(options.orderers ?? configured.filter((name) => present.includes(name) && !isLost(name)))]
   if (names.length === 0) throw impossible('no remaining orderer has its folder on this machine')
   for (const name of names) {
     if (!configured.includes(name))
       throw impossible(`${name} is not an orderer of this configuration${suggestion(name, configured)}`)
-    if (lost.includes(name)) throw impossible(`${name} cannot both recover and be lost`)
+    if (isLost(name)) throw impossible(`${name} cannot both recover and be lost`)
   }
   const locks: { release(): Promise<void> }[] = []
   try {
@@ -73,15 +78,23 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     const { consensusType } = channelConfig.ordering
     if (consensusType === 'kafka') throw impossible(`the orderers of ${channel} recover from Kafka by themselves`)
     const nodes = nodesOf(channelConfig)
-    const known = [...nodes.map(({ name }) => name), ...configured, ...config.organizations.flatMap(({ peers }) => peers)]
+    const known = new Set([
+      ...nodes.flatMap(({ name, mspId }) => [name, `@${mspId}`]),
+      ...configured,
+      ...config.organizations.flatMap(({ peers }) => peers),
+    ])
+    // An orderer appends MSP IDs to a name that two organizations use.
     for (const name of lost)
-      if (!known.includes(name)) throw impossible(`${name} is not a node of ${channel}${suggestion(name, known)}`)
+      if (!known.has(name) && !nodes.some((node) => name.startsWith(qualifiedName(node))))
+        throw impossible(`${name} is not a node of ${channel}${suggestion(name, [...known])}`)
     const plan = {
       channel,
       consensusType,
       orderers: orderers.map(({ name, height }) => ({ name, height })),
       lost,
-      otherConsenters: nodes.flatMap(({ name, isConsenter }) => (isConsenter && ![...names, ...lost].includes(name) ? name : [])),
+      otherConsenters: nodes.flatMap(({ name, mspId, isConsenter }) =>
+        isConsenter && !names.includes(name) && !isLost(name, mspId) ? name : [],
+      ),
     }
     await options.confirm(plan)
     for (const { disk } of orderers) {

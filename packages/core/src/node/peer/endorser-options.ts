@@ -41,10 +41,9 @@ export function endorserOptions(
   config: NetworkConfig,
   { mspId }: Signer,
   channels: ReadonlyMap<string, EndorserChannel>,
-  { packages }: ChaincodeRegistry,
+  registry: ChaincodeRegistry,
   administration: PeerAdministration,
   { disk }: Pick<Environment, 'disk'>,
-  defaultRuntime: { readonly sandboxed?: boolean },
 ): EndorserOptions {
   const { readWriteSetBytes, valueBytes, responseBytes, readBytes } = config.limits
   const channel = (name: string) => channels.get(name)
@@ -54,9 +53,9 @@ export function endorserOptions(
     systemChaincodes: [
       new LifecycleChaincode(
         mspId,
-        packages,
+        registry.packages,
         () => packageReferences(all(), mspId),
-        defaultRuntime.sandboxed === true ? undefined : (approval) => checkStaysInSandbox(disk, approval),
+        (approval) => checkStaysInSandbox(disk, registry, approval),
       ),
       new LedgerChaincode(channel, (name) => administration.nodes(name)),
       new StateChaincode(channel),

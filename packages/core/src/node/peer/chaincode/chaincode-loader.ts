@@ -1,5 +1,5 @@
 import { DEFAULTS } from '../../../config/defaults.ts'
-import type { ChaincodeConfig } from '../../../config/definition.ts'
+import type { ChaincodeConfig, ChaincodeMode } from '../../../config/definition.ts'
 import type { ChaincodePackage } from '../../../flow/lifecycle/packages/chaincode-package.ts'
 import type { InstalledPackage } from '../../../flow/lifecycle/packages/package-registry.ts'
 import { HeddleError } from '../../../model/errors.ts'
@@ -10,6 +10,7 @@ import type { ChaincodePreloader } from './chaincode-preloader.ts'
 import type { ChaincodeRegistry } from './chaincode-registry.ts'
 import { type ChaincodePlugins, ChaincodeRuntimes } from './chaincode-runtimes.ts'
 import { buildError, InstalledChaincode, packageSource, storedFiles } from './installed-chaincode.ts'
+import { type LocalSettings, readSettings } from './recorded-settings.ts'
 import { withTimeLimit } from './time-limit.ts'
 
 export interface ChaincodeLoaderDeps {
@@ -35,9 +36,10 @@ export class ChaincodeLoader {
   }
 
   /** Registers the packages that were installed before the peer started. */
-  start(): Promise<void> {
+  async start(): Promise<void> {
     const { registry, environment } = this.deps
-    return registry.packages.open((installed, contents, isNew) => this.build(installed, contents, isNew), environment.logger)
+    for (const [name, settings] of await readSettings(environment.disk)) this.keep(name, settings)
+    await registry.packages.open((installed, contents, isNew) => this.build(installed, contents, isNew), environment.logger)
   }
 
   async stop(): Promise<void> {
@@ -52,6 +54,7 @@ export class ChaincodeLoader {
     if (registry.has(name, version)) return
     const indexes = await this.deps.plugins.indexesOf(chaincode)
     registry.add(name, version, await this.instantiate(chaincode), indexes)
+    this.keep(name, chaincode)
   }
 
   /**
@@ -75,10 +78,21 @@ export class ChaincodeLoader {
   private async instantiate(chaincode: ChaincodeConfig): Promise<ChaincodeInstance> {
     const { name, timeout } = chaincode
     const instance = await this.runtimes.load(name, await this.deps.plugins.sourceOf(chaincode), chaincode.runtime)
+    return this.limited(instance, name, timeout)
+  }
+
+  private limited(instance: ChaincodeInstance, name: string, timeout: number): ChaincodeInstance {
     // The endorser enforces the longest timeout of all chaincodes.
     return timeout < DEFAULTS['chaincodes.timeout'].value
       ? withTimeLimit(instance, name, timeout, this.deps.environment.clock)
       : instance
+  }
+
+  private keep(name: string, { indexes, timeout }: Pick<LocalSettings, 'indexes' | 'timeout'>): void {
+    const wrapped = new WeakMap<ChaincodeInstance, ChaincodeInstance>()
+    const limited = (instance: ChaincodeInstance): ChaincodeInstance =>
+      wrapped.get(instance) ?? wrapped.set(instance, this.limited(instance, name, timeout)).get(instance)!
+    this.deps.registry.keep(name, { indexes, limited })
   }
 
   /**
@@ -91,8 +105,9 @@ export class ChaincodeLoader {
     const { node, registry, preloader } = this.deps
     const { packageId, label } = installed
     const source = await packageSource(packageId, contents, node)
+    let mode: ChaincodeMode
     try {
-      this.runtimes.allowedMode(label, source)
+      mode = this.runtimes.allowedMode(label, source)
       // A server needs the package ID in order to start, so it cannot be running yet.
       if (isNew && source.kind === 'package') await (await this.runtimes.load(packageId, source)).close()
     } catch (error) {
@@ -101,7 +116,7 @@ export class ChaincodeLoader {
     // The code may be large, so it is read from the store again if it has to be built again.
     const stored = source.kind === 'package' ? { ...source, files: storedFiles(registry.packages, installed) } : source
     const chaincode = new InstalledChaincode(this.runtimes.load.bind(this.runtimes, packageId, stored))
-    registry.addPackage(packageId, chaincode)
+    registry.addPackage(packageId, chaincode, mode)
     if (source.kind === 'package') preloader.add(packageId, chaincode)
   }
 }

@@ -1,4 +1,4 @@
-import type { ChaincodeIndex } from '../../../config/definition.ts'
+import type { ChaincodeIndex, ChaincodeMode } from '../../../config/definition.ts'
 import type { RunningDefinition } from '../../../flow/endorse/endorser-channel.ts'
 import { PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
 import type { PackageStore } from '../../../flow/lifecycle/packages/package-store.ts'
@@ -17,11 +17,20 @@ export function packageLabel(name: string, version: string): string {
   return `${name}_${version}`
 }
 
+/** What a configured chaincode keeps when an installed package replaces its code. */
+export interface KeptSettings {
+  readonly indexes: readonly ChaincodeIndex[]
+  /** Applies the chaincode's timeout. */
+  limited(instance: ChaincodeInstance): ChaincodeInstance
+}
+
 /** The chaincodes of one peer: configured ones by name and version, and installed packages by ID. */
 export class ChaincodeRegistry {
   readonly packages: PackageRegistry
   private readonly loaded = new Map<string, ChaincodeInstance>()
   private readonly byPackage = new Map<string, ChaincodeInstance>()
+  private readonly modes = new Map<string, ChaincodeMode>()
+  private readonly kept = new Map<string, KeptSettings>()
 
   constructor(store?: PackageStore) {
     this.packages = new PackageRegistry(store)
@@ -44,8 +53,18 @@ export class ChaincodeRegistry {
   }
 
   /** Registers the code of an installed package. */
-  addPackage(packageId: string, instance: ChaincodeInstance): void {
+  addPackage(packageId: string, instance: ChaincodeInstance, mode: ChaincodeMode): void {
     this.byPackage.set(packageId, instance)
+    this.modes.set(packageId, mode)
+  }
+
+  /** Returns where an installed package runs. */
+  modeOf(packageId: string): ChaincodeMode | undefined {
+    return this.modes.get(packageId)
+  }
+
+  keep(name: string, settings: KeptSettings): void {
+    this.kept.set(name, settings)
   }
 
   has(name: string, version: string): boolean {
@@ -55,12 +74,18 @@ export class ChaincodeRegistry {
   /** Returns the code of the package that the organization approved, or else the configured code of that version. */
   find({ name, version, packageId }: Pick<RunningDefinition, 'name' | 'version' | 'packageId'>): ChaincodeInstance | undefined {
     const approved = packageId === undefined ? undefined : this.byPackage.get(packageId)
-    return approved ?? this.loaded.get(`${name}\u0000${version}`)
+    if (approved === undefined) return this.loaded.get(`${name}\u0000${version}`)
+    return this.keptFor(name, packageId)?.limited(approved) ?? approved
   }
 
   /** Returns the indexes of the code that {@link find} returns. */
   indexesOf({ name, version, packageId }: RunningDefinition): readonly ChaincodeIndex[] | undefined {
-    return this.packages.indexesOf(packageId ?? '') ?? this.packages.indexesOf(packageIdOf(name, version))
+    const own = this.packages.indexesOf(packageId ?? '') ?? this.packages.indexesOf(packageIdOf(name, version))
+    return own?.length === 0 ? (this.keptFor(name, packageId)?.indexes ?? own) : own
+  }
+
+  private keptFor(name: string, packageId = ''): KeptSettings | undefined {
+    return this.modes.has(packageId) ? this.kept.get(name) : undefined
   }
 
   async close(): Promise<void> {

@@ -4,7 +4,7 @@ import type { Disk } from '../../../ports/disk.ts'
 import { NetworkError } from '../../../ports/network-errors.ts'
 import { readFile } from '../../../storage/read-file.ts'
 import { writeAtomic } from '../../../storage/write-atomic.ts'
-import { packageIdOf } from './chaincode-registry.ts'
+import { type ChaincodeRegistry, packageIdOf } from './chaincode-registry.ts'
 
 export const CHAINCODE_SETTINGS_FILE = 'chaincode-settings.json'
 const FORMAT = 1
@@ -51,18 +51,19 @@ export async function recordSettings(disk: Disk, settings: ReadonlyMap<string, L
 }
 
 /**
- * Refuses the approval of a package that would take a chaincode out of its own sandbox. A package cannot name a runtime, and
- * runs in the network's.
+ * Refuses the approval of a package that would take a chaincode out of the sandbox. A package cannot name a runtime.
  *
  * @throws LifecycleRefusal
  */
 export async function checkStaysInSandbox(
   disk: Disk,
+  registry: ChaincodeRegistry,
   { name, version, packageId }: { name: string; version: string; packageId: string },
 ): Promise<void> {
-  if (packageId === '' || packageId === packageIdOf(name, version)) return
+  if (packageId === '' || packageId === packageIdOf(name, version) || registry.modeOf(packageId) === 'sandbox') return
   const settings = (await readSettings(disk)).get(name)
-  if (settings?.runtime === undefined || settings.confinement !== 'sandbox') return
-  const remedy = 'upgrade it in the configuration, name another runtime for it there first, or set chaincodeRuntime: sandbox'
+  if (settings?.confinement !== 'sandbox') return
+  const remedy =
+    'upgrade it in the configuration, name another runtime for it there first, or first install a Node.js package under chaincodeRuntime: sandbox'
   throw new LifecycleRefusal(`chaincode ${name} has the sandbox as its runtime, and a package would run outside it; ${remedy}`)
 }

@@ -130,3 +130,8 @@ it.each<[string, Uint8Array, Uint8Array, Record<string, string>]>([
 ])('describes a difference in %s readably', (_, first, second, expected) => {
   expect(endorsementDifference(first, second)).toMatchObject(expected)
 })
+
+it("does not repeat a long name from another endorser's result", () => {
+  const { key } = endorsementDifference(endorsed(put('k'.repeat(100_000), 'a')), endorsed(put('z', 'a')))
+  expect(key).toBe('k'.repeat(2048))
+})

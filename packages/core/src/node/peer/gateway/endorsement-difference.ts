@@ -5,6 +5,8 @@ import { ChaincodeAction } from '../../../model/messages/proposal.ts'
 import { ProposalResponsePayload } from '../../../model/messages/proposal-response.ts'
 import { type CollectionRwSet, decodeTxRwSet, type NsRwSet } from '../../../model/rwset-view.ts'
 
+const MAX_FIELD_CHARS = 2048
+
 /** The first difference between two endorsers' results. */
 export interface EndorsementDifference {
   readonly kind: 'proposal' | 'response' | 'event' | 'version' | 'read' | 'range' | 'write' | 'chaincode' | 'other'
@@ -23,7 +25,10 @@ export interface EndorsementDifference {
  */
 export function endorsementDifference(first: Uint8Array, second: Uint8Array): EndorsementDifference {
   try {
-    return compare(ProposalResponsePayload.decode(first), ProposalResponsePayload.decode(second))
+    const difference = compare(ProposalResponsePayload.decode(first), ProposalResponsePayload.decode(second))
+    // Another organization chooses the names and keys in its result.
+    const clipped = Object.entries(difference).map(([field, text]: [string, string]) => [field, text.slice(0, MAX_FIELD_CHARS)])
+    return { ...difference, ...Object.fromEntries(clipped) }
   } catch {
     return { kind: 'other', ...showBoth(first, second) }
   }

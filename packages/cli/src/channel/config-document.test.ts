@@ -1,0 +1,21 @@
+import { configDocument } from '@heddle/core/inspect'
+import { Config, ConfigGroup } from '@heddle/core/model'
+import { expect, it } from 'vitest'
+import { applyDocument } from './config-document.ts'
+
+const KEY = ['-----BEGIN', 'PRIVATE KEY-----'].join(' ')
+
+function configWith(values: Record<string, string>): Config {
+  const entries = Object.entries(values).map(
+    ([name, text]) => [name, { version: 0, modPolicy: 'Admins', value: Buffer.from(text) }] as const,
+  )
+  return Config.create({ channelGroup: ConfigGroup.create({ values: new Map(entries) }) })
+}
+
+it('refuses an edit that adds a private key, but not one that leaves what a member has published', () => {
+  const before = configWith({ Theirs: KEY, Ours: 'a' })
+  expect(() => applyDocument(before, configDocument(configWith({ Theirs: KEY, Ours: 'b' })))).not.toThrow()
+  expect(() => applyDocument(before, configDocument(configWith({ Theirs: KEY, Ours: KEY })))).toThrow(
+    '/Channel/Ours: it contains a private key',
+  )
+})

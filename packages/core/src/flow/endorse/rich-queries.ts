@@ -1,0 +1,39 @@
+import { Mutex } from '../../concurrency/mutex.ts'
+import { ChaincodeError } from '../../ports/chaincode-errors.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
+import { MAX_UNFINISHED_RICH_QUERIES } from './limits.ts'
+
+interface Query<Batch> {
+  next(): Awaitable<Batch>
+  close(): void
+}
+
+/**
+ * Bounds the memory of one transaction's rich queries. A query holds memory from its first batch to its last, so batches are fetched one
+ * at a time, and only a few queries may stop between two batches.
+ */
+export class RichQueries {
+  private readonly turn = new Mutex()
+  private readonly unfinished = new Set<object>()
+
+  /** Returns the query under this limit. Its `next` rejects with ChaincodeError CHAINCODE_TOO_MANY_QUERIES. */
+  admit<Batch extends { readonly more: boolean }>(query: Query<Batch>): Query<Batch> {
+    let isClosed = false
+    return {
+      next: () =>
+        this.turn.run(async () => {
+          const batch = await query.next()
+          if (batch.more && !isClosed && this.unfinished.add(query).size > MAX_UNFINISHED_RICH_QUERIES) {
+            const message = `more than ${MAX_UNFINISHED_RICH_QUERIES} rich queries have unread results; read or close them first`
+            throw new ChaincodeError('CHAINCODE_TOO_MANY_QUERIES', message, { limit: MAX_UNFINISHED_RICH_QUERIES })
+          }
+          return batch
+        }),
+      close: () => {
+        isClosed = true
+        this.unfinished.delete(query)
+        query.close()
+      },
+    }
+  }
+}
