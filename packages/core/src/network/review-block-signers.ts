@@ -7,11 +7,12 @@ import {
   distinguishesOrderers,
 } from '../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
+import { consenterKey } from '../channel/config/consenters.ts'
 import { ChannelError } from '../channel/errors.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
 import { setBlockSigners } from '../channel/update/edit-block-signers.ts'
 import type { Config } from '../model/messages/configtx.ts'
-import { SerializedIdentity } from '../model/messages/identities.ts'
+import { SerializedIdentity, serializeIdentity } from '../model/messages/identities.ts'
 import { type LedgerNode, nodesOf } from '../node/channel-nodes.ts'
 
 /** Returns what is wrong with a channel's BlockValidation policy, as sentences. */
@@ -34,7 +35,7 @@ export function blockSignerProblems(channel: ChannelConfig): readonly string[] {
 export function withOrderersAsBlockSigners(channel: ChannelConfig, known: readonly Uint8Array[]): Config {
   if (channel.ordering.quorum > 0)
     throw new ChannelError('CHANNEL_BAD_DEFINITION', 'the blocks of a BFT channel already need a quorum of its consenters')
-  const { nodes, mspIds } = orderersOf(channel)
+  const { nodes, mspIds } = orderersOf(channel, known)
   const identities = [...nodes.map(({ identity }) => identity), ...(nodes.some(({ isConsenter }) => isConsenter) ? [] : known)]
   const signersOf = (mspId: string): readonly (Uint8Array | string)[] => {
     if (distinguishesOrderers(channel, mspId)) return [mspId]
@@ -46,9 +47,22 @@ export function withOrderersAsBlockSigners(channel: ChannelConfig, known: readon
   return setBlockSigners(channel.config, mspIds.flatMap(signersOf))
 }
 
-/** Returns the consenters and their MSPs or, if the consensus has no consenter set, all listed orderers and orderer MSPs. */
-function orderersOf(channel: ChannelConfig): { readonly nodes: readonly LedgerNode[]; readonly mspIds: readonly string[] } {
-  const listed = nodesOf(channel).filter(({ role }) => role === 'orderer')
+/**
+ * Returns the consenters and their MSPs or, if the consensus has no consenter set, all listed orderers and orderer MSPs. Raft knows a
+ * consenter by its key and keeps its first certificate, so a valid known or listed certificate of that key takes its place.
+ */
+function orderersOf(
+  channel: ChannelConfig,
+  known: readonly Uint8Array[] = [],
+): { readonly nodes: readonly LedgerNode[]; readonly mspIds: readonly string[] } {
+  const published = channel.organizations.orderer.flatMap(({ mspId, nodes }) =>
+    nodes.map(({ certificate }) => serializeIdentity(mspId, certificate)),
+  )
+  const renewed = ({ identity, mspId }: LedgerNode): Uint8Array =>
+    [...known, ...published].find(
+      (each) => consenterKey(each) === consenterKey(identity) && memberOf(channel.membership, each)?.mspId === mspId,
+    ) ?? identity
+  const listed = nodesOf(channel).flatMap((node) => (node.role === 'orderer' ? { ...node, identity: renewed(node) } : []))
   const consenters = listed.filter(({ isConsenter }) => isConsenter)
   const all = channel.organizations.orderer.map(({ mspId }) => mspId)
   if (consenters.length === 0) return { nodes: listed, mspIds: all }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { blockSignatures } from '../../src/channel/block/block-acceptance.ts'
 import { acceptsBlocksOf } from '../../src/channel/block/block-signers.ts'
+import { listedBlockSigners } from '../../src/channel/update/edit-block-signers.ts'
 import { blockSignerProblems, readChannelConfig, withOrderersAsBlockSigners } from '../../src/host.ts'
 import { type ChannelConfig, configEdits, createNetwork, type Network } from '../../src/index.ts'
 import { FabricMSPConfig, MSPConfig, MSPPrincipalClassification, SerializedIdentity } from '../../src/model/index.ts'
@@ -66,8 +67,8 @@ it('judges a policy by what it accepts, and repairs it', async () => {
   expect(blockSignerProblems(withPolicy("OR('BuyerMSP.orderer', 'GoneMSP.member')"))).toEqual([])
 })
 
-it('names the certificates of an MSP without NodeOUs', async () => {
-  await using network = await start()
+it.each(['solo', 'raft'])('names the certificates of an MSP without NodeOUs under %s', async (ordering) => {
+  await using network = await start(ordering)
   const buyer = network.organization('Buyer')
   const channel = network.channel('main')
   const orderer = buyer.identity('orderer0.buyer').identity
@@ -80,11 +81,18 @@ it('names the certificates of an MSP without NodeOUs', async () => {
     }
   })
   const unknown = readChannelConfig('main', withoutRoles)
-  expect(() => withOrderersAsBlockSigners(unknown, [])).toThrow('has no orderer role and lists no orderers')
+  if (ordering === 'solo')
+    expect(() => withOrderersAsBlockSigners(unknown, [])).toThrow('has no orderer role and lists no orderers')
   const named = readChannelConfig('main', withOrderersAsBlockSigners(unknown, [orderer]))
   expect(await accepted(network, named, POLICY)).toEqual([])
   expect(acceptsBlocksOf(named, [orderer])).toBe(true)
   expect(blockSignerProblems(named)).toEqual([])
+  // Another certificate of the same key.
+  const { mspid, idBytes } = SerializedIdentity.decode(orderer)
+  const renewed = SerializedIdentity.encode({ mspid, idBytes: Buffer.concat([idBytes, Buffer.from('\n')]) })
+  expect(
+    listedBlockSigners(withOrderersAsBlockSigners(named, [renewed]))!.map(({ principal }) => Buffer.compare(principal, renewed)),
+  ).toEqual([0])
 })
 
 it('signs under the certificate that the policy names for its key', async () => {

@@ -45,6 +45,8 @@ export const READ_CHUNK_BYTES = 4 * 1024 * 1024
 export const QUERY_CHAR_BYTES = 16
 /** The rich queries of one transaction that have further results. Each holds its compiled form and up to 8 MiB of sorted results. */
 export const MAX_UNFINISHED_RICH_QUERIES = 16
+/** A longer query counts as several. */
+export const RICH_QUERY_UNIT_CHARS = 64 * 1024
 /** The total size of the different key-level policies of the keys that a transaction writes. They are decoded for its interest. */
 export const MAX_INTEREST_POLICY_BYTES = 512 * 1024
 

@@ -145,6 +145,13 @@ describe('rich queries', () => {
     expect((await simulator.query('cc', '{}').next()).more).toBe(true)
   })
 
+  it('count as several if they are long', async () => {
+    const { simulator } = endless(1)
+    const next = () => simulator.query('cc', ' '.repeat(500_000)).next()
+    await Promise.all([next(), next()])
+    await expect(next()).rejects.toMatchObject({ code: 'CHAINCODE_TOO_MANY_QUERIES' })
+  })
+
   it('may run together in any number if each ends with its first batch', async () => {
     const { simulator } = endless(1)
     const pages = await Promise.all(keys(100).map(() => simulator.query('cc', '{}', { size: 20, bookmark: '' }).next()))

@@ -1,7 +1,7 @@
 import { Mutex } from '../../concurrency/mutex.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
-import { MAX_UNFINISHED_RICH_QUERIES } from './limits.ts'
+import { MAX_UNFINISHED_RICH_QUERIES, RICH_QUERY_UNIT_CHARS } from './limits.ts'
 
 interface Query<Batch> {
   next(): Awaitable<Batch>
@@ -14,16 +14,20 @@ interface Query<Batch> {
  */
 export class RichQueries {
   private readonly turn = new Mutex()
-  private readonly unfinished = new Set<object>()
+  private unfinished = 0
 
-  /** Returns the query under this limit. Its `next` rejects with ChaincodeError CHAINCODE_TOO_MANY_QUERIES. */
-  admit<Batch extends { readonly more: boolean }>(query: Query<Batch>): Query<Batch> {
+  /** Returns a query of `chars` characters under this limit. Its `next` rejects with ChaincodeError CHAINCODE_TOO_MANY_QUERIES. */
+  admit<Batch extends { readonly more: boolean }>(query: Query<Batch>, chars: number): Query<Batch> {
     let isClosed = false
+    let held = 0
     return {
       next: () =>
         this.turn.run(async () => {
           const batch = await query.next()
-          if (batch.more && !isClosed && this.unfinished.add(query).size > MAX_UNFINISHED_RICH_QUERIES) {
+          if (!batch.more || isClosed || held > 0) return batch
+          held = Math.ceil(chars / RICH_QUERY_UNIT_CHARS)
+          this.unfinished += held
+          if (this.unfinished > MAX_UNFINISHED_RICH_QUERIES) {
             const message = `more than ${MAX_UNFINISHED_RICH_QUERIES} rich queries have unread results; read or close them first`
             throw new ChaincodeError('CHAINCODE_TOO_MANY_QUERIES', message, { limit: MAX_UNFINISHED_RICH_QUERIES })
           }
@@ -31,7 +35,8 @@ export class RichQueries {
         }),
       close: () => {
         isClosed = true
-        this.unfinished.delete(query)
+        this.unfinished -= held
+        held = 0
         query.close()
       },
     }

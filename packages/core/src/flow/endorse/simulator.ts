@@ -147,7 +147,7 @@ export class TransactionSimulator {
     this.checkReadKey(start)
     this.checkReadKey(end)
     if (collection !== undefined)
-      return this.scanPrivate(page, false, () => this.snapshot.range(privateNamespace(namespace, collection), start, end))
+      return this.scanPrivate(page, undefined, () => this.snapshot.range(privateNamespace(namespace, collection), start, end))
     const size = this.openPage(page)
     const from = page === undefined || page.bookmark === '' ? start : page.bookmark
     this.checkReadKey(from)
@@ -177,7 +177,7 @@ export class TransactionSimulator {
     this.budget.charge(query.length * QUERY_CHAR_BYTES)
     const queried = collection === undefined ? namespace : privateNamespace(namespace, collection)
     this.channel?.onQuery?.(queried, query)
-    if (collection !== undefined) return this.scanPrivate(page, true, () => this.snapshot.query!(queried, query))
+    if (collection !== undefined) return this.scanPrivate(page, query, () => this.snapshot.query!(queried, query))
     const size = this.openPage(page)
     const iterator = this.snapshot.query(namespace, query, size === undefined ? undefined : { size, bookmark: page!.bookmark })
     let count = 0
@@ -186,7 +186,7 @@ export class TransactionSimulator {
       this.countResult(++count, result.key.length)
       this.set.read(namespace, result.key, result.version)
     })
-    return this.track(this.budget.richQueries.admit(scan))
+    return this.track(this.budget.richQueries.admit(scan, query.length))
   }
 
   /** Returns the next `count` modifications of a key, or all that remain. They are not recorded. */
@@ -292,15 +292,15 @@ export class TransactionSimulator {
   }
 
   /** Peers that are not members could not validate a query of private data, so it is not recorded and excludes all writes. */
-  private scanPrivate(page: Page | undefined, isRichQuery: boolean, open: () => StateIterator): Scan {
+  private scanPrivate(page: Page | undefined, query: string | undefined, open: () => StateIterator): Scan {
     if (page !== undefined) throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'a query of private data cannot be paginated')
     if (this.wrote) throw privateQueryAndWrite('Queries on pvt data is supported only in a read-only transaction')
     this.openPage(undefined)
     this.queriedPrivate = true
     let count = 0
-    const options = { size: undefined, budget: this.budget, isRichQuery }
+    const options = { size: undefined, budget: this.budget, isRichQuery: query !== undefined }
     const scan = openScan(open(), options, (result) => result && this.countResult(++count, 0))
-    return this.track(isRichQuery ? this.budget.richQueries.admit(scan) : scan)
+    return this.track(query === undefined ? scan : this.budget.richQueries.admit(scan, query.length))
   }
 
   private openPage(page: Page | undefined): number | undefined {

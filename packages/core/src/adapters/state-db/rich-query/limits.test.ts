@@ -92,6 +92,7 @@ it.each<[string, Json, Json]>([
   ],
   ['2,000 alternatives', { $or: list(2000, (i) => ({ $eq: i })) }, 1999],
   ['a pattern of a UUID', { $regex: '(?i)^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' }, '00000007-0000-4000-8000-00000000000A'],
+  ['a choice of 200 words', { $regex: list(200, (i) => `word${i}`).join('|') }, 'word199'],
   ['a word in 100 KB of text', { $regex: '(?i)green tea' }, `${'x'.repeat(100_000)} Green Tea`],
 ])('a query with %s is within the limits', async (_name, condition, a) => {
   expect(await run({ selector: { a: condition } }, { a }, { a: null })).toBe(1)

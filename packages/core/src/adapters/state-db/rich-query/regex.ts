@@ -52,7 +52,7 @@ function compileSteps(source: string): number {
     programSizeBound(source) * INSTRUCTION_STEPS +
     count(/\\p/gi) * UNICODE_CLASS_STEPS +
     (isFolded ? foldingSteps : 0) +
-    count(/[?*|{]/g) ** 2 * BRANCH_PAIR_STEPS
+    (/\^|\\A/.test(source) ? count(/[?*|{]/g) ** 2 * BRANCH_PAIR_STEPS : 0)
   )
 }
 
