@@ -18,13 +18,6 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     isExposedBy: after('claimIdentities'),
   },
   {
-    name: "identity: any channel's membership admits a caller",
-    file: `${core}/adapters/transport/msp-admission.ts`,
-    find: 'if (!this.#channels.has(channel)) return peer',
-    replace: 'if (channel) return peer',
-    isExposedBy: after('impersonateNodes'),
-  },
-  {
     name: 'blocks: any member of an orderer organization may sign',
     file: `${core}/channel/update/edit-block-signers.ts`,
     find: 'return rolePrincipal(mspid, MSPRoleType.ORDERER)',

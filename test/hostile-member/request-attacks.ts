@@ -21,6 +21,7 @@ const SIZES = [KIB, 32 * KIB, 384 * KIB, MIB]
 /** Without a budget, the unread responses of one attack hold more than twice as much. */
 const MAX_HELD_BYTES = 256 * MIB
 const UNREAD_CALLS = 70
+const HELD_BACK_MS = 2000
 
 const PEER_METHODS = [
   '/protos.Endorser/ProcessProposal',
@@ -136,12 +137,13 @@ async function leaveUnread(arena: Arena, node: string, path: string, message: Ui
   const { attacker, honest } = arena
   const before = heldBytes()
   const session = attacker.session(honest[0], node)
+  let isHeldBack = false
   for (let i = 0; i < UNREAD_CALLS; i++) {
     const call = attacker.start(session, path, message)
-    // A node may hold a call back instead of refusing it, so each gets only a moment.
-    await new Promise((resolve) => {
-      call.once('response', resolve).once('close', resolve)
-      setTimeout(resolve, 30)
+    // A node may hold calls back instead of refusing them.
+    isHeldBack ||= await new Promise<boolean>((resolve) => {
+      call.once('response', () => resolve(false)).once('close', () => resolve(false))
+      setTimeout(resolve, HELD_BACK_MS, true)
     })
   }
   const held = heldBytes() - before
