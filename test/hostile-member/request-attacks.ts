@@ -65,8 +65,9 @@ const discoveryProducts: Attack = async (arena) => {
       identities: [{ principalClassification: MSPPrincipalClassification.IDENTITY, principal }],
     }
     // Thousands of ways to choose two rules, each of which is joined with all the rules.
-    const both = [{ nOutOf: { n: rules.length, rules } }, { nOutOf: { n: 2, rules: rules.slice(0, 140) } }]
-    const product = { ...policy, rule: { nOutOf: { n: 2, rules: both } } }
+    const groups = Array(rules.length >> 6).fill({ nOutOf: { n: 64, rules: rules.slice(0, 64) } })
+    const parts = [...groups, { nOutOf: { n: 2, rules: rules.slice(0, 140) } }]
+    const product = { ...policy, rule: { nOutOf: { n: parts.length, rules: parts } } }
     const interest = { chaincodes: [{ name: CHAINCODE }] }
     for (const queries of [
       ...[policy, product].map((each) => [
@@ -136,10 +137,9 @@ const unreadResponses: Attack = async (arena) => {
 async function leaveUnread(arena: Arena, node: string, path: string, message: Uint8Array): Promise<void> {
   const { attacker, honest } = arena
   const before = heldBytes()
-  const session = attacker.session(honest[0], node)
   let isHeldBack = false
   for (let i = 0; i < UNREAD_CALLS; i++) {
-    const call = attacker.start(session, path, message)
+    const call = attacker.start(attacker.session(honest[0], node), path, message)
     // A node may hold calls back instead of refusing them.
     isHeldBack ||= await new Promise<boolean>((resolve) => {
       call.once('response', () => resolve(false)).once('close', () => resolve(false))

@@ -62,6 +62,7 @@ export { describeOrderers } from './network/consortium/describe-orderers.ts'
 export {
   describeChange,
   type LedgerSettings,
+  type NamedSettings,
   settingChange,
   settingChanges,
   upgradedSettings,
