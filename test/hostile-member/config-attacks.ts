@@ -37,8 +37,8 @@ export async function updateAlone(arena: Arena, what: string, edit: (config: Con
   try {
     update = updateOf(arena, edit)
   } catch (error) {
-    // An earlier attack may have made the same change, or removed what this one edits.
-    if ((error as { code?: string }).code?.startsWith('C') === true) return false
+    // An earlier attack may have made the same change, or removed or damaged what this one edits.
+    if (/^(CHANNEL|CONFIG|DECODE)_/.test((error as { code?: string }).code ?? '')) return false
     throw error
   }
   const { isOrdered } = await broadcast(arena, await signUpdate(update, [admin], admin))
