@@ -21,6 +21,8 @@ const FLOODS = {
   valid: { connections: 1, inFlight: 2000 },
   'over-the-limit': { connections: 4, inFlight: 2000 },
   forged: { connections: 1, inFlight: 2000, isForged: true },
+  computing: { connections: 1, inFlight: 1000, key: 'compute' },
+  reading: { connections: 1, inFlight: 1000, key: 'read' },
 }
 
 const ask = (client: MeasuredProcess, request: FloodRequest): Promise<number> =>
@@ -48,6 +50,7 @@ await runBenchmark('flood', async (say) => {
       await using flooder = MeasuredProcess.script('flooder', './flood-process.ts')
       await ask(flooder, { plan, ...flood })
       const flooded = await rateOf(honest)
+      await ask(flooder, { stop: true })
       say(`${inFlight} in flight, ${name} flood: ${flooded.toFixed(0)}/s of ${alone.toFixed(0)}/s`)
       rows.push(medianRow(`${name}-${inFlight}-in-flight`, 'endorsements/s', [flooded], { name: 'alone', samples: [alone] }))
     }

@@ -17,6 +17,8 @@ const CHAINCODE = `export default {
   async invoke(stub) {
     const [fcn, key, value] = stub.getBufferArgs()
     const name = key.toString()
+    if (name === 'compute') for (let i = 0; i < 20_000; i++) JSON.parse(JSON.stringify({ i }))
+    if (name === 'read') await Promise.all(Array.from({ length: 1000 }, (_, i) => stub.getState('key' + i)))
     const known = await stub.getState(name)
     if (fcn.toString() === 'get') return known
     await stub.putState(name, value)

@@ -24,6 +24,11 @@ export class FairQueue<T> {
     return this.count
   }
 
+  /** Returns the tenants that have items, in the order of their turns. */
+  tenants(): Tenant[] {
+    return [...this.organizations].flatMap(([mspId, identities]) => [...identities.keys()].map((id) => ({ mspId, id })))
+  }
+
   /** Appends an item, and returns the handle with which `delete` removes it. */
   push({ mspId, id }: Tenant, item: T): InFlightHandle<T> {
     const identities = this.organizations.get(mspId) ?? new Map<string, InFlightSet<T>>()

@@ -88,6 +88,10 @@ export const DEFAULTS = {
   'log.level': { value: 'warn', reason: 'A network in a test should be silent unless something is wrong.' },
   'operations.host': { value: '127.0.0.1', reason: 'Metrics and health checks are local unless configured otherwise.' },
   'limits.concurrentEndorsements': { value: 2500, reason: "Fabric's endorser limit." },
+  'limits.concurrentSimulations': {
+    value: 64,
+    reason: "Enough to keep a chaincode busy, and few enough that one caller's costly calls delay the others only briefly.",
+  },
   'limits.concurrentGatewayCalls': { value: 2500, reason: "As many as a peer endorses at a time. Fabric's limit is 500." },
   'limits.concurrentDeliverStreams': { value: 2500, reason: "Fabric's limit." },
   'limits.readWriteSetBytes': {

@@ -259,6 +259,8 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   readonly operations?: string | { readonly port: number; readonly host?: string; readonly address?: string }
   readonly limits?: {
     readonly concurrentEndorsements?: number
+    /** How many proposals run their chaincode at a time. Raise it for chaincode that mostly waits. Default: 64. */
+    readonly concurrentSimulations?: number
     readonly concurrentGatewayCalls?: number
     readonly concurrentDeliverStreams?: number
     readonly pendingBlocks?: number
@@ -438,6 +440,7 @@ export interface NetworkConfig {
   readonly operations: Listener | undefined
   readonly limits: {
     readonly concurrentEndorsements: number
+    readonly concurrentSimulations: number
     readonly concurrentGatewayCalls: number
     readonly concurrentDeliverStreams: number
     readonly pendingBlocks: number

@@ -129,6 +129,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     operations,
     limits: {
       concurrentEndorsements: definition.limits?.concurrentEndorsements ?? DEFAULTS['limits.concurrentEndorsements'].value,
+      concurrentSimulations: definition.limits?.concurrentSimulations ?? DEFAULTS['limits.concurrentSimulations'].value,
       concurrentGatewayCalls: definition.limits?.concurrentGatewayCalls ?? DEFAULTS['limits.concurrentGatewayCalls'].value,
       concurrentDeliverStreams: definition.limits?.concurrentDeliverStreams ?? DEFAULTS['limits.concurrentDeliverStreams'].value,
       readWriteSetBytes: definition.limits?.readWriteSetBytes,

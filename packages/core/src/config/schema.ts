@@ -303,6 +303,10 @@ export const NETWORK_SCHEMA: Schema = {
       additionalProperties: false,
       properties: {
         concurrentEndorsements: withDefault('limits.concurrentEndorsements', COUNT(1_000_000)),
+        concurrentSimulations: withDefault('limits.concurrentSimulations', {
+          ...COUNT(1_000_000),
+          description: 'Number of proposals that run their chaincode at a time. The others wait.',
+        }),
         concurrentGatewayCalls: withDefault('limits.concurrentGatewayCalls', COUNT(1_000_000)),
         concurrentDeliverStreams: withDefault('limits.concurrentDeliverStreams', COUNT(1_000_000)),
         readWriteSetBytes: withDefault('limits.readWriteSetBytes', BYTES("Size of one transaction's reads and writes.")),

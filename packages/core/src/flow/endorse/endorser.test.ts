@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import {
   actionOf,
@@ -194,6 +195,26 @@ describe('a proposal is rejected', () => {
     peer.clock.advance(30_000)
     await hanging
     expect((await peer.invoke({ args: ['get', 'a'] })).endorsement).toBeDefined()
+  })
+
+  it('that has waited too long for its turn to run', async () => {
+    const peer = await peerWith({ maxSimulations: 1 })
+    const codes = ['hangs', 'hangs', 'get'].map((name) => peer.invoke({ args: [name, 'a'] }).catch(({ code }) => code))
+    for (const code of codes.slice(0, 2)) {
+      await setImmediate()
+      peer.clock.advance(30_000)
+      expect(await code).toBe('CHAINCODE_TIMEOUT')
+    }
+    expect(await codes[2]).toBe('ENDORSER_OVERLOADED')
+    expect((await peer.invoke({ args: ['get', 'a'] })).endorsement).toBeDefined()
+  })
+
+  it('by a stopping peer, while it waits for its turn', async () => {
+    const peer = await peerWith({ maxSimulations: 1 })
+    const codes = ['hangs', 'get', 'get'].map((name) => peer.invoke({ args: [name, 'a'] }).catch(({ code }) => code))
+    await setImmediate()
+    await peer.endorser.stop()
+    expect(await Promise.all(codes)).toEqual(Array(3).fill('ENDORSER_STOPPED'))
   })
 
   it('by a stopping peer, which does not wait for a hanging chaincode', async () => {

@@ -30,6 +30,7 @@ import {
 import { checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
 import { ReadBudget } from './read-budget.ts'
 import { RunningDefinitions } from './running-definitions.ts'
+import { SimulationQueue, type SimulationTurn } from './simulation-queue.ts'
 import { type SimulationResults, TransactionSimulator } from './simulator.ts'
 import type { SystemChaincode } from './system-chaincode.ts'
 import { type CallScope, type Outcome, TransactionContext, type TransactionHost } from './transaction-context.ts'
@@ -44,6 +45,8 @@ export interface EndorserOptions {
   readonly timeLimit?: number
   /** The limit of concurrent proposals, which their creators share; 2,500 by default, as in Fabric. Further ones are rejected, not queued. */
   readonly maxConcurrent?: number
+  /** How many of them run a chaincode at a time. Default: all. */
+  readonly maxSimulations?: number
   /** How far a proposal's timestamp may be from the peer's clock, in milliseconds; 15 minutes by default, as in Fabric. */
   readonly timeWindow?: number
   /** Called between the reads of a transaction that reads much. Without it, such a transaction blocks the event loop. */
@@ -63,6 +66,7 @@ export interface EndorseOptions {
 interface ResponseOptions {
   readonly unsigned: boolean
   readonly interest: boolean
+  readonly turn: SimulationTurn | undefined
 }
 
 const NONE = new Uint8Array(0)
@@ -82,6 +86,7 @@ export class Endorser {
   private readonly host: TransactionHost
   private readonly timeLimit: number
   private readonly slots: FairPool
+  private readonly simulations: SimulationQueue
   private readonly bulkReads = new FairPool(MAX_CONCURRENT_BULK_READS)
   private readonly resultBytes = new FairPool(MAX_PENDING_RESULT_BYTES)
   private active = 0
@@ -106,6 +111,7 @@ export class Endorser {
     this.deadlines = new Deadlines(clock, this.timeLimit)
     this.metrics = new EndorserMetrics(metrics, clock)
     this.slots = new FairPool(options.maxConcurrent ?? 2_500)
+    this.simulations = new SimulationQueue(clock, options.maxSimulations ?? Number.POSITIVE_INFINITY)
     const limitsByConfig = new WeakMap<EndorserChannelConfig, SimulationLimits>()
     const limitsOf = ({ config }: EndorserChannel): SimulationLimits => {
       let limits = limitsByConfig.get(config)
@@ -167,6 +173,7 @@ export class Endorser {
     const started = this.metrics.now()
     let channel: EndorserChannel | undefined
     let slot: Lease | undefined
+    let turn: SimulationTurn | undefined
     let bulkRead: Lease | undefined
     let result: Lease | undefined
     try {
@@ -182,17 +189,19 @@ export class Endorser {
       checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
       slot = this.slots.take(creator)
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')
+      const system = this.host.systemChaincodes.get(parsed.chaincode)
       if (channel !== undefined) {
         const known = channel.hasTransaction(parsed.txId)
         if (known instanceof Promise ? await known : known) throw duplicate(parsed)
-        if (!this.host.systemChaincodes.has(parsed.chaincode)) checkAccess('peer/Propose', channel.config, creator)
+        if (system === undefined) checkAccess('peer/Propose', channel.config, creator)
       }
-      if (this.host.systemChaincodes.get(parsed.chaincode)?.isBulkRead?.(parsed.args) === true) {
-        bulkRead = await this.bulkReads.acquire(creator)
-        if (this.stopped) throw stopping()
-      }
-      const answering = this.answer(parsed, channel, creator, options)
+      if (system === undefined) {
+        const entering = this.simulations.enter(creator)
+        turn = entering instanceof Promise ? await this.waitFor(entering) : entering
+      } else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
+      const answering = this.answer(parsed, channel, creator, options, turn)
       const answer = answering instanceof Promise ? await answering : answering
+      turn?.release()
       result = this.holdResult(creator, answer)
       const name = channel?.name ?? ''
       if (answer.payload.length === 0 || answer.response!.status >= 400) {
@@ -218,6 +227,7 @@ export class Endorser {
       throw error
     } finally {
       slot?.release()
+      turn?.release()
       if (bulkRead !== undefined || result !== undefined) this.releaseLater(bulkRead, result)
       this.active--
       if (this.active === 0) this.idle?.resolve()
@@ -234,6 +244,17 @@ export class Endorser {
     if (this.active === 0) return
     this.idle ??= Promise.withResolvers()
     await this.idle.promise
+  }
+
+  /** Returns a turn, unless it comes too late. @throws EndorserError ENDORSER_STOPPED, ENDORSER_OVERLOADED */
+  private async waitFor<T extends SimulationTurn>(coming: Promise<T>): Promise<T> {
+    const deadline = this.clock.monotonic() + this.timeLimit
+    const turn = await coming
+    if (!this.stopped && this.clock.monotonic() <= deadline) return turn
+    turn.release()
+    if (this.stopped) throw stopping()
+    const message = `the proposal waited more than ${this.timeLimit} ms for the caller's earlier ones (limits.concurrentSimulations)`
+    throw new EndorserError('ENDORSER_OVERLOADED', message, { limit: this.timeLimit })
   }
 
   /** @throws EndorserError ENDORSER_OVERLOADED */
@@ -260,12 +281,13 @@ export class Endorser {
     channel: EndorserChannel | undefined,
     creator: Identity,
     { evaluate = false, interest = false }: EndorseOptions,
+    turn: SimulationTurn | undefined,
   ): Awaitable<ProposalResponse> {
     const simulates = this.host.systemChaincodes.get(proposal.chaincode)?.simulates ?? true
     const holder = { holds: 0, waits: 0 }
     const opening = channel === undefined || !simulates ? undefined : this.host.simulator(channel, holder)
     const unsigned = evaluate || channel === undefined
-    const wanted = { unsigned, interest: interest && !unsigned }
+    const wanted = { unsigned, interest: interest && !unsigned, turn }
     if (opening instanceof Promise)
       return opening.then((simulator) => this.executeOn({ channel, simulator, creator, holder }, proposal, wanted))
     return this.executeOn({ channel, simulator: opening, creator, holder }, proposal, wanted)
@@ -319,6 +341,7 @@ export class Endorser {
       if (results!.privateSets.length === 0 || outcome.response.status >= 400) return answer
       // Distribution waits for other peers, and on some stores a snapshot holds up commits.
       simulator.release()
+      wanted.turn?.release()
       return channel!.distribute(proposal.txId, results!.privateSets, creator.mspId).then(() => answer)
     })
   }

@@ -27,6 +27,13 @@ export const MIN_COUNTED_RESULT_BYTES = 64 * 1024
 /** How many proposals that read a whole block run at a time. The others wait. */
 export const MAX_CONCURRENT_BULK_READS = 2
 
+/** A simulation that takes this long while others wait shows that the chaincodes are saturated. A simple one takes under 1 ms. */
+export const SLOW_SIMULATION_MS = 100
+/** The longest time for which a caller with a backlog is paused after its last simulation has ended. */
+export const MAX_SIMULATION_PAUSE_MS = 2_000
+/** A caller is paused only for others that have called this recently. */
+export const RECENT_CALLER_MS = 1_000
+
 /** How far a proposal's timestamp may be from the endorser's clock. Fabric's `peer.authentication.timewindow`. */
 export const PROPOSAL_TIME_WINDOW_MS = 15 * 60 * 1000
 

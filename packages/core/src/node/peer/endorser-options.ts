@@ -69,6 +69,7 @@ export function endorserOptions(
     localMembership: () => administration.localMembership(),
     timeLimit: Math.max(DEFAULTS['chaincodes.timeout'].value, ...config.chaincodes.map(({ timeout }) => timeout)),
     maxConcurrent: config.limits.concurrentEndorsements,
+    maxSimulations: config.limits.concurrentSimulations,
     yieldToEventLoop,
     timeWindow: config.limits.proposalTimeWindow,
     limits: {

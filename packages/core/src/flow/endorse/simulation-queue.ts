@@ -1,0 +1,115 @@
+import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
+import { FairQueue, type Tenant } from '../../concurrency/fair-queue.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
+import { MAX_SIMULATION_PAUSE_MS, RECENT_CALLER_MS, SLOW_SIMULATION_MS } from './limits.ts'
+
+/** The right to run one simulation. */
+export interface SimulationTurn {
+  /** Further calls do nothing. */
+  release(): void
+}
+
+interface Waiter {
+  readonly tenant: Tenant
+  readonly start: () => void
+}
+
+/** A whole organization, or one of its identities. */
+interface Group {
+  readonly mspId: string
+  readonly id: string | undefined
+}
+
+/**
+ * Shares the time of a peer's chaincodes between callers, by deciding when their simulations start.
+ *
+ * A chaincode's thread or server works in order of arrival, and the cost of a call is unknown until it has run. Only a few
+ * simulations therefore run at a time, and the others wait here, where callers take turns. Equal numbers of turns still give almost
+ * all the time to a caller with costly calls. So when simulations are slow, the callers that have a backlog are paused one after the
+ * other, each until its simulations have ended and for as long again.
+ */
+export class SimulationQueue {
+  private readonly clock: Clock
+  private readonly running: FairPool
+  private readonly waiting = new FairQueue<Waiter>()
+  private lastCaller: Tenant | undefined
+  /** When proposals of different organizations, and of different identities, last followed each other. */
+  private organizationsMetAt = Number.NEGATIVE_INFINITY
+  private identitiesMetAt = Number.NEGATIVE_INFINITY
+  /** The group of the current or the last pause. */
+  private paused: Group | undefined
+  private pause: Timer | undefined
+
+  /** @param limit the number of simulations that run at a time, which callers share */
+  constructor(clock: Clock, limit: number) {
+    this.clock = clock
+    this.running = new FairPool(limit)
+  }
+
+  /** Waits for the tenant's turn. The caller must bound the number of waiters. */
+  enter(tenant: Tenant): Awaitable<SimulationTurn> {
+    const { mspId, id } = this.lastCaller ?? tenant
+    this.lastCaller = tenant
+    if (mspId !== tenant.mspId) this.organizationsMetAt = this.clock.monotonic()
+    else if (id !== tenant.id) this.identitiesMetAt = this.clock.monotonic()
+    if (this.mayStart(tenant)) return this.start(tenant)
+    return new Promise((resolve) => this.waiting.push(tenant, { tenant, start: () => resolve(this.start(tenant)) }))
+  }
+
+  private mayStart(tenant: Tenant): boolean {
+    return (this.pause === undefined || !includes(this.paused, tenant)) && this.running.admits(tenant)
+  }
+
+  private start(tenant: Tenant): SimulationTurn {
+    const startedAt = this.clock.monotonic()
+    let lease: Lease | undefined = this.running.add(tenant, 1)
+    return {
+      release: () => {
+        if (lease === undefined) return
+        lease.release()
+        lease = undefined
+        if (this.waiting.size > 0) this.onEnded(tenant, startedAt)
+      },
+    }
+  }
+
+  private onEnded(tenant: Tenant, startedAt: number): void {
+    const durationMs = this.clock.monotonic() - startedAt
+    // A manual clock would never end the pause.
+    if (durationMs >= SLOW_SIMULATION_MS && this.clock.manual !== true) {
+      const isPausing = this.pause !== undefined
+      const group = isPausing ? this.paused : this.nextToPause(startedAt - RECENT_CALLER_MS)
+      if (group !== undefined && (!isPausing || includes(group, tenant))) this.pauseFor(group, durationMs)
+    }
+    this.startWaiters()
+  }
+
+  /** Returns a group with a backlog, if anyone else has called since the given time. */
+  private nextToPause(since: number): Group | undefined {
+    const byOrganization = this.organizationsMetAt >= since
+    if (!byOrganization && this.identitiesMetAt < since) return undefined
+    const backlogged = this.waiting.tenants()
+    const { mspId, id } = backlogged.find((each) => !includes(this.paused, each)) ?? backlogged[0]!
+    return { mspId, id: byOrganization ? undefined : id }
+  }
+
+  private pauseFor(group: Group, durationMs: number): void {
+    this.paused = group
+    this.pause?.cancel()
+    const end = (): void => {
+      this.pause = undefined
+      this.startWaiters()
+    }
+    this.pause = this.clock.setTimer(Math.min(durationMs, MAX_SIMULATION_PAUSE_MS), end, true)
+  }
+
+  private startWaiters(): void {
+    const next = () => this.waiting.shift(({ tenant }) => this.mayStart(tenant))
+    for (let waiter = next(); waiter !== undefined; waiter = next()) waiter.start()
+  }
+}
+
+function includes(group: Group | undefined, { mspId, id }: Tenant): boolean {
+  return group?.mspId === mspId && (group.id ?? id) === id
+}
