@@ -7,6 +7,7 @@ export { createFileAtomic, writeFileAtomic } from './adapters/disk/write-file.ts
 export { type EventLoop, type FairScheduler, requestScheduler } from './adapters/environment/fair-scheduler.ts'
 export { countRefusal } from './adapters/environment/metrics.ts'
 export { supersedes as supersedesRevocationList } from './adapters/identity/revocation-list.ts'
+export { lastConfigOf } from './channel/block/block-metadata.ts'
 export { mspIdsIn } from './channel/config/msp-ids.ts'
 export { computeConfigUpdate } from './channel/update/compute-update.ts'
 export { configUpdateEnvelope, type HeaderSeed, signConfigUpdate, signedEnvelope } from './channel/update/sign-update.ts'

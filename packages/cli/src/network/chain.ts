@@ -1,5 +1,6 @@
 import type { Block, NetworkConfig } from '@heddle/core'
-import { BlockMetadataIndex, Config, ConfigEnvelope, HeaderType, Metadata, OrdererBlockMetadata } from '@heddle/core/model'
+import { lastConfigOf } from '@heddle/core/host'
+import { Config, ConfigEnvelope, HeaderType } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import type { NetworkClient } from './client.ts'
 
@@ -36,8 +37,7 @@ export async function blockAt(chain: Chain, number: number): Promise<Block> {
 export async function currentConfig(chain: Chain): Promise<{ readonly config: Config; readonly block: number }> {
   const { height, stored } = await chain.info()
   const last = height > stored ? await blockAt(chain, height - 1) : undefined
-  const { value } = Metadata.decode(last?.metadataAt(BlockMetadataIndex.SIGNATURES) ?? new Uint8Array(0))
-  const number = last === undefined ? height - 1 : Number(OrdererBlockMetadata.decode(value).lastConfig?.index ?? 0)
+  const number = last === undefined ? height - 1 : lastConfigOf(last)
   if (number < stored)
     return { config: Config.decode(await chain.peer!.readPeer('', 'cscc', 'GetChannelConfig', chain.channel)), block: number }
   const block = number === last!.number ? last! : await blockAt(chain, number)

@@ -1,12 +1,11 @@
+import { lastConfigOf } from '../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../channel/config/load-config.ts'
 import { BoundedMap } from '../concurrency/bounded-map.ts'
 import { keyOfHash } from '../flow/validate/block-state.ts'
 import type { Block } from '../model/block.ts'
-import { BlockMetadataIndex, LastConfig, Metadata, OrdererBlockMetadata } from '../model/messages/common.ts'
 import { type KVMetadataEntry, KVMetadataWrite } from '../model/messages/kv-rwset.ts'
 import { hashedNamespace } from '../model/namespace.ts'
-import { decoded } from '../model/protobuf/errors.ts'
 import type { TxRwSet } from '../model/rwset-view.ts'
 import { TxValidationCode } from '../model/validation-code.ts'
 import { type Height, isAbove, type Namespace, type VersionedValue } from '../ports/state-db.ts'
@@ -48,7 +47,7 @@ export class LedgerPast {
   /** Returns the config block that was current before a block, or undefined if there is none or it was pruned. */
   async configBlockBefore(blockNumber: number): Promise<Block | undefined> {
     const previous = blockNumber === 0 ? undefined : await this.ledger.block(blockNumber - 1)
-    return previous && this.ledger.block(lastConfigIndex(previous))
+    return previous && this.ledger.block(lastConfigOf(previous))
   }
 
   /** Returns the config under which a block was validated, or the current one if that is not stored. */
@@ -137,13 +136,4 @@ function changesOfBlock(block: Block): PastChange[] {
     const at = { blockNumber: block.number, txNumber }
     return rwset === undefined ? [] : Array.from(changesOf(rwset), (change) => ({ ...change, at, transactionId: envelope.txId }))
   })
-}
-
-/** Orderers state the index with their signatures since Fabric 1.4.1, and in a slot of its own before. */
-function lastConfigIndex(block: Block): number {
-  const valueAt = (slot: number) => Metadata.decode(block.metadataAt(slot)).value
-  const lastConfig =
-    decoded(() => OrdererBlockMetadata.decode(valueAt(BlockMetadataIndex.SIGNATURES)).lastConfig) ??
-    decoded(() => LastConfig.decode(valueAt(BlockMetadataIndex.LAST_CONFIG)))
-  return Number(lastConfig?.index ?? 0)
 }

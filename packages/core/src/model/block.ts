@@ -129,6 +129,11 @@ export class Block {
       while (metadata.length < Math.max(METADATA_SLOTS, Number(index) + 1)) metadata.push(NONE)
       metadata[Number(index)] = value
     }
+    return this.withAllMetadata(metadata)
+  }
+
+  /** Returns a copy of the block that has only these metadata slots. */
+  withAllMetadata(metadata: readonly Uint8Array[]): Block {
     return new Block(this.header, this.data, metadata, this.memo)
   }
 

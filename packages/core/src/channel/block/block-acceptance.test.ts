@@ -7,12 +7,14 @@ import {
   BlockMetadataIndex,
   IdentifierHeader,
   Metadata,
+  type MetadataSignature,
   OrdererBlockMetadata,
   SignatureHeader,
 } from '../../model/messages/common.ts'
 import { utf8Bytes } from '../../model/utf8.ts'
 import type { Signer } from '../../ports/identity.ts'
 import { acceptBlock } from './block-acceptance.ts'
+import { lastConfigOf } from './block-metadata.ts'
 
 const config = plainChannel()
 const orderer = plainSigner('OrdererMSP', 'orderer')
@@ -90,6 +92,64 @@ describe('a block from any source is rejected', () => {
     const { metadata } = await signed(await sound())
     const { header, data } = await sound()
     expect(await refusal(Block.of(header, data, metadata))).toBe('BLOCK_NOT_SIGNED')
+  })
+})
+
+describe('a block whose source has changed its metadata', () => {
+  const { SIGNATURES, LAST_CONFIG } = BlockMetadataIndex
+  const accepted = (block: Block) => acceptBlock(block, end, config, plainProvider)
+  const genuine = async () => accepted(await signed(Block.create(5, lastHash, [await envelope()])))
+  const slotOf = (block: Block) => Metadata.decode(block.metadataAt(SIGNATURES))
+  const withSignatures = (block: Block, signatures: readonly Partial<MetadataSignature>[]) =>
+    block.withMetadata({ [SIGNATURES]: Metadata.encode({ ...slotOf(block), signatures }) })
+  const junk = Uint8Array.of(0xff)
+
+  it.each<[string, (block: Block) => Block | Promise<Block>]>([
+    ...[1, 2, 3, 4, 5, 1000].map((slot): [string, (block: Block) => Block] => [
+      `slot ${slot}`,
+      (block) => block.withMetadata({ [slot]: junk }),
+    ]),
+    ['missing slots', (block) => block.withAllMetadata(block.metadata.slice(0, 1))],
+    [
+      'an unknown field',
+      (block) => block.withMetadata({ [SIGNATURES]: Buffer.concat([block.metadataAt(SIGNATURES), Uint8Array.of(0x78, 1)]) }),
+    ],
+    ['a second header', (block) => withSignatures(block, [{ ...slotOf(block).signatures[0], identifierHeader: junk }])],
+    [
+      'an invalid signature',
+      (block) => withSignatures(block, [{ identifierHeader: Uint8Array.of(8, 1) }, ...slotOf(block).signatures]),
+    ],
+    ['a repeated signature', (block) => withSignatures(block, [...slotOf(block).signatures, ...slotOf(block).signatures])],
+    [
+      "a member's valid signature",
+      async (block) =>
+        withSignatures(block, [
+          ...slotOf(await signed(block, plainSigner('Org1MSP', 'peer'))).signatures,
+          ...slotOf(block).signatures,
+        ]),
+    ],
+  ])('is accepted as its orderer wrote it: %s', async (_, change) => {
+    const block = await genuine()
+    expect(await accepted(block)).toBe(block)
+    expect((await accepted(await change(block))).encode()).toEqual(block.encode())
+  })
+
+  it('is refused wherever the boundary between the signed metadata and the signature header was moved to', async () => {
+    const block = await genuine()
+    const { value, signatures } = slotOf(block)
+    const bytes = Buffer.concat([value, signatures[0]!.signatureHeader])
+    for (let cut = 0; cut <= bytes.length; cut++) {
+      const moved = { value: bytes.subarray(0, cut), signatures: [{ ...signatures[0], signatureHeader: bytes.subarray(cut) }] }
+      const result = await refusal(block.withMetadata({ [SIGNATURES]: Metadata.encode(moved) }))
+      expect(result === 'accepted', `at ${cut}: ${result}`).toBe(cut === value.length)
+    }
+  })
+
+  it('names the signed last config block, if release 0.2 has stored it', async () => {
+    const value = OrdererBlockMetadata.encode({ lastConfig: { index: 3 } })
+    expect(lastConfigOf((await genuine()).withMetadata({ [SIGNATURES]: Metadata.encode({ value }), [LAST_CONFIG]: junk }))).toBe(
+      3,
+    )
   })
 })
 

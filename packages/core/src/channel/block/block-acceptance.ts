@@ -4,17 +4,18 @@ import {
   BlockMetadataIndex,
   HeaderType,
   IdentifierHeader,
-  LastConfig,
   Metadata,
   type MetadataSignature,
   SignatureHeader,
 } from '../../model/messages/common.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
-import type { VerificationResult } from '../../ports/dissemination.ts'
-import type { IdentityProvider, SignedData } from '../../ports/identity.ts'
+import type { IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { evaluateSigned, LazySignedData } from '../policy/signed-data.ts'
+import { bftQuorum } from '../config/consenters.ts'
+import type { Policy } from '../policy/policy.ts'
+import { LazySignedData, memberOf, type VerifiedSigner, verifiedSigners } from '../policy/signed-data.ts'
+import { hasCanonicalHeader, withSignedMetadata } from './block-metadata.ts'
 import { BLOCK_VALIDATION } from './block-signers.ts'
 import { BlockRefused } from './errors.ts'
 
@@ -34,17 +35,23 @@ export interface ChainEnd {
  *
  * Fabric: internal/peer/gossip/mcs.go, VerifyBlock, and protoutil/blockutils.go.
  *
+ * @returns the block to store, as {@link checkBlockSignatures} returns it
  * @throws BlockRefused
  */
-export async function acceptBlock(block: Block, end: ChainEnd, config: ChannelConfig, provider: IdentityProvider): Promise<void> {
+export async function acceptBlock(
+  block: Block,
+  end: ChainEnd,
+  config: ChannelConfig,
+  provider: IdentityProvider,
+): Promise<Block> {
   checkChain(block, end)
   checkData(block, config.channel)
-  await checkBlockSignatures(block, config, provider)
+  return checkBlockSignatures(block, config, provider)
 }
 
 /**
- * Verifies a block whose number is already known to be right. Returns `forked` if it is valid but does not follow
- * `previousHash`, which means that the orderers have signed two blocks at some height.
+ * Verifies a block whose number is already known to be right, and returns it as {@link acceptBlock} does. Returns `forked` if it is
+ * valid but does not follow `previousHash`, which means that the orderers have signed two blocks at some height.
  *
  * @param headerOnly the block has no transactions, so its data is not checked
  */
@@ -54,15 +61,15 @@ export async function verifyBlockAfter(
   headerOnly: boolean,
   config: ChannelConfig,
   provider: IdentityProvider,
-): Promise<Exclude<VerificationResult, 'not-next'>> {
+): Promise<Block | 'bad' | 'forked'> {
   try {
     if (!headerOnly) checkData(block, config.channel)
-    await checkBlockSignatures(block, config, provider)
+    const verified = await checkBlockSignatures(block, config, provider)
+    return Buffer.compare(block.header.previousHash, previousHash) === 0 ? verified : 'forked'
   } catch (error) {
     if (error instanceof BlockRefused || error instanceof DecodeError) return 'bad'
     throw error
   }
-  return Buffer.compare(block.header.previousHash, previousHash) === 0 ? 'good' : 'forked'
 }
 
 /** Checks the block's number and previous hash. @throws BlockRefused */
@@ -99,19 +106,54 @@ export function isConfigBlock(block: Block): boolean {
   return block.data.length === 1 && decoded(() => block.envelope(0).type) === HeaderType.CONFIG
 }
 
-/** Returns the number of the last config block up to this one, which the orderers state in the metadata of every block. */
-export function lastConfigOf(block: Block): number {
-  return Number(LastConfig.decode(Metadata.decode(block.metadataAt(BlockMetadataIndex.LAST_CONFIG)).value).index)
-}
-
-/** Checks the orderers' signatures against the configuration that precedes the block. @throws BlockRefused */
-export async function checkBlockSignatures(block: Block, config: ChannelConfig, provider: IdentityProvider): Promise<void> {
+/**
+ * Checks the orderers' signatures against the configuration that precedes the block.
+ *
+ * @returns the block without any metadata that the orderers have not signed, which its source may have added or changed
+ * @throws BlockRefused
+ */
+export async function checkBlockSignatures(block: Block, config: ChannelConfig, provider: IdentityProvider): Promise<Block> {
   const policy = config.policies.policy(BLOCK_VALIDATION)
   const signed = blockSignatures(block, config)
-  if (policy !== undefined && (await evaluateSigned(policy, config.membership, provider, signed))) return
-  throw rejection('BLOCK_NOT_SIGNED', `the signatures of block ${block.number} do not satisfy the policy of the channel`, block, {
-    signatures: signed.length,
-  })
+  const signers = await verifiedSigners(config.membership, provider, signed)
+  if (policy === undefined || !isSatisfied(policy, signers)) {
+    const message = `the signatures of block ${block.number} do not satisfy the policy of the channel`
+    throw rejection('BLOCK_NOT_SIGNED', message, block, { signatures: signed.length })
+  }
+  const kept = orderersAmong(signers, policy, config).map(({ at }) => signed[at]!.entry)
+  // One honest signer with a canonical header shows where the signed metadata ends.
+  const { faults } = bftQuorum(Math.max(1, config.ordering.consenters.length))
+  if (kept.length > 0 && kept.filter(hasCanonicalHeader).length <= faults)
+    throw rejection('BLOCK_BAD_METADATA', `the signature headers of block ${block.number} were altered`, block)
+  return withSignedMetadata(block, kept)
+}
+
+/** Any member can add a valid signature to a block. Returns those of BFT consenters, or else those that the policy needs. */
+function orderersAmong(signers: readonly VerifiedSigner[], policy: Policy, config: ChannelConfig): readonly VerifiedSigner[] {
+  if (config.ordering.quorum > 0) {
+    const consenters = config.ordering.consenters.map(({ identity }) => memberOf(config.membership, identity))
+    return signers.filter(({ identity }) => consenters.some((each) => each?.id === identity.id && each.mspId === identity.mspId))
+  }
+  let needed = signers
+  for (const signer of signers.toReversed()) {
+    const rest = needed.filter((each) => each !== signer)
+    if (rest.length > 0 && isSatisfied(policy, rest)) needed = rest
+  }
+  return needed
+}
+
+function isSatisfied(policy: Policy, signers: readonly VerifiedSigner[]): boolean {
+  return policy.evaluate(signers.map(({ identity }) => identity))
+}
+
+/** A block signature as the block holds it, with the data that it covers and the identity that it claims. */
+class BlockSignedData extends LazySignedData {
+  readonly entry: MetadataSignature
+
+  constructor(parts: readonly Uint8Array[], identity: Uint8Array, entry: MetadataSignature) {
+    super(parts, identity, entry.signature)
+    this.entry = entry
+  }
 }
 
 /**
@@ -119,7 +161,11 @@ export async function checkBlockSignatures(block: Block, config: ChannelConfig, 
  *
  * @param slot pass LAST_CONFIG for the signatures over the last config index, which orderers added up to Fabric 1.4.0
  */
-export function blockSignatures(block: Block, config: ChannelConfig, slot: number = BlockMetadataIndex.SIGNATURES): SignedData[] {
+export function blockSignatures(
+  block: Block,
+  config: ChannelConfig,
+  slot: number = BlockMetadataIndex.SIGNATURES,
+): BlockSignedData[] {
   if (block.metadata.length === 0) throw rejection('BLOCK_BAD_METADATA', `block ${block.number} has no metadata`, block)
   const byConsenterId = config.capabilities.channel.has(CONSENTER_ID_CAPABILITY)
   const signed = decoded(() => {
@@ -136,17 +182,17 @@ function signedData(
   value: Uint8Array,
   entry: MetadataSignature,
   config: ChannelConfig | undefined,
-): SignedData | undefined {
-  const { signatureHeader, identifierHeader, signature } = entry
+): BlockSignedData | undefined {
+  const { signatureHeader, identifierHeader } = entry
   if (config !== undefined && signatureHeader.length === 0 && identifierHeader.length > 0) {
     const { identifier } = IdentifierHeader.decode(identifierHeader)
     const consenter = config.consenters.find(({ id }) => id === identifier)
     if (consenter === undefined || consenter.mspId.length + consenter.identity.length === 0) return undefined
     const identity = SerializedIdentity.encode({ mspid: consenter.mspId, idBytes: consenter.identity })
-    return new LazySignedData([value, identifierHeader, block.headerBytes()], identity, signature)
+    return new BlockSignedData([value, identifierHeader, block.headerBytes()], identity, entry)
   }
   const identity = SignatureHeader.decode(signatureHeader).creator
-  return new LazySignedData([value, signatureHeader, block.headerBytes()], identity, signature)
+  return new BlockSignedData([value, signatureHeader, block.headerBytes()], identity, entry)
 }
 
 function rejection(

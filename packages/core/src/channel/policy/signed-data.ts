@@ -47,13 +47,28 @@ export async function verifiedIdentities(
   provider: IdentityProvider,
   signed: readonly SignedData[],
 ): Promise<readonly Identity[]> {
+  return (await verifiedSigners(membership, provider, signed)).map(({ identity }) => identity)
+}
+
+/** A member, and the position of its valid signature in a set. */
+export interface VerifiedSigner {
+  readonly identity: Identity
+  readonly at: number
+}
+
+/** Like {@link verifiedIdentities}, with the positions of the signatures. */
+export async function verifiedSigners(
+  membership: Membership,
+  provider: IdentityProvider,
+  signed: readonly SignedData[],
+): Promise<readonly VerifiedSigner[]> {
   if (signed.length === 1) {
     // Fast path for nearly every block: a single signature needs no deduplication.
     const item = signed[0]!
     const identity = memberOf(membership, item.identity)
     if (identity === undefined) return []
     const verdicts = await provider.verifyAll([{ key: identity.publicKey, data: item.data, signature: item.signature }])
-    return verdicts[0] === true ? [identity] : []
+    return verdicts[0] === true ? [{ identity, at: 0 }] : []
   }
   const signers = new Map<string, Signer>()
   const members = new BoundedMemberLookup(membership)
@@ -65,7 +80,7 @@ export async function verifiedIdentities(
     if (signer === undefined) signers.set(key, { identity, attempts: [{ item, at }] })
     else if (signer.attempts.length < MAX_SIGNATURES_PER_SIGNER) signer.attempts.push({ item, at })
   }
-  const verified: { readonly identity: Identity; readonly at: number }[] = []
+  const verified: VerifiedSigner[] = []
   let pending = [...signers.values()]
   for (let round = 0; pending.length > 0; round++) {
     const verdicts = await verifyInChunks(
@@ -76,7 +91,7 @@ export async function verifiedIdentities(
       if (verdicts[i] === true) verified.push({ identity, at: attempts[round]!.at })
     pending = pending.filter(({ attempts }, i) => verdicts[i] !== true && attempts.length > round + 1)
   }
-  return verified.sort((a, b) => a.at - b.at).map(({ identity }) => identity)
+  return verified.sort((a, b) => a.at - b.at)
 }
 
 async function verifyInChunks(

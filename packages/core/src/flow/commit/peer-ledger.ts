@@ -1,4 +1,4 @@
-import { lastConfigOf } from '../../channel/block/block-acceptance.ts'
+import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'

@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import {
   actionOf,
@@ -201,7 +200,7 @@ describe('a proposal is rejected', () => {
     const peer = await peerWith({ maxSimulations: 1 })
     const codes = ['hangs', 'hangs', 'get'].map((name) => peer.invoke({ args: [name, 'a'] }).catch(({ code }) => code))
     for (const code of codes.slice(0, 2)) {
-      await setImmediate()
+      await new Promise(setImmediate)
       peer.clock.advance(30_000)
       expect(await code).toBe('CHAINCODE_TIMEOUT')
     }
@@ -212,7 +211,7 @@ describe('a proposal is rejected', () => {
   it('by a stopping peer, while it waits for its turn', async () => {
     const peer = await peerWith({ maxSimulations: 1 })
     const codes = ['hangs', 'get', 'get'].map((name) => peer.invoke({ args: [name, 'a'] }).catch(({ code }) => code))
-    await setImmediate()
+    await new Promise(setImmediate)
     await peer.endorser.stop()
     expect(await Promise.all(codes)).toEqual(Array(3).fill('ENDORSER_STOPPED'))
   })

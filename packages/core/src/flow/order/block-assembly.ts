@@ -2,7 +2,6 @@ import { Block } from '../../model/block.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import {
   BlockMetadataIndex,
-  IdentifierHeader,
   LastConfig,
   Metadata,
   type MetadataSignature,
@@ -78,19 +77,4 @@ function ordererFields(block: Block): { lastConfig: number; consenterMetadata: U
     lastConfig: Number(lastConfig?.index ?? 0),
     consenterMetadata: isBft || consenterMetadata.length === 0 ? consenterMetadata : Metadata.decode(consenterMetadata).value,
   }
-}
-
-/**
- * Returns whether every signature of a BFT block has a header in the form that consenters write. A signature covers the
- * concatenation of the OrdererBlockMetadata and that header, so anyone can move trailing fields from the first into the
- * second without invalidating it. Peers accept such a block, but an orderer would read a false tip from it.
- *
- * @throws DecodeError
- */
-export function hasCanonicalSigners(block: Block): boolean {
-  return Metadata.decode(block.metadataAt(BlockMetadataIndex.SIGNATURES)).signatures.every(
-    ({ signatureHeader, identifierHeader }) =>
-      signatureHeader.length === 0 &&
-      Buffer.compare(IdentifierHeader.encode(IdentifierHeader.decode(identifierHeader)), identifierHeader) === 0,
-  )
 }

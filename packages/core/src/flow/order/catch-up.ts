@@ -6,7 +6,6 @@ import { backoffDelay } from '../../concurrency/backoff.ts'
 import { sleep } from '../../concurrency/sleep.ts'
 import { Block } from '../../model/block.ts'
 import { HeddleError } from '../../model/errors.ts'
-import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { SeekBehavior, SeekInfo } from '../../model/messages/orderer.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { Environment } from '../../ports/environment.ts'
@@ -36,8 +35,6 @@ export interface CatchUpDeps {
   readonly adopted: (tip: Tip, block: Block, durable: Promise<void>) => void
   readonly channel: string
 }
-
-const EMPTY = new Uint8Array(0)
 
 /**
  * Fetches missing blocks from other orderers or from peers. Each block is verified and stored with its original signatures.
@@ -161,10 +158,9 @@ export class CatchUp {
     const { chain, provider } = this.deps
     let durable = Promise.resolve()
     for await (const fetched of this.fetchInTime(member, from, to, round, signal)) {
-      const block = withoutCommitMetadata(fetched)
       // Consensus may have decided this block in the meantime.
-      if (block.number <= chain.tip.number) continue
-      const next = await verifyFetchedBlock(block, chain.tip, chain.config, provider)
+      if (fetched.number <= chain.tip.number) continue
+      const { block, next } = await verifyFetchedBlock(fetched, chain.tip, chain.config, provider)
       const { adopted, durable: stored } = chain.adopt(block, next)
       if (!adopted) continue
       durable = stored
@@ -214,38 +210,32 @@ function isNotFound(error: unknown): boolean {
   return error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND'
 }
 
-/** Returns the block without the metadata that a peer adds at commit. */
-function withoutCommitMetadata(block: Block): Block {
-  const { TRANSACTIONS_FILTER, COMMIT_HASH } = BlockMetadataIndex
-  if (block.metadataAt(TRANSACTIONS_FILTER).length + block.metadataAt(COMMIT_HASH).length === 0) return block
-  return block.withMetadata({ [TRANSACTIONS_FILTER]: EMPTY, [COMMIT_HASH]: EMPTY })
-}
-
 /**
  * Verifies a fetched block as a peer would. For a config block, it also validates the transition from the current
  * configuration.
  *
- * @returns the new configuration, if the block is a config block
+ * @returns the block to store, and the new configuration if it is a config block
  * @throws OrderError ORDER_BLOCK_REFUSED
  */
 async function verifyFetchedBlock(
-  block: Block,
+  fetched: Block,
   tip: Tip,
   config: ChannelConfig,
   provider: IdentityProvider,
-): Promise<ChannelConfig | undefined> {
+): Promise<{ readonly block: Block; readonly next?: ChannelConfig }> {
+  let block = fetched
   const rejection = (reason: string, cause: unknown): OrderError =>
     new OrderError('ORDER_BLOCK_REFUSED', `block ${block.number}: ${reason}`, { number: block.number }, { cause })
   try {
-    await acceptBlock(block, { height: tip.number + 1, lastHash: tip.headerHash }, config, provider)
+    block = await acceptBlock(fetched, { height: tip.number + 1, lastHash: tip.headerHash }, config, provider)
   } catch (cause) {
     if (cause instanceof BlockRefused) throw rejection(cause.message, cause)
     if (cause instanceof DecodeError) throw rejection('its metadata cannot be decoded', cause)
     throw cause
   }
-  if (!isConfigBlock(block)) return undefined
+  if (!isConfigBlock(block)) return { block }
   try {
-    return await validateConfigTransaction(config, block.envelope(0), provider)
+    return { block, next: await validateConfigTransaction(config, block.envelope(0), provider) }
   } catch (cause) {
     throw rejection('its configuration does not follow from the previous one', cause)
   }

@@ -168,8 +168,9 @@ it('does not adopt a block whose signed metadata was moved into the signature he
     identifierHeader: Buffer.concat([value.subarray(kept.length), each.identifierHeader]),
   }))
   const tampered = good.withMetadata({ [SIGNATURES]: Metadata.encode({ value: kept, signatures: moved }) })
-  // Peers accept it, as Fabric's do.
-  await checkBlockSignatures(tampered, orderers.first.host.config, plainProvider)
+  await expect(checkBlockSignatures(tampered, orderers.first.host.config, plainProvider)).rejects.toEqual(
+    code('BLOCK_BAD_METADATA'),
+  )
   const store = new HeldStore([orderers.first.store.blocks[0]!, tampered])
   await using _liar = await testOrderer({ name: 'orderer1', store, wire: orderers.wire })
   await orderers.host().pull(1, 1, new AbortController().signal)

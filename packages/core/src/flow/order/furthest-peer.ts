@@ -116,7 +116,7 @@ export class FurthestPeerFinder {
     ahead.sort((a, b) => b.block.number - a.block.number)
     for (const { peer, block } of ahead) {
       const verified = await this.verifyTip(peer, block, signal)
-      if (verified === true) return { peer, tip: tipOf(block) }
+      if (verified) return { peer, tip: tipOf(verified) }
       if (verified === false) settled.add(peer)
     }
     return undefined
@@ -158,20 +158,20 @@ export class FurthestPeerFinder {
    * Verifies the block that a peer reports, so that a single peer cannot stall ordering. The orderers' signatures cover
    * only the header, which does not name the channel, so the transactions are fetched and checked too.
    *
-   * @returns undefined if the peer does not deliver the block
+   * @returns the verified block, false if it is not genuine, or undefined if the peer does not deliver it
    */
-  private async verifyTip(peer: string, block: Block, signal: AbortSignal): Promise<boolean | undefined> {
+  private async verifyTip(peer: string, block: Block, signal: AbortSignal): Promise<Block | false | undefined> {
     const { chain, provider, environment, channel } = this.deps
     const { logger } = environment
     const fields = { peer, channel, block: block.number }
     try {
-      await checkBlockSignatures(block, chain.config, provider)
+      const verified = await checkBlockSignatures(block, chain.config, provider)
       const fetched = await this.withTimeout(PEER_BLOCK_TIMEOUT_MS, signal, (bounded) =>
         this.fetchBlock(peer, block.number, bounded),
       )
       if (fetched !== undefined && Buffer.compare(fetched.hash(), block.hash()) === 0) {
         checkData(fetched, channel)
-        return true
+        return verified
       }
       if (!signal.aborted) logger.warn(fields, 'peer did not deliver the newest block that it reported')
       return undefined

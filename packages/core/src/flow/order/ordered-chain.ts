@@ -16,7 +16,7 @@ import type { IdentityProvider, Signer } from '../../ports/identity.ts'
 import type { Batch, BatchDigest, BlockDraft, Decided, Decision, Tip } from '../../ports/ordering-service.ts'
 import type { Random } from '../../ports/random.ts'
 import { ChainTail } from '../deliver/chain-tail.ts'
-import { hasCanonicalSigners, nextBlock, ordererMetadata, sealBlock, signedBytes, tipOf } from './block-assembly.ts'
+import { nextBlock, ordererMetadata, sealBlock, signedBytes, tipOf } from './block-assembly.ts'
 import { BlockWriter } from './block-writer.ts'
 import { ConsenterSignatures } from './consenter-signatures.ts'
 import { OrderError } from './errors.ts'
@@ -204,13 +204,10 @@ export class OrderedChain {
    * Stores a block created by another orderer. The caller must have verified it against `config`.
    *
    * @returns `adopted: false` if a decision has moved the tip in the meantime
-   * @throws OrderError ORDER_BLOCK_REFUSED if the signed metadata of a BFT block was tampered with
    */
   adopt(block: Block, next: ChannelConfig | undefined): { readonly adopted: boolean; readonly durable: Promise<void> } {
     this.assertRunning()
     if (block.number !== this.currentTip.number + 1) return { adopted: false, durable: Promise.resolve() }
-    if (this.isBft && !hasCanonicalSigners(block))
-      throw new OrderError('ORDER_BLOCK_REFUSED', `block ${block.number} has a malformed signature header`, this.errorData())
     return { adopted: true, durable: this.extend(block, tipOf(block), next, block) }
   }
 

@@ -152,8 +152,10 @@ export class Committer {
     const { config } = this
     const previousHash = after?.hash() ?? this.acceptedHash
     const result = await verifyBlockAfter(block, previousHash, headerOnly, config, this.identityProvider)
-    if (result === 'good' && !headerOnly) this.verifiedBlocks.add(block, { previousHash, config })
-    return result
+    if (typeof result === 'string') return result
+    // A block whose metadata must be cleaned is verified again when it is received.
+    if (result === block && !headerOnly) this.verifiedBlocks.add(block, { previousHash, config })
+    return 'good'
   }
 
   /** Starts verifying a block that is likely to arrive next, if the pipeline is idle. */
@@ -234,7 +236,8 @@ export class Committer {
     return this.options.yieldToEventLoop !== undefined && this.queue.length === 0 && this.notifier.open === 0
   }
 
-  private async accept(block: Block, from: string): Promise<BlockVerdict> {
+  private async accept(offered: Block, from: string): Promise<BlockVerdict> {
+    let block = offered
     const { queue, options } = this
     if (this.shouldYield) {
       this.progress.postpone(block.number)
@@ -249,7 +252,7 @@ export class Committer {
     const isVerified = this.verifiedBlocks.takeVerified(block, { previousHash: lastHash, config })
     try {
       const verify = async () => acceptBlock(block, { height: block.number, lastHash }, config, this.identityProvider)
-      if (!isVerified) await verify().catch((error) => this.retry('verification', block, error, verify))
+      if (!isVerified) block = await verify().catch((error) => this.retry('verification', block, error, verify))
     } catch (error) {
       if (!(error instanceof BlockRefused || error instanceof DecodeError)) throw this.halt(error)
       this.metrics.refused()

@@ -1,6 +1,5 @@
 import { yieldToEventLoop } from '../../adapters/environment/yield.ts'
 import { legacyApprovals } from '../../adapters/private-data/legacy-approvals.ts'
-import { lastConfigOf } from '../../channel/block/block-acceptance.ts'
 import { PeerLedgerError } from '../../flow/commit/errors.ts'
 import { assertSupportsSnapshots, PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
 import type { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'
@@ -72,7 +71,6 @@ export async function committerOptions(
   }
 }
 
-async function lastConfigBlock({ blocks, state }: PeerLedger): Promise<number> {
-  const last = await blocks.get(blocks.height - 1)
-  return last === undefined ? (await state.get(CONFIG_NAMESPACE, CONFIG_KEY))!.version.blockNumber : lastConfigOf(last)
+async function lastConfigBlock({ state }: PeerLedger): Promise<number> {
+  return (await state.get(CONFIG_NAMESPACE, CONFIG_KEY))!.version.blockNumber
 }

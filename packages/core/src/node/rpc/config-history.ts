@@ -1,7 +1,8 @@
 // A node or client that is behind needs only the config blocks to find a channel's current nodes. Each is verified against the config before
 // it, so any node can supply them.
 
-import { checkBlockSignatures, isConfigBlock, lastConfigOf } from '../../channel/block/block-acceptance.ts'
+import { checkBlockSignatures, isConfigBlock } from '../../channel/block/block-acceptance.ts'
+import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { readConfigBlock } from '../../channel/config/load-config.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
