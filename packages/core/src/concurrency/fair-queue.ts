@@ -15,6 +15,11 @@ export function anonymous(connection: string): Tenant {
   return { mspId: '', id: connection }
 }
 
+/** Returns the tenant of a peer or orderer. An organization's nodes have a share of their own, which its clients cannot use up. */
+export function nodeTenant(mspId: string, name: string): Tenant {
+  return { mspId: `${mspId}\0nodes`, id: name }
+}
+
 /** A queue that serves organizations in turn, their identities in turn, and the items of each identity in order. */
 export class FairQueue<T> {
   private readonly organizations = new Map<string, Map<string, InFlightSet<T>>>()

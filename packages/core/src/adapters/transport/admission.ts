@@ -15,6 +15,8 @@ export interface Admitted extends RemoteNode {
   readonly mspId: string
   /** Whether this is a node of the network or a client. A client's name contains a slash, which a node's name never does. */
   readonly isNode: boolean
+  /** Whether that node is an orderer. */
+  readonly isOrderer: boolean
   /** The certificate's expiry time, in milliseconds since the epoch. */
   readonly expiresAt: number
   /** The certificate in DER, which is checked again when the membership changes. */

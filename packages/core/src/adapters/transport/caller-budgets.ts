@@ -1,38 +1,46 @@
 import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
-import type { Tenant } from '../../concurrency/fair-queue.ts'
+import { nodeTenant, type Tenant } from '../../concurrency/fair-queue.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import { countRefusal } from '../environment/metrics.ts'
 import type { Admitted } from './admission.ts'
 import type { Budget } from './inbox.ts'
-import type { TcpLimits } from './limits.ts'
+import { OPEN_REQUEST_BYTES, type TcpLimits } from './limits.ts'
 
 /** Returns the tenant to which a connection's work is charged. */
-export function tenantOf({ mspId, name }: Admitted): Tenant {
-  return { mspId, id: name }
+export function tenantOf({ mspId, name, isNode }: Admitted): Tenant {
+  return isNode ? nodeTenant(mspId, name) : { mspId, id: name }
 }
 
 /** The memory that the inbound connections of one transport share. */
 export class CallerBudgets {
-  readonly #partial: FairPool
+  readonly #partial: Readonly<Record<'maxClientPartialBytes' | 'maxNodePartialBytes', FairPool>>
+  readonly #requests: FairPool
   readonly #responses: FairPool
   readonly #metrics: Metrics
 
   constructor(limits: TcpLimits, metrics: Metrics) {
-    this.#partial = new FairPool(limits.maxClientPartialBytes)
+    this.#partial = {
+      maxClientPartialBytes: new FairPool(limits.maxClientPartialBytes),
+      maxNodePartialBytes: new FairPool(limits.maxNodePartialBytes),
+    }
+    this.#requests = new FairPool(limits.maxOpenRequestBytes)
     this.#responses = new FairPool(limits.maxUnreadResponseBytes)
     this.#metrics = metrics
   }
 
   /** Returns one connection's budget for incomplete messages. */
-  partialMessages(tenant: Tenant): Budget {
+  partialMessages(peer: Admitted): Budget {
+    const limit = peer.isNode ? 'maxNodePartialBytes' : 'maxClientPartialBytes'
+    const pool = this.#partial[limit]
+    const tenant = tenantOf(peer)
     let lease: Lease | undefined
     return {
       take: (bytes) => {
-        if (!this.#partial.admits(tenant, bytes)) {
-          this.refused('maxClientPartialBytes')
+        if (!pool.admits(tenant, bytes)) {
+          this.refused(limit)
           return false
         }
-        lease ??= this.#partial.add(tenant, 0)
+        lease ??= pool.add(tenant, 0)
         lease.resize(lease.weight + bytes)
         return true
       },
@@ -43,6 +51,13 @@ export class CallerBudgets {
         lease = undefined
       },
     }
+  }
+
+  /** Returns the memory for a request or a stream, or undefined if the caller has used its share. */
+  request(tenant: Tenant, bytes: number): Lease | undefined {
+    const lease = this.#requests.take(tenant, bytes + OPEN_REQUEST_BYTES)
+    if (lease === undefined) this.refused('maxOpenRequestBytes')
+    return lease
   }
 
   /** Returns the memory for a response, or undefined if the caller has used its share. */

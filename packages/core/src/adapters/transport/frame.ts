@@ -216,7 +216,7 @@ export function decodeHello(body: Buffer): Hello {
     throw new FrameError('a malformed handshake')
   }
   const { version, to, mspId, lane, maxMessageBytes, streamWindow } = value ?? {}
-  if (version !== WIRE_VERSION) throw new FrameError(`version ${String(version).slice(0, 20)} of the wire format`)
+  if (version !== WIRE_VERSION) throw new FrameError(`version ${typeof version === 'number' ? version : '?'} of the wire format`)
   if (typeof to !== 'string' || (lane !== 'messages' && lane !== 'streams'))
     throw new FrameError('a handshake without an addressee or lane')
   if (mspId !== undefined && typeof mspId !== 'string') throw new FrameError('a handshake with a malformed MSP ID')

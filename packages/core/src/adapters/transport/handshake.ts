@@ -1,4 +1,5 @@
 import type { TLSSocket } from 'node:tls'
+import { messageOf } from '../../model/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { TransportError } from '../environment/transport-errors.ts'
 import type { Admission, Admitted, Claim } from './admission.ts'
@@ -69,9 +70,9 @@ export function handshake(deps: HandshakeDeps): void {
   try {
     peer = authenticatePeer(socket, admission, { node: dialed?.node, channel: dialed?.channel })
   } catch (error) {
-    if (!(error instanceof TransportError)) throw error
+    const refusal = error instanceof TransportError ? error : rejection('BAD_CERTIFICATE', messageOf(error), dialed?.node)
     socket.on('error', () => socket.destroy())
-    end(error as TransportError, byeReasonOf(error.data.reason))
+    end(refusal, byeReasonOf(refusal.data.reason))
     return
   }
 
@@ -125,8 +126,9 @@ export function handshake(deps: HandshakeDeps): void {
         return false
       })
     } catch (error) {
-      if (!(error instanceof FrameError)) throw error
-      end(new TransportError('TRANSPORT_PROTOCOL', `${peer.name}: ${error.message}`, { node: peer.name }), 'PROTOCOL')
+      // Whatever the remote side's bytes cause ends only its connection.
+      const message = `${peer.name}: ${messageOf(error)}`
+      end(new TransportError('TRANSPORT_PROTOCOL', message, { node: peer.name }, { cause: error }), 'PROTOCOL')
       return
     }
     ;(link as Link | undefined)?.start()

@@ -1,13 +1,15 @@
 import { once } from 'node:events'
 import net from 'node:net'
 import tls from 'node:tls'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { RawClient } from '../../../test/support/transport/raw-client.fixture.ts'
 import { TestNetwork } from '../../../test/support/transport/tcp.fixture.ts'
 import { manualClock } from '../environment/clock.ts'
+import { requestScheduler } from '../environment/fair-scheduler.ts'
 import { MemoryMetrics } from '../environment/metrics.ts'
 import { seededRandom } from '../environment/random.ts'
 import { ALPN, CHUNK_BYTES, encodeFrame, encodeRoute, Flag, FrameType } from './frame.ts'
+import { FRAMES_PER_TURN, OPEN_REQUEST_BYTES } from './limits.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const route = { to: 'b', service: 'echo', channel: 'c' }
@@ -92,6 +94,7 @@ describe('unauthenticated clients of a TCP transport', () => {
     ['no JSON', '{'],
     ['null', 'null'],
     ['another version', JSON.stringify({ version: 2, to: 'b', lane: 'messages', maxMessageBytes: 4096, streamWindow: 4096 })],
+    ['a version that cannot be printed', '{"version":{"toString":0}}'],
     ['absurd limits', JSON.stringify({ version: 1, to: 'b', lane: 'messages', maxMessageBytes: -1, streamWindow: 1e300 })],
     ['no lane', JSON.stringify({ version: 1, to: 'b', maxMessageBytes: 4096, streamWindow: 4096 })],
   ])('are disconnected if their handshake has %s', async (_what, text) => {
@@ -423,7 +426,61 @@ describe('members that violate the TCP protocol', () => {
     raw.socket.destroy()
   })
 
-  it('share one budget for incomplete messages if they are clients, but not if they are nodes', async () => {
+  it('lose only their connection if a handler throws on their message', async () => {
+    const { b, metrics } = await server()
+    b.onMessage('fragile', 'c', () => {
+      throw new TypeError('unexpected input')
+    })
+    const raw = await member()
+    raw.route('fragile', 'c')
+    raw.send(FrameType.MESSAGE, Flag.FIRST | Flag.LAST, 0, Buffer.alloc(2))
+    expect(await raw.byeReason()).toBe('PROTOCOL')
+    expect(metrics.value(...VIOLATIONS)).toBe(1)
+    await serves()
+  })
+
+  it('wait for their turn with frames that start no request', async () => {
+    await server()
+    const raw = await member('client')
+    using turns = vi.spyOn(requestScheduler, 'run')
+    for (let i = 0; i < 20 * FRAMES_PER_TURN; i++) raw.route('echo', 'c')
+    raw.send(FrameType.PING, 0, 1)
+    await raw.frame(FrameType.PONG)
+    expect(turns).toHaveBeenCalledTimes(20)
+  })
+
+  it.each([FrameType.REQUEST, FrameType.STREAM])('hold the memory of a call of type %d until its handler ends', async (type) => {
+    const { b, metrics } = await server({ limits: { maxOpenRequestBytes: 3 * OPEN_REQUEST_BYTES } })
+    const held = Promise.withResolvers<Uint8Array>()
+    b.onRequest('held', 'c', () => held.promise)
+    b.onStream('held', 'c', async function* () {
+      yield await held.promise
+    })
+    const raw = await member('client')
+    const end = (id: number) =>
+      raw.frame(type === FrameType.REQUEST ? FrameType.RESPONSE : FrameType.END, (each) => each.id === id)
+    const call = (id: number) => raw.send(type, Flag.FIRST | Flag.LAST, id, Buffer.alloc(2))
+    raw.route('held', 'c')
+    for (const id of [1, 2, 3, 4]) call(id)
+    expect((await end(4))!.body.toString()).toMatch(/TRANSPORT_BUSY.*maxOpenRequestBytes/)
+    expect(metrics.value('heddle_requests_refused_total', { node: 'b', limit: 'transport.maxOpenRequestBytes' })).toBe(1)
+    await serves()
+    held.resolve(bytes('done'))
+    await end(3)
+    call(5)
+    expect((await end(5))!.flags & Flag.ERROR).toBe(0)
+  })
+
+  it('share a budget for incomplete messages if they are nodes', async () => {
+    await server({ limits: { maxNodePartialBytes: CHUNK_BYTES } })
+    const node = await member('peer')
+    node.route('echo', 'c')
+    node.send(FrameType.REQUEST, Flag.FIRST, 1, header(CHUNK_BYTES * 10, CHUNK_BYTES))
+    node.send(FrameType.REQUEST, 0, 1, Buffer.alloc(CHUNK_BYTES))
+    expect(await node.byeReason()).toBe('PROTOCOL')
+  })
+
+  it('share another budget for incomplete messages if they are clients', async () => {
     const { metrics } = await server({ limits: { maxClientPartialBytes: 40_000 } })
     const client = await member('client')
     const other = await member('client')

@@ -68,7 +68,7 @@ export class InboundCalls {
     this.#deps = deps
     this.#outbox = deps.outbox
     this.#tenant = tenantOf(deps.peer)
-    this.#inbox = new Inbox(deps.maxRequestBytes, deps.peer.isNode ? undefined : deps.budgets.partialMessages(this.#tenant))
+    this.#inbox = new Inbox(deps.maxRequestBytes, deps.budgets.partialMessages(deps.peer))
   }
 
   /** Handles a frame. @throws FrameError on a protocol violation */
@@ -128,24 +128,15 @@ export class InboundCalls {
   #message({ route, data }: CompleteTransfer): void {
     const handler = this.#deps.services.messages.get(route!.key)
     const caller = handler && this.#callerOn(route!.channel)
-    if (!handler || !caller) return
-    try {
-      handler(caller, data)
-    } catch (error) {
-      // Rethrow asynchronously. The handler's error crashes the process like any uncaught error, but does not interrupt
-      // other frames.
-      setImmediate(() => {
-        throw error
-      })
-    }
+    if (handler && caller) handler(caller, data)
   }
 
   #request({ id, route, data }: CompleteTransfer): void {
     this.#checkFree(id)
     const { requests } = this.#deps.services
-    const rejection = this.#rejection(route!, requests)
-    if (rejection !== undefined) {
-      this.#respond(id, undefined, rejection)
+    const memory = this.#admit(route!, requests, data)
+    if (memory instanceof TransportError) {
+      this.#respond(id, undefined, memory)
       return
     }
     const caller = this.#callerOn(route!.channel)!
@@ -153,6 +144,7 @@ export class InboundCalls {
     const signal = this.#signalFor(id, handler.length)
     const finish = (bytes: Uint8Array | undefined, error?: unknown): void => {
       this.#running--
+      memory.release()
       this.#respond(id, bytes, error)
     }
     this.#requests.set(id, undefined)
@@ -198,7 +190,7 @@ export class InboundCalls {
     if (failure === undefined && bytes!.length >= MIN_COUNTED_RESPONSE_BYTES) {
       requestScheduler.charge(this.#tenant, bytes!.length)
       memory = budgets.response(this.#tenant, bytes!.length)
-      if (memory === undefined) failure = unread(self, limits.maxUnreadResponseBytes)
+      if (memory === undefined) failure = overShare(self, limits, 'maxUnreadResponseBytes', 'unread responses')
     }
     const body = failure === undefined ? bytes! : encodeError(failure)
     this.#put(FrameType.RESPONSE, id, body, failure !== undefined, memory)
@@ -247,9 +239,9 @@ export class InboundCalls {
     this.#checkFree(id)
     const { services, limits, maxResponseBytes, streamWindow } = this.#deps
     const { channel } = route!
-    const rejection = this.#rejection(route!, services.streams)
-    if (rejection !== undefined) {
-      this.#put(FrameType.END, id, encodeError(rejection), true)
+    const memory = this.#admit(route!, services.streams, data)
+    if (memory instanceof TransportError) {
+      this.#put(FrameType.END, id, encodeError(memory), true)
       return
     }
     const source = new StreamSource({
@@ -279,7 +271,8 @@ export class InboundCalls {
     this.#running++
     this.#inTurn(data, () => {
       this.#running--
-      if (!source.signal.aborted) void source.run(() => handler(caller, data, source.signal))
+      if (source.signal.aborted) memory.release()
+      else void source.run(() => handler(caller, data, source.signal)).then(() => memory.release())
     })
   }
 
@@ -287,12 +280,13 @@ export class InboundCalls {
     if (this.#requests.has(id) || this.#sources.has(id)) throw new FrameError(`request ${id} is already in flight`)
   }
 
-  #rejection<H>(route: InboundRoute, handlers: ReadonlyMap<string, H>): TransportError | undefined {
-    const { self, peer, maxRequests } = this.#deps
+  /** Returns the memory for a call, which it holds until its handler ends, or the reason for refusing it. */
+  #admit<H>(route: InboundRoute, handlers: ReadonlyMap<string, H>, data: Uint8Array): Lease | TransportError {
+    const { self, peer, maxRequests, budgets, limits } = this.#deps
     const { service, channel, key } = route
     const open = Math.max(this.#running, this.#requests.size + this.#sources.size)
     if (open >= maxRequests) {
-      this.#deps.budgets.refused(peer.isNode ? 'maxRequests' : 'maxClientRequests')
+      budgets.refused(peer.isNode ? 'maxRequests' : 'maxClientRequests')
       const message = `${open} requests of ${peer.name} are in flight at ${self}`
       return new TransportError('TRANSPORT_BUSY', message, { to: self, service })
     }
@@ -300,7 +294,8 @@ export class InboundCalls {
       const message = `${self} does not serve ${service} of channel ${channel}`
       return new TransportError('TRANSPORT_NO_SERVICE', message, { to: self, service, channel })
     }
-    return this.#callerOn(channel) === null ? this.#notAdmitted(channel) : undefined
+    if (this.#callerOn(channel) === null) return this.#notAdmitted(channel)
+    return budgets.request(this.#tenant, data.length) ?? overShare(self, limits, 'maxOpenRequestBytes', 'open requests')
   }
 
   #notAdmitted(channel: string): TransportError {
@@ -335,9 +330,9 @@ export class InboundCalls {
   }
 }
 
-function unread(self: string, limit: number): TransportError {
-  const message = `the caller has used its share of the ${limit} bytes of unread responses at ${self} (maxUnreadResponseBytes)`
-  return new TransportError('TRANSPORT_BUSY', message, { to: self, limit })
+function overShare(self: string, limits: TcpLimits, name: keyof TcpLimits, what: string): TransportError {
+  const message = `the caller has used its share of the ${limits[name]} bytes of ${what} at ${self} (${name})`
+  return new TransportError('TRANSPORT_BUSY', message, { to: self, limit: limits[name] })
 }
 
 function tooLarge(bytes: number, limit: number): TransportError {

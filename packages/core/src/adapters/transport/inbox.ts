@@ -22,7 +22,7 @@ export interface Budget {
   release(bytes: number): void
 }
 
-/** The initial buffer size when a client announces a large transfer. */
+/** The initial buffer size when a caller announces a large transfer. */
 const INITIAL_TRANSFER_BUFFER_BYTES = 64 * 1024
 
 /** Views smaller than this are copied, so that they do not keep the socket's larger buffer alive. */
@@ -148,8 +148,7 @@ export class Inbox {
         throw new FrameError('too many concurrent large transfers')
       this.#reserved += total
     }
-    // Allocate the full size for a node. For a client, grow the buffer as data arrives, so that an announcement alone
-    // costs little.
+    // Under a budget, the buffer grows as data arrives, so that an announcement alone costs little.
     const size = this.#budget === undefined ? total : Math.min(total, INITIAL_TRANSFER_BUFFER_BYTES)
     const partial: PartialTransfer = { route, total, buffer: Buffer.allocUnsafeSlow(size), received: 0, since: undefined }
     this.#partials.set(partialKey(type, id), partial)
@@ -157,8 +156,7 @@ export class Inbox {
   }
 
   #hold(partial: PartialTransfer, chunk: Buffer): void {
-    if (this.#budget?.take(chunk.length) === false)
-      throw new FrameError('more incomplete client messages than the memory budget allows')
+    if (this.#budget?.take(chunk.length) === false) throw new FrameError('more incomplete messages than the memory budget allows')
     const end = partial.received + chunk.length
     if (end > partial.buffer.length) {
       const larger = Buffer.allocUnsafeSlow(Math.min(partial.total, Math.max(end, partial.buffer.length * 2)))

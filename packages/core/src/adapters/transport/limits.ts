@@ -6,6 +6,10 @@ export interface TcpLimits {
   readonly maxClientMessageBytes: number
   /** Maximum total size of incomplete messages from clients, across all connections. */
   readonly maxClientPartialBytes: number
+  /** The same limit for nodes. */
+  readonly maxNodePartialBytes: number
+  /** Maximum total size of the requests and streams whose handlers have not ended, across all connections. */
+  readonly maxOpenRequestBytes: number
   /** Maximum total size of the large responses that callers have not taken yet, across all connections. */
   readonly maxUnreadResponseBytes: number
   /** The time allowed to receive one message from a client, whose buffer comes out of a budget shared with other clients. */
@@ -55,6 +59,10 @@ export const TCP_LIMITS: TcpLimits = {
   // Three times the largest envelope under Fabric's defaults.
   maxClientMessageBytes: 32 << 20,
   maxClientPartialBytes: 256 << 20,
+  // Four of the largest messages.
+  maxNodePartialBytes: 512 << 20,
+  // As much as a gRPC server holds for its members.
+  maxOpenRequestBytes: 512 << 20,
   // One largest message. An organization's first response is accepted whatever its size.
   maxUnreadResponseBytes: 128 << 20,
   // Enough for the largest message at 1 MB/s.
@@ -118,6 +126,13 @@ export const REJECTION_LOG_INTERVAL_MS = 60_000
 
 /** Maximum number of distinct rejections tracked, because unauthenticated clients can use any number of addresses. */
 export const MAX_TRACKED_REJECTIONS = 1000
+
+/** The frames that a connection may send before it waits for its turn, and the size of a request that costs as much as one frame. */
+export const FRAMES_PER_TURN = 256
+export const FRAME_COST_BYTES = 2 * 1024
+
+/** What an open request or stream counts beyond its own size. */
+export const OPEN_REQUEST_BYTES = 8 * 1024
 
 /** A smaller response counts only against the limits of its connection. */
 export const MIN_COUNTED_RESPONSE_BYTES = 16 * 1024

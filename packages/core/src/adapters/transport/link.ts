@@ -1,14 +1,16 @@
 import type { TLSSocket } from 'node:tls'
 import { microtask } from '../../concurrency/microtask.ts'
+import { messageOf } from '../../model/errors.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
+import { requestScheduler } from '../environment/fair-scheduler.ts'
 import type { Services } from '../environment/services.ts'
 import { TransportError } from '../environment/transport-errors.ts'
 import type { Admission, Admitted } from './admission.ts'
-import type { CallerBudgets } from './caller-budgets.ts'
+import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { FailureDetector } from './failure-detector.ts'
 import { encodeFrame, type Frame, FrameError, type FrameReader, FrameType, type Hello, MAX_FRAME_BYTES } from './frame.ts'
 import { InboundCalls } from './inbound-calls.ts'
-import { LINGER_MS, MAX_QUEUED_PONGS, type TcpLimits } from './limits.ts'
+import { FRAME_COST_BYTES, FRAMES_PER_TURN, LINGER_MS, MAX_QUEUED_PONGS, type TcpLimits } from './limits.ts'
 import { OutboundCalls } from './outbound-calls.ts'
 import { Outbox, type RouteName } from './outbox.ts'
 import type { StreamReader } from './stream-reader.ts'
@@ -38,7 +40,7 @@ export interface LinkDeps {
 export interface LinkCounts {
   received(bytes: number): void
   dropped(): void
-  violation(peer: Admitted, error: Error): void
+  violation(peer: Admitted, error: unknown): void
 }
 
 /** One mutually authenticated connection. */
@@ -53,6 +55,8 @@ export class Link {
   readonly #failureDetector: FailureDetector
   readonly #maxMessage: number
   #paused = false
+  /** The frames that may be handled before the connection's next turn. */
+  #framesLeft = FRAMES_PER_TURN
   /** When data was last received. */
   #lastReceived: number
   /** When a call was last made or seen in flight. */
@@ -178,12 +182,13 @@ export class Link {
     try {
       this.#frames.push(data, (frame) => {
         this.#handleFrame(frame)
-        return this.#closed === undefined && !this.#paused
+        if (--this.#framesLeft === 0) this.#awaitTurn()
+        return this.#isReading
       })
     } catch (error) {
-      if (!(error instanceof FrameError)) throw error
+      // Whatever the remote side's bytes cause, also in the handler of a message, ends only its connection.
       this.#deps.counts.violation(this.peer, error)
-      const message = `${this.peer.name} violated the protocol: ${error.message}`
+      const message = `${this.peer.name} violated the protocol: ${messageOf(error)}`
       this.close(new TransportError('TRANSPORT_PROTOCOL', message, { node: this.peer.name }), 'PROTOCOL')
     }
   }
@@ -237,12 +242,29 @@ export class Link {
       this.#socket.pause()
       return
     }
+    setImmediate(() => this.#resume())
+  }
+
+  /** Stops reading for a moment. Any frame takes time, also one that starts no request. */
+  #awaitTurn(): void {
+    const resume = (): void => {
+      this.#framesLeft = FRAMES_PER_TURN
+      this.#resume()
+    }
+    this.#socket.pause()
+    // Responses and consensus messages do not wait behind clients.
+    if (this.#deps.isDialer || this.peer.isOrderer) setImmediate(resume)
+    else requestScheduler.run(tenantOf(this.peer), FRAMES_PER_TURN * FRAME_COST_BYTES, resume)
+  }
+
+  get #isReading(): boolean {
+    return this.#closed === undefined && !this.#paused && this.#framesLeft > 0
+  }
+
+  #resume(): void {
     // First process the data that was buffered before the pause.
-    setImmediate(() => {
-      if (this.#paused || this.#closed !== undefined) return
-      this.received(EMPTY)
-      if (!this.#paused) this.#socket.resume()
-    })
+    if (this.#isReading) this.received(EMPTY)
+    if (this.#isReading) this.#socket.resume()
   }
 
   /** Runs the periodic health check: certificate expiry, stalled transfers, idleness and heartbeats. */

@@ -84,6 +84,7 @@ export class MspAdmission implements Admission {
       name: node?.name ?? `${mspId}/${commonName}`,
       mspId,
       isNode: node !== undefined,
+      isOrderer: node?.role === 'orderer',
       identity: identity.bytes,
       expiresAt: identity.expiresAt,
       certificate: certificate.raw,

@@ -1,5 +1,6 @@
 import { isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { nodeTenant } from '../../concurrency/fair-queue.ts'
 import { Block } from '../../model/block.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeddleError } from '../../model/errors.ts'
@@ -51,6 +52,8 @@ export class DeliverService {
       decoding(() => SeekInfo.decode(seekInfo)),
       from.identity,
       signal,
+      // Only the names of clients have a slash.
+      from.name.includes('/') ? undefined : from.name,
     )
   }
 
@@ -77,11 +80,18 @@ export class DeliverService {
     yield* this.seek(seekInfo, view.creator, signal)
   }
 
-  private async *seek(seekInfo: SeekInfo, reader: Uint8Array, signal: AbortSignal): AsyncGenerator<Block, void, undefined> {
+  /** @param node the reader's name, if it is a peer or orderer */
+  private async *seek(
+    seekInfo: SeekInfo,
+    reader: Uint8Array,
+    signal: AbortSignal,
+    node?: string,
+  ): AsyncGenerator<Block, void, undefined> {
     const { chain } = this.deps
     let config = chain.config
-    const tenant = this.reader(config, reader)
-    let { expiresAt } = tenant
+    const identity = this.reader(config, reader)
+    const tenant = node === undefined ? identity : nodeTenant(identity.mspId, node)
+    let { expiresAt } = identity
     const from = this.position(seekInfo.start)
     const to = this.position(seekInfo.stop)
     if (to < from) throw new OrderError('ORDER_MALFORMED_ENVELOPE', `the seek request stops before it starts: ${from} to ${to}`)

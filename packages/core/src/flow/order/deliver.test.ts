@@ -13,6 +13,7 @@ import { setBatchSize } from '../../channel/update/edit-config.ts'
 import { Block } from '../../model/block.ts'
 import { Metadata } from '../../model/messages/common.ts'
 import { SeekBehavior, SeekContentType, SeekInfo } from '../../model/messages/orderer.ts'
+import { RESERVED_BLOCK_BYTES } from '../deliver/limits.ts'
 
 const code = (expected: string) => expect.objectContaining({ code: expected })
 
@@ -40,6 +41,31 @@ describe('deliver', () => {
       await outcome
     }
     expect(await numbers).toEqual([0, 1, 2])
+  })
+
+  it("serves an organization's peer while its clients leave their whole share of blocks unread", async () => {
+    const wire = new Wire()
+    await using orderer = await testOrderer({ wire })
+    const outcome = submitted(orderer, 'a'.repeat(RESERVED_BLOCK_BYTES))
+    await settled()
+    orderer.consensus.decideAll()
+    await outcome
+    const abort = new AbortController()
+    const position = { specified: { number: 1 } }
+    const open = (name: string) =>
+      wire
+        .node(name, plainSigner('Org1MSP', 'peer', name).identity)
+        .stream(
+          { to: 'orderer0', service: 'deliver', channel: 'trade' },
+          SeekInfo.encode({ start: position, stop: position }),
+          abort.signal,
+        )
+        [Symbol.asyncIterator]()
+        .next()
+    for (let i = 0; i < 16; i++) open(`Org1MSP/client${i}`).catch(() => {})
+    await settled()
+    expect((await open('peer0')).done).toBe(false)
+    abort.abort()
   })
 
   it('ends when aborted while waiting for a block', async () => {

@@ -71,6 +71,25 @@ export function decodeGatewayMessage(message: Uint8Array): GatewayMessage {
   return { call: view[0]!, fields: fields as Record<string, unknown>, bytes }
 }
 
+/**
+ * Decodes a call, with only the fields that calls have. It stays in memory for as long as the call waits, and other JSON can take
+ * twenty times its size.
+ *
+ * @throws NodeError NODE_BAD_CALL
+ */
+export function decodeGatewayCall(message: Uint8Array): GatewayMessage {
+  const whole = decodeGatewayMessage(message)
+  const text = (name: string) => (whole.fields[name] === undefined ? undefined : textField(whole, name))
+  const fields = {
+    transactionId: text('transactionId'),
+    afterTransactionId: text('afterTransactionId'),
+    chaincode: text('chaincode'),
+    startBlock: numberField(whole, 'startBlock'),
+    organizations: textsField(whole, 'organizations'),
+  }
+  return { call: whole.call, fields, bytes: whole.bytes }
+}
+
 /** Returns a required string field. @throws NodeError NODE_BAD_CALL */
 export function textField({ fields }: GatewayMessage, name: string): string {
   const value = fields[name]

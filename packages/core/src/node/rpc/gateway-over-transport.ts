@@ -4,7 +4,7 @@ import type { RemoteNode, Transport } from '../../ports/transport.ts'
 import { NodeError } from '../errors.ts'
 import {
   bytesPart,
-  decodeGatewayMessage,
+  decodeGatewayCall,
   encodeGatewayMessage,
   GatewayCall,
   type GatewayMessage,
@@ -37,7 +37,7 @@ async function answer(
   message: Uint8Array,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const decoded = decodeGatewayMessage(message)
+  const decoded = decodeGatewayCall(message)
   const { call } = decoded
   const transactionId = textField(decoded, 'transactionId')
   switch (call) {
@@ -70,7 +70,7 @@ async function* stream(
   message: Uint8Array,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const decoded = decodeGatewayMessage(message)
+  const decoded = decodeGatewayCall(message)
   const { call } = decoded
   const startBlock = numberField(decoded, 'startBlock')
   const position = { channel, identity: from.identity, startBlock }
