@@ -1,3 +1,4 @@
+import { SerializedIdentity } from './messages/identities.ts'
 import { Reader } from './protobuf/reader.ts'
 
 const VARINT = 0
@@ -9,7 +10,10 @@ type Layout = readonly (typeof VARINT | typeof BYTES | Layout)[]
 const TIMESTAMP: Layout = [VARINT, VARINT]
 const CHANNEL_HEADER: Layout = [VARINT, VARINT, TIMESTAMP, BYTES, BYTES, VARINT, BYTES, BYTES]
 const SIGNATURE_HEADER: Layout = [BYTES, BYTES]
+const SERIALIZED_IDENTITY: Layout = [BYTES, BYTES]
 const PROPOSAL: Layout = [[CHANNEL_HEADER, SIGNATURE_HEADER], BYTES, BYTES]
+
+const PLAIN_CERTIFICATE = /^-----BEGIN CERTIFICATE-----\r?\n([A-Za-z0-9+/= \t\r\n]+)\n-----END CERTIFICATE-----[ \t]*(?:\r?\n|$)/
 
 /**
  * Whether every protobuf library reads the same headers from a proposal: no field has the wrong wire type, and there is one timestamp. Fabric's shims
@@ -19,6 +23,26 @@ const PROPOSAL: Layout = [[CHANNEL_HEADER, SIGNATURE_HEADER], BYTES, BYTES]
  */
 export function isUnambiguousProposal(proposalBytes: Uint8Array): boolean {
   return hasLayout(new Reader(proposalBytes), PROPOSAL)
+}
+
+/**
+ * Whether every library reads the same certificate from a creator. Heddle and Go skip a malformed PEM block, where the shims for
+ * Node.js and Java would give it to the contract as the client's identity. An identity that is not PEM is up to its plugin.
+ *
+ * @throws DecodeError
+ */
+export function isUnambiguousCreator(creator: Uint8Array): boolean {
+  if (!hasLayout(new Reader(creator), SERIALIZED_IDENTITY)) return false
+  const { buffer, byteOffset, length } = SerializedIdentity.decode(creator).idBytes
+  const text = Buffer.from(buffer, byteOffset, length).toString('latin1')
+  const start = text.indexOf('-----')
+  if (start < 0) return true
+  // Java reads DER instead of PEM if the first byte is that of a sequence.
+  if (start > 0 && (text[start - 1] !== '\n' || text[0] === '0')) return false
+  const body = PLAIN_CERTIFICATE.exec(text.slice(start))?.[1]
+  if (body === undefined || /^\s|\n\s/.test(body)) return false
+  const base64 = body.replace(/\s/g, '')
+  return base64.length % 4 === 0 && !/=[^=]|===/.test(base64)
 }
 
 function hasLayout(reader: Reader, layout: Layout): boolean {

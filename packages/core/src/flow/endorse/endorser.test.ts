@@ -196,6 +196,13 @@ describe('a proposal is rejected', () => {
     expect((await peer.invoke({ args: ['get', 'a'] })).endorsement).toBeDefined()
   })
 
+  it('if a contract could read another certificate from its creator', async () => {
+    const creator = identityBytes('Org1MSP', 'x-----BEGIN CERTIFICATE-----')
+    await expect((await peerWith()).invoke({ args: ['get', 'a'], creator })).rejects.toMatchObject({
+      code: 'ENDORSER_BAD_PROPOSAL',
+    })
+  })
+
   it('that has waited too long for its turn to run', async () => {
     const peer = await peerWith({ maxSimulations: 1 })
     const codes = ['hangs', 'hangs', 'get'].map((name) => peer.invoke({ args: [name, 'a'] }).catch(({ code }) => code))

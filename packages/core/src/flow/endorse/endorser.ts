@@ -27,7 +27,7 @@ import {
   type SimulationLimits,
   simulationLimits,
 } from './limits.ts'
-import { checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
+import { checkCreator, checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
 import { ReadBudget } from './read-budget.ts'
 import { RunningDefinitions } from './running-definitions.ts'
 import { SimulationQueue, type SimulationTurn } from './simulation-queue.ts'
@@ -186,6 +186,7 @@ export class Endorser {
       ])
       const verdicts = verifying instanceof Promise ? await verifying : verifying
       if (verdicts[0] !== true) throw badSignature(creator)
+      checkCreator(parsed)
       checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
       slot = this.slots.take(creator)
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')

@@ -9,11 +9,11 @@ import {
   decodeProposal,
 } from '../../model/proposal-codec.ts'
 import { proposalHash } from '../../model/proposal-hash.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
+import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
 import { requestDecodeLimits } from '../../model/protobuf/limits.ts'
 import { MAX_MESSAGE_BYTES } from '../../model/protocol-limits.ts'
 import { transactionId } from '../../model/transaction-id.ts'
-import { isUnambiguousProposal } from '../../model/unambiguous-proposal.ts'
+import { isUnambiguousCreator, isUnambiguousProposal } from '../../model/unambiguous-proposal.ts'
 import { EndorserError } from './errors.ts'
 
 /** The largest proposal, as in Fabric. It may hold a chaincode package or transient data, which are never ordered. */
@@ -88,6 +88,12 @@ export function checkTimestamp({ timestamp: { seconds, nanos } }: ParsedProposal
   const offset = `${Math.round(Math.abs(offsetMs))} ms ${offsetMs < 0 ? 'behind' : 'ahead of'} the peer's clock`
   const reason = isWellFormed ? `is ${offset}, and limits.proposalTimeWindow allows ${windowMs} ms` : `has ${nanos} nanoseconds`
   throw new EndorserError('ENDORSER_BAD_TIMESTAMP', `the proposal's timestamp ${reason}`, { offsetMs, limit: windowMs })
+}
+
+/** Checks that a contract sees the creator that the endorser has authenticated. @throws EndorserError ENDORSER_BAD_PROPOSAL */
+export function checkCreator({ creator }: ParsedProposal): void {
+  if (decoded(() => isUnambiguousCreator(creator)) !== true)
+    throw bad('the first PEM block of its creator is not a plain, well-formed certificate')
 }
 
 function checked(parsing: () => ParsedProposal): ParsedProposal {
