@@ -22,7 +22,7 @@ import {
   RECOVERY_PROBE_TIMEOUT_MS,
 } from './limits.ts'
 import type { OrderedChain } from './ordered-chain.ts'
-import { SourceDeadline } from './source-deadline.ts'
+import { SourceDeadline, SourceRound } from './source-deadline.ts'
 
 export interface CatchUpDeps {
   readonly chain: OrderedChain
@@ -32,6 +32,8 @@ export interface CatchUpDeps {
   readonly members: () => readonly string[]
   /** Returns the names of peers that may have the channel. They are tried after the orderers. Default: none. */
   readonly peers?: () => readonly string[]
+  /** Returns the MSP ID of a node, if it is known. */
+  readonly mspIdOf?: (node: string) => string | undefined
   readonly adopted: (tip: Tip, block: Block, durable: Promise<void>) => void
   readonly channel: string
 }
@@ -57,10 +59,12 @@ export class CatchUp {
       const before = chain.tip.number
       const sources = this.sources()
       const refusals: unknown[] = []
+      const pass = this.round(round)
       for (const member of sources) {
         if (chain.tip.number >= to || signal.aborted) return
+        if (!pass.mayAsk(member)) continue
         try {
-          await this.pullFrom(member, Math.max(from, chain.tip.number + 1), to, round, signal)
+          await this.pullFrom(member, Math.max(from, chain.tip.number + 1), to, pass, signal)
         } catch (error) {
           lastError = error
           if (error instanceof OrderError && error.code === 'ORDER_BLOCK_REFUSED') refusals.push(error)
@@ -94,7 +98,8 @@ export class CatchUp {
     for (let round = 0; round < CATCH_UP_ROUNDS && remaining.length > 0 && !signal.aborted; round++) {
       if (round > 0) await sleep(environment.clock, backoffDelay(round - 1, CATCH_UP_INITIAL_BACKOFF_MS), signal)
       const failed: string[] = []
-      for (const member of remaining) if (!signal.aborted && !(await this.pullRest(member, round, signal))) failed.push(member)
+      const pass = this.round(round)
+      for (const member of remaining) if (!signal.aborted && !(await this.pullRest(member, pass, signal))) failed.push(member)
       if (chain.tip.number > before) break
       remaining = failed
     }
@@ -106,8 +111,9 @@ export class CatchUp {
     // Unreachable nodes time out together here, instead of one after the other in a pull.
     const ahead = await Promise.all(nodes.map((node) => this.isAhead(node, signal)))
     const exhausted: string[] = []
+    const pass = this.round(0)
     for (const [i, node] of nodes.entries())
-      if (ahead[i] === false || (ahead[i] === true && (await this.pullRest(node, 0, signal)))) exhausted.push(node)
+      if (ahead[i] === false || (ahead[i] === true && (await this.pullRest(node, pass, signal)))) exhausted.push(node)
     return exhausted
   }
 
@@ -135,6 +141,12 @@ export class CatchUp {
     environment.logger[level]({ ...fields, node }, 'failed to fetch missing blocks from node')
   }
 
+  private round(number: number): SourceRound {
+    const { chain, mspIdOf } = this.deps
+    const timeoutMs = chain.isBft ? CATCH_UP_BFT_SOURCE_TIMEOUT_MS : CATCH_UP_SOURCE_TIMEOUT_MS
+    return new SourceRound(timeoutMs * 2 ** number, (node) => mspIdOf?.(node) ?? node)
+  }
+
   private sources(): readonly string[] {
     const { members, peers = () => [], environment } = this.deps
     const all = [...members(), ...peers()].filter((name) => name !== environment.transport.self)
@@ -142,7 +154,8 @@ export class CatchUp {
   }
 
   /** Returns whether all of the node's blocks beyond the tip were fetched. */
-  private async pullRest(member: string, round: number, signal: AbortSignal): Promise<boolean> {
+  private async pullRest(member: string, round: SourceRound, signal: AbortSignal): Promise<boolean> {
+    if (!round.mayAsk(member)) return false
     const from = this.deps.chain.tip.number + 1
     try {
       await this.pullFrom(member, from, Number.MAX_SAFE_INTEGER, round, signal)
@@ -154,7 +167,7 @@ export class CatchUp {
     return false
   }
 
-  private async pullFrom(member: string, from: number, to: number, round: number, signal: AbortSignal): Promise<void> {
+  private async pullFrom(member: string, from: number, to: number, round: SourceRound, signal: AbortSignal): Promise<void> {
     const { chain, provider } = this.deps
     let durable = Promise.resolve()
     for await (const fetched of this.fetchInTime(member, from, to, round, signal)) {
@@ -175,12 +188,11 @@ export class CatchUp {
     member: string,
     from: number,
     to: number,
-    round: number,
+    round: SourceRound,
     signal: AbortSignal,
   ): AsyncGenerator<Block> {
-    const { chain, environment, channel } = this.deps
-    const timeoutMs = chain.isBft ? CATCH_UP_BFT_SOURCE_TIMEOUT_MS : CATCH_UP_SOURCE_TIMEOUT_MS
-    const deadline = new SourceDeadline(environment.clock, timeoutMs * 2 ** round)
+    const { environment, channel } = this.deps
+    const deadline = new SourceDeadline(environment.clock, round.timeoutMs)
     const bounded = AbortSignal.any([signal, deadline.signal])
     let number = from
     try {
@@ -198,6 +210,7 @@ export class CatchUp {
       if (!deadline.signal.aborted) throw error
     } finally {
       deadline.cancel()
+      round.charge(member, deadline)
     }
     if (!deadline.signal.aborted) return
     this.slow.delete(member)

@@ -1,5 +1,6 @@
 import { isUnlistedSigner } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider, Signer } from '../../ports/identity.ts'
@@ -80,11 +81,15 @@ export class ChainSupport {
     const filters = new IngressFilters(deps.channel, deps.provider, clock)
     const configs = new ConfigProcessor({ ...deps, clock, random, filters, config: () => chain.config })
     const members = (): readonly string[] => this.members()
-    const catchUp = new CatchUp({ ...deps, chain, members, adopted: (...adopted) => this.listener?.adopted(...adopted) })
-    const furthestPeer = new FurthestPeerFinder({ ...deps, chain, peers: deps.peers ?? (() => []) })
     const identityOf = deps.identityOf ?? (() => undefined)
+    const mspIdOf = (node: string): string | undefined => {
+      const identity = identityOf(node)
+      return identity && SerializedIdentity.decode(identity).mspid
+    }
+    const catchUp = new CatchUp({ ...deps, chain, members, mspIdOf, adopted: (...adopted) => this.listener?.adopted(...adopted) })
+    const furthestPeer = new FurthestPeerFinder({ ...deps, chain, peers: deps.peers ?? (() => []) })
     const nodes = (): readonly string[] => [...members(), ...(deps.peers?.(chain.config) ?? [])]
-    const recovery = deps.recovery && new ChannelRecovery({ ...deps, record: deps.recovery, chain, catchUp, nodes, identityOf })
+    const recovery = deps.recovery && new ChannelRecovery({ ...deps, record: deps.recovery, chain, catchUp, nodes, mspIdOf })
     const support = this
     const load = {
       get ingress() {

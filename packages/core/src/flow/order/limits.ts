@@ -32,6 +32,8 @@ export const CATCH_UP_INITIAL_BACKOFF_MS = 100
  */
 export const CATCH_UP_SOURCE_TIMEOUT_MS = 30_000
 export const CATCH_UP_BFT_SOURCE_TIMEOUT_MS = 2_000
+/** How many of these timeouts the nodes of one organization may use up in one round. */
+export const CATCH_UP_TIMEOUTS_PER_ORGANIZATION = 2
 /** Each block extends the wait by this time and by its size at this rate. A source that is faster never times out. */
 export const CATCH_UP_MS_PER_BLOCK = 10
 export const CATCH_UP_BYTES_PER_MS = 1000

@@ -1,13 +1,12 @@
 import { expect, it } from 'vitest'
-import { serializeIdentity } from '../../model/messages/identities.ts'
 import { ChannelRecovery, type ChannelRecoveryDeps } from './recovery.ts'
 
 it('takes @MSPID for all nodes of that organization, whatever their names are', () => {
   const mspIds: Record<string, string> = { 'peer0.a': 'AMSP', 'peer0.a@BMSP': 'BMSP', ghost: 'BMSP', 'peer0.c': 'CMSP' }
-  const deps: Pick<ChannelRecoveryDeps, 'record' | 'nodes' | 'identityOf'> = {
+  const deps: Pick<ChannelRecoveryDeps, 'record' | 'nodes' | 'mspIdOf'> = {
     record: { isRestored: true, lost: ['@BMSP', 'peer0.c'], clear: async () => {} },
     nodes: () => Object.keys(mspIds),
-    identityOf: (node) => serializeIdentity(mspIds[node]!, ''),
+    mspIdOf: (node) => mspIds[node],
   }
   expect(new ChannelRecovery(deps as ChannelRecoveryDeps).lost).toEqual(['peer0.a@BMSP', 'ghost', 'peer0.c'])
 })

@@ -1,5 +1,4 @@
 import { sleep } from '../../concurrency/sleep.ts'
-import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Recovery } from '../../ports/recovery.ts'
 import type { CatchUp } from './catch-up.ts'
@@ -21,8 +20,8 @@ export interface ChannelRecoveryDeps {
   readonly catchUp: CatchUp
   /** Returns the channel's orderers and peers under the current configuration. */
   readonly nodes: () => readonly string[]
-  /** Returns the serialized identity of a node. */
-  readonly identityOf: (node: string) => Uint8Array | undefined
+  /** Returns the MSP ID of a node, if it is known. */
+  readonly mspIdOf: (node: string) => string | undefined
 }
 
 /** The recovery of one channel on an orderer. */
@@ -37,10 +36,8 @@ export class ChannelRecovery implements Recovery {
 
   /** The record may have `@MSPID` for all nodes of an organization, since a member can list any number of nodes under any names. */
   get lost(): readonly string[] | undefined {
-    const { record, nodes, identityOf } = this.deps
-    return record.lost?.flatMap((name) =>
-      name.startsWith('@') ? nodes().filter((node) => `@${mspIdOf(identityOf(node))}` === name) : name,
-    )
+    const { record, nodes, mspIdOf } = this.deps
+    return record.lost?.flatMap((name) => (name.startsWith('@') ? nodes().filter((node) => `@${mspIdOf(node)}` === name) : name))
   }
 
   async pullLongest(signal: AbortSignal, isEnough?: (unconfirmed: readonly string[]) => boolean): Promise<void> {
@@ -78,8 +75,4 @@ export class ChannelRecovery implements Recovery {
     await this.deps.record.clear()
     this.isComplete = true
   }
-}
-
-function mspIdOf(identity: Uint8Array | undefined): string {
-  return identity === undefined ? '' : SerializedIdentity.decode(identity).mspid
 }
