@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
 import { type ChaincodeStub, createNetwork, MemoryMetrics, type NetworkOptions, systemClock, Tokens } from '../../src/index.ts'
+import { KVRWSet } from '../../src/model/messages/kv-rwset.ts'
 import { sha256 } from '../../src/model/sha256.ts'
 import { AVOID_PEER_MS, IN_FLIGHT_MS, MAX_BATCH_SETS, MAX_REQUESTS_PER_PEER } from '../../src/node/peer/private-data/limits.ts'
 import { OFFER, PULL, type ReferenceInput, Request, Response, Status } from '../../src/node/peer/private-data/protocol.ts'
@@ -198,6 +199,20 @@ describe('a pull', () => {
     await net.settled()
     expect(net.metric(ORG2, 'received_total', { via: 'pull' })).toBe(3)
     for (const value of values) expect((await net.get('Org2', 'pulled', value[0]!)) === value).toBe(true)
+  })
+
+  it('is not answered with a value that was offered at a height that the peer has not reached', async () => {
+    await using net = await start()
+    const transaction = await net.endorse('pulled', ['k'], 'after a removal')
+    const rwset = KVRWSet.encode({ writes: [{ key: 'k', value: Buffer.from('after a removal') }] })
+    const references = [{ namespace: 'vault', collection: 'pulled', txId: transaction.getTransactionId(), hash: sha256(rwset) }]
+    const height = net.network.peer(ORG2).height('main') + 1
+    await net.send(ORG1, ORG2, OFFER, Request.encode({ references, height }))
+    const pull = async () => (await net.ask(ORG2B, ORG2, PULL, references))[0]!.status
+    expect(await pull()).toBe(Status.MISSING)
+    await net.contract('Org1').submit('tick')
+    await net.settled()
+    expect(await pull()).toBe(Status.OK)
   })
 
   it('is answered only for a current peer of a member', async () => {

@@ -139,6 +139,7 @@ export class PeerExchange implements PrivateDataExchange {
     rwset: Uint8Array,
     definition: Collection | undefined,
     endorser: string,
+    offeredAtHeight = 0,
   ): Promise<void> {
     const { txId, namespace, collection, hash } = id
     const { height } = this.ledger
@@ -153,6 +154,7 @@ export class PeerExchange implements PrivateDataExchange {
         rwset,
         account,
         height,
+        offeredAtHeight,
         expiresAtHeight: height + lifetime,
         isMember: this.isMember(definition),
       })

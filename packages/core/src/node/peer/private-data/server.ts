@@ -100,7 +100,7 @@ export class PrivateDataServer {
     const { store, ledger } = this.exchange
     const { membership } = this.committer.config
     const caller = this.authenticate(call.from)
-    const definitions = await this.eligible(call, (collection) => isCollectionMember(collection, caller, membership))
+    const { definitions, height } = await this.eligible(call, (collection) => isCollectionMember(collection, caller, membership))
     // The caller may have been revoked while this peer caught up.
     this.authenticate(call.from)
     const answers: AnswerInput[] = []
@@ -126,7 +126,7 @@ export class PrivateDataServer {
         continue
       }
       // The transient store comes first, because a write set leaves it only after the ledger has it.
-      const rwset = store.get(reference) ?? (await committed(reference))
+      const rwset = store.get(reference, height) ?? (await committed(reference))
       bytes += rwset?.length ?? 0
       if (answers.length > 0 && (bytes > MAX_RESPONSE_BYTES || call.signal.aborted || this.stopping.signal.aborted)) break
       answers.push(rwset === undefined ? { status: Status.MISSING } : { status: Status.OK, rwset })
@@ -139,7 +139,7 @@ export class PrivateDataServer {
     const { exchange } = this
     const { store, metrics } = exchange
     const sender = this.authenticate(call.from)
-    const definitions = await this.eligible(call, (collection) => exchange.isMember(collection))
+    const { definitions } = await this.eligible(call, (collection) => exchange.isMember(collection))
     const statuses = definitions.map((definition): number => (definition === undefined ? Status.NOT_A_MEMBER : Status.MISSING))
     const writes: Promise<unknown>[] = []
     const acknowledge = (index: number, durable: Promise<void>): void => {
@@ -162,7 +162,7 @@ export class PrivateDataServer {
         return
       }
       try {
-        acknowledge(index, exchange.keep(reference, rwset, definitions[index], sender.mspId))
+        acknowledge(index, exchange.keep(reference, rwset, definitions[index], sender.mspId, Number(call.height)))
         metrics.received.push.add()
       } catch (error) {
         if (!(error instanceof HeddleError) || error.code !== 'TRANSIENT_STORE_FULL') throw error
@@ -179,16 +179,18 @@ export class PrivateDataServer {
 
   /**
    * Returns the definition of each reference's collection; undefined for those that `allows` rejects. Before it rejects any, it
-   * briefly waits for the caller's height, because the definition may be in a block that this peer is about to commit.
+   * briefly waits for the caller's height, because the definition may be in a block that this peer is about to commit. The
+   * definitions are at least as new as the returned height.
    */
-  private async eligible(call: Call, allows: (collection: Collection) => boolean): Promise<(Collection | undefined)[]> {
+  private async eligible(call: Call, allows: (collection: Collection) => boolean) {
     const { collections, metrics, timeoutMs } = this.exchange
     const decide = async (): Promise<(Collection | undefined)[]> => {
       const definitions = await Promise.all(call.references.map((reference) => collections.get(reference)))
       const allowed = new Set([...new Set(definitions)].filter((definition) => definition !== undefined && allows(definition)))
       return definitions.map((definition) => (allowed.has(definition) ? definition : undefined))
     }
-    const isBehind = this.committer.committed < call.height
+    let height = this.committer.committed
+    const isBehind = height < call.height
     let definitions = await decide()
     if (isBehind && definitions.includes(undefined)) {
       const done = new AbortController()
@@ -198,11 +200,12 @@ export class PrivateDataServer {
         sleep(this.environment.clock, timeoutMs / 2, signal),
       ])
       done.abort()
+      height = this.committer.committed
       definitions = await decide()
     }
     const refused = definitions.filter((definition) => definition === undefined).length
     if (refused > 0) metrics.refused('not_a_member', call.from.name, refused)
-    return definitions
+    return { definitions, height }
   }
 }
 

@@ -22,6 +22,8 @@ export interface TransientWriteSet extends WriteSetId, PrivateWriteSet {
   readonly account: string
   /** The peer's height when it was stored. */
   readonly height: number
+  /** The height of the peer that offered it. Below that, this peer may not know who was removed from the collection. */
+  readonly offeredAtHeight?: number
   /** The height from which it is no longer needed. */
   readonly expiresAtHeight: number
   /** Whether the peer's organization is a member of the collection. */
@@ -51,6 +53,7 @@ const Stored = message('heddle.TransientWriteSet', {
   height: uint64(6),
   expiresAtHeight: uint64(7),
   isMember: bool(8),
+  offeredAtHeight: uint64(9),
   rwset: bytes(15),
 })
 
@@ -85,14 +88,21 @@ export class TransientStore {
   async load(): Promise<void> {
     for (const record of await this.files.load()) {
       const stored = Stored.decode(record.body)
-      const set = { ...stored, height: Number(stored.height), expiresAtHeight: Number(stored.expiresAtHeight) }
+      const set = {
+        ...stored,
+        height: Number(stored.height),
+        offeredAtHeight: Number(stored.offeredAtHeight),
+        expiresAtHeight: Number(stored.expiresAtHeight),
+      }
       if (this.entry(set) === undefined) this.add(set, record)
       else this.files.remove(record)
     }
   }
 
-  get(id: WriteSetId): Uint8Array | undefined {
-    return this.entry(id)?.rwset
+  /** @param height omits a write set that was offered at a greater height */
+  get(id: WriteSetId, height = Number.POSITIVE_INFINITY): Uint8Array | undefined {
+    const entry = this.entry(id)
+    return (entry?.offeredAtHeight ?? 0) <= height ? entry?.rwset : undefined
   }
 
   /** Whether the store has a write set for the same transaction and collection, with any hash. */
@@ -181,7 +191,7 @@ export class TransientStore {
   }
 
   private add(set: TransientWriteSet, record: TransientRecord): Entry {
-    const { txId, namespace, collection, height, expiresAtHeight, isMember } = set
+    const { txId, namespace, collection, height, offeredAtHeight = 0, expiresAtHeight, isMember } = set
     const entry: Entry = {
       txId,
       namespace,
@@ -191,6 +201,7 @@ export class TransientStore {
       rwset: record.bytes.subarray(record.bytes.length - set.rwset.length),
       account: set.account,
       height,
+      offeredAtHeight,
       expiresAtHeight,
       isMember,
       record,
