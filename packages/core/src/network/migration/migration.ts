@@ -266,13 +266,17 @@ export class Migration {
   /** Waits until the named orderers have caught up, for as long as they make progress. */
   private async waitForOrderers(names: readonly string[], isBft: boolean): Promise<void> {
     let [best, since] = [-1, this.clock.monotonic()]
+    let atStart: number | undefined
     for (;;) {
       const statuses = await this.orderers.statuses()
       const heightOf = (name: string): number => statuses.get(name)?.height ?? Number.NEGATIVE_INFINITY
       const heights = [...statuses.keys()].map(heightOf).sort((a, b) => b - a)
       // One orderer of a BFT channel must not hold up the migration with a false height.
       const highest = heights[isBft ? this.orderers.faults : 0] ?? 0
-      const behind = names.filter((name) => heightOf(name) < highest - MIGRATION_MAX_LAG_BLOCKS)
+      // The last blocks so far may be those that admit the caller.
+      atStart ??= highest
+      const needed = Math.max(atStart, highest - MIGRATION_MAX_LAG_BLOCKS)
+      const behind = names.filter((name) => heightOf(name) < needed)
       if (behind.length === 0) return
       const lowest = Math.min(...behind.map(heightOf))
       if (lowest > best) [best, since] = [lowest, this.clock.monotonic()]
