@@ -16,9 +16,10 @@ export async function withRemoval(edited: Config, name: string, current: Channel
   const members = membersNamed(current, name, network)
   const consenters = consentersOf(current)
   const owner = network.orderers.find(({ nodes }) => nodes.includes(name))
+  // A disputed consenter stays with the other organization, from which this one may have copied it.
   const leaving =
     members.length > 0
-      ? consenters.filter(({ mspId }) => mspId === members[0]!.mspId)
+      ? consenters.filter(({ mspId, isDisputed }) => mspId === members[0]!.mspId && !isDisputed)
       : consenters.filter(
           ({ name: node, mspId }) => [node, `${node}@${mspId}`].includes(name) && mspId === (owner?.mspId ?? mspId),
         )

@@ -30,12 +30,19 @@ export function blockSignerProblems(channel: ChannelConfig): readonly string[] {
  * Returns the configuration in which exactly the channel's orderers can sign blocks.
  *
  * @param known the identities of orderers that the channel may not list
- * @throws ChannelError CHANNEL_BAD_DEFINITION on a BFT channel, or if an MSP has neither the orderer role nor a known orderer
+ * @throws ChannelError CHANNEL_BAD_DEFINITION on a BFT channel, if an MSP has neither the orderer role nor a known orderer, or if
+ * the organization of a consenter is in doubt
  */
 export function withOrderersAsBlockSigners(channel: ChannelConfig, known: readonly Uint8Array[]): Config {
   if (channel.ordering.quorum > 0)
     throw new ChannelError('CHANNEL_BAD_DEFINITION', 'the blocks of a BFT channel already need a quorum of its consenters')
   const { nodes, mspIds } = orderersOf(channel, known)
+  const disputed = nodes.filter(({ isDisputed }) => isDisputed)
+  if (disputed.length > 0) {
+    const owners = [...new Set(disputed.map(({ mspId }) => mspId))].join(' and ')
+    const message = `${owners} accept and list the same consenter, ${disputed[0]!.commonName}; first remove the organization that has copied it`
+    throw new ChannelError('CHANNEL_BAD_DEFINITION', message)
+  }
   const identities = [...nodes.map(({ identity }) => identity), ...(nodes.some(({ isConsenter }) => isConsenter) ? [] : known)]
   const signersOf = (mspId: string): readonly (Uint8Array | string)[] => {
     if (distinguishesOrderers(channel, mspId)) return [mspId]

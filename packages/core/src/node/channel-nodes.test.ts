@@ -4,10 +4,11 @@ import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { genesisConfig } from '../channel/genesis/genesis-block.ts'
 import { setPolicy } from '../channel/update/edit-config.ts'
 import { EtcdRaftConfigMetadata } from '../model/messages/etcdraft.ts'
+import { withOrderersAsBlockSigners } from '../network/review-block-signers.ts'
 import { mspConfig } from '../pki/ca/msp-definition.ts'
 import { nodesOf } from './channel-nodes.ts'
 
-it.each(['lists its signers', 'accepts any writer'])(
+it.each(['lists its signers', 'accepts any writer', 'accepts any writer and the owner has changed its MSP'])(
   "an orderer organization cannot claim another's Raft consenter where BlockValidation %s",
   (form) => {
     const network = new TestNetwork(['OwnerMSP', 'MalloryMSP', 'PeerMSP'])
@@ -32,12 +33,16 @@ it.each(['lists its signers', 'accepts any writer'])(
         })),
       },
     })
-    if (form === 'accepts any writer') {
-      config = setPolicy(config, '/Channel/Orderer/BlockValidation', 'ANY Writers')
-      const { values } = config.channelGroup!.groups.get('Orderer')!.groups.get('Mallory')!
+    const changed = { 'lists its signers': [], 'accepts any writer': ['Mallory'] }[form] ?? ['Mallory', 'Owner']
+    if (changed.length > 0) config = setPolicy(config, '/Channel/Orderer/BlockValidation', 'ANY Writers')
+    for (const name of changed) {
+      const { values } = config.channelGroup!.groups.get('Orderer')!.groups.get(name)!
       values.set('MSP', { ...values.get('MSP')!, version: 1 })
     }
-    const found = nodesOf(channelConfigFrom('main', config, network.provider))
-    expect(found.map(({ mspId, isConsenter }) => [mspId, isConsenter])).toEqual([['OwnerMSP', true]])
+    const channel = channelConfigFrom('main', config, network.provider)
+    const found = nodesOf(channel).map(({ mspId, isConsenter, isDisputed = false }) => [mspId, isConsenter, isDisputed])
+    if (changed.length < 2) return expect(found).toEqual([['OwnerMSP', true, false]])
+    expect(found).toEqual(['MalloryMSP', 'OwnerMSP'].map((mspId) => [mspId, true, true]))
+    expect(() => withOrderersAsBlockSigners(channel, [])).toThrow('first remove the organization that has copied it')
   },
 )

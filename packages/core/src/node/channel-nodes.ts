@@ -27,6 +27,8 @@ export interface LedgerNode {
   readonly service?: Address | undefined
   /** Whether it is among the consenters of a Raft or BFT channel. */
   readonly isConsenter: boolean
+  /** Set for a Raft consenter if the config does not show which of several organizations has it. Each of them then has the node. */
+  readonly isDisputed?: true
 }
 
 interface Organization {
@@ -56,12 +58,13 @@ export function nodesOf(config: ChannelConfig): readonly LedgerNode[] {
   for (const organization of orderer) addListed('orderer', organization)
   const consenters = consentersIn(config)
   // Raft knows a consenter by its key alone, so another organization that lists the certificate would be sent its messages.
-  const owners = new Map(consenters.map(({ identity, mspId }) => [publicKeyOf(identity), mspId]))
+  const owners = Map.groupBy(consenters, ({ identity }) => publicKeyOf(identity))
   for (const [key, { role, identity, mspId }] of nodes)
-    if (role === 'orderer' && (owners.get(publicKeyOf(identity)) ?? mspId) !== mspId) nodes.delete(key)
+    if (role === 'orderer' && owners.get(publicKeyOf(identity))?.every((each) => each.mspId !== mspId)) nodes.delete(key)
   for (const consenter of consenters) {
     const listed = nodes.get(nodeKey(consenter))
-    if (listed !== undefined) nodes.set(nodeKey(listed), { ...listed, identity: consenter.identity, isConsenter: true })
+    if (listed !== undefined)
+      nodes.set(nodeKey(listed), { ...consenter, ...listed, identity: consenter.identity, isConsenter: true })
     else add(consenter)
   }
   return [...nodes.values()]
@@ -108,30 +111,33 @@ function readable(certificate: string): ReturnType<typeof presentedCertificate> 
 function consentersIn(config: ChannelConfig): LedgerNode[] {
   const { consensusType, consensusMetadata } = config.ordering
   const raft = consensusType === 'etcdraft' ? decoded(() => EtcdRaftConfigMetadata.decode(consensusMetadata)) : undefined
-  const entries = [
-    ...(raft?.consenters ?? []).map((each) => ({ ...each, identity: raftIdentity(config, each.clientTlsCert) })),
-    ...(config.ordering.quorum > 0 ? config.consenters : []).map((each) => ({ ...each, identity: consenterIdentity(each) })),
-  ]
-  return entries.flatMap(({ identity, host, port }) => {
-    if (identity === undefined) return []
+  const raftEntries = (raft?.consenters ?? []).flatMap(({ host, port, clientTlsCert }) =>
+    raftIdentities(config, clientTlsCert).map((identity, _, all) => ({ host, port, identity, isDisputed: all.length > 1 })),
+  )
+  const mapped = config.ordering.quorum > 0 ? config.consenters : []
+  const entries = [...raftEntries, ...mapped.map((each) => ({ ...each, identity: consenterIdentity(each), isDisputed: false }))]
+  return entries.flatMap(({ identity, host, port, isDisputed }) => {
     const { mspid: mspId, idBytes } = SerializedIdentity.decode(identity)
     const commonName = commonNameOf(Buffer.from(idBytes).toString())
     if (commonName === undefined) return []
     const name = isNodeName(commonName) ? commonName : 'orderer'
-    return { name, mspId, role: 'orderer' as const, commonName, identity, address: { host, port }, isConsenter: true }
+    const node = { name, mspId, role: 'orderer' as const, commonName, identity, address: { host, port }, isConsenter: true }
+    return isDisputed ? { ...node, isDisputed } : node
   })
 }
 
 /**
  * Raft's metadata names no MSP, so a consenter belongs to the orderer organization that accepts its certificate. An organization can add
- * another's root to its own MSP and list any node, so what it cannot write alone decides among several.
+ * another's root to its own MSP and list any node, so what it cannot write alone decides among several. Returns the consenter's identity in
+ * each organization that remains.
  */
-function raftIdentity(config: ChannelConfig, bytes: Uint8Array): Uint8Array | undefined {
+function raftIdentities(config: ChannelConfig, bytes: Uint8Array): Uint8Array[] {
   const certificate = Buffer.from(bytes).toString()
   const commonName = commonNameOf(certificate) ?? ''
   const identityIn = ({ mspId }: Organization): Uint8Array => serializeIdentity(mspId, certificate)
   const accepts = (each: Organization): boolean => memberOf(config.membership, identityIn(each)) !== undefined
   const isNamed = (each: Organization): boolean => endsWithName(commonName, each)
+  const isInDomain = ({ name }: Organization): boolean => `${commonName}.`.toLowerCase().includes(`.${name.toLowerCase()}.`)
   const lists = ({ nodes }: Organization): boolean => nodes.some((node) => commonNameOf(node.certificate) === commonName)
   const maySign = (each: Organization): boolean => acceptsBlocksOf(config, [identityIn(each)])
   const isUnchanged = ({ mspId }: Organization): boolean => unchangedMsps(config).includes(mspId)
@@ -139,9 +145,9 @@ function raftIdentity(config: ChannelConfig, bytes: Uint8Array): Uint8Array | un
   let candidates: readonly Organization[] = config.organizations.orderer.filter(
     (each) => accepts(each) || isNamed(each) || lists(each),
   )
-  for (const isPreferred of [maySign, accepts, isNamed, lists, isUnchanged])
+  for (const isPreferred of [maySign, accepts, isNamed, isInDomain, lists, isUnchanged])
     if (candidates.length > 1 && candidates.some(isPreferred)) candidates = candidates.filter(isPreferred)
-  return candidates[0] && identityIn(candidates[0])
+  return candidates.map(identityIn)
 }
 
 function endsWithName(node: string, { name }: Organization): boolean {
