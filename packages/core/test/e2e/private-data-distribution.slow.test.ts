@@ -1,6 +1,8 @@
 import { describe, expect, it, vi } from 'vitest'
 import { type ChaincodeStub, createNetwork, MemoryMetrics, type NetworkOptions, systemClock, Tokens } from '../../src/index.ts'
+import { ProposedTransaction } from '../../src/model/messages/gateway.ts'
 import { KVRWSet } from '../../src/model/messages/kv-rwset.ts'
+import { SignedProposal } from '../../src/model/messages/proposal.ts'
 import { sha256 } from '../../src/model/sha256.ts'
 import { AVOID_PEER_MS, IN_FLIGHT_MS, MAX_BATCH_SETS, MAX_REQUESTS_PER_PEER } from '../../src/node/peer/private-data/limits.ts'
 import { OFFER, PULL, type ReferenceInput, Request, Response, Status } from '../../src/node/peer/private-data/protocol.ts'
@@ -213,6 +215,24 @@ describe('a pull', () => {
     await net.contract('Org1').submit('tick')
     await net.settled()
     expect(await pull()).toBe(Status.OK)
+  })
+
+  it('finds nothing at an endorser that was behind its gateway, which refuses to distribute', async () => {
+    await using net = await start({ privateDataTimeout: 200 })
+    const gateway = net.network.gateway('Org1')
+    const draft = gateway.contract('vault').newProposal('put', 'pulled', 'k', { transient: { value: 'after a removal' } })
+    const { proposalBytes } = ProposedTransaction.decode(draft.getBytes()).proposal!
+    const signature = await net.network.organization('Org1').identity('client').signer!.sign(proposalBytes)
+    const endorse = (height: number) => {
+      const header = Buffer.alloc(9)
+      header.writeBigUInt64BE(BigInt(height), 1)
+      return net.send(ORG1, ORG2, 'endorse', Buffer.concat([header, SignedProposal.encode({ proposalBytes, signature })]))
+    }
+    const height = net.network.peer(ORG2).height('main')
+    await expect(endorse(height + 1)).rejects.toMatchObject({ code: 'PRIVATE_DATA_NOT_DISTRIBUTED' })
+    expect(await net.transientFiles(ORG2)).not.toContain('after a removal')
+    await endorse(height)
+    expect(await net.transientFiles(ORG2)).toContain('after a removal')
   })
 
   it('is answered only for a current peer of a member', async () => {

@@ -61,11 +61,14 @@ export interface EndorseOptions {
   readonly evaluate?: boolean
   /** Adds the chaincode interest with which discovery finds further endorsers. */
   readonly interest?: boolean
+  /** The height of the gateway that asks. Private data is distributed by definitions that are at least as new. */
+  readonly height?: number
 }
 
 interface ResponseOptions {
   readonly unsigned: boolean
   readonly interest: boolean
+  readonly height: number
   readonly turn: SimulationTurn | undefined
 }
 
@@ -281,14 +284,14 @@ export class Endorser {
     proposal: ParsedProposal,
     channel: EndorserChannel | undefined,
     creator: Identity,
-    { evaluate = false, interest = false }: EndorseOptions,
+    { evaluate = false, interest = false, height = 0 }: EndorseOptions,
     turn: SimulationTurn | undefined,
   ): Awaitable<ProposalResponse> {
     const simulates = this.host.systemChaincodes.get(proposal.chaincode)?.simulates ?? true
     const holder = { holds: 0, waits: 0 }
     const opening = channel === undefined || !simulates ? undefined : this.host.simulator(channel, holder)
     const unsigned = evaluate || channel === undefined
-    const wanted = { unsigned, interest: interest && !unsigned, turn }
+    const wanted = { unsigned, interest: interest && !unsigned, height, turn }
     if (opening instanceof Promise)
       return opening.then((simulator) => this.executeOn({ channel, simulator, creator, holder }, proposal, wanted))
     return this.executeOn({ channel, simulator: opening, creator, holder }, proposal, wanted)
@@ -343,7 +346,7 @@ export class Endorser {
       // Distribution waits for other peers, and on some stores a snapshot holds up commits.
       simulator.release()
       wanted.turn?.release()
-      return channel!.distribute(proposal.txId, results!.privateSets, creator.mspId).then(() => answer)
+      return channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, wanted.height).then(() => answer)
     })
   }
 

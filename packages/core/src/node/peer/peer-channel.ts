@@ -1,6 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
-import { type PrivateDataExchange, PrivateDataExchangeToken } from '../../flow/private-data/exchange.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
@@ -57,7 +56,6 @@ export class PeerChannel {
     @inject(PortTokens.BlockStore) private readonly blockStore: BlockStore,
     @inject(ChaincodeRegistryToken) private readonly chaincodes: ChaincodeRegistry,
     @inject(ChannelIndexesToken) private readonly indexes: ChannelIndexes,
-    @inject(PrivateDataExchangeToken) private readonly exchange: PrivateDataExchange,
     @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
   ) {
     this.channel = host.channel
@@ -145,7 +143,7 @@ export class PeerChannel {
       hasTransaction: (txId) => ledger.hasTransaction(txId),
       chaincode: (definition) => chaincodes.find(definition),
       packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
-      distribute: (txId, sets, creatorMspId) => this.exchange.distribute(txId, sets, creatorMspId),
+      distribute: (...parameters) => this.privateData.distribute(...parameters),
       onQuery: (namespace, query) => void this.indexes.check(namespace, query),
       history: (namespace, key) => ledger.history(namespace, key),
       blocks: {

@@ -215,7 +215,7 @@ export class PeerNode {
         if (!peer.running) return Promise.reject(notRunning('peer', peer.name))
         if (peer.retrier.isOutage) onUnresponsive?.()
         const settling = peer.joined.get(channel)?.committer.settle(height)
-        const options = { evaluate, interest: true }
+        const options = { evaluate, interest: true, height }
         if (settling === undefined) return peer.endorser.processProposal(proposal, options)
         return settling.then(() => peer.endorser.processProposal(proposal, options))
       },

@@ -2,6 +2,7 @@ import { Block } from '../../../model/block.ts'
 import { HeddleError } from '../../../model/errors.ts'
 import { ChannelQueryResponse, JoinBySnapshotStatus } from '../../../model/messages/query.ts'
 import { DecodeError } from '../../../model/protobuf/errors.ts'
+import { requestDecodeLimits } from '../../../model/protobuf/limits.ts'
 import { PrunedError } from '../../../ports/block-store.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
@@ -84,7 +85,7 @@ export class ConfigChaincode implements SystemChaincode {
     let block: Block
     let channel: string
     try {
-      block = Block.decode(bytes.slice())
+      block = Block.decode(bytes.slice(), requestDecodeLimits)
       if (block.data.length === 0)
         return failure(500, '"JoinChain" request failed to extract channel id from the block due to [block data is empty]')
       channel = block.envelope(0).channelId

@@ -2,11 +2,13 @@ import { pastCollections, touchesDefinitions } from '../../../flow/commit/collec
 import { findCollection, isCollectionMember, readCollection } from '../../../flow/private-data/collections.ts'
 import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
 import type { Block } from '../../../model/block.ts'
+import { implicitCollectionOwner } from '../../../model/namespace.ts'
 import type { Environment } from '../../../ports/environment.ts'
 import type { Identity } from '../../../ports/identity.ts'
-import type { BlockWriteSet } from '../../../ports/private-data.ts'
+import type { BlockWriteSet, PrivateWriteSet } from '../../../ports/private-data.ts'
 import { coreToken } from '../../../ports/tokens.ts'
 import type { Committer } from '../committer.ts'
+import { PrivateDataError } from './errors.ts'
 import type { PeerExchange } from './peer-exchange.ts'
 import { type MissingPrivateData, Reconciler } from './reconciler.ts'
 import { PrivateDataServer } from './server.ts'
@@ -36,6 +38,24 @@ export class PrivateDataService {
 
   async stop(): Promise<void> {
     await Promise.all([this.server.stop(), this.reconciler.stop()])
+  }
+
+  /**
+   * Distributes the private writes of an endorsement. A peer that is behind its caller may not know who was removed from a collection,
+   * so it catches up first.
+   *
+   * @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_NOT_DISTRIBUTED
+   */
+  async distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void> {
+    const { committer } = this
+    if (committer.committed < height && sets.some(({ collection }) => implicitCollectionOwner(collection) === undefined)) {
+      await this.server.catchUp(height)
+      if (committer.committed < height) {
+        const message = `failed to distribute private collection, txID ${txId}: the peer has ${committer.committed} of its caller's ${height} blocks`
+        throw new PrivateDataError('PRIVATE_DATA_NOT_DISTRIBUTED', message, { transactionId: txId })
+      }
+    }
+    await this.exchange.distribute(txId, sets, creatorMspId)
   }
 
   /** Returns the gaps in the collections of which the peer's organization is a member. */

@@ -52,6 +52,14 @@ export class PrivateDataServer {
     await Promise.allSettled(this.running)
   }
 
+  /** Waits briefly for this peer to reach the height of another, within the time that the other waits for a response. */
+  async catchUp(height: number, ...signals: AbortSignal[]): Promise<void> {
+    const done = new AbortController()
+    const signal = AbortSignal.any([done.signal, this.stopping.signal, ...signals])
+    await Promise.race([this.committer.reach(height, signal), sleep(this.environment.clock, this.exchange.timeoutMs / 2, signal)])
+    done.abort()
+  }
+
   private async serve(from: RemoteNode, bytes: Uint8Array, signal: AbortSignal, answer: (call: Call) => Promise<AnswerInput[]>) {
     const { callers, exchange } = this
     this.authenticate(from)
@@ -183,7 +191,7 @@ export class PrivateDataServer {
    * definitions are at least as new as the returned height.
    */
   private async eligible(call: Call, allows: (collection: Collection) => boolean) {
-    const { collections, metrics, timeoutMs } = this.exchange
+    const { collections, metrics } = this.exchange
     const decide = async (): Promise<(Collection | undefined)[]> => {
       const definitions = await Promise.all(call.references.map((reference) => collections.get(reference)))
       const allowed = new Set([...new Set(definitions)].filter((definition) => definition !== undefined && allows(definition)))
@@ -193,13 +201,7 @@ export class PrivateDataServer {
     const isBehind = height < call.height
     let definitions = await decide()
     if (isBehind && definitions.includes(undefined)) {
-      const done = new AbortController()
-      const signal = AbortSignal.any([done.signal, call.signal, this.stopping.signal])
-      await Promise.race([
-        this.committer.reach(Number(call.height), signal),
-        sleep(this.environment.clock, timeoutMs / 2, signal),
-      ])
-      done.abort()
+      await this.catchUp(Number(call.height), call.signal)
       height = this.committer.committed
       definitions = await decide()
     }
