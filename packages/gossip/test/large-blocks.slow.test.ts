@@ -2,6 +2,7 @@ import { Block, createNetwork, defineChaincode } from '@heddle/core'
 import { expect, it } from 'vitest'
 import { PULL_PROTOCOL } from '../src/anti-entropy/pull-protocol.ts'
 import gossip from '../src/index.ts'
+import { MIN_PULL_BYTES } from '../src/limits/limits.ts'
 import { PullAnswer, TopicMessage } from '../src/wire/messages.ts'
 import { until } from './attacks/attacker.fixture.ts'
 import { blockAfter, StandaloneOrderer, StandalonePeer } from './standalone-peer.fixture.ts'
@@ -68,9 +69,8 @@ it('stops fetching from an announcer that trickles a large block once the block 
     const next = blockAfter(orderer.chain, 5 * 1024 * 1024)
     const { length } = next.encode()
     const asked = await trickler.serve(PULL_PROTOCOL, async (stream) => {
-      // Yield, or nothing else in the process would run.
-      await new Promise((resolve) => setTimeout(resolve, 2))
-      await stream.send(PullAnswer.encode({ part: new Uint8Array(1), total: length }))
+      await new Promise((resolve) => setTimeout(resolve, 100))
+      await stream.send(PullAnswer.encode({ part: new Uint8Array(MIN_PULL_BYTES), total: length }))
       stream.end()
     })
     const header = Block.of(next.header, [], next.metadata)

@@ -158,3 +158,14 @@ it('periodically logs why an advertised block does not arrive', async () => {
   expect(warned).toEqual([fields, fields])
   await catchUp.stop()
 })
+
+it('drops a partial block once the chain has passed it', async () => {
+  const { catchUp, taken, offsets } = setUp(chainOf([20 * MIB]))
+  catchUp.onHeight('a', 1)
+  await until(() => offsets.length === 2)
+  taken.push(0)
+  for (let i = 0; i < 50; i++) await new Promise(setImmediate)
+  expect(offsets).toEqual(['0@0', '0@1'])
+  expect((catchUp as unknown as { largeBytes: number }).largeBytes).toBe(0)
+  await catchUp.stop()
+})

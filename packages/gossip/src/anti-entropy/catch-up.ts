@@ -1,7 +1,8 @@
 import type { Block } from '@heddle/core/model'
 import { type Clock, HeddleError, type Logger, type Random, type Timer } from '@heddle/core/plugin'
 import { CATCH_UP_STALL_MS, MAX_BUFFERED_LARGE_BYTES, STUCK_WARNING_MS, VERIFY_AHEAD_BLOCKS } from '../limits/limits.ts'
-import { type Chain, sizeOf } from '../relay/chain.ts'
+import type { Chain } from '../relay/chain.ts'
+import { sizeOf } from '../wire/received-block.ts'
 import { type Pull, type PullLimits, PullPlan } from './pull-plan.ts'
 import { BlockAssembler, type PulledBlocks } from './pull-protocol.ts'
 
@@ -33,6 +34,7 @@ export class CatchUp {
   private readonly plan: PullPlan
   /** The buffered responses, by the number of their first block. */
   private readonly responses = new Map<number, { readonly blocks: readonly Block[]; readonly source: string }>()
+  /** The incomplete blocks, by the ID of the pull for their next chunk. */
   private readonly partialBlocks = new Map<number, BlockAssembler>()
   private readonly abort = new AbortController()
   private readonly running = new Set<Promise<void>>()
@@ -174,6 +176,7 @@ export class CatchUp {
   private start(pull: Pull): void {
     const run = this.run(pull).finally(() => {
       this.running.delete(run)
+      this.partialBlocks.delete(pull.id)
       this.pump()
     })
     this.running.add(run)
@@ -186,6 +189,7 @@ export class CatchUp {
       const response = await fetch(pull, this.abort.signal)
       if (this.abort.signal.aborted) return
       this.plan.recordLatency(pull, response.kind === 'blocks' && response.broken === true ? undefined : this.now - startedAt)
+      if (pull.from + (response.kind === 'part' ? 1 : pull.count) <= this.deps.chain.next) return this.plan.cancel(pull)
       const blocks = response.kind === 'blocks' ? response.blocks : this.addChunk(pull, response.bytes, response.total)
       if (blocks === undefined) return
       this.plan.recordResponse(pull, blocks.length)
@@ -195,7 +199,6 @@ export class CatchUp {
       this.responses.set(pull.from, { blocks, source: pull.source })
       this.take()
     } catch (error) {
-      this.partialBlocks.delete(pull.from)
       this.plan.recordFailure(pull, this.now)
       if (this.abort.signal.aborted) return
       const code = error instanceof HeddleError ? error.code : undefined
@@ -212,20 +215,17 @@ export class CatchUp {
   /** Returns the block if it is complete. Otherwise requests the next chunk or postpones the block. */
   private addChunk(pull: Pull, bytes: Uint8Array, total: number): readonly Block[] | undefined {
     if (pull.from !== this.deps.chain.next && this.largeBytes + bytes.length > MAX_BUFFERED_LARGE_BYTES) {
-      this.partialBlocks.delete(pull.from)
       this.plan.postpone(pull)
       return undefined
     }
-    const assembler = this.partialBlocks.get(pull.from) ?? new BlockAssembler(this.deps.maxBlockBytes)
-    if (pull.offset !== assembler.received) throw new Error('received a chunk that belongs to another attempt')
-    this.partialBlocks.set(pull.from, assembler)
+    const assembler = this.partialBlocks.get(pull.id) ?? new BlockAssembler(pull.from, this.deps.maxBlockBytes)
+    this.partialBlocks.delete(pull.id)
     const block = assembler.add(bytes, total)
-    if (block === undefined) {
-      this.start(this.plan.requestNextChunk(pull, assembler.received))
-      return undefined
-    }
-    this.partialBlocks.delete(pull.from)
-    return [block]
+    if (block !== undefined) return [block]
+    const following = this.plan.requestNextChunk(pull, assembler.received)
+    this.partialBlocks.set(following.id, assembler)
+    this.start(following)
+    return undefined
   }
 
   private get largeBytes(): number {

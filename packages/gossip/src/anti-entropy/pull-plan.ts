@@ -172,6 +172,11 @@ export class PullPlan {
     return this.request(pull.source, pull.from, 1, offset)
   }
 
+  /** Ends a pull whose blocks arrived from another source. */
+  cancel(pull: Pull): void {
+    this.release(pull)
+  }
+
   /** Postpones a block that does not fit in memory until the earlier blocks are accepted. */
   postpone(pull: Pull): void {
     this.release(pull)

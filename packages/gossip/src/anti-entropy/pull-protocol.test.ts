@@ -3,7 +3,7 @@ import { manualClock } from '@heddle/core/testing'
 import { describe, expect, it } from 'vitest'
 import type { FrameStream } from '../network.ts'
 import { PullAnswer, PullRequest } from '../wire/messages.ts'
-import { type PulledBlocks, PullServer, pullFrom } from './pull-protocol.ts'
+import { BlockAssembler, type PulledBlocks, PullServer, pullFrom } from './pull-protocol.ts'
 
 const CHAIN: Block[] = []
 for (const bytes of [100, 200, 50_000, 50_000, 3_000, 500_000, 100])
@@ -143,6 +143,56 @@ describe('a pull response', () => {
     const { pull } = setUp()
     await expect(pull('outsider', { from: 0, count: 1 })).rejects.toThrow('no such channel')
     await expect(pull('a', { from: 0, count: 1, channel: 'other' })).rejects.toThrow('no such channel')
+  })
+})
+
+describe('a hostile response', () => {
+  const BAD_MESSAGE = { code: 'GOSSIP_BAD_MESSAGE' }
+  /** Appends an unknown field. */
+  const padded = (bytes: Uint8Array): Uint8Array =>
+    Buffer.concat([bytes, Buffer.of(0x7a, 0x80, 0x80, 0x40), Buffer.alloc(1 << 20)])
+  const answering = (...frames: Uint8Array[]): Promise<PulledBlocks> => {
+    const [stream] = Pipe.pair()
+    stream.frames = async function* () {
+      yield* frames
+    }
+    return pullFrom(stream, 'main', { from: 0, count: 5, offset: 0, bytes: 2 << 20 })
+  }
+
+  it('cannot have a chunk that is tiny, unless it is the last', async () => {
+    await expect(answering(PullAnswer.encode({ part: Uint8Array.of(1), total: 1e8 }))).rejects.toMatchObject(BAD_MESSAGE)
+    expect(await answering(PullAnswer.encode({ part: Uint8Array.of(1), total: 1 }))).toMatchObject({ kind: 'part' })
+  })
+
+  it('cannot exceed the window by padding its frames', async () => {
+    const frames = CHAIN.slice(0, 3).map((block) => padded(PullAnswer.encode({ block: block.encode() })))
+    await expect(answering(...frames)).rejects.toMatchObject(BAD_MESSAGE)
+  })
+
+  it('cannot keep padding alive with a block', async () => {
+    const bytes = padded(CHAIN[0]!.encode())
+    const block = new BlockAssembler(0, 1e8).add(bytes, bytes.length)!
+    expect(block.hash()).toEqual(CHAIN[0]!.hash())
+    expect(block.data[0]!.buffer.byteLength).toBeLessThan(100_000)
+  })
+
+  it('cannot keep a frame alive with a chunk', () => {
+    const whole = CHAIN[0]!.encode()
+    const frame = Buffer.from(whole)
+    const assembler = new BlockAssembler(0, 1e8)
+    assembler.add(frame.subarray(0, -1), whole.length)
+    frame.fill(0)
+    expect(assembler.add(whole.subarray(-1), whole.length)!.hasDataHash()).toBe(true)
+  })
+
+  it('cannot consist of empty envelopes, which take far more memory than bytes', async () => {
+    const block = Block.of(CHAIN[0]!.header, new Array(100_000).fill(new Uint8Array(0)), []).encode()
+    await expect(answering(PullAnswer.encode({ block }))).rejects.toMatchObject(BAD_MESSAGE)
+  })
+
+  it('cannot carry another block in its chunks', () => {
+    const other = CHAIN[1]!.encode()
+    expect(() => new BlockAssembler(0, 1e8).add(other, other.length)).toThrow('block 1 was not requested')
   })
 })
 

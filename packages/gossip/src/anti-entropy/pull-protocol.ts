@@ -1,8 +1,10 @@
-import { Block } from '@heddle/core/model'
+import type { Block } from '@heddle/core/model'
 import { type Clock, FairPool, type Tenant } from '@heddle/core/plugin'
 import { GossipError } from '../errors.ts'
+import { MIN_PULL_BYTES } from '../limits/limits.ts'
 import type { FrameStream } from '../network.ts'
 import { PullAnswer, PullRequest } from '../wire/messages.ts'
+import { decodeBlock, withoutPadding } from '../wire/received-block.ts'
 import type { Pull } from './pull-plan.ts'
 
 export const PULL_PROTOCOL = '/heddle/gossip/1/pull'
@@ -53,13 +55,15 @@ export async function pullFrom(stream: FrameStream, channel: string, pull: Omit<
         })
       if (answer.part.length > 0) {
         if (blocks.length > 0) break
+        // Otherwise a neighbor could stretch a block over millions of requests.
+        if (answer.part.length < Math.min(MIN_PULL_BYTES, maxBytes, answer.total - offset))
+          throw new GossipError('GOSSIP_BAD_MESSAGE', `a chunk of block ${from} has only ${answer.part.length} bytes`, { from })
         return { kind: 'part', bytes: answer.part, total: answer.total }
       }
-      bytes += answer.block.length
-      const block = decoding(() => Block.decode(answer.block)).withMetadata(CLEARED_PEER_METADATA)
-      if (block.number !== from + blocks.length || blocks.length >= count || bytes > maxBytes + RESPONSE_OVERHEAD_BYTES)
-        throw new GossipError('GOSSIP_BAD_MESSAGE', `block ${block.number} was not requested`, { from, count })
-      blocks.push(block)
+      bytes += frame.length
+      if (blocks.length >= count || bytes > maxBytes + RESPONSE_OVERHEAD_BYTES)
+        throw new GossipError('GOSSIP_BAD_MESSAGE', 'the response is longer than requested', { from, count })
+      blocks.push(readBlock(answer.block, from + blocks.length))
     }
   } catch (error) {
     // Keep what arrived over a slow link, because a retry would get no further.
@@ -74,11 +78,13 @@ export async function pullFrom(stream: FrameStream, channel: string, pull: Omit<
 /** Reassembles a large block from its chunks. */
 export class BlockAssembler {
   private readonly chunks: Uint8Array[] = []
+  private readonly number: number
   private readonly maxBlockBytes: number
   private total: number | undefined
   received = 0
 
-  constructor(maxBlockBytes: number) {
+  constructor(number: number, maxBlockBytes: number) {
+    this.number = number
     this.maxBlockBytes = maxBlockBytes
   }
 
@@ -92,9 +98,10 @@ export class BlockAssembler {
     this.received += bytes.length
     if (total !== this.total || total > this.maxBlockBytes || this.received > total || bytes.length === 0)
       throw new GossipError('GOSSIP_BAD_MESSAGE', 'the chunks of a block are inconsistent', { total, received: this.received })
-    this.chunks.push(bytes)
+    // The copy lets the rest of the frame be collected.
+    this.chunks.push(new Uint8Array(bytes))
     if (this.received < total) return undefined
-    return decoding(() => Block.decode(Buffer.concat(this.chunks))).withMetadata(CLEARED_PEER_METADATA)
+    return readBlock(Buffer.concat(this.chunks), this.number)
   }
 }
 
@@ -202,6 +209,13 @@ export class PullServer {
 
 function refuse(stream: FrameStream, refused: string): Promise<void> {
   return stream.send(PullAnswer.encode({ refused }))
+}
+
+/** @throws GossipError GOSSIP_BAD_MESSAGE unless the bytes are a block with this number */
+function readBlock(bytes: Uint8Array, number: number): Block {
+  const block = decoding(() => decodeBlock(bytes))
+  if (block.number !== number) throw new GossipError('GOSSIP_BAD_MESSAGE', `block ${block.number} was not requested`, { number })
+  return withoutPadding(block.withMetadata(CLEARED_PEER_METADATA), bytes)
 }
 
 function decoding<T>(decode: () => T): T {

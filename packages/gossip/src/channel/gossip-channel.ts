@@ -393,7 +393,7 @@ export class GossipChannel {
 
   /** Fetches an announced block in chunks from the neighbor that announced it. */
   private async fetchLarge(from: string, number: number, size: number): Promise<Block> {
-    const assembler = new BlockAssembler(size)
+    const assembler = new BlockAssembler(number, size)
     const { clock } = this.host.environment
     // A block that conflicts with the chain has a deadline instead, since the chain advances without it.
     const evidenceDeadline = number < this.chain.next ? clock.monotonic() + EVIDENCE_TIMEOUT_MS : undefined

@@ -20,6 +20,11 @@ export interface ConnectionLimits {
 export const MAX_INLINE_BLOCK_BYTES = 3.5 * 1024 * 1024
 /** The maximum size of a pull response. Streams have no reliable backpressure, so the window bounds the data in flight. */
 export const PULL_WINDOW_BYTES = 2 * 1024 * 1024
+/** A received block may have one envelope or metadata slot for each this many bytes. A signature alone is longer. */
+export const MIN_BYTES_PER_ELEMENT = 32
+export const SPARE_BLOCK_ELEMENTS = 1024
+/** The padding that a block may keep alive beyond its own size. Small blocks arrive together, in buffers of this size. */
+export const SPARE_BUFFER_BYTES = 64 * 1024
 /** The time over which state updates are batched, depending on the number of neighbors. */
 export const STATE_UPDATE_DELAY_MS = { few: 50, many: 250 }
 /** The number of neighbors up to which the shorter delay applies. */
@@ -74,6 +79,8 @@ export const MAX_LARGE_FETCHES = 3
  */
 export const LARGE_FETCH_GRACE_MS = 2000
 export const MIN_FETCH_BYTES_PER_MS = 4000
+/** The announcements of one neighbor that may wait for a fetch. An honest neighbor announces each block once. */
+export const MAX_WAITING_ANNOUNCEMENTS = 4
 /** The number of recent large blocks that are cached, because neighbors may request them before they commit here. */
 export const CACHED_LARGE_BLOCKS = 2
 /** The time limit for fetching a large block that conflicts with the chain. */
@@ -90,7 +97,7 @@ export const VERIFY_AHEAD_BLOCKS = 16
 export const STUCK_WARNING_MS = 30_000
 /** The limit on large blocks, partial or complete, that wait for earlier blocks. The next block is exempt. */
 export const MAX_BUFFERED_LARGE_BYTES = 32 * 1024 * 1024
-/** The smallest response size that is requested on a slow link. */
+/** The smallest response size that is requested on a slow link, and so the smallest chunk but the last. */
 export const MIN_PULL_BYTES = 32 * 1024
 /** A response faster than this doubles the size of the next request. */
 export const FAST_RESPONSE_MS = 1_500

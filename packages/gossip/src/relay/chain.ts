@@ -9,6 +9,7 @@ import {
   type VerificationResult,
 } from '@heddle/core/plugin'
 import { CACHED_HEADER_HASHES } from '../limits/limits.ts'
+import { sizeOf } from '../wire/received-block.ts'
 
 export type ChainHost = Pick<BlockReceiver, 'height' | 'verifyBlock' | 'receive' | 'reportFork'> & Pick<CommittedBlocks, 'block'>
 
@@ -333,11 +334,4 @@ export function chainSink(chain: Chain, onAccepted: (block: Block) => void): Del
       return result === 'forked' || result === 'full' || result === 'stopped' ? 'disconnect' : result
     },
   }
-}
-
-export function sizeOf(block: Block): number {
-  let bytes = 0
-  for (const entry of block.data) bytes += entry.length
-  for (const slot of block.metadata) bytes += slot.length
-  return bytes
 }

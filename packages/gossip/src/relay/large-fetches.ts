@@ -1,5 +1,5 @@
 import type { Clock } from '@heddle/core/plugin'
-import { LARGE_FETCH_GRACE_MS, MAX_LARGE_FETCHES, MIN_FETCH_BYTES_PER_MS } from '../limits/limits.ts'
+import { LARGE_FETCH_GRACE_MS, MAX_LARGE_FETCHES, MAX_WAITING_ANNOUNCEMENTS, MIN_FETCH_BYTES_PER_MS } from '../limits/limits.ts'
 
 interface Fetch {
   readonly isEvidence: boolean
@@ -21,6 +21,7 @@ export class LargeFetches {
   /** Returns the party accountable for a neighbor: the neighbor itself within this organization, otherwise its organization. */
   private readonly partyOf: (peer: string) => string
   private readonly fetches = new Set<Fetch>()
+  private readonly waiting = new Set<{ readonly from: string }>()
 
   constructor(clock: Clock, partyOf: (peer: string) => string) {
     this.clock = clock
@@ -36,6 +37,15 @@ export class LargeFetches {
     if (sameKind.length >= MAX_LARGE_FETCHES) return Promise.race(sameKind.map(({ ended }) => ended))
     const timely = isEvidence ? [] : sameKind.filter(({ isLate }) => !isLate)
     return timely.length === 0 ? undefined : Promise.race(timely.map(({ settled }) => settled))
+  }
+
+  /** Awaits the result of `blockedBy`. Resolves with false at once if too many of the neighbor's announcements are waiting. */
+  async wait(from: string, blocker: Promise<void>): Promise<boolean> {
+    if ([...this.waiting].filter((each) => each.from === from).length >= MAX_WAITING_ANNOUNCEMENTS) return false
+    const waiter = { from }
+    this.waiting.add(waiter)
+    await blocker
+    return this.waiting.delete(waiter)
   }
 
   async run<T>(from: string, isEvidence: boolean, size: number, get: () => Promise<T>): Promise<T> {

@@ -1,5 +1,6 @@
-import { Block, type DecodeLimits, defaultDecodeLimits, sha256 } from '@heddle/core/model'
+import { type Block, sha256 } from '@heddle/core/model'
 import { TopicMessage } from '../wire/messages.ts'
+import { decodeBlock } from '../wire/received-block.ts'
 
 /** A decoded message, with the full block that it carries or the header that it announces. */
 export interface ReadMessage {
@@ -9,7 +10,6 @@ export interface ReadMessage {
 
 /** Decodes each message once, for both its ID and its validation. */
 export class MessageReader {
-  private readonly limits: DecodeLimits = { ...defaultDecodeLimits }
   private readonly maxBlockBytes: number
   /** Decoded messages that await validation. Duplicates are never validated. */
   private readonly unvalidated = new WeakMap<Uint8Array, ReadMessage>()
@@ -48,7 +48,7 @@ export class MessageReader {
     const message = TopicMessage.decode(data)
     const bytes = message.block.length > 0 ? message.block : message.announced
     if (bytes.length > this.maxBlockBytes) throw new Error(`a block of ${bytes.length} bytes is too large to gossip`)
-    return { message, block: bytes.length > 0 ? Block.decode(bytes, this.limits) : undefined }
+    return { message, block: bytes.length > 0 ? decodeBlock(bytes) : undefined }
   }
 }
 

@@ -2,6 +2,7 @@ import { Block } from '@heddle/core/model'
 import type { Clock } from '@heddle/core/plugin'
 import type { MessageVerdict } from '../network.ts'
 import { type Signed, TopicMessage } from '../wire/messages.ts'
+import { withoutPadding } from '../wire/received-block.ts'
 import type { Chain, OfferResult } from './chain.ts'
 import { type DirectDelivery, shortPeerId } from './direct-delivery.ts'
 import { LargeFetches } from './large-fetches.ts'
@@ -77,8 +78,9 @@ export class Relay {
       return this.reject(from, 'sent an undecodable message')
     }
     const { message, block } = read
-    if (block !== undefined && message.block.length > 0) return this.validateBlock(from, block, message)
-    if (block !== undefined) return this.validateAnnouncement(from, block, message)
+    if (block !== undefined && message.block.length > 0)
+      return this.validateBlock(from, withoutPadding(block, data), message, data)
+    if (block !== undefined) return this.validateAnnouncement(from, block, message, data)
     if (message.claim !== undefined) return this.validateClaim(from, message.claim)
     if (data.length === 0) return this.reject(from, 'sent an empty message')
     // This may be a message type of a later release. Peers must not be banned for it during a rolling upgrade.
@@ -112,9 +114,10 @@ export class Relay {
     return verdict
   }
 
-  private async validateBlock(from: string, block: Block, message: TopicMessage): Promise<MessageVerdict> {
+  private async validateBlock(from: string, block: Block, message: TopicMessage, data: Uint8Array): Promise<MessageVerdict> {
     const { chain, reach } = this.deps
-    const { length } = message.block
+    // The whole message is held until its verdict.
+    const { length } = data
     const result = await this.inOrder(from, block.number, length, () => chain.offer(block, from))
     const verdict = this.verdictFor(from, result, block, message)
     if (verdict !== 'accept' || message.origin !== from) return verdict
@@ -125,11 +128,16 @@ export class Relay {
    * Validates the header of a large block, then fetches the block from the announcing neighbor. Only then is the
    * announcement forwarded.
    */
-  private async validateAnnouncement(from: string, header: Block, message: TopicMessage): Promise<MessageVerdict> {
+  private async validateAnnouncement(
+    from: string,
+    header: Block,
+    message: TopicMessage,
+    data: Uint8Array,
+  ): Promise<MessageVerdict> {
     const { chain, limits } = this.deps
     if (header.data.length > 0 || message.size <= limits.maxInlineBytes || message.size > limits.maxBlockBytes)
       return this.reject(from, `sent an invalid announcement of a ${message.size}-byte block`)
-    const result = await this.inOrder(from, header.number, message.announced.length, async () => {
+    const result = await this.inOrder(from, header.number, data.length, async () => {
       // Only a validly signed header can make this peer fetch a large block.
       for (;;) {
         const headerResult = await chain.offerHeader(header)
@@ -138,7 +146,7 @@ export class Relay {
         const blocker = this.fetches.blockedBy(from, isEvidence)
         if (blocker === undefined)
           return this.fetches.run(from, isEvidence, message.size, () => this.fetchAndOffer(from, header, message))
-        await blocker
+        if (!(await this.fetches.wait(from, blocker))) return 'full'
       }
     })
     return this.verdictFor(from, result, undefined, message)
