@@ -1,5 +1,5 @@
 import { Block } from '@heddle/core/model'
-import { seededRandom, silentLogger } from '@heddle/core/plugin'
+import { type Logger, seededRandom, silentLogger, sleep } from '@heddle/core/plugin'
 import { manualClock } from '@heddle/core/testing'
 import { expect, it } from 'vitest'
 import { GossipError } from '../errors.ts'
@@ -12,8 +12,15 @@ const MIB = 1024 * 1024
 const TIMEOUT_MS = 10_000
 const LIMITS = { parallel: 4, perSource: 4, blocks: 8, bytes: 2 * MIB, windows: 8, backoffMs: 100 }
 
+interface Setup {
+  readonly line?: number
+  readonly logger?: Logger
+  /** Answers for the neighbors whose names start with `mallory`, which are one party, after `delay` milliseconds. */
+  readonly hostile?: { readonly delay: number; readonly answer: (pull: Pull) => PulledBlocks }
+}
+
 /** Creates a gated chain and a neighbor that serves these blocks over a link of `line` bytes per second. */
-function setUp(blocks: readonly Block[], { line = Number.POSITIVE_INFINITY, logger = silentLogger } = {}) {
+function setUp(blocks: readonly Block[], { line = Number.POSITIVE_INFINITY, logger = silentLogger, hostile }: Setup = {}) {
   const clock = manualClock()
   const taken: number[] = []
   const offsets: string[] = []
@@ -63,7 +70,9 @@ function setUp(blocks: readonly Block[], { line = Number.POSITIVE_INFINITY, logg
     grace: 0,
     farLag: 4,
     maxBlockBytes: 100 * MIB,
-    fetch,
+    partyOf: (peer) => (peer.startsWith('mallory') ? 'Mallory' : peer),
+    fetch: (pull, signal) =>
+      pull.source.startsWith('mallory') ? sleep(clock, hostile!.delay, signal).then(() => hostile!.answer(pull)) : fetch(pull),
     onPulled: () => {},
     onMisbehavior: (_peer, why) => expect.unreachable(why),
   })
@@ -167,5 +176,23 @@ it('drops a partial block once the chain has passed it', async () => {
   for (let i = 0; i < 50; i++) await new Promise(setImmediate)
   expect(offsets).toEqual(['0@0', '0@1'])
   expect((catchUp as unknown as { largeBytes: number }).largeBytes).toBe(0)
+  await catchUp.stop()
+})
+
+const SMALL_BLOCKS = chainOf(new Array<number>(400).fill(100))
+
+it.each<[string, number, (pull: Pull) => PulledBlocks]>([
+  ['trickles chunks', 5_000, () => ({ kind: 'part', bytes: new Uint8Array(32 * 1024), total: 100 * MIB })],
+  ['supplies one block at a time', 1_500, ({ from }) => ({ kind: 'blocks', blocks: SMALL_BLOCKS.slice(from, from + 1) })],
+])('catches up from an honest neighbor while an organization with many neighbors %s', async (_, delay, answer) => {
+  const { catchUp, clock, taken } = setUp(SMALL_BLOCKS, { hostile: { delay, answer } })
+  for (let i = 0; i < 100; i++) catchUp.onHeight(`mallory${i}`, 1e6)
+  catchUp.onHeight('honest', SMALL_BLOCKS.length)
+  for (let second = 0; second < 4; second++) {
+    clock.advance(1_000)
+    catchUp.pump()
+    for (let i = 0; i < 200; i++) await new Promise(setImmediate)
+  }
+  expect(taken.length).toBe(SMALL_BLOCKS.length)
   await catchUp.stop()
 })

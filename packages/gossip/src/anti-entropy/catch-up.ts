@@ -18,6 +18,8 @@ export interface CatchUpDeps {
   readonly farLag: number
   /** The maximum size of a block. */
   readonly maxBlockBytes: number
+  /** Returns the party accountable for a neighbor: the neighbor itself within this organization, otherwise its organization. */
+  readonly partyOf: (peer: string) => string
   readonly fetch: (pull: Pull, signal: AbortSignal) => Promise<PulledBlocks>
   /** Called for each pulled block that was accepted. */
   readonly onPulled: (block: Block) => void
@@ -42,6 +44,8 @@ export class CatchUp {
   private timer: Timer | undefined
   private lastNext = -1
   private behindSince: number | undefined
+  /** Like `behindSince`, but a new block does not reset it. */
+  private trailingSince: number | undefined
   /** The chain height at the last check, and the time at which to warn if it has not changed. */
   private stuck = { at: -1, after: STUCK_WARNING_MS, until: 0 }
   /** The error message of the last failed pull. */
@@ -55,7 +59,7 @@ export class CatchUp {
   }
 
   onHeight(peer: string, height: number): void {
-    this.plan.setHeight(peer, height)
+    this.plan.setHeight(peer, height, this.deps.partyOf(peer))
     this.pump()
   }
 
@@ -122,21 +126,25 @@ export class CatchUp {
     }
     for (const from of this.responses.keys())
       if (from + this.responses.get(from)!.blocks.length <= next) this.responses.delete(from)
-    if (this.responseFor(next) !== undefined) this.take()
+    const hasNext = this.responseFor(next) !== undefined
+    if (hasNext) this.take()
     const best = this.plan.bestHeight(now)
     if (best <= next) {
       this.behindSince = undefined
+      this.trailingSince = undefined
       const at = this.plan.wakeAt(now)
       if (at !== undefined) this.wakeIn(at - now)
       return
     }
     this.behindSince ??= now
+    this.trailingSince ??= now
     const waited = now - this.behindSince
     if (best - next < farLag && waited < grace && this.plan.busy === 0) {
       this.wakeIn(grace - waited)
       return
     }
     for (const pull of this.plan.due(next, now)) this.start(pull)
+    if (!hasNext) for (const pull of this.plan.backups(next, now, this.trailingSince)) this.start(pull)
     const at = this.plan.wakeAt(now)
     if (this.plan.busy === 0 && at !== undefined) this.wakeIn(at - now)
   }
@@ -189,7 +197,7 @@ export class CatchUp {
       const response = await fetch(pull, this.abort.signal)
       if (this.abort.signal.aborted) return
       this.plan.recordLatency(pull, response.kind === 'blocks' && response.broken === true ? undefined : this.now - startedAt)
-      if (pull.from + (response.kind === 'part' ? 1 : pull.count) <= this.deps.chain.next) return this.plan.cancel(pull)
+      if (this.isSuperseded(pull, response)) return this.plan.cancel(pull)
       const blocks = response.kind === 'blocks' ? response.blocks : this.addChunk(pull, response.bytes, response.total)
       if (blocks === undefined) return
       this.plan.recordResponse(pull, blocks.length)
@@ -210,6 +218,12 @@ export class CatchUp {
       logger.debug({ peer: pull.source, from: pull.from, count: pull.count, err: error }, 'failed to pull blocks from neighbor')
       if (code === 'GOSSIP_BAD_MESSAGE') onMisbehavior(pull.source, (error as Error).message)
     }
+  }
+
+  /** Returns whether the blocks of a response have arrived from another source. */
+  private isSuperseded({ from }: Pull, response: PulledBlocks): boolean {
+    const count = response.kind === 'part' ? 1 : response.blocks.length
+    return count > 0 && (from + count <= this.deps.chain.next || count <= (this.responses.get(from)?.blocks.length ?? 0))
   }
 
   /** Returns the block if it is complete. Otherwise requests the next chunk or postpones the block. */
@@ -255,8 +269,7 @@ export class CatchUp {
       if (this.abort.signal.aborted) return
       if (result === 'accepted') this.deps.onPulled(block)
       if (result !== 'refused') continue
-      // One forged block discredits everything that this neighbor sent.
-      for (const [start, response] of [...this.responses]) if (response.source === source) this.responses.delete(start)
+      // One forged block discredits this neighbor's later responses too.
       this.plan.discardFrom(from)
       this.plan.removePeer(source)
       for (const start of this.responses.keys()) if (start >= from) this.responses.delete(start)

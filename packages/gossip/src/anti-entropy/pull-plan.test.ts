@@ -127,3 +127,17 @@ it('eventually gets every block despite omissions and failures', () => {
     }),
   )
 })
+
+it('asks further parties for a block that stays in flight, at growing intervals', () => {
+  const pulls = plan()
+  for (const peer of ['a', 'b', 'c', 'd', 'e']) pulls.setHeight(peer, 1)
+  const asked = pulls.due(0, 0).map(({ source }) => source)
+  const seconds: number[] = []
+  for (let second = 0; second < 120; second++)
+    for (const { source } of pulls.backups(0, second * 1_000, 0)) {
+      asked.push(source)
+      seconds.push(second)
+    }
+  expect(seconds).toEqual([2, 10, 42])
+  expect(new Set(asked).size).toBe(4)
+})

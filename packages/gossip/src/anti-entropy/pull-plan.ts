@@ -1,5 +1,11 @@
 import { backoffDelay, type Random, withJitter } from '@heddle/core/plugin'
-import { FAST_RESPONSE_MS, MAX_PULL_BACKOFF_FACTOR, MIN_PULL_BYTES } from '../limits/limits.ts'
+import {
+  BACKUP_PULL_FACTOR,
+  BACKUP_PULL_INTERVAL_MS,
+  FAST_RESPONSE_MS,
+  MAX_PULL_BACKOFF_FACTOR,
+  MIN_PULL_BYTES,
+} from '../limits/limits.ts'
 
 export interface PullLimits {
   /** The maximum number of requests in flight. */
@@ -26,9 +32,13 @@ export interface Pull {
   readonly offset: number
   /** The maximum size of the response. */
   readonly bytes: number
+  /** Whether it was sent regardless of other requests for the same blocks. See `PullPlan.backups`. */
+  readonly isBackup?: boolean
 }
 
 interface Source {
+  /** Who is accountable for the neighbor. An organization can connect any number of neighbors, but is one party. */
+  readonly party: string
   height: number
   busy: number
   failures: number
@@ -56,6 +66,9 @@ export class PullPlan {
   private readonly barriers = new Set<number>()
   /** The number of blocks per request. It shrinks to what fits in a response, so that `windows` bounds bytes as well as blocks. */
   private windowBlocks: number
+  /** The neighbors whose last backup request brought blocks that were still missing. */
+  private readonly winners = new Set<string>()
+  private lastBackupAt = Number.NEGATIVE_INFINITY
   private ids = 0
 
   constructor(limits: PullLimits, random: Random) {
@@ -65,17 +78,18 @@ export class PullPlan {
   }
 
   /** Records the height that a neighbor advertises. */
-  setHeight(peer: string, height: number): void {
+  setHeight(peer: string, height: number, party = peer): void {
     const source = this.sources.get(peer)
     if (source !== undefined) source.height = height
     else {
       const { bytes } = this.limits
-      this.sources.set(peer, { height, busy: 0, failures: 0, backoffUntil: Number.NEGATIVE_INFINITY, bytes })
+      this.sources.set(peer, { party, height, busy: 0, failures: 0, backoffUntil: Number.NEGATIVE_INFINITY, bytes })
     }
   }
 
   removePeer(peer: string): void {
     this.sources.delete(peer)
+    this.winners.delete(peer)
   }
 
   /** Returns the greatest height advertised by a neighbor that is not in backoff. */
@@ -142,6 +156,32 @@ export class PullPlan {
     return pulls
   }
 
+  /**
+   * Returns requests for the next blocks that ignore what is in flight, because a neighbor can hold every regular request for as long
+   * as it likes. One goes to a random party at intervals, and a neighbor that beats the others is asked again at once.
+   *
+   * @param next the number of the first missing block, which no buffered response contains
+   * @param behindSince the time since which neighbors have advertised missing blocks without interruption
+   */
+  backups(next: number, now: number, behindSince: number): Pull[] {
+    const sending = [...this.inFlight.values()].filter(({ from, count }) => from <= next && next < from + count)
+    const asked = new Set(sending.map(({ source }) => this.sources.get(source)?.party))
+    const candidates = [...this.sources].filter(
+      ([, { party, height, backoffUntil }]) => height > next && backoffUntil <= now && !asked.has(party),
+    )
+    // One neighbor for each party.
+    const byParty = (list: typeof candidates) => [...new Map(list.map((each) => [each[1].party, each])).values()]
+    let chosen = byParty(candidates.filter(([peer]) => this.winners.has(peer)))
+    const interval = BACKUP_PULL_INTERVAL_MS * BACKUP_PULL_FACTOR ** Math.max(0, asked.size - 1)
+    if (candidates.length > 0 && now - Math.max(behindSince, this.lastBackupAt) >= interval) {
+      this.lastBackupAt = now
+      const parties = byParty(candidates)
+      chosen = byParty([parties[Math.floor(this.random.float() * parties.length)]!, ...chosen])
+    }
+    for (const [peer] of chosen) this.winners.delete(peer)
+    return chosen.map(([peer, { height }]) => this.request(peer, next, Math.min(this.limits.blocks, height - next), 0, true))
+  }
+
   /** Returns the response size to request from a neighbor. */
   requestSize(peer: string): number {
     return this.sources.get(peer)?.bytes ?? this.limits.bytes
@@ -163,13 +203,14 @@ export class PullPlan {
       this.received.set(pull.from, got)
       this.windowBlocks = got < pull.count ? got : Math.min(this.limits.blocks, Math.max(this.windowBlocks, 2 * got))
       if (source !== undefined) source.failures = 0
+      if (source !== undefined && pull.isBackup === true) this.winners.add(pull.source)
     }
   }
 
   /** Requests the next chunk of a block from the same neighbor, since another neighbor's copy may be encoded differently. */
   requestNextChunk(pull: Pull, offset: number): Pull {
     this.release(pull)
-    return this.request(pull.source, pull.from, 1, offset)
+    return this.request(pull.source, pull.from, 1, offset, pull.isBackup)
   }
 
   /** Ends a pull whose blocks arrived from another source. */
@@ -206,9 +247,9 @@ export class PullPlan {
     return at
   }
 
-  private request(source: string, from: number, count: number, offset: number): Pull {
+  private request(source: string, from: number, count: number, offset: number, isBackup = false): Pull {
     const known = this.sources.get(source)
-    const pull = { id: ++this.ids, source, from, count, offset, bytes: this.requestSize(source) }
+    const pull = { id: ++this.ids, source, from, count, offset, bytes: this.requestSize(source), isBackup }
     this.inFlight.set(pull.id, pull)
     if (known !== undefined) known.busy++
     return pull

@@ -6,7 +6,7 @@ import { BlockAssembler, PULL_PROTOCOL, type PulledBlocks, pullFrom } from '../a
 import { Leadership } from '../election/leadership.ts'
 import { GossipError } from '../errors.ts'
 import { deadline } from '../limits/deadline.ts'
-import { CACHED_LARGE_BLOCKS, CATCH_UP_STALL_MS, EVIDENCE_TIMEOUT_MS } from '../limits/limits.ts'
+import { CACHED_LARGE_BLOCKS, CATCH_UP_STALL_MS, EVIDENCE_TIMEOUT_MS, MAX_CATCH_UP_WAIT_MS } from '../limits/limits.ts'
 import type { Session } from '../links/session.ts'
 import type { Topic } from '../network.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -71,6 +71,10 @@ export class GossipChannel {
     this.metrics = new ChannelMetrics(environment.metrics, host.node, host.channel)
     this.advancedAt = clock.monotonic()
     const onMisbehavior = (peer: string, why: string): void => this.onMisbehavior(peer, why)
+    const partyOf = (peer: string): string => {
+      const mspId = node.sessions.get(peer)?.authenticated?.mspId
+      return mspId === undefined || mspId === host.mspId ? peer : mspId
+    }
     this.chain = new Chain({
       host,
       limits: options.chain,
@@ -93,10 +97,7 @@ export class GossipChannel {
       recordUseless: (from) => node.sessions.get(from)?.recordUseless() !== false,
       onAccepted: (block, from, { origin, sentAt }) => this.onGossipBlock(block, from, origin, Number(sentAt)),
       isBanned: (peer) => node.isBanned(peer),
-      partyOf: (peer) => {
-        const mspId = node.sessions.get(peer)?.authenticated?.mspId
-        return mspId === undefined || mspId === host.mspId ? peer : mspId
-      },
+      partyOf,
       reach: this.directDelivery,
     })
     this.catchUp = new CatchUp({
@@ -108,6 +109,7 @@ export class GossipChannel {
       grace: clock.manual === true ? 0 : options.antiEntropy.grace,
       farLag: options.antiEntropy.farLag,
       maxBlockBytes: options.relay.maxBlockBytes,
+      partyOf,
       fetch: (pull, signal) => this.pull(pull, signal),
       onPulled: ({ number }) => this.countBlock('pull', number),
       onMisbehavior,
@@ -293,14 +295,16 @@ export class GossipChannel {
     return this.neighbors.filter(({ authenticated }) => authenticated?.mspId === this.host.mspId)
   }
 
+  private get isBehindOwn(): boolean {
+    return this.ownNeighbors.some(({ joined }) => (joined.get(this.name) ?? 0) > this.chain.next)
+  }
+
   /**
    * How long this peer has been the leader while far behind its followers, for example after losing its ledger, in
    * milliseconds. The followers would get no new block until it has caught up.
    */
   private get trailingForMs(): number {
-    const { catchUp, chain, leadership, name } = this
-    const isTrailing =
-      leadership.leads && catchUp.isFarBehind && this.ownNeighbors.some(({ joined }) => (joined.get(name) ?? 0) > chain.next)
+    const isTrailing = this.leadership.leads && this.catchUp.isFarBehind && this.isBehindOwn
     const now = this.host.environment.clock.monotonic()
     this.trailingSince = isTrailing ? (this.trailingSince ?? now) : undefined
     return now - (this.trailingSince ?? now)
@@ -411,7 +415,10 @@ export class GossipChannel {
   /** Waits until this peer has the blocks that its neighbors have, so that the orderers need not send them. */
   private async waitForCatchUp(signal: AbortSignal): Promise<void> {
     const { clock } = this.host.environment
+    const latest = clock.monotonic() + MAX_CATCH_UP_WAIT_MS
     while (!signal.aborted && this.catchUp.lag > 0 && clock.monotonic() - this.advancedAt < CATCH_UP_STALL_MS) {
+      // A leader publishes what it pulls, and the peers on its topic would ban it for a flood of blocks that they have.
+      if (clock.monotonic() >= latest && this.deps.options.scope === 'organization' && !this.isBehindOwn) return
       await new Promise<void>((resolve) => {
         const done = (): void => {
           timer.cancel()

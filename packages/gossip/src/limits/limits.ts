@@ -99,6 +99,14 @@ export const STUCK_WARNING_MS = 30_000
 export const MAX_BUFFERED_LARGE_BYTES = 32 * 1024 * 1024
 /** The smallest response size that is requested on a slow link, and so the smallest chunk but the last. */
 export const MIN_PULL_BYTES = 32 * 1024
+/**
+ * While a peer is behind, it asks one more party for the next blocks at this interval. The interval grows by the factor with each
+ * further party that is already sending them, so that a large block on a slow link is fetched only a few times.
+ */
+export const BACKUP_PULL_INTERVAL_MS = 2_000
+export const BACKUP_PULL_FACTOR = 4
+/** The longest time for which a leader catches up from other organizations alone. They could supply old blocks slowly on purpose. */
+export const MAX_CATCH_UP_WAIT_MS = 30_000
 /** A response faster than this doubles the size of the next request. */
 export const FAST_RESPONSE_MS = 1_500
 /** The maximum backoff, as a multiple of the initial one. */
