@@ -386,7 +386,12 @@ export class GossipNode implements ChannelNode {
       const j = Math.floor(this.random.float() * (i + 1))
       ;[others[i], others[j]] = [others[j]!, others[i]!]
     }
-    const peers = others.slice(0, PEER_EXCHANGE_SIZE).map(({ authenticated }) => authenticated!.binding.signed)
+    // A member can pad its binding, and the neighbor would ban this peer for a message that is too large.
+    const share = this.deps.options.link.messageBytes / (PEER_EXCHANGE_SIZE + 1)
+    const peers = others
+      .map(({ authenticated }) => authenticated!.binding.signed)
+      .filter(({ statement, signature }) => statement.length + signature.length <= share)
+      .slice(0, PEER_EXCHANGE_SIZE)
     if (peers.length > 0) session.send({ peers: { peers } })
   }
 

@@ -90,7 +90,7 @@ export class GossipChannel {
       chain: this.chain,
       clock,
       limits: options.relay,
-      claim: (_from, claim) => this.leadership.validate(claim),
+      claim: (from, claim) => this.leadership.validate(claim, node.sessions.get(from)?.authenticated),
       fetch: (from, number, size) => this.fetchLarge(from, number, size),
       onSeen: (from, number) => this.catchUp.onHeight(from, number + 1),
       onMisbehavior,

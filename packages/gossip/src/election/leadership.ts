@@ -7,7 +7,8 @@ import {
   type Random,
   type Timer,
 } from '@heddle/core/plugin'
-import { MAX_TRACKED_CLAIMANTS } from '../limits/limits.ts'
+import { FOREIGN_CLAIMS, MAX_TRACKED_CLAIMANTS } from '../limits/limits.ts'
+import { TokenBucket } from '../limits/token-bucket.ts'
 import type { MessageVerdict } from '../network.ts'
 import type { Signed } from '../wire/messages.ts'
 import { createClaim, readClaim, signedBytes } from './claim.ts'
@@ -26,6 +27,9 @@ export interface LeadershipDeps {
   readonly onChange: (leads: boolean) => void
 }
 
+/** `useless` is an ignored claim that counts against the neighbor that sent it. */
+export type ClaimVerdict = MessageVerdict | 'useless'
+
 /** Runs a channel's `Election` on one peer: signs, verifies and sends claims, and drives the timer. */
 export class Leadership {
   private readonly deps: LeadershipDeps
@@ -39,6 +43,8 @@ export class Leadership {
   private readonly lastClaims = new BoundedMap<string, { readonly madeAt: number; readonly resigns: boolean }>(
     MAX_TRACKED_CLAIMANTS,
   )
+  /** By MSP ID, because an organization can issue any number of certificates and chooses the times in its claims. */
+  private readonly foreignClaims = new BoundedMap<string, TokenBucket>(MAX_TRACKED_CLAIMANTS)
   /** The current leader's latest signed claim. */
   private latest: { readonly signed: Signed; readonly node: string; readonly id: string } | undefined
 
@@ -86,8 +92,8 @@ export class Leadership {
     this.run(this.election.stepDown(this.now))
   }
 
-  /** Validates a received claim and applies it to the election. */
-  async validate(signed: Signed): Promise<MessageVerdict> {
+  /** Validates a claim that a neighbor sent, and applies it to the election. */
+  async validate(signed: Signed, sender?: Pick<ChannelMember, 'id' | 'mspId'>): Promise<ClaimVerdict> {
     const { host, forwardsForeignClaims } = this.deps
     let statement: ReturnType<typeof readClaim>
     let member: ChannelMember
@@ -95,19 +101,23 @@ export class Leadership {
       statement = readClaim(signed, host.channel, host.environment.clock.now())
       member = host.member(statement.identity)
     } catch (error) {
-      // The forwarding peer is not at fault for a claim that is stale, for another channel, or from a certificate that
-      // was revoked since.
-      return (error as { code?: string }).code === 'GOSSIP_BAD_MESSAGE' ? 'reject' : 'ignore'
+      const { code } = error as { code?: string }
+      if (code === 'GOSSIP_BAD_MESSAGE') return 'reject'
+      // A signer can time its claims to become stale on the way. Few come from a certificate that was revoked on the way.
+      return code === 'GOSSIP_REFUSED' ? 'ignore' : 'useless'
     }
     const isOwn = member.mspId === host.mspId
-    if (!isOwn && !forwardsForeignClaims) return 'ignore'
+    if (!isOwn && !forwardsForeignClaims) return 'useless'
+    // A signer can give two peers claims that each accepts and the other ignores, so it alone answers for them.
+    const ignored = (isOwn ? sender?.id === member.id : sender?.mspId === member.mspId) ? 'useless' : 'ignore'
     const { madeAt, resigns, node } = statement
     const { id } = member
-    if (!this.isDue(id, madeAt, resigns)) return 'ignore'
+    if (!this.isDue(id, madeAt, resigns)) return ignored
     if (!(await host.verify(statement.identity, signedBytes(signed.statement), signed.signature))) return 'reject'
     // The same claim may have arrived from another neighbor during verification.
-    if (!this.isDue(id, madeAt, resigns)) return 'ignore'
+    if (!this.isDue(id, madeAt, resigns)) return ignored
     this.lastClaims.set(id, { madeAt, resigns })
+    if (!isOwn && !this.mayForward(member.mspId)) return ignored
     if (!isOwn || this.stopped) return 'accept'
     this.refreshIdentity()
     this.run(this.election.onClaim({ peer: id, madeAt, resigns }, this.now))
@@ -129,6 +139,12 @@ export class Leadership {
     if (last === undefined) return true
     if (resigns) return !last.resigns && madeAt > last.madeAt
     return madeAt >= last.madeAt + this.deps.times.claimInterval / 4
+  }
+
+  private mayForward(mspId: string): boolean {
+    const bucket = this.foreignClaims.get(mspId) ?? new TokenBucket(FOREIGN_CLAIMS.burst, FOREIGN_CLAIMS.perSecond, this.now)
+    this.foreignClaims.set(mspId, bucket)
+    return bucket.take(this.now)
   }
 
   private get now(): number {

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { MAX_WAITING_ANNOUNCEMENTS } from '../limits/limits.ts'
 import { resolveOptions } from '../options.ts'
 import { TopicMessage } from '../wire/messages.ts'
-import { blockMessage, Relay, type RelayDeps } from './relay.ts'
+import { blockMessage, claimMessage, Relay, type RelayDeps } from './relay.ts'
 
 const MIB = 1024 * 1024
 const blockAt = (number: number): Block => Block.create(number, new Uint8Array(32), [new Uint8Array(100)])
@@ -52,4 +52,10 @@ it("bounds a neighbor's announcements that wait for a fetch", async () => {
   for (let i = 0; i < 100; i++) void relay.validate('a', message).then(() => held--)
   await new Promise(setImmediate)
   expect(held).toBe(1 + MAX_WAITING_ANNOUNCEMENTS)
+})
+
+it('does not forward a padded claim', async () => {
+  const { relay } = setUp()
+  const message = claimMessage({ statement: Uint8Array.of(1), signature: Uint8Array.of(1) })
+  expect([await relay.validate('a', message), await relay.validate('a', padded(message))]).toEqual(['accept', 'ignore'])
 })

@@ -1,5 +1,7 @@
 import { Block } from '@heddle/core/model'
 import type { Clock } from '@heddle/core/plugin'
+import type { ClaimVerdict } from '../election/leadership.ts'
+import { MAX_CLAIM_MESSAGE_BYTES } from '../limits/limits.ts'
 import type { MessageVerdict } from '../network.ts'
 import { type Signed, TopicMessage } from '../wire/messages.ts'
 import { withoutPadding } from '../wire/received-block.ts'
@@ -25,7 +27,7 @@ export interface RelayDeps {
   readonly clock: Clock
   readonly limits: RelayLimits
   /** Validates a leadership claim. */
-  readonly claim: (from: string, claim: Signed) => Promise<MessageVerdict>
+  readonly claim: (from: string, claim: Signed) => Promise<ClaimVerdict>
   /** Fetches an announced block, and throws on failure. */
   readonly fetch: (from: string, number: number, size: number) => Promise<Block>
   /** Called when a neighbor turns out to have the blocks up to this number. */
@@ -81,7 +83,9 @@ export class Relay {
     if (block !== undefined && message.block.length > 0)
       return this.validateBlock(from, withoutPadding(block, data), message, data)
     if (block !== undefined) return this.validateAnnouncement(from, block, message, data)
-    if (message.claim !== undefined) return this.validateClaim(from, message.claim)
+    // Peers of release 0.2 forward a padded claim, so its sender is not banned.
+    if (message.claim !== undefined)
+      return data.length > MAX_CLAIM_MESSAGE_BYTES ? 'ignore' : this.validateClaim(from, message.claim)
     if (data.length === 0) return this.reject(from, 'sent an empty message')
     // This may be a message type of a later release. Peers must not be banned for it during a rolling upgrade.
     return this.deps.recordUseless(from) ? 'ignore' : this.reject(from, 'sent too many messages of an unknown type')
@@ -109,9 +113,8 @@ export class Relay {
   private async validateClaim(from: string, claim: Signed): Promise<MessageVerdict> {
     const verdict = await this.deps.claim(from, claim)
     if (verdict === 'reject') return this.reject(from, 'sent an invalid leadership claim')
-    // An honest peer forwards only claims that it accepted, so it rarely sends ignored ones.
-    if (verdict === 'ignore' && !this.deps.recordUseless(from)) return this.reject(from, 'sent too many leadership claims')
-    return verdict
+    if (verdict !== 'useless') return verdict
+    return this.deps.recordUseless(from) ? 'ignore' : this.reject(from, 'sent too many leadership claims')
   }
 
   private async validateBlock(from: string, block: Block, message: TopicMessage, data: Uint8Array): Promise<MessageVerdict> {
