@@ -96,6 +96,21 @@ describe.each(Object.entries(UNFIT))('an update with %s', (_, [reason, create]) 
   })
 })
 
+it.each(['data', 'header'])('does not vote for a config transaction with padding in its %s', async (where) => {
+  await using orderer = await testOrderer()
+  const { host, consensus } = orderer
+  const update = await updateTo(host.config, padded(host.config.config, 'Org2', 1), admin2)
+  const applied = await applyConfigUpdate(host.config, update, plainProvider)
+  const unknownField = Buffer.concat([Buffer.of(0x7a, 0x80, 0x80, 0x08), Buffer.alloc(128 * 1024)])
+  const data = where === 'data' ? Buffer.concat([applied.configEnvelope, unknownField]) : applied.configEnvelope
+  const seed = { timestamp: 0, nonce: where === 'header' ? unknownField : new Uint8Array(24) }
+  const envelopes = [await configEnvelope('trade', data, ordererAdmin, seed)]
+  await expect(consensus.host.verify({ envelopes, isConfig: true })).rejects.toMatchObject({
+    code: 'ORDER_CONFIG_REFUSED',
+    data: { reason: 'CHANNEL_TOO_LARGE' },
+  })
+})
+
 it('refuses very many signatures or elements before it looks at them', async () => {
   const update = computeConfigUpdate('trade', channel.config, padded(channel.config, 'Org2', 1))
   const data = ConfigUpdateEnvelope.encode({ configUpdate: ConfigUpdate.encode(update), signatures: Array(1000).fill({}) })

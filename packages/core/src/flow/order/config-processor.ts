@@ -1,6 +1,7 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { admitConfigUpdate } from '../../channel/update/admit-update.ts'
 import { type AppliedUpdate, extractConfigUpdate, validateConfigTransaction } from '../../channel/update/config-transaction.ts'
+import { MAX_UPDATE_FRAMING_BYTES } from '../../channel/update/limits.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { isVerdict, messageOf } from '../../model/errors.ts'
@@ -121,7 +122,8 @@ export class ConfigProcessor {
     filters.classify(update)
     await filters.pass(current, update, 'config-update', 'ignore-expiry')
     // The quotas come first, because they bound the work of loading the result.
-    const { next } = await this.apply(current, update)
+    const { next, configEnvelope: data } = await this.apply(current, update)
+    assertUnpadded(envelope, data)
     await asOrderError(() => validateConfigTransaction(current, envelope, provider))
     return {
       envelope,
@@ -137,6 +139,14 @@ export class ConfigProcessor {
       await configEnvelope(channel, data, signer, { timestamp: clock.now(), nonce: random.bytes(NONCE_BYTES) }),
     )
   }
+}
+
+/** Compares sizes, not bytes, because another implementation may encode the same maps in another order. */
+function assertUnpadded(envelope: EnvelopeView, data: Uint8Array): void {
+  const [found, limit] = [envelope.bytes.length - data.length, MAX_UPDATE_FRAMING_BYTES]
+  if (found <= limit) return
+  const message = `the config transaction has ${found} bytes apart from its configuration and its update; the maximum is ${limit}`
+  throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CHANNEL_TOO_LARGE', found, limit })
 }
 
 /** Runs a config rule and converts its rejection, of any error family, into an OrderError for the sender. */
