@@ -28,6 +28,7 @@ import { BlockFetcher } from './block-fetcher.ts'
 import { CensorshipMonitor } from './censorship-monitor.ts'
 import { ClusterLink } from './cluster-link.ts'
 import { EnvelopePool } from './envelope-pool.ts'
+import { ForwardIntake } from './forward-intake.ts'
 import { Proposer } from './proposer.ts'
 import { firstSafeHeight } from './restore.ts'
 
@@ -64,6 +65,7 @@ export class BftOrdering implements OrderingService {
     const logger = environment.logger.child({ subsystem: 'bft', channel })
     const metrics = new BftMetrics(environment.metrics, channel)
     const pool = new EnvelopePool(host, clock, () => this.#proposer.arrived())
+    const intake = new ForwardIntake({ host, clock, pool, signal: this.#stopping.signal })
     const replica = (): Replica | undefined => this.#replica
     this.failed = this.#failure.promise
     this.failed.catch(() => {})
@@ -83,7 +85,7 @@ export class BftOrdering implements OrderingService {
       metrics,
       replica,
       claimed: (node, height) => this.#fetcher.claimed(node, height),
-      admit: (from, envelope) => pool.admit(from, envelope),
+      admit: (from, envelope, sequence) => intake.admit(from, envelope, sequence),
     })
   }
 

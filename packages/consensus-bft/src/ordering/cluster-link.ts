@@ -14,7 +14,7 @@ export interface ClusterLinkDeps {
   readonly replica: () => Replica | undefined
   readonly claimed: (node: string, height: number) => void
   /** Handles an envelope that a consenter forwarded, and resolves with the reason if it was dropped. */
-  readonly admit: (from: number, envelope: Uint8Array) => Promise<string | undefined>
+  readonly admit: (from: number, envelope: Uint8Array, sequence: number) => Promise<string | undefined>
 }
 
 /** Sends the channel's messages, and filters, bounds and routes those that arrive. */
@@ -129,7 +129,7 @@ export class ClusterLink {
     if (message.type !== 'forward') return this.#offer({ identity, sequence, message, size: bytes.length })
     if (sender === undefined) return 'not-consenter'
     if (replica === undefined) return 'not-voting'
-    for (const envelope of message.envelopes) void admit(sender.id, envelope).then((dropped) => this.#count(dropped))
+    for (const envelope of message.envelopes) void admit(sender.id, envelope, sequence).then((dropped) => this.#count(dropped))
     return undefined
   }
 

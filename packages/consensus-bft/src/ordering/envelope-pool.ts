@@ -1,4 +1,4 @@
-import { type Block, EnvelopeView, HeaderType } from '@heddle/core/model'
+import { type Block, type EnvelopeView, HeaderType } from '@heddle/core/model'
 import {
   type ChannelHost,
   type Clock,
@@ -11,7 +11,6 @@ import {
   type Submission,
 } from '@heddle/core/plugin'
 import type { ViewedBatch } from '../driver/message-signer.ts'
-import { FORWARDED_BYTES, FORWARDED_ENVELOPES } from '../limits.ts'
 
 /** A valid envelope that is not in the chain yet. */
 export interface PoolEntry {
@@ -43,7 +42,6 @@ export class EnvelopePool {
   readonly #onQueued: () => void
   readonly #entries = new InFlightMap<string, PoolEntry>()
   readonly #queue = new InFlightSet<PoolEntry>()
-  readonly #quotas = new Map<number, { envelopes: number; bytes: number }>()
   #queuedBytes = 0
   #decided: ReadonlySet<string> | undefined
   #isClosed = false
@@ -80,38 +78,19 @@ export class EnvelopePool {
     })
   }
 
-  /** Validates and adds an envelope from another consenter. Resolves with the reason if it was dropped. */
-  async admit(from: number, bytes: Uint8Array): Promise<'duplicate' | 'overflow' | 'invalid-envelope' | undefined> {
-    const quota = this.#quotas.get(from) ?? { envelopes: 0, bytes: 0 }
-    const { length } = bytes
-    if (quota.envelopes >= FORWARDED_ENVELOPES || quota.bytes >= FORWARDED_BYTES) return 'overflow'
-    const charge = (sign: 1 | -1): void => {
-      quota.envelopes += sign
-      quota.bytes += sign * length
-    }
-    this.#quotas.set(from, quota)
-    charge(1)
-    let isKept = false
-    try {
-      if (this.#entries.has(replayKey(new EnvelopeView(bytes)))) return 'duplicate'
-      // The copy lets the rest of the message be collected.
-      const envelope = new EnvelopeView(new Uint8Array(bytes))
-      const key = replayKey(envelope)
-      let { tip } = this.#host
-      const [submission] = await this.#host.verify({ envelopes: [envelope], isConfig: isConfig(envelope) })
-      while (tip !== this.#host.tip) {
-        tip = this.#host.tip
-        if ((await this.#host.blockOf(envelope)) !== undefined) return 'duplicate'
-      }
-      if (this.#entries.has(key) || this.#isClosed) return 'duplicate'
-      isKept = true
-      this.#add(key, submission!, [], () => charge(-1))
-      return undefined
-    } catch (error) {
-      return error instanceof OrderError && error.code === 'ORDER_DUPLICATE_TRANSACTION' ? 'duplicate' : 'invalid-envelope'
-    } finally {
-      if (!isKept) charge(-1)
-    }
+  has(key: string): boolean {
+    return this.#entries.has(key)
+  }
+
+  /**
+   * Adds a valid envelope from another consenter. Returns false if the pool has it already or is closed.
+   *
+   * @param release called when the envelope leaves the pool
+   */
+  addForwarded(key: string, submission: Submission, release: () => void): boolean {
+    if (this.#entries.has(key) || this.#isClosed) return false
+    this.#add(key, submission, [], release)
+    return true
   }
 
   /** Returns the oldest envelopes that make a block. They stay in the queue, because the proposal may fail. */
@@ -216,6 +195,8 @@ export class EnvelopePool {
       if (this.#entries.get(entry.key) !== entry) return
       this.#dequeue(entry)
       entry.submission = checked
+      // The others drop the copies that were computed for the previous configuration.
+      if (isConfig(checked.envelope)) entry.forwards = 0
       this.#enqueue(entry)
     } catch (error) {
       this.#reject(entry, error)
@@ -237,7 +218,7 @@ export class EnvelopePool {
   }
 }
 
-function isConfig(envelope: EnvelopeView): boolean {
+export function isConfig(envelope: EnvelopeView): boolean {
   return envelope.type === HeaderType.CONFIG
 }
 

@@ -20,10 +20,11 @@ import { MAX_REMEMBERED_CONFIG_UPDATES } from './limits.ts'
  * @throws OrderError ORDER_MALFORMED_ENVELOPE if the ledger cannot index the transaction ID
  */
 export function replayKey(envelope: EnvelopeView): string {
-  if (envelope.type === HeaderType.CONFIG) return replayKey(new EnvelopeView(extractConfigUpdate(envelope)))
+  // This does not recurse, because a forwarded envelope is not verified yet and could nest thousands of others.
+  const inner = envelope.type === HeaderType.CONFIG ? new EnvelopeView(extractConfigUpdate(envelope)) : envelope
   // At 64 characters, this cannot be the ID of a transaction: ingress accepts only a hash of that length.
-  if (envelope.type === HeaderType.CONFIG_UPDATE) return `config:${sha256Hex(envelope.payload).slice(7)}`
-  const txId = ledgerTransactionId(envelope)
+  if (inner.type === HeaderType.CONFIG_UPDATE) return `config:${sha256Hex(inner.payload).slice(7)}`
+  const txId = ledgerTransactionId(inner)
   if (txId === undefined) throw new OrderError('ORDER_MALFORMED_ENVELOPE', 'the transaction ID is too long')
   return txId
 }

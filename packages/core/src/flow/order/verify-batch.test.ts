@@ -6,7 +6,7 @@ import { envelope, HeldStore, settled, testOrderer } from '../../../test/support
 import { setBatchTimeout, setConsensusType, setMaintenance, setPolicy } from '../../channel/update/edit-config.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { Envelope, HeaderType, Payload } from '../../model/messages/common.ts'
-import type { Config } from '../../model/messages/configtx.ts'
+import { type Config, ConfigEnvelope } from '../../model/messages/configtx.ts'
 import type { IdentityProvider, Signer } from '../../ports/identity.ts'
 import { replayKey } from './ordered-envelopes.ts'
 
@@ -206,6 +206,14 @@ describe('a late copy', () => {
       code: 'ORDER_DUPLICATE_TRANSACTION',
       data: { blockNumber: 1 },
     })
+  })
+
+  it('is not searched for in nested config transactions', async () => {
+    await using orderers = await BftOrderers.create()
+    const wrapped = await orderers.wrapped(await update(orderers))
+    const data = ConfigEnvelope.encode({ lastUpdate: Envelope.decode(wrapped) })
+    const nested = await resigned(wrapped, ordererAdmin, (payload) => ({ ...payload, data }))
+    expect(replayKey(new EnvelopeView(nested))).not.toBe(replayKey(new EnvelopeView(wrapped)))
   })
 
   it('has the same key whichever orderer wraps a config update', async () => {

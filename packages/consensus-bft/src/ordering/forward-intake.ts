@@ -1,0 +1,93 @@
+import { EnvelopeView } from '@heddle/core/model'
+import { type ChannelHost, type Clock, KeyedMutex, OrderError, replayKey, sleep } from '@heddle/core/plugin'
+import { CONFIG_REST_FACTOR, FORWARDED_BYTES, FORWARDED_ENVELOPES, MAX_CONFIG_REST_MS } from '../limits.ts'
+import { type EnvelopePool, isConfig } from './envelope-pool.ts'
+
+export interface ForwardIntakeDeps {
+  readonly host: ChannelHost
+  readonly clock: Clock
+  readonly pool: EnvelopePool
+  /** Aborts when the consenter stops. */
+  readonly signal: AbortSignal
+}
+
+type Dropped = 'duplicate' | 'overflow' | 'invalid-envelope' | 'wrong-config'
+
+/**
+ * Validates the envelopes that other consenters forward, and adds them to the pool. A config transaction costs far more than its
+ * size suggests, and again after each config block, so each sender has one at a time in verification or in the pool. Its others
+ * wait instead of being dropped, because a sender complains about a leader that leaves out a valid one.
+ */
+export class ForwardIntake {
+  readonly #deps: ForwardIntakeDeps
+  readonly #quotas = new Map<number, { envelopes: number; bytes: number }>()
+  readonly #configTurns = new KeyedMutex()
+
+  constructor(deps: ForwardIntakeDeps) {
+    this.#deps = deps
+  }
+
+  /**
+   * Resolves with the reason if the envelope was dropped.
+   *
+   * @param sequence the sender's config sequence
+   */
+  async admit(from: number, bytes: Uint8Array, sequence: number): Promise<Dropped | undefined> {
+    const quota = this.#quotas.get(from) ?? { envelopes: 0, bytes: 0 }
+    const { length } = bytes
+    if (quota.envelopes >= FORWARDED_ENVELOPES || quota.bytes >= FORWARDED_BYTES) return 'overflow'
+    const charge = (sign: 1 | -1): void => {
+      quota.envelopes += sign
+      quota.bytes += sign * length
+    }
+    this.#quotas.set(from, quota)
+    charge(1)
+    const release = (): void => charge(-1)
+    let dropped: Dropped | undefined
+    try {
+      // The copy lets the rest of the message be collected.
+      const envelope = new EnvelopeView(new Uint8Array(bytes))
+      dropped = await (isConfig(envelope) ? this.#addInTurn(from, envelope, sequence, release) : this.#add(envelope, release))
+    } catch {
+      dropped = 'invalid-envelope'
+    }
+    if (dropped !== undefined) release()
+    return dropped
+  }
+
+  #addInTurn(from: number, envelope: EnvelopeView, sequence: number, release: () => void): Promise<Dropped | undefined> {
+    const { host, clock, signal } = this.#deps
+    return new Promise((resolve) => {
+      void this.#configTurns.run(`${from}`, async () => {
+        // It is valid under one configuration only. The sender computes it again and forwards the result.
+        if (sequence !== host.config.sequence || signal.aborted) return resolve('wrong-config')
+        const left = Promise.withResolvers<void>()
+        const startedAt = clock.monotonic()
+        const dropped = await this.#add(envelope, left.resolve)
+        const restMs = CONFIG_REST_FACTOR * (clock.monotonic() - startedAt)
+        resolve(dropped)
+        if (dropped === undefined) await left.promise.then(release)
+        const isFaulty = dropped === 'invalid-envelope' && sequence === host.config.sequence
+        await sleep(clock, isFaulty ? restMs : Math.min(restMs, MAX_CONFIG_REST_MS), signal)
+      })
+    })
+  }
+
+  /** Never rejects. */
+  async #add(envelope: EnvelopeView, release: () => void): Promise<Dropped | undefined> {
+    const { host, pool } = this.#deps
+    try {
+      const key = replayKey(envelope)
+      if (pool.has(key)) return 'duplicate'
+      let { tip } = host
+      const [submission] = await host.verify({ envelopes: [envelope], isConfig: isConfig(envelope) })
+      while (tip !== host.tip) {
+        tip = host.tip
+        if ((await host.blockOf(envelope)) !== undefined) return 'duplicate'
+      }
+      return pool.addForwarded(key, submission!, release) ? undefined : 'duplicate'
+    } catch (error) {
+      return error instanceof OrderError && error.code === 'ORDER_DUPLICATE_TRANSACTION' ? 'duplicate' : 'invalid-envelope'
+    }
+  }
+}
