@@ -31,3 +31,5 @@ export const MAX_HEIGHT_CLAIMS = 1024
 /** A node whose claimed blocks could not be fetched is ignored for a time that doubles within these bounds. */
 export const FALSE_CLAIM_INITIAL_BACKOFF_MS = 1000
 export const FALSE_CLAIM_MAX_BACKOFF_MS = 60_000
+/** A fetch from all nodes that takes longer than this is accompanied by one from the consenters that claim the blocks. */
+export const DIRECT_FETCH_AFTER_MS = 1000

@@ -1,9 +1,18 @@
 import { BoundedMap, backoffDelay, type ChannelHost, type Clock, type Logger } from '@heddle/core/plugin'
-import { FALSE_CLAIM_INITIAL_BACKOFF_MS, FALSE_CLAIM_MAX_BACKOFF_MS, MAX_HEIGHT_CLAIMS } from '../limits.ts'
+import {
+  DIRECT_FETCH_AFTER_MS,
+  FALSE_CLAIM_INITIAL_BACKOFF_MS,
+  FALSE_CLAIM_MAX_BACKOFF_MS,
+  MAX_HEIGHT_CLAIMS,
+} from '../limits.ts'
 
 interface Claim {
   /** The number of the last block that the node claims to have. */
   tip: number
+  /** Its claim at the previous check. */
+  previousTip: number
+  /** When it was last asked directly. */
+  askedAt: number
   failures: number
   ignoredUntil: number
 }
@@ -12,6 +21,9 @@ interface Claim {
  * Fetches the blocks that other orderers claim to have. One claim suffices, because a single correct consenter may be the
  * only one with a block. The host verifies each block, so a false claim costs one failed fetch, and its author is then
  * ignored for a while.
+ *
+ * That fetch tries every listed node, and a member can list many that never answer. While it lasts, the consenters that claim
+ * blocks are also asked directly, in turn.
  */
 export class BlockFetcher {
   readonly #host: ChannelHost
@@ -22,6 +34,8 @@ export class BlockFetcher {
   /** The highest claim at the previous check. */
   #expected = 0
   #pulling: Promise<void> | undefined
+  #pullingSince = 0
+  #asking: Promise<void> | undefined
 
   constructor(host: ChannelHost, clock: Clock, logger: Logger) {
     this.#host = host
@@ -31,20 +45,27 @@ export class BlockFetcher {
 
   claimed(node: string, height: number): void {
     const claim = this.#claims.get(node)
-    if (claim === undefined) this.#claims.set(node, { tip: height - 1, failures: 0, ignoredUntil: Number.NEGATIVE_INFINITY })
+    const never = Number.NEGATIVE_INFINITY
+    if (claim === undefined)
+      this.#claims.set(node, { tip: height - 1, previousTip: 0, askedAt: never, failures: 0, ignoredUntil: never })
     else claim.tip = height - 1
   }
 
   /** Starts a fetch if this node is behind. @param isVoting whether consensus gets one more interval to deliver the blocks */
   check(isVoting: boolean): void {
-    if (this.#pulling !== undefined || this.#abort.signal.aborted) return
+    if (this.#abort.signal.aborted) return
     const now = this.#clock.monotonic()
+    if (this.#pulling !== undefined) {
+      if (now - this.#pullingSince >= DIRECT_FETCH_AFTER_MS) this.#askConsenter(now)
+      return
+    }
     let highest: [string, Claim] | undefined
     for (const each of this.#claims) if (each[1].ignoredUntil <= now && each[1].tip > (highest?.[1].tip ?? 0)) highest = each
     const claimed = highest?.[1].tip ?? 0
     const isBehind = (isVoting ? Math.min(this.#expected, claimed) : claimed) > this.#host.tip.number
     this.#expected = claimed
     if (!isBehind) return
+    this.#pullingSince = now
     this.#pulling = this.#pull(...highest!).finally(() => {
       this.#pulling = undefined
     })
@@ -52,7 +73,28 @@ export class BlockFetcher {
 
   async stop(): Promise<void> {
     this.#abort.abort()
-    await this.#pulling
+    await Promise.all([this.#pulling, this.#asking])
+  }
+
+  #askConsenter(now: number): void {
+    const host = this.#host
+    let chosen: [string, Claim] | undefined
+    for (const node of host.config.consenters.flatMap((each) => host.nodeOf(each) ?? [])) {
+      const claim = this.#claims.get(node)
+      if (claim === undefined) continue
+      const isAhead = Math.min(claim.previousTip, claim.tip) > host.tip.number
+      claim.previousTip = claim.tip
+      if (isAhead && claim.askedAt < (chosen?.[1].askedAt ?? Number.POSITIVE_INFINITY)) chosen = [node, claim]
+    }
+    if (chosen === undefined || this.#asking !== undefined) return
+    const [node, claim] = chosen
+    claim.askedAt = now
+    this.#asking = host
+      .pullNewest(this.#abort.signal, node)
+      .catch((err: unknown) => this.#logger.debug({ err, node }, 'failed to fetch the blocks that a consenter claims to have'))
+      .then(() => {
+        this.#asking = undefined
+      })
   }
 
   async #pull(node: string, claim: Claim): Promise<void> {

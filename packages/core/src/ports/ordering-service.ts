@@ -308,8 +308,12 @@ export interface BlockPuller {
    * @throws OrderError ORDER_CATCH_UP_FAILED if other nodes could not provide all of them
    */
   pull(from: number, to: number, signal: AbortSignal): Promise<void>
-  /** Like `pull`, for all blocks that other nodes have beyond the tip. Resolves with whether there were any. */
-  pullNewest(signal: AbortSignal): Promise<boolean>
+  /**
+   * Like `pull`, for all blocks that other nodes have beyond the tip. Resolves with whether there were any.
+   *
+   * @param node the only node to ask, once. Default: all orderers and peers.
+   */
+  pullNewest(signal: AbortSignal, node?: string): Promise<boolean>
   /**
    * Compares block hashes with each other orderer that responds within two seconds. The responses are authenticated but not verified
    * against signatures, so a Byzantine fault tolerant plugin must not rely on them.

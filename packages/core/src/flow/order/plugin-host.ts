@@ -157,8 +157,11 @@ export class PluginHost implements ChannelHost {
     return this.deps.catchUp.pull(from, to, signal)
   }
 
-  pullNewest(signal: AbortSignal): Promise<boolean> {
-    return this.deps.catchUp.pullNewest(signal)
+  async pullNewest(signal: AbortSignal, node?: string): Promise<boolean> {
+    if (node === undefined) return this.deps.catchUp.pullNewest(signal)
+    const before = this.tip.number
+    await this.deps.catchUp.pullFromEach([node], signal)
+    return this.tip.number > before
   }
 
   compareChains(signal: AbortSignal): Promise<readonly ChainComparison[]> {
