@@ -8,12 +8,13 @@ import { GossipChannel } from './channel/gossip-channel.ts'
 import { GossipError } from './errors.ts'
 import { Bans } from './limits/bans.ts'
 import { PEER_EXCHANGE_SIZE } from './limits/limits.ts'
-import { LINK_PROTOCOL, Session, sharesChannel } from './links/session.ts'
+import { LINK_PROTOCOL, Session } from './links/session.ts'
 import { stateMessages, takeLeftChannels } from './links/state-messages.ts'
 import { StateUpdateBatcher } from './links/state-update-batcher.ts'
 import { AddressExchange } from './neighbors/address-exchange.ts'
 import { DialPlan, peerIn } from './neighbors/dial-plan.ts'
 import { Dialer } from './neighbors/dialer.ts'
+import { bindingsFor, surplusSession } from './neighbors/session-choice.ts'
 import type { FrameStream, GossipNetwork, Link } from './network.ts'
 import type { ResolvedOptions } from './options.ts'
 import type { LinkMessage, Signed } from './wire/messages.ts'
@@ -34,6 +35,7 @@ export class GossipNode implements ChannelNode {
   readonly sessions = new Map<string, Session>()
   private readonly unauthenticated = new Set<Session>()
   private readonly byLink = new Map<string, Session>()
+  private readonly mspId: string
   private readonly logger: Logger
   private readonly random: Random
   private readonly bans = new Bans()
@@ -57,6 +59,7 @@ export class GossipNode implements ChannelNode {
     const { environment, options, node } = deps
     this.deps = deps
     this.network = network
+    this.mspId = host.mspId
     this.hello = new OwnBinding(host.signer, options.binding.lifetime)
     this.stateUpdates = new StateUpdateBatcher(
       environment.clock,
@@ -296,6 +299,8 @@ export class GossipNode implements ChannelNode {
     for (const channel of this.channels.values()) channel.sendLeaderClaim(session)
     this.sendState(session)
     this.sendPeers(session)
+    const surplus = surplusSession(this.sessions.values(), this.mspId, this.deps.options.connections.total)
+    if (surplus !== undefined) this.drop(surplus.peer, 'other organizations have too many connections')
   }
 
   private onClosed(session: Session, reason: Error | undefined): void {
@@ -381,17 +386,7 @@ export class GossipNode implements ChannelNode {
   }
 
   private sendPeers(session: Session): void {
-    const others = [...this.sessions.values()].filter((other) => other !== session && sharesChannel(other, session))
-    for (let i = others.length - 1; i > 0; i--) {
-      const j = Math.floor(this.random.float() * (i + 1))
-      ;[others[i], others[j]] = [others[j]!, others[i]!]
-    }
-    // A member can pad its binding, and the neighbor would ban this peer for a message that is too large.
-    const share = this.deps.options.link.messageBytes / (PEER_EXCHANGE_SIZE + 1)
-    const peers = others
-      .map(({ authenticated }) => authenticated!.binding.signed)
-      .filter(({ statement, signature }) => statement.length + signature.length <= share)
-      .slice(0, PEER_EXCHANGE_SIZE)
+    const peers = bindingsFor(session, this.sessions.values(), this.random, this.deps.options.link.messageBytes)
     if (peers.length > 0) session.send({ peers: { peers } })
   }
 

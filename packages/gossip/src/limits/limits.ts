@@ -36,6 +36,8 @@ export const MAX_TRANSFER_EXTENSION = 12
 
 // Neighbors
 
+/** The part of the connections that other organizations may have together. One member could otherwise take them all. */
+export const FOREIGN_CONNECTION_SHARE = 0.5
 /** The number of bindings per peer exchange message. */
 export const PEER_EXCHANGE_SIZE = 8
 /**
