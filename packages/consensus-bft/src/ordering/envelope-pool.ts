@@ -93,14 +93,15 @@ export class EnvelopePool {
     return true
   }
 
-  /** Returns the oldest envelopes that make a block. They stay in the queue, because the proposal may fail. */
+  /** Returns envelopes that make a block, starting with the oldest. They stay in the queue, because the proposal may fail. */
   nextBatch(): ViewedBatch {
+    const oldest = this.#queue.oldest?.entry
+    if (oldest !== undefined && isConfig(oldest.submission.envelope))
+      return { envelopes: [oldest.submission.envelope], isConfig: true }
     const cutter = this.#host.cutter<EnvelopeView>()
-    for (const { submission } of this.#queue) {
-      if (isConfig(submission.envelope)) {
-        if (cutter.pending === 0) return { envelopes: [submission.envelope], isConfig: true }
-        break
-      }
+    // Forwarded envelopes have bypassed the fair shares of this node's ingress, so they take turns with those that passed it.
+    const isSubmitted = oldest !== undefined && oldest.waiters.length > 0
+    for (const submission of alternate(this.#transactions(isSubmitted), this.#transactions(!isSubmitted))) {
       const [full] = cutter.ordered(submission.envelope, submission.size)
       if (full !== undefined) return { envelopes: full, isConfig: false }
     }
@@ -161,6 +162,15 @@ export class EnvelopePool {
     this.abandonAll(reason)
   }
 
+  /** Yields the queued envelopes that a client of this node waits for, or the others, up to the first config transaction. */
+  *#transactions(isSubmitted: boolean): Generator<Submission> {
+    for (const { waiters, submission } of this.#queue) {
+      if (waiters.length > 0 !== isSubmitted) continue
+      if (isConfig(submission.envelope)) return
+      yield submission
+    }
+  }
+
   #add(key: string, submission: Submission, waiters: Waiter[], release: PoolEntry['release']): void {
     const entry = { key, submission, waiters, release, arrivedAt: this.#clock.monotonic(), forwards: 0, handle: undefined }
     this.#entries.set(key, entry)
@@ -216,6 +226,15 @@ export class EnvelopePool {
     this.#entries.delete(entry.key)
     entry.release?.()
   }
+}
+
+function* alternate<T>(first: Generator<T>, second: Generator<T>): Generator<T> {
+  for (const each of first) {
+    yield each
+    const other = second.next()
+    if (other.done !== true) yield other.value
+  }
+  yield* second
 }
 
 export function isConfig(envelope: EnvelopeView): boolean {

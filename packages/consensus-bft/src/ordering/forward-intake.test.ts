@@ -1,4 +1,4 @@
-import { ChannelHeader, ConfigEnvelope, Envelope, type EnvelopeView, HeaderType, Payload } from '@heddle/core/model'
+import { ChannelHeader, ConfigEnvelope, Envelope, EnvelopeView, HeaderType, Payload } from '@heddle/core/model'
 import { type ChannelHost, OrderError } from '@heddle/core/plugin'
 import { manualClock } from '@heddle/core/testing'
 import { expect, it } from 'vitest'
@@ -13,6 +13,8 @@ function envelopeOf(type: number, data: Uint8Array, txId = ''): Envelope {
   const header = { channelHeader: ChannelHeader.encode({ type, txId }) }
   return { payload: Payload.encode({ header, data }), signature: Uint8Array.of(1) }
 }
+
+const transaction = (txId: string): Uint8Array => Envelope.encode(envelopeOf(HeaderType.MESSAGE, Uint8Array.of(1), txId))
 
 function config(update: string): Uint8Array {
   const lastUpdate = envelopeOf(HeaderType.CONFIG_UPDATE, Buffer.from(update))
@@ -29,6 +31,10 @@ function setUp() {
       if (isConfig) clock.advance(VERIFY_MS)
       if (Buffer.from(envelope.data).includes('invalid')) throw new OrderError('ORDER_CONFIG_REFUSED', 'invalid')
       return [{ envelope, size: 1, configSequence: fake.config.sequence }]
+    },
+    cutter() {
+      const batch: unknown[] = []
+      return { ordered: (envelope: unknown) => (batch.push(envelope) === 4 ? [batch] : []), cut: () => batch }
     },
     recheckConfig: async (submission: object) => ({ ...submission, configSequence: fake.config.sequence }),
   }
@@ -48,7 +54,7 @@ it("rests between a consenter's invalid config transactions, without delaying ot
   await settled()
   expect(host.verified).toBe(2)
   expect(await intake.admit(2, config('a'), 0)).toBeUndefined()
-  expect(await intake.admit(1, Envelope.encode(envelopeOf(HeaderType.MESSAGE, Uint8Array.of(1), 'tx')), 0)).toBeUndefined()
+  expect(await intake.admit(1, transaction('tx'), 0)).toBeUndefined()
 })
 
 it('pools one config transaction of a consenter at a time, and keeps the next', async () => {
@@ -81,4 +87,15 @@ it('forwards a config transaction again once it is computed for a new configurat
   pool.recheckAll()
   await settled()
   expect(entry.forwards).toBe(0)
+})
+
+it("gives this node's clients half of a batch, however many envelopes were forwarded before theirs", async () => {
+  const { pool, intake } = setUp()
+  for (let i = 0; i < 100; i++) await intake.admit(1, transaction(`junk${i}`), 0)
+  await intake.admit(1, config('barrier'), 0)
+  // Forwarding a client's envelope first does not delay it either.
+  await intake.admit(1, transaction('a'), 0)
+  for (const txId of ['a', 'b', 'c'])
+    void pool.submit({ envelope: new EnvelopeView(transaction(txId)), size: 1, configSequence: 0 })
+  expect(pool.nextBatch().envelopes.map(({ txId }) => txId)).toEqual(['junk0', 'a', 'junk1', 'b'])
 })
