@@ -60,6 +60,13 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     isExposedBy: after('unreadResponses'),
   },
   {
+    name: "budgets: the transport's open requests are not counted",
+    file: `${core}/adapters/transport/caller-budgets.ts`,
+    find: 'bytes + OPEN_REQUEST_BYTES',
+    replace: '0',
+    isExposedBy: after('transportRequests'),
+  },
+  {
     name: 'budgets: discovery is not charged for its search',
     file: `${core}/node/peer/discovery/principal-sets.ts`,
     find: 'if (effort.left < 0)',

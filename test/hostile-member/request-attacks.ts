@@ -11,6 +11,8 @@ import {
   SignedDiscoveryRequest,
   SignedProposal,
 } from '@heddle/core/model'
+import { encodeGatewayMessage, GatewayCall } from '../../packages/core/src/node/rpc/gateway-codec.ts'
+import { RawClient } from '../../packages/core/test/support/transport/raw-client.fixture.ts'
 import { type Arena, type Attack, ROLES } from './attacker.ts'
 import { broadcast } from './config-updates.ts'
 import { CHAINCODE, SHARED } from './consortium.ts'
@@ -22,6 +24,10 @@ const SIZES = [KIB, 32 * KIB, 384 * KIB, MIB]
 const MAX_HELD_BYTES = 256 * MIB
 const UNREAD_CALLS = 70
 const HELD_BACK_MS = 2000
+/** The streams have 840 MiB together, of which the transport's budget admits 512. */
+const WAITING_STREAMS = 28
+const WAITING_STREAM_BYTES = 30 * MIB
+const MAX_WAITING_STREAM_BYTES = 700 * MIB
 
 const PEER_METHODS = [
   '/protos.Endorser/ProcessProposal',
@@ -151,6 +157,40 @@ async function leaveUnread(arena: Arena, node: string, path: string, message: Ui
     arena.violation('budget', `unread responses of ${path} hold ${Math.round(held / MIB)} MiB in ${node}`)
 }
 
+/** Handshakes and frames that no transport would send, and large streams that wait for a block that never comes. */
+const transportRequests: Attack = async (arena) => {
+  const { attacker, honest, rng } = arena
+  const { user } = await attacker.key(rng.pick(ROLES))
+  const [to, address] = rng.pick([...honest[0].nodes])
+  const odd: unknown[] = [null, -1, 1e300, '', [], { toString: 0 }, { length: 1 }]
+  for (const field of ['version', 'to', 'mspId', 'lane', 'maxMessageBytes', 'streamWindow', 'none']) {
+    const raw = await RawClient.connect(address, { certificates: user.certificate, privateKey: user.privateKey })
+    raw.hello(to, { mspId: user.mspId, [field]: rng.pick(odd) })
+    if (await raw.handshakeSucceeded()) {
+      raw.route('gateway', SHARED)
+      for (let i = 0; i < 1000; i++) raw.send(rng.int(0, 16), rng.int(0, 8), rng.int(0, 4), rng.bytes(rng.pick([0, 2, 6, 64])))
+    }
+    raw.socket.end()
+    await raw.end()
+    arena.count('raw connection')
+  }
+
+  const transport = await attacker.transport(user, user.mspId)
+  const request = encodeGatewayMessage(GatewayCall.BLOCKS, { startBlock: 1e9 }, new Uint8Array(WAITING_STREAM_BYTES))
+  const route = { to: honest[0].peer.name, service: 'gateway', channel: SHARED }
+  const open = (message: Uint8Array) =>
+    transport.stream(route, message, new AbortController().signal)[Symbol.asyncIterator]().next()
+  const before = heldBytes()
+  for (let i = 0; i < WAITING_STREAMS; i++) {
+    open(request).catch(() => {})
+    // Requests on one route arrive in order, so the refusal of this one shows that the node has the last.
+    await open(new Uint8Array(0)).catch(() => {})
+  }
+  const held = heldBytes() - before
+  if (held > MAX_WAITING_STREAM_BYTES)
+    arena.violation('budget', `waiting streams hold ${Math.round(held / MIB)} MiB in ${route.to}`)
+}
+
 function post(url: string, body: Uint8Array | string): Promise<void> {
   const send = url.startsWith('https') ? httpsRequest : httpRequest
   const options = { method: 'POST', headers: { 'content-type': 'application/json' }, rejectUnauthorized: false, agent: false }
@@ -180,4 +220,11 @@ const httpRequests: Attack = async (arena) => {
   }
 }
 
-export const REQUEST_ATTACKS = { malformedRequests, discoveryProducts, expensiveQueries, unreadResponses, httpRequests }
+export const REQUEST_ATTACKS = {
+  malformedRequests,
+  discoveryProducts,
+  expensiveQueries,
+  unreadResponses,
+  transportRequests,
+  httpRequests,
+}
