@@ -16,6 +16,13 @@ it('heads each change with its path, and shows certificates by subject and finge
   expect(removed).not.toContain('BEGIN')
 })
 
+it('shows whose certificates a policy names', async () => {
+  await using network = await createNetwork({ organizations: ['Org1'], ordering: 'bft', orderers: 4, base: import.meta.url })
+  const { config, ordering } = network.channel('main').config
+  const diff = configDiff(config, configEdits.removeConsenter(config, ordering.consenters[3]!.id)).join('\n')
+  expect(diff.slice(diff.indexOf('BlockValidation'))).toMatch(/^- +certificate: certificate of .*CN=orderer3/m)
+})
+
 it('shows the removal of an organization that has filled its group', async () => {
   await using network = await createNetwork({ organizations: ['Org1', 'Org2'] })
   const peers = Array.from({ length: 5000 }, (_, i) => ({ host: `host${i}`, port: 1 }))

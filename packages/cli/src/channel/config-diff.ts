@@ -1,6 +1,14 @@
 import { hash, X509Certificate } from 'node:crypto'
 import { configDocument, type GroupDocument } from '@heddle/core/inspect'
-import type { Config } from '@heddle/core/model'
+import {
+  type Config,
+  decoded,
+  MSPPrincipalClassification,
+  PolicyType,
+  requestDecodeLimits,
+  SerializedIdentity,
+  SignaturePolicyEnvelope,
+} from '@heddle/core/model'
 import { structuredPatch } from 'diff'
 import { Document, stringify, visit } from 'yaml'
 import { printable } from '../output.ts'
@@ -54,9 +62,26 @@ function singleHunk(old: readonly string[], next: readonly string[]) {
 
 /** Returns YAML for a reviewer. A certificate is shown as its subject and fingerprint, which can be compared with its owner's. */
 export function readableText(document: GroupDocument): string {
-  const text = stringify(document, (_key, value: unknown) => (typeof value === 'string' ? shortened(value) : value), YAML)
+  const text = stringify(
+    document,
+    (key, value: unknown) => (typeof value === 'string' ? shortened(value) : withSigners(key, value)),
+    YAML,
+  )
   // Another organization may have written the document, and YAML leaves the C1 control characters unescaped.
   return text.split('\n').map(printable).join('\n')
+}
+
+/** Adds the certificates that a policy names. Such a policy has no text form, and would be shown only by its hash. */
+function withSigners(key: unknown, value: unknown): unknown {
+  const { type, value: text } = (value ?? {}) as { readonly type?: unknown; readonly value?: unknown }
+  if (key !== 'policy' || type !== PolicyType.SIGNATURE || typeof text !== 'string') return value
+  const certificates = decoded(() =>
+    SignaturePolicyEnvelope.decode(Buffer.from(text.replace(/^base64:/, ''), 'base64'), requestDecodeLimits)
+      .identities.filter((each) => each.principalClassification === MSPPrincipalClassification.IDENTITY)
+      .map(({ principal }) => SerializedIdentity.decode(principal))
+      .map(({ mspid, idBytes }) => ({ mspId: mspid, certificate: Buffer.from(idBytes).toString() })),
+  )
+  return certificates?.length ? { type, value: text, certificates } : value
 }
 
 function shortened(value: string): string {

@@ -23,7 +23,7 @@ import { defineChaincode } from '../../shim/chaincode.ts'
 import type { ChaincodeStub } from '../../shim/chaincode-stub.ts'
 import type { StateHolder } from '../commit/commit-lock.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
-import { defaultSimulationLimits } from './limits.ts'
+import { defaultSimulationLimits, MAX_CONCURRENT_BULK_READS } from './limits.ts'
 import { parseProposal, parseProposalParts } from './proposal.ts'
 import { success } from './system-chaincode.ts'
 
@@ -230,6 +230,19 @@ describe('a proposal is rejected', () => {
     await refused
     await expect(peer.invoke({ args: ['get', 'a'] })).rejects.toMatchObject({ code: 'ENDORSER_STOPPED' })
   })
+})
+
+it('runs only a few proposals at a time that read a whole block', async () => {
+  const held: (() => void)[] = []
+  const invoke = () => new Promise<ReturnType<typeof success>>((resolve) => held.push(() => resolve(success())))
+  const peer = await peerWith({ systemChaincodes: [{ name: 'blocks', simulates: false, isBulkRead: () => true, invoke }] })
+  const calls = Array.from({ length: MAX_CONCURRENT_BULK_READS + 1 }, () => peer.invoke({ chaincode: 'blocks' }))
+  await new Promise(setImmediate)
+  expect(held).toHaveLength(MAX_CONCURRENT_BULK_READS)
+  held.shift()!()
+  await expect.poll(() => held.length).toBe(MAX_CONCURRENT_BULK_READS)
+  for (const release of held) release()
+  await Promise.all(calls)
 })
 
 describe('an endorsement', () => {

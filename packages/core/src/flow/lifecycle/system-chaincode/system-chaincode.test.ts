@@ -239,6 +239,30 @@ describe('_lifecycle', () => {
     ['bytes that do not parse', 'CommitChaincodeDefinition', new Uint8Array([0xff]), 'failed to invoke'],
     ['an unknown function', 'Nothing', definition(), 'no such function'],
     [
+      'a collection with 65 certificates as members',
+      'ApproveChaincodeDefinitionForMyOrg',
+      definition({
+        collections: {
+          config: [
+            {
+              staticCollectionConfig: {
+                name: 'c',
+                memberOrgsPolicy: {
+                  signaturePolicy: {
+                    identities: Array.from({ length: 65 }, (_, i) => ({
+                      principalClassification: 2,
+                      principal: Uint8Array.of(i),
+                    })),
+                  },
+                },
+              },
+            },
+          ],
+        },
+      }),
+      'more than 64 certificates',
+    ],
+    [
       'a collection without a member policy',
       'CommitChaincodeDefinition',
       definition({ collections: { config: [{ staticCollectionConfig: { name: 'c' } }] } }),
