@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import http from 'node:http'
 import https from 'node:https'
 import { buffer } from 'node:stream/consumers'
@@ -9,6 +10,21 @@ export interface Reply<T> {
   readonly body: T
   /** Identifies the connection that carried it. */
   readonly connection: object
+}
+
+/** A document with the attachment `bytes`, which is sent as it is. In base64, it could exceed the length of a string. */
+export class Multipart {
+  readonly contentType: string
+  readonly content: Buffer
+
+  constructor(document: object, bytes: Uint8Array) {
+    const boundary = randomUUID()
+    const _attachments = { bytes: { content_type: 'application/octet-stream', length: bytes.length, follows: true } }
+    const json = JSON.stringify({ ...document, _attachments })
+    const head = `--${boundary}\r\ncontent-type: application/json\r\n\r\n${json}\r\n--${boundary}\r\n\r\n`
+    this.contentType = `multipart/related; boundary="${boundary}"`
+    this.content = Buffer.concat([Buffer.from(head), bytes, Buffer.from(`\r\n--${boundary}--`)])
+  }
 }
 
 /** A pool of HTTP connections to CouchDB, which translates failures into the errors of the port. */
@@ -29,16 +45,16 @@ export class CouchClient {
   }
 
   /**
-   * Sends a request and parses the JSON of the response.
+   * Sends a request and parses the JSON of the response. The body of an attachment is returned as a Buffer.
    *
-   * @param body an object, or JSON text
+   * @param body an object, JSON text or a `Multipart`
    * @param expected the error statuses that the caller handles
    * @throws StateError STATE_DB_UNAVAILABLE, STATE_DB_ACCESS_DENIED, STATE_DB_FAILED
    */
   async request<T>(method: string, path: string, body?: object | string, expected: readonly number[] = []): Promise<Reply<T>> {
     let reply: Reply<T>
     try {
-      reply = await this.#send(method, path, typeof body === 'object' ? JSON.stringify(body) : body)
+      reply = await this.#send(method, path, body)
     } catch (cause) {
       const reason = (cause as Error).message || String((cause as { code?: string }).code)
       throw this.#error(isTlsFailure(cause) ? 'denied' : 'unavailable', reason, cause)
@@ -61,22 +77,29 @@ export class CouchClient {
     this.#agent.destroy()
   }
 
-  async #send<T>(method: string, path: string, body: string | undefined): Promise<Reply<T>> {
+  async #send<T>(method: string, path: string, body: object | string | undefined): Promise<Reply<T>> {
     const { username, password, timeoutMs } = this.#server
     this.#authorization ??= `Basic ${Buffer.from(`${username}:${password()}`).toString('base64')}`
+    const { contentType, content } =
+      body instanceof Multipart
+        ? body
+        : { contentType: 'application/json', content: typeof body === 'object' ? JSON.stringify(body) : body }
     const headers = {
       accept: 'application/json',
-      'content-type': 'application/json',
+      'content-type': contentType,
       ...(username !== '' && { authorization: this.#authorization }),
     }
     const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
       const options = { method, headers, agent: this.#agent, timeout: timeoutMs }
       const request = this.#transport.request(`${this.url}/${path}`, options, resolve)
       request.on('timeout', () => request.destroy(new Error(`no response within ${timeoutMs} ms`)))
-      request.on('error', reject).end(body)
+      request.on('error', reject).end(content)
     })
     const { socket: connection, statusCode: status = 0 } = response
-    const text = (await buffer(response)).toString()
+    const bytes = await buffer(response)
+    if (status < 300 && response.headers['content-type'] === 'application/octet-stream')
+      return { status, body: bytes as T, connection }
+    const text = bytes.toString()
     // A proxy's error page is not JSON. Neither is a stream of rows that CouchDB had to break off, which must fail.
     const parsed = status >= 300 && !text.startsWith('{') ? { error: response.statusMessage } : parseBody(text)
     if (status < 300 && parsed.error !== undefined) throw new Error(`the response was truncated: ${errorName(parsed.error)}`)

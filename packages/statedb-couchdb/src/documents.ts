@@ -25,7 +25,7 @@ export const OVERSIZED_PREFIX = '?'
 export const OVERSIZED_END = '@'
 export const LEDGER_ID = 'ledger'
 
-/** Larger values are attachments, which CouchDB neither parses nor counts toward `max_document_size`. */
+/** Larger values and metadata are attachments, which CouchDB neither parses nor counts toward `max_document_size`. */
 const MAX_INLINE_BYTES = 64 << 10
 /** Well below the default `max_document_size` of 8 MB. */
 const MAX_JSON_BYTES = 1 << 20
@@ -34,9 +34,8 @@ const MAX_NUMBER_BYTES = 310
 /** The least positive double with full precision. */
 const MIN_NORMAL = 2 ** -1022
 
-interface Attachments {
-  readonly bytes: { readonly content_type: string; readonly data?: string }
-}
+/** `bytes` is a value or a batch. An attachment has `data` only if that was requested. */
+type Attachments = { [name in 'bytes' | 'metadata']?: { readonly content_type?: string; readonly data?: string } }
 
 /** The record of a database's owner and save point. Its attachment is the last batch, which may be partly applied. */
 export interface LedgerDocument {
@@ -50,7 +49,7 @@ export interface LedgerDocument {
   readonly _attachments?: Attachments | undefined
 }
 
-/** A stored value. Its exact bytes are in `text`, `base64` or the attachment. */
+/** A stored value. Its exact bytes are in `text`, `base64` or an attachment, and its metadata in `metadata` or an attachment. */
 export interface ValueDocument {
   readonly _id: string
   readonly _rev: string
@@ -62,33 +61,34 @@ export interface ValueDocument {
   readonly _attachments?: Attachments
 }
 
-export function attachment(bytes: Uint8Array): Attachments {
-  return { bytes: { content_type: 'application/octet-stream', data: asBuffer(bytes).toString('base64') } }
-}
-
 /** Returns the `namespace` field of a namespace's documents. It has no control characters, which CouchDB's collation ignores. */
 export function namespaceField(namespace: string): string {
   return statePath(namespace, '').slice(0, -1)
 }
 
-/** Returns the fields of a value's document as JSON text without braces, and whether the value is too large to have a JSON copy. */
+/**
+ * Returns the fields of a value's document as JSON text without braces, and whether the value is too large to have a JSON
+ * copy. Whatever the entry, they stay below 2 MB without the attachments.
+ */
 export function encodeDocument({ namespace, key, value, metadata, version }: StateEntry): {
   fields: string
   isOversized: boolean
 } {
-  const bytes = asBuffer(value)
-  const exact =
-    bytes.length > MAX_INLINE_BYTES
-      ? { _attachments: attachment(bytes) }
-      : isUtf8(bytes)
-        ? { text: bytes.toString() }
-        : { base64: bytes.toString('base64') }
+  const attachments: Attachments = {}
+  const inlineOrAttach = (name: keyof Attachments, bytes: Uint8Array): string | undefined => {
+    const data = asBuffer(bytes).toString('base64')
+    if (bytes.length <= MAX_INLINE_BYTES) return data
+    attachments[name] = { content_type: 'application/octet-stream', data }
+    return undefined
+  }
+  const isText = value.length <= MAX_INLINE_BYTES && isUtf8(value)
   const fields = JSON.stringify({
     namespace: namespaceField(namespace),
     version: { blockNumber: version.blockNumber, txNumber: version.txNumber },
     checksum: valueChecksum(namespace, key, value, metadata, version),
-    metadata: metadata && asBuffer(metadata).toString('base64'),
-    ...exact,
+    metadata: metadata && inlineOrAttach('metadata', metadata),
+    ...(isText ? { text: asBuffer(value).toString() } : { base64: inlineOrAttach('bytes', value) }),
+    ...(Object.keys(attachments).length > 0 && { _attachments: attachments }),
   }).slice(1, -1)
   const document = documentOf(key, value)
   if (document === undefined) return { fields, isOversized: false }
@@ -97,8 +97,9 @@ export function encodeDocument({ namespace, key, value, metadata, version }: Sta
   return { fields: isOversized ? fields : `"value":${json},${fields}`, isOversized }
 }
 
-/** Decodes a document whose attachment, if it has one, is included. The caller compares the checksum, which covers missing fields. */
-export function decodeDocument({ _id, version, metadata, text, base64, _attachments }: ValueDocument): StateEntry {
+/** Decodes a document whose attachments are included. The caller compares the checksum, which covers missing fields. */
+export function decodeDocument(document: ValueDocument): StateEntry {
+  const { _id, version, text, base64, _attachments, metadata = _attachments?.metadata?.data } = document
   return {
     ...splitStatePath(_id.slice(VALUE_PREFIX.length)),
     value: plainBytes(text === undefined ? Buffer.from(base64 ?? _attachments?.bytes?.data ?? '', 'base64') : Buffer.from(text)),

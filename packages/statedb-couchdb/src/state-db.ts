@@ -14,9 +14,8 @@ import {
   statePath,
   valueChecksum,
 } from '@heddle/core/plugin'
-import { type CouchClient, errorName } from './client.ts'
+import { type CouchClient, errorName, Multipart } from './client.ts'
 import {
-  attachment,
   decodeBatch,
   decodeDocument,
   encodeBatch,
@@ -32,8 +31,6 @@ import {
 import { CouchQueries } from './queries.ts'
 
 const MAX_DOCUMENTS_PER_REQUEST = 256
-/** A request for writing is sent when it has reached this size. */
-const WRITE_REQUEST_BYTES = 4 << 20
 const MAX_CACHED_REVISIONS = 100_000
 /** The revisions of longer IDs are not cached, which bounds the cache's memory. */
 const MAX_CACHED_ID_LENGTH = 256
@@ -116,7 +113,7 @@ export class CouchStateDB extends RemoteStateDB {
   async erase(): Promise<void> {
     await this.#mutex.run(async () => {
       await this.#recover()
-      await this.#replaceLedger({ _attachments: undefined })
+      await this.#replaceLedger(this.#ledger.savePoint)
       this.#needsRecovery = false
     })
     await this.#request('POST', '_compact', {})
@@ -147,8 +144,8 @@ export class CouchStateDB extends RemoteStateDB {
       if (stored?.blockNumber !== previous?.blockNumber || stored?.txNumber !== previous?.txNumber)
         throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
       try {
-        await this.#replaceLedger({ savePoint, _attachments: attachment(encodeBatch(writes)) })
-        await this.#apply(writes, new Map())
+        await this.#replaceLedger(savePoint, encodeBatch(writes))
+        for (const request of this.requestsOf(writes.values())) await this.#apply(request, new Map())
       } catch (cause) {
         if (!(cause instanceof StateError) || cause.duty !== 'retry') throw cause
         throw new StateError('STATE_DB_OUTCOME_UNKNOWN', cause.message, {}, { cause })
@@ -160,18 +157,19 @@ export class CouchStateDB extends RemoteStateDB {
   }
 
   /** Changes the ledger document. The caller clears `#needsRecovery` when the database agrees with it. */
-  async #replaceLedger(changes: Partial<LedgerDocument>): Promise<void> {
-    const ledger = { ...this.#ledger, ...changes }
+  async #replaceLedger(savePoint: Height | undefined, batch?: Uint8Array): Promise<void> {
+    const ledger = { ...this.#ledger, savePoint, _attachments: undefined }
+    const sent = batch === undefined ? ledger : new Multipart(ledger, batch)
     this.#needsRecovery = true
-    const { status, body } = await this.#client.request<{ rev: string }>('PUT', `${this.#name}/${LEDGER_ID}`, ledger, [404, 409])
+    const { status, body } = await this.#client.request<{ rev: string }>('PUT', `${this.#name}/${LEDGER_ID}`, sent, [404, 409])
     // Recovery finds out why: an earlier attempt arrived late, the server has lost data, or there is another writer.
     if (status >= 400) throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed unexpectedly`)
-    this.#ledger = { ...ledger, _rev: body.rev, _attachments: undefined }
+    this.#ledger = { ...ledger, _rev: body.rev }
   }
 
-  async #readLedger(query = ''): Promise<LedgerDocument> {
+  async #readLedger(): Promise<LedgerDocument> {
     this.assertOpen()
-    const { body } = await this.#client.request<LedgerDocument>('GET', `${this.#name}/${LEDGER_ID}${query}`, undefined, [404])
+    const { body } = await this.#client.request<LedgerDocument>('GET', `${this.#name}/${LEDGER_ID}`, undefined, [404])
     if (body.owner === this.#ledger.owner) return body
     throw new StateError('STATE_DB_DIVERGED', `${this.label} was deleted or replaced; restart the peer`)
   }
@@ -185,7 +183,7 @@ export class CouchStateDB extends RemoteStateDB {
     if (!this.#needsRecovery) return
     let ledger!: LedgerDocument
     await this.checkSavePoint(async () => {
-      ledger = await this.#readLedger('?attachments=true')
+      ledger = await this.#readLedger()
       return ledger.savePoint
     })
     this.#revisions.clear()
@@ -193,30 +191,41 @@ export class CouchStateDB extends RemoteStateDB {
     for (let page = await markers.next(Infinity); page.length > 0; page = await markers.next(Infinity))
       for (const { key } of page) this.#oversized.add(key.slice(OVERSIZED_PREFIX.length))
 
-    const data = ledger._attachments?.bytes.data
-    const writes = data === undefined ? new Map<string, StateWrite>() : decodeBatch(Buffer.from(data, 'base64'))
-    const rows = await this.#rows(
-      [...writes.keys()].map((path) => VALUE_PREFIX + path),
-      true,
-    )
-    // If another process has begun a later batch, these documents must not be reverted.
-    if ((await this.#readLedger())._rev !== ledger._rev)
-      throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during recovery`)
-    for (const [i, [path, { namespace, key, value, metadata, version }]] of [...writes].entries()) {
-      const checksum = value && valueChecksum(namespace, key, value, metadata, version)
-      if (rows[i]!.doc?.checksum === checksum && rows[i]!.doc?.version?.blockNumber === (value && version.blockNumber))
-        writes.delete(path)
+    for (const request of this.requestsOf(await this.#lastBatch(ledger))) {
+      const rows = await this.#rows(
+        request.map(({ namespace, key }) => VALUE_PREFIX + statePath(namespace, key)),
+        true,
+      )
+      // If another process has begun a later batch, these documents must not be reverted.
+      if ((await this.#readLedger())._rev !== ledger._rev) throw this.#changedDuring('recovery')
+      const missing = request.filter(({ namespace, key, value, metadata, version }, i) => {
+        const checksum = value && valueChecksum(namespace, key, value, metadata, version)
+        return rows[i]!.doc?.checksum !== checksum || rows[i]!.doc?.version?.blockNumber !== (value && version.blockNumber)
+      })
+      await this.#apply(missing, new Map(rows.map((row) => [row.key, revisionOf(row)])))
     }
-    await this.#apply(writes, new Map(rows.map((row) => [row.key, revisionOf(row)])))
     this.#ledger = { ...ledger, _attachments: undefined }
     this.#needsRecovery = false
   }
 
-  /** Writes the documents of a batch. */
-  async #apply(writes: ReadonlyMap<string, StateWrite>, revisions: Map<string, string>): Promise<void> {
+  async #lastBatch({ _rev, _attachments }: LedgerDocument): Promise<Iterable<StateWrite>> {
+    if (_attachments === undefined) return []
+    const path = `${this.#name}/${LEDGER_ID}/bytes?rev=${_rev}`
+    const { status, body } = await this.#client.request<Buffer>('GET', path, undefined, [404])
+    if (status === 404) throw this.#changedDuring('recovery')
+    return decodeBatch(body).values()
+  }
+
+  #changedDuring(activity: string): StateError {
+    return new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during ${activity}`)
+  }
+
+  /** Writes the documents of one element of `requestsOf`. */
+  async #apply(writes: readonly StateWrite[], revisions: Map<string, string>): Promise<void> {
     // By ID, the fields of a document, or undefined to delete it.
     const [marked, values, unmarked] = [1, 2, 3].map(() => new Map<string, string | undefined>())
-    for (const [path, write] of writes) {
+    for (const write of writes) {
+      const path = statePath(write.namespace, write.key)
       const { fields, isOversized = false } = write.value === undefined ? {} : encodeDocument(write as StateEntry)
       values!.set(VALUE_PREFIX + path, fields)
       if (isOversized) marked!.set(OVERSIZED_PREFIX + path, '"oversized":true')
@@ -234,30 +243,19 @@ export class CouchStateDB extends RemoteStateDB {
     for (const id of documents.keys()) if (this.#revisions.has(id)) revisions.set(id, this.#revisions.get(id)!)
     const unknown = [...documents.keys()].filter((id) => !revisions.has(id))
     for (const row of await this.#rows(unknown, false)) revisions.set(row.key, revisionOf(row))
-    let docs: string[] = []
-    let bytes = 0
-    const flush = async (): Promise<void> => {
-      type Result = { id: string; rev: string; error?: string }
-      const results = await this.#request<Result[]>('POST', '_bulk_docs', `{"docs":[${docs}]}`)
-      for (const { id, rev, error } of results) {
-        // After a conflict, recovery reads the revisions again.
-        const code = error === 'forbidden' ? 'STATE_DB_FAILED' : 'STATE_DB_UNAVAILABLE'
-        if (error !== undefined) throw new StateError(code, `${this.label} refused a document: ${errorName(error)}`)
-        this.#remember(id, documents.get(id) === undefined ? ABSENT : rev)
-      }
-      docs = []
-      bytes = 0
-    }
-    for (const [id, fields] of documents) {
+    const docs = [...documents].flatMap(([id, fields]) => {
       const revision = revisions.get(id)!
-      if (fields === undefined && revision === ABSENT) continue
-      docs.push(
-        `{"_id":${JSON.stringify(id.toWellFormed())},${revision && `"_rev":"${revision}",`}${fields ?? '"_deleted":true'}}`,
-      )
-      bytes += docs.at(-1)!.length
-      if (bytes >= WRITE_REQUEST_BYTES || docs.length === 4 * MAX_DOCUMENTS_PER_REQUEST) await flush()
+      if (fields === undefined && revision === ABSENT) return []
+      return `{"_id":${JSON.stringify(id.toWellFormed())},${revision && `"_rev":"${revision}",`}${fields ?? '"_deleted":true'}}`
+    })
+    if (docs.length === 0) return
+    type Result = { id: string; rev: string; error?: string }
+    for (const { id, rev, error } of await this.#request<Result[]>('POST', '_bulk_docs', `{"docs":[${docs}]}`)) {
+      // After a conflict, recovery reads the revisions again.
+      const code = error === 'forbidden' ? 'STATE_DB_FAILED' : 'STATE_DB_UNAVAILABLE'
+      if (error !== undefined) throw new StateError(code, `${this.label} refused a document: ${errorName(error)}`)
+      this.#remember(id, documents.get(id) === undefined ? ABSENT : rev)
     }
-    if (docs.length > 0) await flush()
   }
 
   #remember(id: string, revision: string): void {
@@ -292,7 +290,7 @@ export class CouchStateDB extends RemoteStateDB {
     const entries: StateEntry[] = []
     for (const each of documents) {
       const document = each._attachments === undefined ? each : (await this.#rows([each._id], true, true))[0]!.doc
-      if (!document) throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during a read`)
+      if (!document) throw this.#changedDuring('a read')
       entries.push(this.verified(decodeDocument(document), document.checksum))
     }
     return entries

@@ -24,8 +24,6 @@ import { inTransaction, type Pool, type Session } from './pool.ts'
 import { columnsOf, documentColumn, entryOf, joinPath, type StateRow, splitPath } from './schema.ts'
 
 const COLUMNS = 'head, tail, value, metadata, block, tx, checksum'
-/** A commit sends its writes in statements of about this size. */
-const STATEMENT_BYTES = 4 << 20
 
 /** The state of one channel in one schema. A commit is one transaction, which also updates the indexes and the save point. */
 export class PostgresStateDB extends RemoteStateDB {
@@ -125,7 +123,7 @@ export class PostgresStateDB extends RemoteStateDB {
         [savePoint.blockNumber, savePoint.txNumber, previous?.blockNumber, previous?.txNumber],
       )
       if (updated.length === 0) throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
-      for (const chunk of chunksOf(writes.values())) {
+      for (const chunk of this.requestsOf(writes.values())) {
         await this.#writeRows(session, chunk)
         await this.#indexes.update(session, chunk)
       }
@@ -190,18 +188,4 @@ async function savePointIn(session: Session, schema: string, awaitsCommit: boole
   const text = `SELECT block, tx FROM ${schema}.ledger ${awaitsCommit ? 'FOR SHARE' : ''}`
   const [row] = await session.query<{ block: string | null; tx: string | null }>(text)
   return row?.block == null ? undefined : { blockNumber: Number(row.block), txNumber: Number(row.tx) }
-}
-
-function* chunksOf(writes: Iterable<StateWrite>): Iterable<StateWrite[]> {
-  let chunk: StateWrite[] = []
-  let bytes = 0
-  for (const write of writes) {
-    chunk.push(write)
-    bytes += write.key.length + (write.value?.length ?? 0)
-    if (bytes < STATEMENT_BYTES) continue
-    yield chunk
-    chunk = []
-    bytes = 0
-  }
-  if (chunk.length > 0) yield chunk
 }

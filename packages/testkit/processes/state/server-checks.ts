@@ -113,6 +113,17 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     )
   }
 
+  await check('a batch that is longer than a string in base64 or hex is committed, and found after a restart', async () => {
+    const [options, context] = [store.options(), peerContext()]
+    const version = { blockNumber: 1, txNumber: 0 }
+    const [value, metadata] = [Uint8Array.of(1), Buffer.alloc(9 << 20, 1)]
+    const writes = Array.from({ length: 44 }, (_, i) => ({ namespace: 'cc', key: `k${i}`, value, metadata, version }))
+    await withStore(store.open(options, context), async (db) => db.commit(writes, version))
+    await withStore(store.open(options, context), async (db) =>
+      assert.ok(metadata.equals((await db.get('cc', 'k43'))!.metadata!)),
+    )
+  })
+
   await check('a query that meets an outage continues where it was', async () => {
     using relay = await Relay.to(store.server.url)
     await withStore(store.open(store.options(relay.url)), async (db) => {

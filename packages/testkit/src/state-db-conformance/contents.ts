@@ -106,6 +106,21 @@ export const contentRules: Rules<StateDbSubject> = {
       JSON_VALUES.map((text, i) => [`k${i}`, Buffer.from(text)]),
     ),
 
+  'holds metadata of 9 MB, beside a small and a large value': async ({ db }) => {
+    const large = Buffer.from(new RandomData('metadata').text(9_000_000))
+    const version = { blockNumber: 1, txNumber: 0 }
+    const values = [Uint8Array.of(1), large.subarray(1, 100_000)]
+    await db.commit(
+      values.map((value, i) => ({ namespace: 'cc', key: `k${i}`, value, metadata: large, version })),
+      version,
+    )
+    for (const found of [await db.getMany('cc', ['k0', 'k1']), await drain(db.range('cc', '', ''))])
+      assert.deepEqual(
+        found.map((each) => [each?.value, each?.metadata].map((bytes) => bytes && fingerprint(bytes))),
+        values.map((value) => [value, large].map(fingerprint)),
+      )
+  },
+
   'holds a JSON value of 9 MB, and bytes that are not UTF-8': ({ db }) =>
     holds(db, 'cc', [
       ['large', Buffer.from(JSON.stringify({ text: new RandomData('large').text(9_000_000) }))],

@@ -20,6 +20,10 @@ import { statePath, statePathEnd } from './state-path.ts'
 /** A stored value with its namespace and key. */
 export type StateEntry = StateWrite & VersionedValue
 
+/** A commit sends its writes in requests of about this size. Each write counts as at least the second, which bounds their number. */
+const WRITE_REQUEST_BYTES = 4 << 20
+const MIN_WRITE_BYTES = 4 << 10
+
 const isAtMost = (a: Height | undefined, b: Height | undefined): boolean => a === undefined || (b !== undefined && !isAbove(a, b))
 const describe = (height: Height | undefined): string => (height === undefined ? 'no block' : `block ${height.blockNumber}`)
 
@@ -139,6 +143,22 @@ export abstract class RemoteStateDB implements StateDB {
     if (valueChecksum(namespace, key, value, metadata, version) === checksum) return entry
     const message = `${this.label}: a value in namespace ${JSON.stringify(namespace)} was changed outside the peer; run heddle node rebuild`
     throw new StateError('STATE_DB_CORRUPT', message, { namespace })
+  }
+
+  /** Divides writes into requests. With the values and metadata that a block retains, they can exceed the length of a string. */
+  protected *requestsOf(writes: Iterable<StateWrite>): Iterable<StateWrite[]> {
+    let request: StateWrite[] = []
+    let bytes = 0
+    for (const write of writes) {
+      const { namespace, key, value, metadata } = write
+      request.push(write)
+      bytes += Math.max(namespace.length + key.length + (value?.length ?? 0) + (metadata?.length ?? 0), MIN_WRITE_BYTES)
+      if (bytes < WRITE_REQUEST_BYTES) continue
+      yield request
+      request = []
+      bytes = 0
+    }
+    if (request.length > 0) yield request
   }
 
   /** @throws StateError STATE_DB_CLOSED */
