@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import http from 'node:http'
 import https from 'node:https'
-import { buffer } from 'node:stream/consumers'
-import { isTlsFailure, StateError, type StateServer } from '@heddle/core/plugin'
+import { isTlsFailure, STATE_PAGE_BYTES, StateError, type StateServer } from '@heddle/core/plugin'
 
 /** A response whose status is a success, or one that the caller expects. */
 export interface Reply<T> {
@@ -24,6 +23,25 @@ export class Multipart {
     const head = `--${boundary}\r\ncontent-type: application/json\r\n\r\n${json}\r\n--${boundary}\r\n\r\n`
     this.contentType = `multipart/related; boundary="${boundary}"`
     this.content = Buffer.concat([Buffer.from(head), bytes, Buffer.from(`\r\n--${boundary}--`)])
+  }
+}
+
+class ResponseTooLarge extends Error {}
+
+/**
+ * Requests up to `limit` rows in a response of bounded size. CouchDB limits only their number, so a response that grows too
+ * large is dropped and fewer are requested, down to one.
+ */
+export async function fitting<T>(
+  limit: number,
+  request: (limit: number, maxBytes: number) => Promise<T>,
+): Promise<{ result: T; isCut: boolean }> {
+  for (let rows = limit; ; rows = Math.ceil(rows / 8)) {
+    try {
+      return { result: await request(rows, rows === 1 ? Infinity : STATE_PAGE_BYTES), isCut: rows < limit }
+    } catch (error) {
+      if (!(error instanceof ResponseTooLarge)) throw error
+    }
   }
 }
 
@@ -49,13 +67,21 @@ export class CouchClient {
    *
    * @param body an object, JSON text or a `Multipart`
    * @param expected the error statuses that the caller handles
+   * @param maxBytes the limit that `fitting` has given
    * @throws StateError STATE_DB_UNAVAILABLE, STATE_DB_ACCESS_DENIED, STATE_DB_FAILED
    */
-  async request<T>(method: string, path: string, body?: object | string, expected: readonly number[] = []): Promise<Reply<T>> {
+  async request<T>(
+    method: string,
+    path: string,
+    body?: object | string,
+    expected: readonly number[] = [],
+    maxBytes = Infinity,
+  ): Promise<Reply<T>> {
     let reply: Reply<T>
     try {
-      reply = await this.#send(method, path, body)
+      reply = await this.#send(method, path, body, maxBytes)
     } catch (cause) {
+      if (cause instanceof ResponseTooLarge) throw cause
       const reason = (cause as Error).message || String((cause as { code?: string }).code)
       throw this.#error(isTlsFailure(cause) ? 'denied' : 'unavailable', reason, cause)
     }
@@ -77,7 +103,7 @@ export class CouchClient {
     this.#agent.destroy()
   }
 
-  async #send<T>(method: string, path: string, body: object | string | undefined): Promise<Reply<T>> {
+  async #send<T>(method: string, path: string, body: object | string | undefined, maxBytes: number): Promise<Reply<T>> {
     const { username, password, timeoutMs } = this.#server
     this.#authorization ??= `Basic ${Buffer.from(`${username}:${password()}`).toString('base64')}`
     const { contentType, content } =
@@ -96,7 +122,7 @@ export class CouchClient {
       request.on('error', reject).end(content)
     })
     const { socket: connection, statusCode: status = 0 } = response
-    const bytes = await buffer(response)
+    const bytes = await readBody(response, maxBytes)
     if (status < 300 && response.headers['content-type'] === 'application/octet-stream')
       return { status, body: bytes as T, connection }
     const text = bytes.toString()
@@ -118,6 +144,17 @@ export class CouchClient {
 /** Returns the `error` field of a response if it is a name. After a crash it is an Erlang term, which may hold a document. */
 export function errorName(error: unknown): string {
   return typeof error === 'string' && /^[\w -]{1,60}$/.test(error) ? error : 'unknown_error'
+}
+
+async function readBody(response: AsyncIterable<Buffer>, maxBytes: number): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of response) {
+    bytes += chunk.length
+    if (bytes > maxBytes) throw new ResponseTooLarge()
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
 }
 
 function parseBody(text: string): { readonly error?: unknown } {

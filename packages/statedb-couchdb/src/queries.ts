@@ -17,6 +17,7 @@ import {
   statePath,
   statePathEnd,
 } from '@heddle/core/plugin'
+import { fitting } from './client.ts'
 import { couchJson, namespaceField, VALUE_PREFIX, type ValueDocument } from './documents.ts'
 
 /** The name of the one index in each design document. */
@@ -26,9 +27,10 @@ const HIGHEST: Json = { '\uffff\uffff': {} }
 
 /** What queries need from their database. */
 export interface QueryDeps {
-  request<T>(method: string, path: string, body?: object | string, expected?: readonly number[]): Promise<T>
+  request<T>(method: string, path: string, body?: object | string, expected?: readonly number[], maxBytes?: number): Promise<T>
+  /** Decodes the first documents, up to `STATE_PAGE_BYTES`. */
   decode(documents: readonly ValueDocument[]): Promise<StateEntry[]>
-  getMany(namespace: string, keys: readonly string[]): Promise<(StateEntry | undefined)[]>
+  getMany(namespace: string, keys: readonly string[], maxBytes?: number): Promise<(StateEntry | undefined)[]>
   range(namespace: string, start: string): StateIterator
   /** The paths of the values that have no JSON copy, and are therefore in no index. */
   readonly oversized: ReadonlySet<string>
@@ -99,7 +101,7 @@ export class CouchQueries {
     const source = {
       indexes,
       scan: (index: OrderedIndex) => this.#scanIndex(namespace, index, query, after),
-      getMany: (keys: readonly string[]) => getMany(namespace, keys),
+      getMany: (keys: readonly string[], maxBytes?: number) => getMany(namespace, keys, maxBytes),
       range: (start: string) => range(namespace, start),
     }
     const found = findInIndexes(source, query, after) ?? this.#filter(namespace, query, after)
@@ -125,11 +127,15 @@ export class CouchQueries {
       const { key, id } = last ?? first
       const range = { start_key: key, ...(id && { start_key_doc_id: id }), end_key: descending ? low : high, descending }
       const path = `_design/${designName(namespace, index)}/_view/${VIEW}`
-      const body = couchJson({ ...range, limit: limit + 1, reduce: false })
-      const { rows, reason } = await this.#deps.request<{ rows?: ViewRow[]; reason?: string }>('POST', path, body, [400])
+      const { result, isCut } = await fitting(limit, (count, maxBytes) => {
+        const body = couchJson({ ...range, limit: count + 1, reduce: false })
+        return this.#deps.request<{ rows?: ViewRow[]; reason?: string }>('POST', path, body, [400], maxBytes)
+      })
+      const { rows, reason } = result
       // CouchDB refuses a range that ends before it starts.
       if (rows === undefined && !reason?.startsWith('No rows can match')) throw refused()
-      return (rows ?? []).filter((row) => row.id !== id).slice(0, limit)
+      const following = (rows ?? []).filter((row) => row.id !== id).slice(0, limit)
+      return { rows: following, isCut: isCut && following.length > 0 }
     })
     return {
       next: async (count) => (await pages.next(count)).map(({ id }) => ({ key: id.slice(idPrefix.length) })),
@@ -147,16 +153,24 @@ export class CouchQueries {
     if (tests.length === 0 || (after !== undefined && query.sort.length === 0)) return undefined
     const _id = { $gte: VALUE_PREFIX + statePath(namespace, ''), $lt: VALUE_PREFIX + statePathEnd(namespace) }
     let bookmark: string | undefined
-    const pages = readPages<StateEntry>(async (_last, limit) => {
-      // CouchDB never chooses a partial index by itself, so it reads this range of IDs in order.
-      const body = couchJson({ selector: { _id, $and: tests }, limit, ...(bookmark && { bookmark }) })
-      const found = await this.#deps.request<{ docs?: ValueDocument[]; bookmark: string }>('POST', '_find', body, [400])
-      if (found.docs === undefined) throw refused()
-      const entries = await this.#deps.decode(found.docs)
-      bookmark = found.bookmark
-      return entries
+    const pages = readPages<ValueDocument>(async (_last, limit) => {
+      const { result, isCut } = await fitting(limit, (count, maxBytes) => {
+        // CouchDB never chooses a partial index by itself, so it reads this range of IDs in order.
+        const body = couchJson({ selector: { _id, $and: tests }, limit: count, ...(bookmark && { bookmark }) })
+        return this.#deps.request<{ docs?: ValueDocument[]; bookmark: string }>('POST', '_find', body, [400], maxBytes)
+      })
+      if (result.docs === undefined) throw refused()
+      bookmark = result.bookmark
+      return { rows: result.docs, isCut: isCut && result.docs.length > 0 }
     })
-    return { ...pages, order: 'key' }
+    let documents: ValueDocument[] = []
+    const next = async (count: number): Promise<StateEntry[]> => {
+      if (documents.length === 0) documents = await pages.next(count)
+      const entries = await this.#deps.decode(documents.slice(0, count))
+      documents.splice(0, entries.length)
+      return entries
+    }
+    return { next, close: pages.close, order: 'key' }
   }
 
   async #designs(): Promise<string[]> {

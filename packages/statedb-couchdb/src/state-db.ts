@@ -7,14 +7,16 @@ import {
   Mutex,
   type QueryPosition,
   RemoteStateDB,
+  type RowPage,
   readPages,
+  STATE_PAGE_BYTES,
   type StateEntry,
   StateError,
   type StateWrite,
   statePath,
   valueChecksum,
 } from '@heddle/core/plugin'
-import { type CouchClient, errorName, Multipart } from './client.ts'
+import { type CouchClient, errorName, fitting, Multipart } from './client.ts'
 import {
   decodeBatch,
   decodeDocument,
@@ -46,6 +48,7 @@ interface Row {
 }
 
 const revisionOf = ({ value }: Row): string => (value === undefined || value.deleted ? ABSENT : value.rev)
+const sizeOf = (entry: StateEntry | undefined): number => (entry?.value.length ?? 0) + (entry?.metadata?.length ?? 0)
 
 /**
  * The state of one channel in one database.
@@ -75,12 +78,12 @@ export class CouchStateDB extends RemoteStateDB {
     this.#name = name
     this.#ledger = ledger
     this.#queries = new CouchQueries({
-      request: async (method, path, body, expected) => {
+      request: async (method, path, body, expected, maxBytes) => {
         await this.#recovered()
-        return this.#request(method, path, body, expected)
+        return this.#request(method, path, body, expected, maxBytes)
       },
-      decode: (documents) => this.#decode(documents),
-      getMany: (namespace, keys) => this.getMany(namespace, keys),
+      decode: (documents) => this.#decodePage(documents),
+      getMany: (namespace, keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
       range: (namespace, start) => this.range(namespace, start, ''),
       oversized: this.#oversized,
     })
@@ -92,17 +95,20 @@ export class CouchStateDB extends RemoteStateDB {
     return db
   }
 
-  async getMany(namespace: string, keys: readonly string[]): Promise<(StateEntry | undefined)[]> {
+  async getMany(namespace: string, keys: readonly string[], maxBytes = Infinity): Promise<(StateEntry | undefined)[]> {
     await this.#recovered()
     const ledger = this.#ledger
-    const rows = await this.#rows(
-      keys.map((key) => VALUE_PREFIX + statePath(namespace, key)),
-      true,
-    )
-    // A revision from before a commit must not replace the one that the commit has cached.
-    if (ledger === this.#ledger) for (const row of rows) this.#remember(row.key, revisionOf(row))
-    const entries = (await this.#decode(rows.flatMap(({ doc }) => doc ?? []))).values()
-    return rows.map(({ doc }) => (doc ? entries.next().value : undefined))
+    const ids = keys.map((key) => VALUE_PREFIX + statePath(namespace, key))
+    const entries: (StateEntry | undefined)[] = []
+    let bytes = 0
+    for await (const row of this.#rows(ids, true)) {
+      // A revision from before a commit must not replace the one that the commit has cached.
+      if (ledger === this.#ledger) this.#remember(row.key, revisionOf(row))
+      entries.push(row.doc ? await this.#decode(row.doc) : undefined)
+      bytes += sizeOf(entries.at(-1))
+      if (bytes >= maxBytes) break
+    }
+    return entries
   }
 
   setIndexes(namespace: string, indexes: readonly IndexDefinition[]): Promise<void> {
@@ -120,10 +126,11 @@ export class CouchStateDB extends RemoteStateDB {
     await this.#queries.compact()
   }
 
-  protected async scan(from: string, to: string | undefined, limit: number): Promise<StateEntry[]> {
+  protected async scan(from: string, to: string | undefined, limit: number): Promise<RowPage<StateEntry>> {
     await this.#recovered()
-    const rows = await this.#range(VALUE_PREFIX + from, to === undefined ? VALUES_END : VALUE_PREFIX + to, limit)
-    return this.#decode(rows.map(({ doc }) => doc!))
+    const { rows, isCut } = await this.#range(VALUE_PREFIX + from, to === undefined ? VALUES_END : VALUE_PREFIX + to, limit)
+    const entries = await this.#decodePage(rows.map(({ doc }) => doc!))
+    return { rows: entries, isCut: isCut || entries.length < rows.length }
   }
 
   protected find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
@@ -192,17 +199,20 @@ export class CouchStateDB extends RemoteStateDB {
       for (const { key } of page) this.#oversized.add(key.slice(OVERSIZED_PREFIX.length))
 
     for (const request of this.requestsOf(await this.#lastBatch(ledger))) {
-      const rows = await this.#rows(
-        request.map(({ namespace, key }) => VALUE_PREFIX + statePath(namespace, key)),
-        true,
-      )
+      const ids = request.map(({ namespace, key }) => VALUE_PREFIX + statePath(namespace, key))
+      const stored: { checksum: number | undefined; blockNumber: number | undefined }[] = []
+      const revisions = new Map<string, string>()
+      for await (const row of this.#rows(ids, true)) {
+        stored.push({ checksum: row.doc?.checksum, blockNumber: row.doc?.version?.blockNumber })
+        revisions.set(row.key, revisionOf(row))
+      }
       // If another process has begun a later batch, these documents must not be reverted.
       if ((await this.#readLedger())._rev !== ledger._rev) throw this.#changedDuring('recovery')
       const missing = request.filter(({ namespace, key, value, metadata, version }, i) => {
         const checksum = value && valueChecksum(namespace, key, value, metadata, version)
-        return rows[i]!.doc?.checksum !== checksum || rows[i]!.doc?.version?.blockNumber !== (value && version.blockNumber)
+        return stored[i]!.checksum !== checksum || stored[i]!.blockNumber !== (value && version.blockNumber)
       })
-      await this.#apply(missing, new Map(rows.map((row) => [row.key, revisionOf(row)])))
+      await this.#apply(missing, revisions)
     }
     this.#ledger = { ...ledger, _attachments: undefined }
     this.#needsRecovery = false
@@ -242,7 +252,7 @@ export class CouchStateDB extends RemoteStateDB {
   async #put(documents: ReadonlyMap<string, string | undefined>, revisions: Map<string, string>): Promise<void> {
     for (const id of documents.keys()) if (this.#revisions.has(id)) revisions.set(id, this.#revisions.get(id)!)
     const unknown = [...documents.keys()].filter((id) => !revisions.has(id))
-    for (const row of await this.#rows(unknown, false)) revisions.set(row.key, revisionOf(row))
+    for await (const row of this.#rows(unknown, false)) revisions.set(row.key, revisionOf(row))
     const docs = [...documents].flatMap(([id, fields]) => {
       const revision = revisions.get(id)!
       if (fields === undefined && revision === ABSENT) return []
@@ -263,42 +273,60 @@ export class CouchStateDB extends RemoteStateDB {
   }
 
   /** Returns one row for each ID. IDs are always sent in a request's body, because the length of a URL is limited. */
-  async #rows(ids: readonly string[], withDocuments: boolean, attachments = false): Promise<Row[]> {
-    const found: Row[] = []
-    for (let at = 0; at < ids.length; at += MAX_DOCUMENTS_PER_REQUEST) {
-      const keys = ids.slice(at, at + MAX_DOCUMENTS_PER_REQUEST).map((id) => id.toWellFormed())
-      const { rows } = await this.#request<{ rows: Row[] }>('POST', '_all_docs', {
-        keys,
-        include_docs: withDocuments,
-        attachments,
+  async *#rows(ids: readonly string[], withDocuments: boolean, attachments = false): AsyncGenerator<Row, undefined> {
+    let limit = MAX_DOCUMENTS_PER_REQUEST
+    for (let at = 0; at < ids.length; ) {
+      let length = 0
+      const wanted = ids.slice(at, at + limit).filter((id, i) => {
+        length += id.length
+        return i === 0 || length <= STATE_PAGE_BYTES
       })
-      // A failed read must never pass for an absent key.
-      if (rows.length !== keys.length || rows.some(({ error }) => error !== undefined && error !== 'not_found'))
-        throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} did not return all requested documents`)
-      found.push(...rows)
+      const { result: rows, isCut } = await fitting(wanted.length, async (count, maxBytes) => {
+        const keys = wanted.slice(0, count).map((id) => id.toWellFormed())
+        const body = { keys, include_docs: withDocuments, attachments }
+        const { rows } = await this.#request<{ rows: Row[] }>('POST', '_all_docs', body, [], maxBytes)
+        // A failed read must never pass for an absent key.
+        if (rows.length !== count || rows.some(({ error }) => error !== undefined && error !== 'not_found'))
+          throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} did not return all requested documents`)
+        return rows
+      })
+      yield* rows
+      at += rows.length
+      limit = isCut ? rows.length : Math.min(2 * limit, MAX_DOCUMENTS_PER_REQUEST)
     }
-    return found
   }
 
-  async #range(from: string, to: string, limit: number): Promise<Row[]> {
-    const range = { start_key: from.toWellFormed(), end_key: to.toWellFormed(), inclusive_end: false, limit, include_docs: true }
-    return (await this.#request<{ rows: Row[] }>('POST', '_all_docs', range)).rows
+  async #range(from: string, to: string, limit: number): Promise<{ rows: Row[]; isCut: boolean }> {
+    const range = { start_key: from.toWellFormed(), end_key: to.toWellFormed(), inclusive_end: false, include_docs: true }
+    const { result, isCut } = await fitting(limit, (count, maxBytes) =>
+      this.#request<{ rows: Row[] }>('POST', '_all_docs', { ...range, limit: count }, [], maxBytes),
+    )
+    return { rows: result.rows, isCut: isCut && result.rows.length > 0 }
   }
 
-  /** Decodes and verifies documents. Attachments are fetched one at a time, so that no response is larger than one value. */
-  async #decode(documents: readonly ValueDocument[]): Promise<StateEntry[]> {
+  /** Decodes and verifies a document, and fetches its attachments for that. */
+  async #decode(found: ValueDocument): Promise<StateEntry> {
+    const document = found._attachments === undefined ? found : (await this.#rows([found._id], true, true).next()).value!.doc
+    if (!document) throw this.#changedDuring('a read')
+    return this.verified(decodeDocument(document), document.checksum)
+  }
+
+  async #decodePage(documents: readonly ValueDocument[]): Promise<StateEntry[]> {
     const entries: StateEntry[] = []
-    for (const each of documents) {
-      const document = each._attachments === undefined ? each : (await this.#rows([each._id], true, true))[0]!.doc
-      if (!document) throw this.#changedDuring('a read')
-      entries.push(this.verified(decodeDocument(document), document.checksum))
-    }
+    for (let bytes = 0; entries.length < documents.length && bytes < STATE_PAGE_BYTES; bytes += sizeOf(entries.at(-1)))
+      entries.push(await this.#decode(documents[entries.length]!))
     return entries
   }
 
-  async #request<T>(method: string, path: string, body?: object | string, expected?: readonly number[]): Promise<T> {
+  async #request<T>(
+    method: string,
+    path: string,
+    body?: object | string,
+    expected?: readonly number[],
+    maxBytes?: number,
+  ): Promise<T> {
     this.assertOpen()
-    const reply = await this.#client.request<T>(method, `${this.#name}/${path}`, body, expected)
+    const reply = await this.#client.request<T>(method, `${this.#name}/${path}`, body, expected, maxBytes)
     if (!this.#trusted.has(reply.connection)) {
       await this.checkSavePoint(async () => (await this.#readLedger()).savePoint)
       this.#trusted.add(reply.connection)

@@ -9,6 +9,7 @@ import {
   Mutex,
   OrderedIndex,
   readPages,
+  STATE_PAGE_BYTES,
   type StateEntry,
   type StateIterator,
   type StateWrite,
@@ -16,7 +17,7 @@ import {
   statePath,
 } from '@heddle/core/plugin'
 import type { Session } from './pool.ts'
-import { columnsOf, joinPath, type PathColumns, splitPath } from './schema.ts'
+import { type Cut, columnsOf, joinPath, type PathColumns, splitPath, upToBytes } from './schema.ts'
 
 /** The number of values that a build indexes, and of entries that a removal deletes, while commits wait. */
 const BUILD_STEP = 256
@@ -115,12 +116,15 @@ export class Indexes {
       const bounds = last === undefined ? 'entry >= $3 AND entry < $4' : `${start} AND entry ${descending ? '>=' : '<'} $3`
       const values =
         last === undefined ? [from, to].map(asBuffer) : [asBuffer(descending ? from : to), asBuffer(last.entry), head, tail]
-      const rows = await this.#query<PathColumns & { entry: Buffer }>(
-        `SELECT entry, head, tail FROM ${this.#deps.schema}.index_entries WHERE index_id = $1 AND ${bounds}
-          ORDER BY entry ${order}, head ${order}, tail ${order} LIMIT $2`,
+      const columns = `entry ${order}, head ${order}, tail ${order}`
+      const query = `SELECT entry, head, tail FROM ${this.#deps.schema}.index_entries WHERE index_id = $1 AND ${bounds}
+        ORDER BY ${columns} LIMIT $2`
+      const found = await this.#query<PathColumns & Cut & { entry: Buffer }>(
+        upToBytes(query, 'length(tail)', columns, String(STATE_PAGE_BYTES)),
         [idOf(namespace, index), limit, ...values],
       )
-      return rows.map((row) => ({ entry: row.entry, key: splitStatePath(joinPath(row)).key }))
+      const rows = found.map((row) => ({ entry: row.entry, key: splitStatePath(joinPath(row)).key }))
+      return { rows, isCut: found.at(-1)?.is_cut ?? false }
     })
   }
 

@@ -81,6 +81,24 @@ export function documentColumn({ key, value }: StateEntry): string | null {
   return text === undefined || /\\u(0000|d[89a-f])/.test(text) ? null : text
 }
 
+/** The column that `upToBytes` adds: whether it omits any rows after this one. */
+export interface Cut {
+  readonly is_cut: boolean
+}
+
+/**
+ * Wraps a query so that its rows end with the one that reaches a total size. PostgreSQL knows the length of a value without
+ * reading it.
+ *
+ * @param size an expression for the bytes of a row
+ * @param order the query's order
+ */
+export function upToBytes(query: string, size: string, order: string, maxBytes: string): string {
+  return `SELECT *, total >= ${maxBytes} AS is_cut FROM (
+      SELECT *, sum(${size}) OVER (ORDER BY ${order} ROWS UNBOUNDED PRECEDING) AS total FROM (${query}) AS page
+    ) AS sized WHERE total - (${size}) < ${maxBytes} ORDER BY ${order}`
+}
+
 /** Transposes rows into one array for each column, which is what `unnest` takes. There must be at least one row. */
 export function columnsOf(rows: readonly (readonly unknown[])[]): unknown[][] {
   return rows[0]!.map((_, i) => rows.map((row) => row[i]))

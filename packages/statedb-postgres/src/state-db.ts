@@ -10,7 +10,9 @@ import {
   Mutex,
   type QueryPosition,
   RemoteStateDB,
+  type RowPage,
   readPages,
+  STATE_PAGE_BYTES,
   type StateEntry,
   StateError,
   type StateWrite,
@@ -21,9 +23,10 @@ import {
 import { type Bind, documentFilter } from './filter.ts'
 import { Indexes } from './indexes.ts'
 import { inTransaction, type Pool, type Session } from './pool.ts'
-import { columnsOf, documentColumn, entryOf, joinPath, type StateRow, splitPath } from './schema.ts'
+import { type Cut, columnsOf, documentColumn, entryOf, type StateRow, splitPath, upToBytes } from './schema.ts'
 
 const COLUMNS = 'head, tail, value, metadata, block, tx, checksum'
+const ROW_BYTES = 'length(tail) + length(value) + coalesce(length(metadata), 0)'
 
 /** The state of one channel in one schema. A commit is one transaction, which also updates the indexes and the save point. */
 export class PostgresStateDB extends RemoteStateDB {
@@ -54,18 +57,23 @@ export class PostgresStateDB extends RemoteStateDB {
     })
   }
 
-  async getMany(namespace: string, keys: readonly string[]): Promise<(StateEntry | undefined)[]> {
+  async getMany(
+    namespace: string,
+    keys: readonly string[],
+    maxBytes = Number.MAX_SAFE_INTEGER,
+  ): Promise<(StateEntry | undefined)[]> {
     if (keys.length === 0) return []
-    const paths = keys.map((key) => statePath(namespace, key).toWellFormed())
-    const columns = paths.map(splitPath)
+    const paths = keys.map((key) => splitPath(statePath(namespace, key))).map(({ head, tailHash }) => [head, tailHash])
+    // The limit keeps the planner from joining in any other way than by one lookup for each key.
+    const lookups = `SELECT n::int, ${COLUMNS} FROM unnest($1::bytea[], $2::bytea[]) WITH ORDINALITY AS keys (h, t, n),
+      LATERAL (SELECT * FROM ${this.#schema}.state WHERE head = h AND tail_hash = t LIMIT 1) AS found`
+    const text = upToBytes(lookups, ROW_BYTES, 'n', '$3::bigint')
     const rows = await this.#use((session) =>
-      session.query<StateRow>(`SELECT ${COLUMNS} FROM ${this.#schema}.state WHERE head = ANY($1) AND tail_hash = ANY($2)`, [
-        columns.map(({ head }) => head),
-        [...new Set(columns.map(({ tailHash }) => tailHash))],
-      ]),
+      session.query<StateRow & Cut & { n: number }>(text, [...columnsOf(paths), maxBytes]),
     )
-    const found = new Map(rows.map((row) => [joinPath(row), this.#decode(row)]))
-    return paths.map((path) => found.get(path))
+    const found = new Map(rows.map((row) => [row.n - 1, this.#decode(row)]))
+    const last = rows.at(-1)
+    return Array.from({ length: last?.is_cut ? last.n : keys.length }, (_, i) => found.get(i))
   }
 
   setIndexes(namespace: string, indexes: readonly IndexDefinition[]): Promise<void> {
@@ -83,7 +91,7 @@ export class PostgresStateDB extends RemoteStateDB {
     to: string | undefined,
     limit: number,
     conditions: readonly FieldCondition[] = [],
-  ): Promise<StateEntry[]> {
+  ): Promise<RowPage<StateEntry>> {
     const values: unknown[] = []
     const bind: Bind = (value) => `$${values.push(value)}`
     const bound = (path: string, onHead: string, onPath: string): string => {
@@ -92,8 +100,10 @@ export class PostgresStateDB extends RemoteStateDB {
       return `head ${onHead} ${first} AND (head, tail) ${onPath} (${first}, ${bind(tail)})`
     }
     const tests = [bound(from, '>=', '>='), ...(to === undefined ? [] : [bound(to, '<=', '<')]), documentFilter(conditions, bind)]
-    const text = `SELECT ${COLUMNS} FROM ${this.#schema}.state WHERE ${tests.join(' AND ')} ORDER BY head, tail LIMIT ${bind(limit)}`
-    return (await this.#use((session) => session.query<StateRow>(text, values))).map((row) => this.#decode(row))
+    const query = `SELECT ${COLUMNS} FROM ${this.#schema}.state WHERE ${tests.join(' AND ')} ORDER BY head, tail LIMIT ${bind(limit)}`
+    const text = upToBytes(query, ROW_BYTES, 'head, tail', bind(STATE_PAGE_BYTES))
+    const rows = await this.#use((session) => session.query<StateRow & Cut>(text, values))
+    return { rows: rows.map((row) => this.#decode(row)), isCut: rows.at(-1)?.is_cut ?? false }
   }
 
   protected find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates {
@@ -104,7 +114,7 @@ export class PostgresStateDB extends RemoteStateDB {
     const source: IndexedSource = {
       indexes: this.#indexes.built(namespace),
       scan: (index, rows) => this.#indexes.scan(namespace, index, rows),
-      getMany: (keys) => this.getMany(namespace, keys),
+      getMany: (keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
       range: (start) => this.range(namespace, start, ''),
     }
     const start = after === undefined || query.sort.length > 0 ? '' : `${after.key}\0`

@@ -66,11 +66,18 @@ export interface IndexDefinition {
   readonly fields: readonly string[]
 }
 
+/** The size at which a page of values ends, so that its memory does not depend on how large the values are. */
+export const STATE_PAGE_BYTES = 4 << 20
+
 /** Read access to the world state. */
 export interface StateReader {
   get(namespace: Namespace, key: string): Awaitable<VersionedValue | undefined>
-  /** Returns the values in the same order as `keys`. */
-  getMany(namespace: Namespace, keys: readonly string[]): Awaitable<readonly (VersionedValue | undefined)[]>
+  /**
+   * Returns the values in the same order as `keys`.
+   *
+   * @param maxBytes lets the store end the list early, once it has read about this much. It must answer the first key.
+   */
+  getMany(namespace: Namespace, keys: readonly string[], maxBytes?: number): Awaitable<readonly (VersionedValue | undefined)[]>
   /** Scans from `start` (inclusive) to `end` (exclusive). An empty `end` means the end of the namespace. */
   range(namespace: Namespace, start: string, end: string): StateIterator
   /**

@@ -124,6 +124,30 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     )
   })
 
+  await check('a page of large values ends early, and no result is lost', async () => {
+    using relay = await Relay.to(store.server.url)
+    await withStore(store.open(store.options(relay.url)), async (db) => {
+      const keys = Array.from({ length: 40 }, (_, i) => `k${i + 10}`)
+      const text = 'x'.repeat(900_000)
+      await db.setIndexes!('cc', [{ name: 'a', fields: ['a'] }])
+      await put(
+        db,
+        keys.map((key) => [key, { a: 1, b: 1, text }]),
+      )
+      const queries = ['a', 'b'].map((field) => db.query!('cc', JSON.stringify({ selector: { [field]: 1 } })))
+      for (const iterator of [db.range('cc', '', ''), ...queries]) {
+        relay.received = 0
+        const first = await iterator.next(1)
+        assert.ok(relay.received < keys.length * text.length, `${relay.received} bytes were sent for one result`)
+        assert.deepEqual(
+          [...first, ...(await drain(iterator))].map(({ key }) => key),
+          keys,
+        )
+      }
+      assert.equal((await db.getMany('cc', keys, 2 * text.length)).length, 2)
+    })
+  })
+
   await check('a query that meets an outage continues where it was', async () => {
     using relay = await Relay.to(store.server.url)
     await withStore(store.open(store.options(relay.url)), async (db) => {

@@ -145,6 +145,8 @@ export class Relay {
   url = ''
   /** Sees what clients send. If it returns true, the data is dropped and an outage begins. */
   failsAt: ((data: Buffer) => boolean) | undefined
+  /** The bytes that clients have been sent. */
+  received = 0
   readonly #sockets = new Set<Socket>()
   readonly #listener = createServer({ noDelay: true })
   #isDown = false
@@ -178,7 +180,7 @@ export class Relay {
 
   #join(client: Socket, server: Socket): void {
     client.on('data', (data: Buffer) => (this.failsAt?.(data) ? this.disconnect() : server.write(data)))
-    server.pipe(client)
+    server.on('data', (data: Buffer) => (this.received += client.writable ? data.length : 0)).pipe(client)
     for (const [socket, other] of [
       [client, server],
       [server, client],

@@ -121,6 +121,28 @@ export const contentRules: Rules<StateDbSubject> = {
       )
   },
 
+  'returns every large value, also if it ends pages early': async ({ db }) => {
+    const json = (length: number) => Buffer.from(JSON.stringify({ text: 'x'.repeat(length) }))
+    const entries = Array.from({ length: 20 }, (_, i) => [`k${i}`, json(i % 3 === 0 ? i : 900_000)] as const)
+    await holds(db, 'cc', entries)
+    const version = { blockNumber: 10, txNumber: 0 }
+    await db.commit(
+      entries.map(([key, value]) => ({ namespace: 'cc', key, value, metadata: undefined, version })),
+      version,
+    )
+    const keys = entries.flatMap(([key]) => [key, 'absent'])
+    const lengths: (number | undefined)[] = []
+    while (lengths.length < keys.length) {
+      const found = await db.getMany('cc', keys.slice(lengths.length), 1_000_000)
+      assert.ok(found.length > 0, 'getMany must answer the first key')
+      lengths.push(...found.map((each) => each?.value.length))
+    }
+    assert.deepEqual(
+      lengths,
+      entries.flatMap(([, value]) => [value.length, undefined]),
+    )
+  },
+
   'holds a JSON value of 9 MB, and bytes that are not UTF-8': ({ db }) =>
     holds(db, 'cc', [
       ['large', Buffer.from(JSON.stringify({ text: new RandomData('large').text(9_000_000) }))],

@@ -86,6 +86,12 @@ const SIGNATURE = ['return the signature as a Uint8Array', isBytes] as const
 const VERDICTS = ['return one boolean for each signature', onePerItem(isBoolean, 0)] as const
 const STATUS = { ...SYNC, result: ['return an object', objectWith({})] } as const
 
+/** With `maxBytes`, the list may end after any key. */
+const answersKeys = (value: unknown, args: readonly unknown[]): boolean => {
+  const length = args[2] !== undefined && Array.isArray(value) ? Math.max(value.length, 1) : undefined
+  return onePerItem(isStored, 0)(value, [(args[1] as unknown[]).slice(0, length)])
+}
+
 function stateReads(read: MethodContract): PortContract['methods'] {
   const entries = listOf(objectWith({ key: isString, ...VERSIONED }))
   const methods: PortContract['methods'] = {
@@ -97,7 +103,7 @@ function stateReads(read: MethodContract): PortContract['methods'] {
   const required = ['next', 'close']
   return {
     get: { ...read, result: ['return { value, metadata, version } or undefined', isStored] },
-    getMany: { ...read, result: ['return { value, metadata, version } or undefined for each key', onePerItem(isStored, 1)] },
+    getMany: { ...read, result: ['return { value, metadata, version } or undefined for each key', answersKeys] },
     range: { ...SYNC, returns: { name: 'StateIterator', methods, required } },
     query: { ...SYNC, returns: { name: 'StateQueryIterator', methods, required } },
   }

@@ -2,7 +2,7 @@ import type { KVWrite } from '../../model/messages/kv-rwset.ts'
 import { hashedNamespace, isLocalNamespace } from '../../model/namespace.ts'
 import { SMALL_METADATA_BYTES } from '../../model/protocol-limits.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
-import type { Namespace, StateReader, VersionedValue } from '../../ports/state-db.ts'
+import { type Namespace, STATE_PAGE_BYTES, type StateReader, type VersionedValue } from '../../ports/state-db.ts'
 import type { KeyInfo, LargeValueCache } from './large-value-cache.ts'
 
 /** Returns the hex form of a key hash, which is its key in a hashed namespace. It sorts like the bytes. */
@@ -154,14 +154,15 @@ export class BlockState {
     select: (found: VersionedValue, namespace: Namespace, key: string) => T,
   ): Promise<void> {
     for (const { namespace, keys, entries } of pending.namespaces()) {
-      for (let from = 0; from < keys.length; from += READ_BATCH_KEYS) {
-        const batch = keys.length <= READ_BATCH_KEYS ? keys : keys.slice(from, from + READ_BATCH_KEYS)
-        const found = this.reader.getMany(namespace, batch)
+      for (let from = 0; from < keys.length; ) {
+        const batch = keys.slice(from, from + READ_BATCH_KEYS)
+        const found = this.reader.getMany(namespace, batch, STATE_PAGE_BYTES)
         const values = found instanceof Promise ? await found : found
-        for (let i = 0; i < batch.length; i++) {
+        for (let i = 0; i < values.length; i++) {
           const value = values[i]
           if (value !== undefined) entries.set(batch[i]!, select(value, namespace, batch[i]!))
         }
+        from += values.length
       }
     }
   }

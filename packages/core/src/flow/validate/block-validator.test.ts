@@ -22,8 +22,9 @@ import type { ChaincodeAction } from '../../model/messages/proposal.ts'
 import { TxReadWriteSet } from '../../model/messages/rwset.ts'
 import type { Input } from '../../model/protobuf/message.ts'
 import { utf8Bytes } from '../../model/utf8.ts'
+import { validationCodeName } from '../../model/validation-code.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
-import type { StateReader } from '../../ports/state-db.ts'
+import { STATE_PAGE_BYTES, type StateReader } from '../../ports/state-db.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from './config-state.ts'
 import { ValidationHalted } from './errors.ts'
 
@@ -384,6 +385,29 @@ describe('the state that a block refers to', () => {
     expect(calls.flat()).toHaveLength(1000)
     expect(Math.max(...calls.map((keys) => keys.length))).toBeLessThan(200)
   })
+})
+
+it('loads every key of a block from a store that ends its answers early', async () => {
+  const ledger = new TestLedger()
+  await ledger.add(transaction(put('b')))
+  const { validator, config, state } = ledger
+  const limits: (number | undefined)[] = []
+  const reader: StateReader = {
+    get: (namespace, key) => state.get(namespace, key),
+    range: (namespace, start, end) => state.range(namespace, start, end),
+    getMany(namespace, keys, maxBytes) {
+      if (namespace === 'cc') limits.push(maxBytes)
+      return state.getMany(namespace, maxBytes === undefined ? keys : keys.slice(0, 1))
+    },
+  }
+  const block = ledger.makeBlock([await transaction({ cc: { reads: { a: null, b: null } } })])
+  const { flags } = await validator.validate(validator.prepare(block), {
+    config,
+    state: reader,
+    knownTransactions: () => new Set(),
+  })
+  expect([...flags].map(validationCodeName)).toEqual(['MVCC_READ_CONFLICT'])
+  expect(limits).toEqual([STATE_PAGE_BYTES, STATE_PAGE_BYTES])
 })
 
 describe('a validated block', () => {

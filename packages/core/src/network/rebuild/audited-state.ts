@@ -36,7 +36,7 @@ export function auditedState(store: StateDB): AuditedState {
     snapshot: () => store.snapshot(),
     entries: () => store.entries(),
     get: (namespace, key) => store.get(namespace, key),
-    getMany: (namespace, keys) => store.getMany(namespace, keys),
+    getMany: (namespace, keys, maxBytes) => store.getMany(namespace, keys, maxBytes),
     range: (namespace, start, end) => store.range(namespace, start, end),
     erase: async (namespaces) => store.erase?.(namespaces),
     async commit(writes, savePoint) {

@@ -275,13 +275,21 @@ export class LevelStateDB implements StateDB {
   #querySource(namespace: string, shared: SharedSnapshot, close: () => void): QuerySource {
     const indexes = this.#indexes!
     const range = (start: string): StateIterator => this.#iterate(namespace, start, '', shared, () => {})
-    const values = { range, getMany: (keys: readonly string[]) => keys.map((key) => this.#load(namespace, key, shared)) }
+    const getMany: IndexedSource['getMany'] = (keys, maxBytes) => {
+      const values: (VersionedValue | undefined)[] = []
+      for (let bytes = 0; values.length < keys.length && bytes < maxBytes; ) {
+        const found = this.#load(namespace, keys[values.length]!, shared)
+        values.push(found)
+        bytes += (found?.value.length ?? 0) + (found?.metadata?.length ?? 0)
+      }
+      return values
+    }
     return {
       range,
       find: (query, after) => {
         this.#open()
         const scan: IndexedSource['scan'] = (index, rows) => indexes.scan(namespace, index, rows, shared.level)
-        return findInIndexes({ ...values, scan, indexes: indexes.ready(namespace, shared.level) }, query, after)
+        return findInIndexes({ range, getMany, scan, indexes: indexes.ready(namespace, shared.level) }, query, after)
       },
       close,
     }

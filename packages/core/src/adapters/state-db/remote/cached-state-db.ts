@@ -83,9 +83,9 @@ export class CachedStateDB implements StateDB {
     return values.then((found) => found[position])
   }
 
-  getMany(namespace: string, keys: readonly string[]): Awaitable<Values> {
+  getMany(namespace: string, keys: readonly string[], maxBytes?: number): Awaitable<Values> {
     const cached = this.#cached(namespace, keys)
-    return cached.includes(undefined) ? this.#load(namespace, keys) : cached.map((each) => each!.value)
+    return cached.includes(undefined) ? this.#load(namespace, keys, maxBytes) : cached.map((each) => each!.value)
   }
 
   range(namespace: string, start: string, end: string): StateIterator {
@@ -140,16 +140,21 @@ export class CachedStateDB implements StateDB {
     return batch
   }
 
-  async #load(namespace: string, keys: readonly string[]): Promise<Values> {
+  async #load(namespace: string, keys: readonly string[], maxBytes?: number): Promise<Values> {
     const release = await this.#lock.read()
     try {
       if (this.#failure !== undefined) throw this.#failure.error
       const cached = this.#cached(namespace, keys)
       const missing = keys.filter((_, i) => cached[i] === undefined)
-      const loaded = missing.length === 0 ? [] : await this.#store.getMany(namespace, missing)
-      for (const [i, key] of missing.entries()) this.#cache.store(this.#scope + namespace, key, loaded[i], 0)
+      const loaded = missing.length === 0 ? [] : await this.#store.getMany(namespace, missing, maxBytes)
+      for (const [i, value] of loaded.entries()) this.#cache.store(this.#scope + namespace, missing[i]!, value, 0)
+      const values: Values[number][] = []
       let next = 0
-      return cached.map((each) => (each === undefined ? loaded[next++] : each.value))
+      for (const each of cached) {
+        if (each === undefined && next === loaded.length) break
+        values.push(each === undefined ? loaded[next++] : each.value)
+      }
+      return values
     } finally {
       release()
     }

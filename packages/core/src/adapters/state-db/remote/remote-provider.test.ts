@@ -13,9 +13,9 @@ class SlowStore extends MemoryStateDB {
   readonly reads: string[][] = []
   gate: Promise<void> = Promise.resolve()
 
-  override getMany(namespace: string, keys: readonly string[]): never {
+  override getMany(namespace: string, keys: readonly string[], maxBytes?: number): never {
     this.reads.push([...keys])
-    const values = super.getMany(namespace, keys)
+    const values = super.getMany(namespace, maxBytes === undefined ? keys : keys.slice(0, 1))
     return this.gate.then(() => values) as never
   }
 }
@@ -65,6 +65,14 @@ describe('the state of a remote store', () => {
     ])
     expect(store.reads).toEqual([['old'], ['new'], ['other']])
     expect(db.savePoint()).toEqual({ blockNumber: 3, txNumber: 0 })
+  })
+
+  it('ends an answer where the store has ended it, and takes no unanswered key for absent', async () => {
+    const { db, store } = await peer().channel('a')
+    for (const [i, key] of ['a', 'b', 'c'].entries()) await put(store, i + 1, key, key)
+    await text(db, 'b')
+    expect((await db.getMany('cc', ['a', 'b', 'c', 'b'], 1)).map((each) => each?.version.blockNumber)).toEqual([1, 2])
+    expect(await text(db, 'c')).toBe('c')
   })
 
   it('combines concurrent reads into one request', async () => {

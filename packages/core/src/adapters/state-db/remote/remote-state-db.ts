@@ -14,7 +14,7 @@ import { openJsonQuery } from '../rich-query/open-json-query.ts'
 import type { JsonQuery } from '../rich-query/parse-query.ts'
 import type { Candidates } from '../rich-query/query-source.ts'
 import { valueChecksum } from '../value-checksum.ts'
-import { readPages } from './read-pages.ts'
+import { type RowPage, readPages } from './read-pages.ts'
 import { statePath, statePathEnd } from './state-path.ts'
 
 /** A stored value with its namespace and key. */
@@ -48,9 +48,13 @@ export abstract class RemoteStateDB implements StateDB {
     this.#sent = savePoint
   }
 
-  abstract getMany(namespace: string, keys: readonly string[]): Promise<readonly (VersionedValue | undefined)[]>
+  abstract getMany(
+    namespace: string,
+    keys: readonly string[],
+    maxBytes?: number,
+  ): Promise<readonly (VersionedValue | undefined)[]>
   /** Returns up to `limit` entries in order, from the path `from` (inclusive) to `to` (exclusive; undefined for no end). */
-  protected abstract scan(from: string, to: string | undefined, limit: number): Promise<readonly StateEntry[]>
+  protected abstract scan(from: string, to: string | undefined, limit: number): Promise<RowPage<StateEntry>>
   /** See `QuerySource.find`. */
   protected abstract find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined
   /** Asks the server for its save point, after it has finished or discarded any interrupted commit. */

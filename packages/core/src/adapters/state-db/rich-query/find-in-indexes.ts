@@ -1,6 +1,6 @@
 import { compareUtf8 } from '../../../model/utf8.ts'
 import type { Awaitable } from '../../../ports/lifecycle.ts'
-import type { KeyedValue, StateIterator, VersionedValue } from '../../../ports/state-db.ts'
+import { type KeyedValue, STATE_PAGE_BYTES, type StateIterator, type VersionedValue } from '../../../ports/state-db.ts'
 import type { QueryPosition } from './bookmark.ts'
 import { type IndexRange, indexRange, planQuery } from './index-plan.ts'
 import { MAX_PASS_RESULTS } from './limits.ts'
@@ -20,7 +20,8 @@ export interface IndexedSource {
   /** The indexes that are completely built. */
   readonly indexes: readonly OrderedIndex[]
   scan(index: OrderedIndex, range: IndexRange): IndexScan
-  getMany(keys: readonly string[]): Awaitable<readonly (VersionedValue | undefined)[]>
+  /** See `StateReader.getMany`. */
+  getMany(keys: readonly string[], maxBytes: number): Awaitable<readonly (VersionedValue | undefined)[]>
   /** Returns the values in key order, from `start` (inclusive) to the end of the namespace. */
   range(start: string): StateIterator
 }
@@ -38,19 +39,29 @@ export function findInIndexes(source: IndexedSource, query: JsonQuery, after: Qu
   const scan = (): IndexScan => source.scan(plan.index, indexRange(plan, query, after))
   if (query.sort.length === 0 && !tiesByKey) return new KeyOrder(name, source, scan, after?.key)
   const rows = scan()
+  const keys: string[] = []
   return {
     index: name,
     order: query.sort.length === 0 ? 'key' : sorted === undefined ? 'none' : 'sort',
     tiesByKey,
-    next: (count) => load(source, async () => (await rows.next(count)).map(({ key }) => key)),
+    async next(count) {
+      for (;;) {
+        const found = await load(source, keys, count)
+        if (found.length > 0) return found
+        for (const { key } of await rows.next(count)) keys.push(key)
+        if (keys.length === 0) return []
+      }
+    },
     close: () => rows.close(),
   }
 }
 
-/** Loads the values of the next keys. It returns none only if there are no more keys. */
-async function load(source: IndexedSource, nextKeys: () => Awaitable<readonly string[]>): Promise<KeyedValue[]> {
-  for (let keys = await nextKeys(); keys.length > 0; keys = await nextKeys()) {
-    const found = (await source.getMany(keys)).flatMap((stored, i) =>
+/** Takes up to `count` keys from the front of a list and loads their values. It returns none only if the list is then empty. */
+async function load(source: IndexedSource, pending: string[], count: number): Promise<KeyedValue[]> {
+  while (pending.length > 0) {
+    const values = await source.getMany(pending.slice(0, count), STATE_PAGE_BYTES)
+    const keys = pending.splice(0, values.length)
+    const found = values.flatMap((stored, i) =>
       stored === undefined ? [] : { key: keys[i]!, value: stored.value, metadata: stored.metadata, version: stored.version },
     )
     if (found.length > 0) return found
@@ -86,7 +97,7 @@ class KeyOrder implements Candidates {
 
   async next(count: number): Promise<readonly KeyedValue[]> {
     for (;;) {
-      let found: readonly KeyedValue[] = await load(this.#source, () => this.#keys.splice(0, count))
+      let found: readonly KeyedValue[] = await load(this.#source, this.#keys, count)
       if (found.length > 0 || this.#isLastPass) return found
       if (await this.#collect()) continue
       this.#values ??= this.#source.range(this.#last === undefined ? '' : `${this.#last}\0`)
