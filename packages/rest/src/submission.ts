@@ -101,8 +101,8 @@ async function committed(gateway: Gateway, ledger: LedgerReader, call: Call, tra
   const block = at && (await ledger.block(blockNumber))
   const action = block && actionOf(block.envelope(at.txNumber))
   if (action === undefined) return { transactionId, blockNumber, result: undefined }
-  const { chaincode, args } = invocationOf(action)
   const wanted = [Buffer.from(call.function), ...call.options.arguments]
+  const { chaincode, args } = invocationOf(action, wanted.length + 1)
   if (
     chaincode !== call.chaincode ||
     args.length !== wanted.length ||

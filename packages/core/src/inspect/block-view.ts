@@ -4,20 +4,27 @@ import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import type { Block } from '../model/block.ts'
 import type { ActionView } from '../model/endorser-transaction-view.ts'
 import type { EnvelopeView } from '../model/envelope-view.ts'
-import { ChaincodeInvocationSpec } from '../model/messages/chaincode.ts'
 import { BlockMetadataIndex, HeaderType } from '../model/messages/common.ts'
-import { ChaincodeProposalPayload } from '../model/messages/proposal.ts'
 import { decoded } from '../model/protobuf/errors.ts'
+import { Reader, WIRE_BYTES } from '../model/protobuf/reader.ts'
 import { TxValidationCode, validationCodeName } from '../model/validation-code.ts'
 import { clipped, hex, identityView, timeView } from './field-views.ts'
 import { MAX_LIST_ITEMS, MAX_TEXT_LENGTH } from './limits.ts'
 import type { BlockSummary, BlockView, IdentityView, TransactionSummary } from './views.ts'
 
 const NONE = new Uint8Array(0)
+/** The field numbers that lead to `input` in a ChaincodeProposalPayload, and to the others in a ChaincodeInvocationSpec. */
+const INPUT = [1]
+const CHAINCODE_NAME = [1, 2, 2]
+const ARGUMENTS = [1, 3, 1]
 
 /** Returns the validation code of a transaction. A genesis block may have none, and counts as valid. */
 export function codeOf(block: Block, txNumber: number): number {
   return block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)[txNumber] ?? TxValidationCode.VALID
+}
+
+export function sizeOf(block: Block): number {
+  return block.data.reduce((sum, { length }) => sum + length, 0)
 }
 
 export function isConflict(code: number): boolean {
@@ -48,7 +55,7 @@ export function blockView(block: Block, config: ChannelConfig, offset: number): 
     ...blockSummary(block),
     previousHash: hex(block.header.previousHash),
     dataHash: hex(block.header.dataHash),
-    size: block.data.reduce((sum, { length }) => sum + length, 0),
+    size: sizeOf(block),
     signers: signersOf(block, config),
     page: block.data.slice(offset, offset + MAX_LIST_ITEMS).map((_, index) => transactionSummary(block, offset + index)),
   }
@@ -57,7 +64,7 @@ export function blockView(block: Block, config: ChannelConfig, offset: number): 
 export function transactionSummary(block: Block, txNumber: number): TransactionSummary {
   const envelope = block.envelope(txNumber)
   const header = decoded(() => envelope.channelHeader)
-  const invocation = decoded(() => invocationOf(actionOf(envelope)))
+  const invocation = decoded(() => invocationOf(actionOf(envelope), 1))
   return {
     blockNumber: block.number,
     txNumber,
@@ -77,13 +84,44 @@ export function actionOf(envelope: EnvelopeView): ActionView | undefined {
   return envelope.type === HeaderType.ENDORSER_TRANSACTION ? envelope.transaction.actions[0] : undefined
 }
 
-/** Returns the chaincode and the arguments that the client proposed. The first argument is the function name. @throws DecodeError */
-export function invocationOf(action: ActionView | undefined): { chaincode: string; args: readonly Uint8Array[] } {
-  const { input } = ChaincodeProposalPayload.decode(action?.chaincodeProposalPayload ?? NONE)
-  const spec = ChaincodeInvocationSpec.decode(input).chaincodeSpec
+/**
+ * Returns the chaincode and the arguments that the client proposed. The first argument is the function name.
+ *
+ * @param maxArgs the arguments to return; the others are only counted. Default: all.
+ * @throws DecodeError
+ */
+export function invocationOf(
+  action: ActionView | undefined,
+  maxArgs = Number.POSITIVE_INFINITY,
+): { chaincode: string; args: readonly Uint8Array[]; omitted: number } {
+  let input: Uint8Array = NONE
+  let name: Uint8Array = NONE
+  const args: Uint8Array[] = []
+  let omitted = 0
+  visitFields(new Reader(action?.chaincodeProposalPayload ?? NONE), INPUT, (field) => (input = contentOf(field)))
+  visitFields(new Reader(input), CHAINCODE_NAME, (field) => (name = contentOf(field)))
+  visitFields(new Reader(input), ARGUMENTS, (field) => (args.length < maxArgs ? args.push(contentOf(field)) : omitted++))
   // Validation goes by the name that the endorsers signed.
-  const chaincode = decoded(() => action?.chaincodeAction.chaincodeId?.name) ?? spec?.chaincodeId?.name ?? ''
-  return { chaincode, args: spec?.input?.args ?? [] }
+  const chaincode = decoded(() => action?.chaincodeAction.chaincodeId?.name) ?? Buffer.from(name).toString()
+  return { chaincode, args, omitted }
+}
+
+const contentOf = ({ bytes, pos, end }: Reader): Uint8Array => bytes.subarray(pos, end)
+
+/** Visits each occurrence of a nested field. Unlike decoding, it allocates nothing for the elements of a message. */
+function visitFields(reader: Reader, path: readonly number[], visit: (field: Reader) => unknown, depth = 0): void {
+  while (reader.pos < reader.end) {
+    const tag = reader.tag()
+    if (tag !== path[depth]! * 8 + WIRE_BYTES) {
+      reader.skip(tag)
+      continue
+    }
+    const outer = reader.enter()
+    if (depth + 1 < path.length) visitFields(reader, path, visit, depth + 1)
+    else visit(reader)
+    reader.pos = reader.end
+    reader.leave(outer)
+  }
 }
 
 function signersOf(block: Block, config: ChannelConfig): readonly IdentityView[] {

@@ -7,6 +7,7 @@ import type { LedgerPast } from './ledger-past.ts'
 import { findPolicyFailure } from './policy-failure.ts'
 import { findConflict } from './read-conflict.ts'
 import type { Failure } from './views.ts'
+import type { WorkBudget } from './work-budget.ts'
 
 const MALFORMED = 'The transaction is malformed. The client that built it has a defect.'
 const RETRY = 'Nothing was written. Endorse and submit the transaction again.'
@@ -31,6 +32,7 @@ const SUMMARIES: Readonly<Record<string, string>> = {
 }
 
 const NO_WINNER = 'No recent transaction changed what it read: the change is too far back, or private data expired.'
+const TOO_COSTLY = 'The search for the cause was stopped, because it is too far back or the transactions are too large.'
 const NO_POLICY =
   'They satisfy the policies that were committed before this block. Probably an earlier transaction in the block changed the policy of a key.'
 
@@ -40,6 +42,7 @@ export async function explainFailure(
   past: LedgerPast,
   block: Block,
   txNumber: number,
+  budget: WorkBudget,
 ): Promise<Failure | undefined> {
   const code = codeOf(block, txNumber)
   if (code === TxValidationCode.VALID) return undefined
@@ -49,14 +52,17 @@ export async function explainFailure(
     const first = await ledger.transaction(decoded(() => envelope.txId) ?? '')
     return { summary, original: first && { blockNumber: first.blockNumber, txNumber: first.txNumber } }
   }
+  await budget.spend(block.data[txNumber]!.length)
   const action = decoded(() => actionOf(envelope))
   const rwset = decoded(() => action?.rwset())
   if (action === undefined || rwset === undefined) return { summary }
   if (isConflict(code)) {
-    const conflict = await findConflict(past, rwset, { blockNumber: block.number, txNumber }, code)
-    return { summary: conflict === undefined ? `${summary} ${NO_WINNER}` : summary, conflict }
+    const conflict = await findConflict(past, rwset, { blockNumber: block.number, txNumber }, code, budget)
+    if (conflict !== undefined) return { summary, conflict }
+    return { summary: `${summary} ${budget.isExhausted ? TOO_COSTLY : NO_WINNER}` }
   }
   if (code !== TxValidationCode.ENDORSEMENT_POLICY_FAILURE) return { summary }
-  const policy = await findPolicyFailure(past, ledger.identityProvider, action, block.number)
+  const policy = await findPolicyFailure(past, ledger.identityProvider, action, block.number, budget)
+  if (policy === undefined && budget.isExhausted) return { summary: `${summary} ${TOO_COSTLY}` }
   return { summary: policy === undefined ? `The endorsements were rejected. ${NO_POLICY}` : summary, policy }
 }

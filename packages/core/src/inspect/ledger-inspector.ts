@@ -5,13 +5,20 @@ import { metadataKey, NAMESPACES } from '../flow/lifecycle/state-layout.ts'
 import type { Block } from '../model/block.ts'
 import { LIFECYCLE_NAMESPACE } from '../model/namespace.ts'
 import type { Height } from '../ports/state-db.ts'
-import { blockSummary, blockView, codeOf, isConflict } from './block-view.ts'
+import { blockSummary, blockView, codeOf, isConflict, sizeOf } from './block-view.ts'
 import { explainFailure } from './failure.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
 import { LedgerPast } from './ledger-past.ts'
-import { MAX_CACHED_SUMMARIES, MAX_REPORT_BLOCKS, MAX_REPORT_CONFLICTS, MAX_REPORT_TRANSACTIONS } from './limits.ts'
+import {
+  MAX_CACHED_SUMMARIES,
+  MAX_REPORT_BLOCKS,
+  MAX_REPORT_CONFLICT_STEPS,
+  MAX_REPORT_CONFLICTS,
+  MAX_REPORT_TRANSACTIONS,
+} from './limits.ts'
 import { type CollectionFilter, TransactionDecoder } from './transaction-view.ts'
 import type { BlockSummary, BlockView, ChaincodeView, ConflictReport, TransactionView } from './views.ts'
+import { WorkBudget } from './work-budget.ts'
 
 /** The most chaincodes that are listed for a channel. */
 const MAX_CHAINCODES = 1_000
@@ -88,17 +95,21 @@ export class LedgerInspector {
       }))
   }
 
-  /** Counts the keys behind the latest read conflicts: at most 200 of them, in at most 500 blocks or 20,000 transactions. */
+  /** Counts the keys behind the latest read conflicts: at most 200 of them, in at most 500 blocks or 20,000 transactions, and fewer if they are large. */
   async conflicts(): Promise<ConflictReport> {
     const { height } = this.ledger
     const keys = new Map<string, ConflictReport['keys'][number]>()
     let [fromBlock, transactions, conflicts] = [height, 0, 0]
+    const budget = new WorkBudget()
     for await (const summary of this.summariesBelow(height)) {
       fromBlock = summary.number
       const block = summary.conflicts === 0 ? undefined : await this.ledger.block(summary.number)
+      await budget.spend(block === undefined ? 0 : sizeOf(block))
       for (const txNumber of conflictsIn(block).slice(0, MAX_REPORT_CONFLICTS - conflicts)) {
+        if (budget.isExhausted) break
         conflicts++
-        const conflict = (await explainFailure(this.ledger, this.past, block!, txNumber))?.conflict
+        const share = new WorkBudget(MAX_REPORT_CONFLICT_STEPS, budget)
+        const conflict = (await explainFailure(this.ledger, this.past, block!, txNumber, share))?.conflict
         if (conflict === undefined) continue
         const { read, range, winner, ...key } = conflict
         const id = JSON.stringify(key)
@@ -106,6 +117,7 @@ export class LedgerInspector {
         keys.set(id, { ...known, count: known.count + 1 })
       }
       transactions += summary.transactions
+      if (budget.isExhausted) break
       if (height - fromBlock >= MAX_REPORT_BLOCKS || transactions >= MAX_REPORT_TRANSACTIONS || conflicts >= MAX_REPORT_CONFLICTS)
         break
     }

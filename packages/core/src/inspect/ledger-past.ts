@@ -9,9 +9,16 @@ import { hashedNamespace } from '../model/namespace.ts'
 import type { TxRwSet } from '../model/rwset-view.ts'
 import { TxValidationCode } from '../model/validation-code.ts'
 import { type Height, isAbove, type Namespace, type VersionedValue } from '../ports/state-db.ts'
-import { actionOf, codeOf } from './block-view.ts'
+import { actionOf, codeOf, sizeOf } from './block-view.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
-import { MAX_CACHED_WRITE_LISTS, MAX_SEARCHED_BLOCKS, MAX_SEARCHED_TRANSACTIONS } from './limits.ts'
+import {
+  CHANGE_STEPS,
+  MAX_CACHED_WRITE_LIST_STEPS,
+  MAX_CACHED_WRITE_LISTS,
+  MAX_SEARCHED_BLOCKS,
+  MAX_SEARCHED_TRANSACTIONS,
+} from './limits.ts'
+import type { WorkBudget } from './work-budget.ts'
 
 /** A change of a key, public or private. */
 export interface KeyChange {
@@ -31,13 +38,16 @@ export interface PastChange extends KeyChange {
   readonly transactionId: string
 }
 
+interface BlockChanges {
+  readonly transactions: number
+  /** Newest first. */
+  readonly list: readonly PastChange[]
+}
+
 /** Reconstructs earlier states of a ledger from its blocks and key history. */
 export class LedgerPast {
   private readonly ledger: InspectedLedger
-  /** By block number, newest change first. */
-  private readonly changes = new BoundedMap<number, { readonly transactions: number; readonly list: readonly PastChange[] }>(
-    MAX_CACHED_WRITE_LISTS,
-  )
+  private readonly changes = new BoundedMap<number, BlockChanges>(MAX_CACHED_WRITE_LISTS)
   private lastConfig: { readonly blockNumber: number; readonly config: ChannelConfig } | undefined
 
   constructor(ledger: InspectedLedger) {
@@ -59,28 +69,51 @@ export class LedgerPast {
     return this.lastConfig.config
   }
 
-  /** Returns the public value that a key had before a transaction: null if it had none, and undefined if that is not known. */
-  async valueBefore(namespace: Namespace, key: string, at: Height): Promise<VersionedValue | null | undefined> {
+  /** Returns the public values that keys had before a transaction: null if a key had none, and undefined if that is not known. */
+  async valuesBefore(
+    namespace: Namespace,
+    keys: readonly string[],
+    at: Height,
+    budget: WorkBudget,
+  ): Promise<readonly (VersionedValue | null | undefined)[]> {
     const { ledger } = this
-    const current = await ledger.state.get(namespace, key)
-    if (current !== undefined && isAbove(at, current.version)) return current
-    const version = await ledger.changedBefore(namespace, key, at)
-    // The history of a peer that joined from a snapshot starts there.
-    if (version === undefined) return ledger.first ? undefined : null
-    const block = await ledger.block(version.blockNumber)
-    const rwset = block && actionOf(block.envelope(version.txNumber))?.rwset()
-    const write = rwset?.namespaces.find((each) => each.namespace === namespace)?.kv.writes.findLast((each) => each.key === key)
-    if (write === undefined) return undefined
-    return write.isDelete || write.value.length === 0 ? null : { value: write.value, metadata: undefined, version }
+    let block: Block | undefined
+    const valueBefore = async (key: string): Promise<VersionedValue | null | undefined> => {
+      const current = await this.current(namespace, key, budget)
+      if (current !== undefined && isAbove(at, current.version)) return current
+      const version = await ledger.changedBefore(namespace, key, at)
+      // The history of a peer that joined from a snapshot starts there.
+      if (version === undefined) return ledger.first ? undefined : null
+      if (block?.number !== version.blockNumber) {
+        block = await ledger.block(version.blockNumber)
+        await budget.spend(block === undefined ? 0 : sizeOf(block))
+      }
+      if (block === undefined || !(await budget.spend(block.data[version.txNumber]!.length))) return undefined
+      const rwset = actionOf(block.envelope(version.txNumber))?.rwset()
+      const write = rwset?.namespaces.find((each) => each.namespace === namespace)?.kv.writes.findLast((each) => each.key === key)
+      if (write === undefined) return undefined
+      return write.isDelete || write.value.length === 0 ? null : { value: write.value, metadata: undefined, version }
+    }
+    const values: (VersionedValue | null | undefined)[] = []
+    for (const key of keys) values.push(budget.isExhausted ? undefined : await valueBefore(key))
+    return values
   }
 
-  /** Returns the metadata that some keys had before a transaction. If a change is too far back to find, it assumes the current metadata. */
-  async metadataBefore(keys: readonly KeyChange[], at: Height): Promise<readonly (Uint8Array | undefined)[]> {
-    const current = await Promise.all(keys.map(async ({ namespace, key }) => this.ledger.state.get(namespace, key)))
-    const found = current.map((value) => value?.metadata)
-    const pending = new Set(keys.keys().filter((i) => current[i] === undefined || !isAbove(at, current[i].version)))
+  /**
+   * Returns the metadata that some keys had before a transaction. If a change is too far back to find, it assumes the current metadata.
+   * The list ends early if the budget does not cover reading all keys.
+   */
+  async metadataBefore(keys: readonly KeyChange[], at: Height, budget: WorkBudget): Promise<readonly (Uint8Array | undefined)[]> {
+    const found: (Uint8Array | undefined)[] = []
+    const pending = new Set<number>()
+    for (const [i, { namespace, key }] of keys.entries()) {
+      if (budget.isExhausted) break
+      const current = await this.current(namespace, key, budget)
+      found.push(current?.metadata)
+      if (current === undefined || !isAbove(at, current.version)) pending.add(i)
+    }
     if (pending.size === 0) return found
-    const changes = this.changesBefore(at)
+    const changes = this.changesBefore(at, budget)
     for (let next = await changes.next(); ; next = await changes.next()) {
       if (next.done) return next.value ? found.map((metadata, i) => (pending.has(i) ? undefined : metadata)) : found
       const { namespace, key, isDelete, metadata } = next.value
@@ -95,21 +128,46 @@ export class LedgerPast {
   }
 
   /** Yields the changes before a transaction, newest first, for a limited number of blocks. Returns whether it reached the genesis block. */
-  async *changesBefore(at: Height): AsyncGenerator<PastChange, boolean> {
+  async *changesBefore(at: Height, budget: WorkBudget): AsyncGenerator<PastChange, boolean> {
     let transactions = 0
     for (let number = at.blockNumber; number > 0; number--) {
       if (at.blockNumber - number >= MAX_SEARCHED_BLOCKS || transactions >= MAX_SEARCHED_TRANSACTIONS) return false
-      let changes = this.changes.get(number)
-      if (changes === undefined) {
-        const block = await this.ledger.block(number)
-        if (block === undefined) return false
-        changes = { transactions: block.data.length, list: changesOfBlock(block).reverse() }
-        this.changes.set(number, changes)
-      }
+      const changes = this.changes.get(number) ?? (await this.listChanges(number, budget))
+      if (changes === undefined) return false
       transactions += changes.transactions
-      for (const change of changes.list) if (isAbove(at, change.at)) yield change
+      for (const change of changes.list) {
+        if (!(await budget.spend(stepsOf(change)))) return false
+        if (isAbove(at, change.at)) yield change
+      }
     }
     return true
+  }
+
+  private async current(namespace: Namespace, key: string, budget: WorkBudget): Promise<VersionedValue | undefined> {
+    const found = await this.ledger.state.get(namespace, key)
+    await budget.spend((found?.value.length ?? 0) + (found?.metadata?.length ?? 0))
+    return found
+  }
+
+  /** Returns undefined if the block is not stored, or the budget does not cover it. */
+  private async listChanges(blockNumber: number, budget: WorkBudget): Promise<BlockChanges | undefined> {
+    const block = await this.ledger.block(blockNumber)
+    if (block === undefined) return undefined
+    const list: PastChange[] = []
+    for (const [txNumber, { length }] of block.data.entries()) {
+      if (!(await budget.spend(length))) return undefined
+      if (codeOf(block, txNumber) !== TxValidationCode.VALID) continue
+      const envelope = block.envelope(txNumber)
+      const rwset = actionOf(envelope)?.rwset()
+      const at = { blockNumber, txNumber }
+      for (const change of rwset === undefined ? [] : changesOf(rwset)) {
+        if (!(await budget.spend(stepsOf(change)))) return undefined
+        list.push(Object.assign(change, { at, transactionId: envelope.txId }))
+      }
+    }
+    const changes = { transactions: block.data.length, list: list.reverse() }
+    if (sizeOf(block) + list.length * CHANGE_STEPS <= MAX_CACHED_WRITE_LIST_STEPS) this.changes.set(blockNumber, changes)
+    return changes
   }
 }
 
@@ -129,11 +187,6 @@ export function* changesOf(rwset: TxRwSet): Generator<KeyChange> {
   }
 }
 
-function changesOfBlock(block: Block): PastChange[] {
-  return block.data.flatMap((_, txNumber) => {
-    const envelope = block.envelope(txNumber)
-    const rwset = codeOf(block, txNumber) === TxValidationCode.VALID ? actionOf(envelope)?.rwset() : undefined
-    const at = { blockNumber: block.number, txNumber }
-    return rwset === undefined ? [] : Array.from(changesOf(rwset), (change) => ({ ...change, at, transactionId: envelope.txId }))
-  })
+function stepsOf({ namespace, key }: KeyChange): number {
+  return CHANGE_STEPS + namespace.length + key.length
 }

@@ -20,6 +20,16 @@ export const MAX_RULE_NODES = 500
 export const MAX_SEARCHED_BLOCKS = 2_000
 export const MAX_SEARCHED_TRANSACTIONS = 50_000
 
+/**
+ * The work for one view or report, for each conflict in a report, and between two turns of the event loop. A step is a byte that is
+ * decoded, hashed or compared, and takes up to about 20 ns.
+ */
+export const MAX_REQUEST_STEPS = 128_000_000
+export const MAX_REPORT_CONFLICT_STEPS = MAX_REQUEST_STEPS / 8
+export const STEPS_PER_SLICE = 500_000
+/** The work of listing or visiting a change, apart from its key. */
+export const CHANGE_STEPS = 64
+
 /** The report of conflicting keys covers the latest blocks, up to whichever of these limits is reached first. */
 export const MAX_REPORT_BLOCKS = 500
 export const MAX_REPORT_TRANSACTIONS = 20_000
@@ -28,3 +38,5 @@ export const MAX_REPORT_CONFLICTS = 200
 /** The capacities of the caches of one channel, in blocks. */
 export const MAX_CACHED_SUMMARIES = 1_000
 export const MAX_CACHED_WRITE_LISTS = 16
+/** The changes of a block are cached only if it took no more than this to list them, which bounds their memory too. */
+export const MAX_CACHED_WRITE_LIST_STEPS = 8_000_000

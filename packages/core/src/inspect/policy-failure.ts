@@ -13,6 +13,7 @@ import { changesOf, type LedgerPast } from './ledger-past.ts'
 import { MAX_LIST_ITEMS } from './limits.ts'
 import { RuleMarker } from './rule-marker.ts'
 import type { PolicyFailure } from './views.ts'
+import { WorkBudget } from './work-budget.ts'
 
 const UNKNOWN_COLLECTION = new RejectPolicy('the collection does not exist')
 
@@ -20,27 +21,35 @@ const UNKNOWN_COLLECTION = new RejectPolicy('the collection does not exist')
  * Finds a policy that a transaction's endorsements do not satisfy. It applies the rules of `isEndorsed` to the config, definitions and
  * key-level policies as they were before the transaction's block.
  *
- * @returns undefined if those policies are all satisfied
+ * @returns undefined if those policies are all satisfied, or the budget does not cover the endorsements
  */
 export async function findPolicyFailure(
   past: LedgerPast,
   provider: IdentityProvider,
   action: ActionView,
   blockNumber: number,
+  budget: WorkBudget,
 ): Promise<PolicyFailure | undefined> {
   const config = await past.configBefore(blockNumber)
-  const { endorsers, rejected } = await checkEndorsements(action, config, provider)
-  for await (const { policy, ...subject } of governingPolicies(past, config, action, { blockNumber, txNumber: 0 })) {
+  const { endorsers, rejected } = await checkEndorsements(action, config, provider, budget)
+  if (budget.isExhausted) return undefined
+  for await (const { policy, ...subject } of governingPolicies(past, config, action, { blockNumber, txNumber: 0 }, budget)) {
     if (policy.evaluate(endorsers)) continue
     return { ...subject, rule: new RuleMarker(endorsers, config.membership).ofShape(policy.shape), rejected }
   }
   return undefined
 }
 
-async function checkEndorsements(action: ActionView, { membership }: ChannelConfig, provider: IdentityProvider) {
+async function checkEndorsements(
+  action: ActionView,
+  { membership }: ChannelConfig,
+  provider: IdentityProvider,
+  budget: WorkBudget,
+) {
   const endorsers: Identity[] = []
   const rejected: PolicyFailure['rejected'][number][] = []
   for (const { endorser, signature } of action.endorsements.slice(0, MAX_LIST_ITEMS)) {
+    if (!(await budget.spend(action.proposalResponsePayload.length))) break
     const reject = (reason: string) => rejected.push({ ...identityView(endorser), reason: clipped(reason) })
     try {
       const { id } = membership.identity(endorser)
@@ -62,10 +71,12 @@ async function* governingPolicies(
   config: ChannelConfig,
   action: ActionView,
   at: Height,
+  budget: WorkBudget,
 ): AsyncGenerator<Pick<PolicyFailure, 'chaincode' | 'collection' | 'key'> & { readonly policy: Policy }> {
   const compiler = new EndorsementPolicies(config)
-  const getMany = (namespace: string, keys: readonly string[]) =>
-    Promise.all(keys.map(async (key) => (await past.valueBefore(namespace, key, at)) ?? undefined))
+  // Half a definition is of no use, and only the channel's members together can make one costly.
+  const getMany = async (namespace: string, keys: readonly string[]) =>
+    (await past.valuesBefore(namespace, keys, at, new WorkBudget(Number.POSITIVE_INFINITY))).map((value) => value ?? undefined)
   const policiesOf = async (chaincode: string): Promise<ChaincodePolicies | undefined> => {
     if (isLifecycle(chaincode)) return compiler.ofLifecycle()
     const definition = await readDefinition({ getMany }, chaincode)
@@ -73,13 +84,14 @@ async function* governingPolicies(
   }
   const invoked = action.chaincodeAction.chaincodeId?.name ?? ''
   const changes = changesOf(action.rwset()).take(MAX_LIST_ITEMS).toArray()
-  const metadata = await past.metadataBefore(changes, at)
+  const metadata = await past.metadataBefore(changes, at, budget)
   for (const chaincode of new Set([invoked, ...changes.map((change) => change.chaincode)])) {
     const policies = await policiesOf(chaincode)
     if (policies === undefined) continue
     if (!changes.some((change) => change.chaincode === chaincode)) yield { chaincode, policy: policies.chaincode }
     for (const [index, { collection, key, ...change }] of changes.entries()) {
-      if (change.chaincode !== chaincode) continue
+      if (change.chaincode !== chaincode || index >= metadata.length) continue
+      await budget.spend(metadata[index]?.length ?? 0)
       const ofKey = metadata[index] && keyPolicy(metadata[index])
       const general = collection === undefined ? policies.chaincode : (policies.collection(collection) ?? UNKNOWN_COLLECTION)
       if (ofKey !== undefined) yield { chaincode, collection, key: clipped(key), policy: compiler.ofKey(ofKey) }

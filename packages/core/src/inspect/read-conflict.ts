@@ -9,6 +9,7 @@ import type { Height } from '../ports/state-db.ts'
 import { clipped, heightOf } from './field-views.ts'
 import type { LedgerPast, PastChange } from './ledger-past.ts'
 import type { ConflictView } from './views.ts'
+import type { WorkBudget } from './work-budget.ts'
 
 /** What a transaction recorded about a key. */
 type Read = Pick<ConflictView, 'read' | 'range'>
@@ -25,12 +26,13 @@ export async function findConflict(
   rwset: TxRwSet,
   at: Height,
   code: number,
+  budget: WorkBudget,
 ): Promise<ConflictView | undefined> {
   const isPhantom = code === TxValidationCode.PHANTOM_READ_CONFLICT
-  const readOf = isPhantom ? rangeReads(rwset) : keyReads(rwset)
+  const readOf = isPhantom ? rangeReads(rwset, budget) : keyReads(rwset)
   const current = new Set<string>()
-  for await (const change of past.changesBefore(at)) {
-    const found = readOf(change)
+  for await (const change of past.changesBefore(at, budget)) {
+    const found = await readOf(change)
     // Metadata for a key that does not exist has no effect.
     if (found === undefined || current.has(idOf(change)) || (change.metadata !== undefined && found.read === null)) continue
     const { chaincode, collection, key, isDelete, transactionId } = change
@@ -63,9 +65,12 @@ function keyReads({ namespaces }: TxRwSet): (change: PastChange) => Read | undef
   return (change) => reads.get(idOf(change))
 }
 
-function rangeReads({ namespaces }: TxRwSet): (change: PastChange) => Read | undefined {
-  return ({ namespace, key }) => {
-    const query = namespaces.find((each) => each.namespace === namespace)?.kv.rangeQueriesInfo.find((each) => covers(each, key))
+function rangeReads({ namespaces }: TxRwSet, budget: WorkBudget): (change: PastChange) => Promise<Read | undefined> {
+  const ranges = new Map(namespaces.toReversed().map(({ namespace, kv }) => [namespace, kv.rangeQueriesInfo]))
+  return async ({ namespace, key }) => {
+    const queries = ranges.get(namespace) ?? []
+    const query = queries.find((each) => covers(each, key))
+    await budget.spend((queries.length + (query?.rawReads?.kvReads.length ?? 0)) * (1 + key.length))
     if (query === undefined) return undefined
     const range = { chaincode: namespace, startKey: clipped(query.startKey), endKey: clipped(query.endKey) }
     if (query.readsMerkleHashes !== undefined) return { range, read: undefined }

@@ -23,6 +23,7 @@ import type { LedgerPast } from './ledger-past.ts'
 import { DETAIL_VALUE_BYTES, MAX_LIST_ITEMS } from './limits.ts'
 import type { Plain } from './plain.ts'
 import type { ConfigChange, KeyView, TransactionView, ValueView, WriteView } from './views.ts'
+import { WorkBudget } from './work-budget.ts'
 
 /** Decides whether the caller may see the keys and values of a collection. */
 export type CollectionFilter = (chaincode: string, collection: string) => Promise<boolean>
@@ -36,6 +37,8 @@ export class TransactionDecoder {
   private readonly block: Block
   private readonly at: Height
   private readonly view: Mutable<TransactionView>
+  /** For previous and private values. The explanation has its own. */
+  private readonly budget = new WorkBudget()
 
   constructor(ledger: InspectedLedger, past: LedgerPast, block: Block, txNumber: number) {
     this.ledger = ledger
@@ -71,7 +74,7 @@ export class TransactionDecoder {
       if (!(error instanceof DecodeError)) throw error
       view.decodeError = error.message
     }
-    view.failure = await explainFailure(this.ledger, this.past, block, at.txNumber)
+    view.failure = await explainFailure(this.ledger, this.past, block, at.txNumber, new WorkBudget())
     return view
   }
 
@@ -88,7 +91,9 @@ export class TransactionDecoder {
   private async addAction(action: ActionView, mayRead: CollectionFilter | undefined): Promise<void> {
     const { view } = this
     view.endorsers = this.bounded(action.endorsements).map(({ endorser }) => identityView(endorser))
-    view.arguments = this.bounded(invocationOf(action).args.slice(1)).map((bytes) => valueView(bytes))
+    const { args, omitted } = invocationOf(action, 1 + MAX_LIST_ITEMS)
+    view.arguments = args.slice(1).map((bytes) => valueView(bytes))
+    view.omitted += omitted
     const { response } = action.chaincodeAction
     view.result = response && valueView(response.payload)
     if (action.events.length > 0) view.event = { name: clipped(action.event.eventName), payload: valueView(action.event.payload) }
@@ -105,7 +110,6 @@ export class TransactionDecoder {
           reads.push({ ...hashedKey(namespace, name, keyHash), version: heightOf(version) })
       for (const { startKey, endKey } of this.bounded(kv.rangeQueriesInfo, ranges))
         ranges.push({ chaincode: clipped(namespace), startKey: clipped(startKey), endKey: clipped(endKey) })
-      // Sequentially, because each previous value may need a block of its own.
       await this.addWrites(writes, set, mayRead)
     }
   }
@@ -115,8 +119,15 @@ export class TransactionDecoder {
     { namespace, kv, collections }: NsRwSet,
     mayRead: CollectionFilter | undefined,
   ): Promise<void> {
-    for (const { key, isDelete, value } of this.bounded(kv.writes, writes)) {
-      const previous = await this.past.valueBefore(namespace, key, this.at)
+    const written = this.bounded(kv.writes, writes)
+    const before = await this.past.valuesBefore(
+      namespace,
+      written.map(({ key }) => key),
+      this.at,
+      this.budget,
+    )
+    for (const [i, { key, isDelete, value }] of written.entries()) {
+      const previous = before[i]
       const write = { ...publicKey(namespace, key), before: previous && valueView(previous.value) }
       writes.push(
         isDelete || value.length === 0 ? { ...write, kind: 'delete' } : { ...write, kind: 'put', after: valueView(value) },
@@ -141,8 +152,10 @@ export class TransactionDecoder {
 
   /** Returns the transaction's writes to a collection by key hash, if the peer has them and the caller may see them. */
   private async privateWrites(chaincode: string, collection: string, mayRead: CollectionFilter | undefined) {
-    if ((await mayRead?.(chaincode, collection)) !== true) return undefined
-    const set = (await this.ledger.privateWrites?.(this.at.blockNumber))?.find(
+    if (this.budget.isExhausted || (await mayRead?.(chaincode, collection)) !== true) return undefined
+    const sets = (await this.ledger.privateWrites?.(this.at.blockNumber)) ?? []
+    await this.budget.spend(sets.reduce((sum, { rwset }) => sum + rwset.length, 0))
+    const set = sets.find(
       (each) => each.txNumber === this.at.txNumber && each.namespace === chaincode && each.collection === collection,
     )
     return set && decodeWriteSet(set.rwset)
