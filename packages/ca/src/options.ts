@@ -60,6 +60,11 @@ export interface Limits {
   readonly hashing: number
   /** The number of requests that may wait for a secret check. */
   readonly waiting: number
+  /**
+   * The unexpired certificates that one identity may have from each of the two CAs, revoked ones included. Revoking the identity puts
+   * them all into a CRL, which must fit into the channel config.
+   */
+  readonly certificatesPerIdentity: number
 }
 
 export const DEFAULT_LIMITS: Limits = {
@@ -72,6 +77,7 @@ export const DEFAULT_LIMITS: Limits = {
   idle: 30_000,
   hashing: 2,
   waiting: 100,
+  certificatesPerIdentity: 250,
 }
 
 const DAY_MS = 24 * 3600 * 1000

@@ -1,8 +1,9 @@
 import { connect } from 'node:tls'
 import { type ManualClock, manualClock, seededRandom } from '@heddle/core'
+import { newKeyFor, presentedCertificate } from '@heddle/core/plugin'
 import { faultyDisk } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
-import { organizationKeys, TestService, type TestServiceOptions } from '../test/support/service.fixture.ts'
+import { certificateIn, organizationKeys, TestService, type TestServiceOptions } from '../test/support/service.fixture.ts'
 import { SECRET_FILE } from './service.ts'
 
 const DAY_MS = 24 * 3600 * 1000
@@ -52,6 +53,28 @@ describe('CA service', () => {
     expect((await second.request(holder!, 'GET', 'identities')).status).toBe(403)
     expect((await second.request(bob, 'GET', 'identities')).status).toBe(401)
     expect(await numberOf(second)).not.toBe(list)
+  })
+
+  it('limits the unexpired certificates of an identity, revoked ones included', async () => {
+    const clock = manualClock(Date.now())
+    const service = await serve({ clock, lifetimes: { member: 1 }, limits: { certificatesPerIdentity: 3 } })
+    const secret = await service.register('mallory')
+    const { holder } = await service.enroll('mallory', secret)
+    const reenroll = (rest = {}) =>
+      service.request(holder!, 'POST', 'reenroll', { certificate_request: newKeyFor('mallory').request, ...rest })
+    const replies = await Promise.all([1, 2, 3, 4].map(() => reenroll()))
+    expect(replies.map(({ status }) => status).sort()).toEqual([201, 201, 403, 403])
+    const { serialNumber: serial, authorityKeyId: aki } = presentedCertificate(
+      certificateIn(replies.find(({ success }) => success)!),
+    )
+    expect((await service.request(service.admin, 'POST', 'revoke', { serial, aki })).status).toBe(200)
+    expect(await service.enroll('mallory', secret)).toMatchObject({
+      status: 403,
+      message: expect.stringContaining('limits.certificatesPerIdentity'),
+    })
+    expect((await reenroll({ profile: 'tls' })).status).toBe(201)
+    await clock.advance(DAY_MS)
+    expect((await service.enroll('mallory', secret)).status).toBe(201)
   })
 
   it('keeps the registrar secret from an interrupted first start', async () => {

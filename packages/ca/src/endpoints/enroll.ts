@@ -73,6 +73,7 @@ class EnrollmentRequest {
     const hosts = this.hosts(identity)
     const attributes = purpose === 'authority' ? undefined : this.attributes(identity)
     const authority: Authority = purpose === 'tls' ? authorities.tls : authorities.members
+    this.checkCount(identity, authority)
     const { certificate, serialNumber, notAfter } = issue(authority, request, {
       purpose,
       subject: { ...this.names(subject), organizationalUnits: unitsOf(identity), commonName: identity.id },
@@ -101,6 +102,15 @@ class EnrollmentRequest {
     )
     const result = { Cert: Buffer.from(certificate).toString('base64'), ServerInfo: describe(authority) }
     return { status: 201, result }
+  }
+
+  private checkCount({ id }: Identity, { aki }: Authority): void {
+    const { registry, settings, clock } = this.context
+    const limit = settings.limits.certificatesPerIdentity
+    const now = clock.now()
+    if (registry.certificatesOf(id).filter((each) => each.aki === aki && each.notAfter > now).length < limit) return
+    const message = `'${id}' has reached the limit of ${limit} unexpired certificates; wait, or raise limits.certificatesPerIdentity`
+    throw new Failure(403, Code.MAX_ENROLLMENTS, message)
   }
 
   /**

@@ -4,6 +4,7 @@ import { parseRevocationList } from '../adapters/identity/revocation-list.ts'
 import type { Credentials } from '../adapters/transport/admission.ts'
 import { suggestion } from '../config/nearest.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
+import { splitRevocationLists } from '../model/revocation-lists.ts'
 import type { RegistryEntry } from '../ports/certificate-authority.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Environment } from '../ports/environment.ts'
@@ -304,7 +305,8 @@ export class OrganizationIdentities {
   isRevoked(certificate: string): boolean {
     if (this.authority.revokedAt(certificate) !== undefined) return true
     const { serialNumber } = presentedCertificate(certificate)
-    return this.serviceCrl !== undefined && parseRevocationList(Buffer.from(this.serviceCrl)).revoked.has(serialNumber)
+    const lists = this.serviceCrl === undefined ? [] : splitRevocationLists(this.serviceCrl)
+    return lists.some((list) => parseRevocationList(list).revoked.has(serialNumber))
   }
 
   /** Returns all certificates that the CA knows, for its service. The same array is returned for as long as nothing changes. */

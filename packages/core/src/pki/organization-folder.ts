@@ -5,10 +5,11 @@ import { encodePem, pemBlock } from '../adapters/crypto/pem.ts'
 import { cryptoProvider } from '../adapters/crypto/providers.ts'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import { fabricAttributes, parseCertificate } from '../adapters/identity/certificate.ts'
-import { parseRevocationList } from '../adapters/identity/revocation-list.ts'
+import { entriesOfOverlongList, parseRevocationList } from '../adapters/identity/revocation-list.ts'
 import { Mutex } from '../concurrency/mutex.ts'
 import { ConfigError } from '../config/errors.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
+import { splitRevocationLists } from '../model/revocation-lists.ts'
 import { diskError, underlyingDiskError } from '../ports/disk-errors.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { CertificateAuthority } from './ca/certificate-authority.ts'
@@ -113,10 +114,7 @@ export class OrganizationFolder {
     const authority = CertificateAuthority.restoreRoot(record, { clock, random, externalKeys })
     const identities = new OrganizationIdentities(name, mspId, { clock, random, deterministic: false }, authority)
     const published = await readText(join(this.path, SERVICE_CRL_FILE))
-    if (published !== undefined) {
-      parseRevocationList(Buffer.from(published))
-      identities.publish(published)
-    }
+    if (published !== undefined) identities.publish(readableLists(published, authority, clock.now()))
     for (const { name: member, role, folder } of list.members) {
       const { certificate, privateKey } = await readMspFolder(join(this.path, folder, 'msp'), mspId)
       const mayBeExternal = externalKeys !== undefined && (role === 'peer' || role === 'orderer')
@@ -260,6 +258,20 @@ export class OrganizationFolder {
     const { definition } = await readMspFolder(join(this.path, 'msp'), mspId)
     return definition.revocationLists?.length === 0 && definition.roots.includes(roots[0]!)
   }
+}
+
+/**
+ * Checks the CRLs that the service has published. Release 0.2 wrote a single one of any length, whose entries are signed again as several
+ * until the service replaces the file.
+ */
+function readableLists(published: string, authority: CertificateAuthority, now: number): string {
+  const overlong = entriesOfOverlongList(published)
+  if (overlong !== undefined) {
+    const entries = Array.from(overlong, (serialNumber) => ({ serialNumber, at: now, reason: 0 }))
+    return authority.signRevocationList(0, 0, entries)
+  }
+  for (const list of splitRevocationLists(published)) parseRevocationList(list)
+  return published
 }
 
 /**

@@ -32,8 +32,8 @@ const EXTENSIONS = 0xa0
  * Parses a list in the form that CAs usually issue. The result equals that of `readRevocationList` but takes a
  * hundredth of the time. Returns undefined for any other form, valid or not.
  */
-export function fastParseRevocationList(raw: Uint8Array): RevocationList | undefined {
-  if (raw.length > MAX_DER_BYTES) return undefined
+export function fastParseRevocationList(raw: Uint8Array, { hasLimits = true } = {}): RevocationList | undefined {
+  if (hasLimits && raw.length > MAX_DER_BYTES) return undefined
   const der = new DerReader(raw)
   const end = der.open(Tag.SEQUENCE, raw.length)
   const start = der.at
@@ -56,7 +56,7 @@ export function fastParseRevocationList(raw: Uint8Array): RevocationList | undef
   const outerAlgorithm = der.element(Tag.SEQUENCE, end)
   const signature = der.bits(end)
   der.close(raw.length)
-  if (der.failed || end !== raw.length || elements > MAX_CRL_ELEMENTS) return undefined
+  if (der.failed || end !== raw.length || (hasLimits && elements > MAX_CRL_ELEMENTS)) return undefined
   const signatureAlgorithm = parseAlgorithm(outerAlgorithm)?.algorithm
   if (signatureAlgorithm === undefined || parseAlgorithm(algorithm) === undefined || parseName(issuer) === undefined)
     return undefined

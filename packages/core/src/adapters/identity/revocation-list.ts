@@ -1,5 +1,6 @@
 import { CertificateList } from '@peculiar/asn1-x509'
-import { MAX_CRL_ELEMENTS } from '../../model/protocol-limits.ts'
+import { MAX_CRL_ELEMENTS, MAX_PEM_CHARS } from '../../model/protocol-limits.ts'
+import { splitRevocationLists } from '../../model/revocation-lists.ts'
 import { bytesOf, parseDer } from '../crypto/asn1.ts'
 import { pemBlock } from '../crypto/pem.ts'
 import { BytesCache } from './bytes-cache.ts'
@@ -28,20 +29,26 @@ export function parseRevocationList(bytes: Uint8Array): RevocationList {
 }
 
 /**
- * Returns whether a list (PEM or DER) has the same issuer as an older one and revokes everything that it does.
+ * Returns whether the lists in a file (PEM or DER) have the same issuer as an older list and revoke everything that it does.
  * Superseded lists are dropped, or each revocation would add all earlier ones to the channel config again.
  */
 export function supersedes(newer: Uint8Array, older: Uint8Array): boolean {
   try {
-    const [now, before] = [parseRevocationList(newer), parseRevocationList(older)]
-    if (now.authorityKeyId === undefined || before.authorityKeyId === undefined) return false
-    return (
-      Buffer.compare(now.authorityKeyId, before.authorityKeyId) === 0 &&
-      [...before.revoked].every((serial) => now.revoked.has(serial))
-    )
+    const { authorityKeyId, revoked } = parseRevocationList(older)
+    if (authorityKeyId === undefined) return false
+    const lists = splitRevocationLists(newer)
+      .map(parseRevocationList)
+      .filter((list) => list.authorityKeyId !== undefined && Buffer.compare(list.authorityKeyId, authorityKeyId) === 0)
+    return lists.length > 0 && [...revoked].every((serial) => lists.some((list) => list.revoked.has(serial)))
   } catch {
     return false
   }
+}
+
+/** Returns the serial numbers in a list (PEM) that is too long to be parsed, or undefined for any other text. It is for a CA's own files. */
+export function entriesOfOverlongList(pem: string): ReadonlySet<string> | undefined {
+  if (pem.length <= MAX_PEM_CHARS || splitRevocationLists(pem).length > 1) return undefined
+  return fastParseRevocationList(Buffer.from(pem.replaceAll(/-----.*-----/g, ''), 'base64'), { hasLimits: false })?.revoked
 }
 
 /** Parses a list with the general X.509 library, at about 0.1 ms per entry. This is the slow path of `parseRevocationList`. */

@@ -4,7 +4,7 @@ import { FabricMSPConfig, type FabricOUIdentifier, MSPConfig } from '../../model
 import { OrdererList, PeerList } from '../../model/messages/node-list.ts'
 import { BatchSize, BatchTimeout, ConsensusType, ConsensusTypeState } from '../../model/messages/orderer-configuration.ts'
 import { ACLs } from '../../model/messages/peer-configuration.ts'
-import { utf8Bytes } from '../../model/utf8.ts'
+import { splitRevocationLists } from '../../model/revocation-lists.ts'
 import { aclResources, isLegacyAclResource } from '../config/acls.ts'
 import type { ListedNode } from '../config/channel-config.ts'
 import { channelGroupOf } from '../config/config-map.ts'
@@ -168,10 +168,9 @@ export function revokeCertificates(
   revocationList: Uint8Array | string,
   isSuperseded: (older: Uint8Array) => boolean = () => false,
 ): Config {
-  const list = typeof revocationList === 'string' ? utf8Bytes(revocationList) : revocationList
   return editMsp(config, mspId, (msp) => ({
     ...msp,
-    revocationList: [...msp.revocationList.filter((older) => !isSuperseded(older)), list],
+    revocationList: [...msp.revocationList.filter((older) => !isSuperseded(older)), ...splitRevocationLists(revocationList)],
   }))
 }
 

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { encodePem, pemBlocks } from '../../adapters/crypto/pem.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { formatAddress } from '../../model/address.ts'
+import { splitRevocationLists } from '../../model/revocation-lists.ts'
 import { BUNDLE_FORMAT, BUNDLE_VERSION, type OrganizationBundle, parseBundle } from '../../pki/bundle.ts'
 import type { MspDefinition } from '../../pki/ca/msp-definition.ts'
 import { readMspFolder } from '../../pki/ca/msp-folder.ts'
@@ -84,7 +85,11 @@ export function chooseOrganization({ organizations, orderers }: NetworkConfig, w
 
 /** A file in an MSP folder may hold a chain of certificates, or text around them. */
 function blocksOf(files: readonly string[]): readonly string[] {
-  return [...new Set(files.flatMap((text) => pemBlocks(text).map(({ kind, bytes }) => encodePem(kind, bytes))))]
+  return [
+    ...new Set(
+      files.flatMap(splitRevocationLists).flatMap((text) => pemBlocks(text).map(({ kind, bytes }) => encodePem(kind, bytes))),
+    ),
+  ]
 }
 
 function withSingleBlocks({ mspId, nodeOus, organizationalUnits = [], ...lists }: MspDefinition): MspDefinition {

@@ -23,6 +23,8 @@ import { type CertificationRequest, readSigningRequest } from './signing-request
 
 const HOUR_MS = 3_600_000
 const YEAR_MS = 8760 * HOUR_MS
+/** An entry has up to 56 bytes, so this many stay within `MAX_PEM_CHARS`. */
+const MAX_LIST_ENTRIES = 12_000
 
 /**
  * An in-process CA that issues and revokes certificates and signs CRLs. It remembers serial numbers only; the caller stores certificates and
@@ -269,21 +271,13 @@ export class CertificateAuthority {
     return this.#revoked.get(parseCertificate(pemBlock(certificate).bytes).serialNumber)
   }
 
-  /** Returns a new CRL (PEM) for the MSP's `revocationLists`. It is valid for a week, but Fabric ignores its expiry. */
+  /**
+   * Returns a new CRL (PEM) for the MSP's `revocationLists`, or several as from `signRevocationList`. It is valid for a week, but Fabric
+   * ignores its expiry.
+   */
   revocationList(): string {
-    const now = floorToSeconds(this.#environment.clock.now())
-    const list = encoding.encodeRevocationList(
-      {
-        issuer: this.#subject,
-        thisUpdate: now,
-        nextUpdate: now + 168 * HOUR_MS,
-        number: ++this.#listNumber,
-        authorityKeyId: this.#keyId,
-        revoked: [...this.#revoked].map(([serial, at]) => ({ serialNumber: Buffer.from(serial, 'hex'), at })),
-      },
-      this.#key.sign,
-    )
-    return encodePem('X509 CRL', list)
+    const revoked = [...this.#revoked].map(([serialNumber, at]) => ({ serialNumber, at, reason: 0 }))
+    return this.signRevocationList(++this.#listNumber, 168 * HOUR_MS, revoked)
   }
 
   /**
@@ -314,12 +308,19 @@ export class CertificateAuthority {
     return { certificate: encodePem('CERTIFICATE', raw), serialNumber, ...validity }
   }
 
-  /** Signs a CRL (PEM) with exactly these entries, for a caller that maintains the registry. `lifetime` is in milliseconds. */
+  /**
+   * Signs a CRL (PEM) with exactly these entries, for a caller that maintains the registry. `lifetime` is in milliseconds. With more than
+   * 12,000 entries, the text has several CRLs, because nodes could not read a longer one.
+   */
   signRevocationList(
     number: number,
     lifetime: number,
     revoked: readonly { readonly serialNumber: string; readonly at: number; readonly reason: number }[],
   ): string {
+    if (revoked.length > MAX_LIST_ENTRIES) {
+      const parts = [revoked.slice(0, MAX_LIST_ENTRIES), revoked.slice(MAX_LIST_ENTRIES)]
+      return parts.map((part) => this.signRevocationList(number, lifetime, part)).join('')
+    }
     const now = floorToSeconds(this.#environment.clock.now())
     const list = encoding.encodeRevocationList(
       {

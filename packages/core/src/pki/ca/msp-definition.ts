@@ -1,4 +1,5 @@
 import { FabricMSPConfig, MSPConfig } from '../../model/messages/msp-config.ts'
+import { splitRevocationLists } from '../../model/revocation-lists.ts'
 import { utf8Bytes } from '../../model/utf8.ts'
 import { CaError } from './errors.ts'
 
@@ -51,7 +52,7 @@ export function mspConfig(definition: MspDefinition): Uint8Array {
     rootCerts: texts(definition.roots),
     intermediateCerts: texts(definition.intermediates),
     admins: texts(definition.admins),
-    revocationList: texts(definition.revocationLists),
+    revocationList: (definition.revocationLists ?? []).flatMap(splitRevocationLists),
     organizationalUnitIdentifiers: (definition.organizationalUnits ?? []).map((entry) => unit(entry.unit, entry.certificate)),
     cryptoConfig: { signatureHashFamily: 'SHA2', identityIdentifierHashFunction: 'SHA256' },
     tlsRootCerts: texts(definition.tlsRoots),
