@@ -134,7 +134,8 @@ export class CouchQueries {
       const { rows, reason } = result
       // CouchDB refuses a range that ends before it starts.
       if (rows === undefined && !reason?.startsWith('No rows can match')) throw refused()
-      const following = (rows ?? []).filter((row) => row.id !== id).slice(0, limit)
+      // The document of the first row may have moved further on since it was read.
+      const following = (rows ?? []).filter((row) => row.id !== id || couchJson(row.key) !== couchJson(key)).slice(0, limit)
       return { rows: following, isCut: isCut && following.length > 0 }
     })
     return {

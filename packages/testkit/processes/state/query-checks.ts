@@ -31,6 +31,22 @@ async function run(db: StateDB, namespace: string, query: object, size = 2 * REC
 export async function queryChecks(checks: Checks, store: CouchStore | PostgresStore): Promise<void> {
   const check = (name: string, body: () => Promise<void>) => checks.check(`${store.name}: ${name}`, body)
 
+  await check('the last document of a page is found again if it has moved behind the bookmark', () =>
+    withStore(store.open(), async (db) => {
+      await db.setIndexes!('cc', [{ name: 'bySize', fields: ['size'] }])
+      await put(db, [
+        ['a', { size: 1 }],
+        ['b', { size: 2 }],
+        ['c', { size: 4 }],
+      ])
+      const query = { selector: { size: { $gt: 0 } }, sort: ['size'] }
+      const { bookmark } = await run(db, 'cc', query, 1)
+      assert.deepEqual((await run(db, 'cc', query, 5, bookmark)).keys, ['b', 'c'])
+      await put(db, [['a', { size: 3 }]])
+      assert.deepEqual((await run(db, 'cc', query, 5, bookmark)).keys, ['b', 'a', 'c'])
+    }),
+  )
+
   await check("queries on a collection use the server's indexes, which follow commits and survive a restart", async () => {
     const namespace = 'cc$$pprices'
     const [options, context] = [store.options(), peerContext()]
