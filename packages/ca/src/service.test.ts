@@ -77,6 +77,13 @@ describe('CA service', () => {
     expect((await service.enroll('mallory', secret)).status).toBe(201)
   })
 
+  it('refuses text that no certificate can hold as a bad request', async () => {
+    const service = await serve()
+    const body = { certificate_request: newKeyFor('admin').request, subject: { CN: 'admin', names: [{ O: '\ud800' }] } }
+    expect((await service.request(service.admin, 'POST', 'reenroll', body)).status).toBe(400)
+    expect((await service.request(service.admin, 'POST', 'register', { id: 'a\udc00', affiliation: '.' })).status).toBe(400)
+  })
+
   it('keeps the registrar secret from an interrupted first start', async () => {
     const disk = faultyDisk({ random: seededRandom('half-way') })
     const file = await disk.open(SECRET_FILE, { create: true })

@@ -16,7 +16,7 @@ export class Fields {
   static of(bytes: Uint8Array): Fields {
     if (bytes.length === 0) return new Fields({})
     try {
-      return new Fields(JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes)))
+      return new Fields(JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes), wellFormed))
     } catch (error) {
       throw error instanceof Failure ? error : badBody('it is not JSON')
     }
@@ -83,6 +83,12 @@ export class Fields {
       return attribute.flag('ecert') ? { name: given, value, ecert: true } : { name: given, value }
     })
   }
+}
+
+/** No certificate can hold a lone surrogate. */
+function wellFormed(_name: string, value: unknown): unknown {
+  if (typeof value === 'string' && !value.isWellFormed()) throw badBody('it has a lone surrogate')
+  return value
 }
 
 const RFC3339 = /^\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(?:\.\d+)?(?:[Zz]|[+-]\d{2}:\d{2})$/
