@@ -1,4 +1,5 @@
 import { type Gateway, HeddleError } from '@heddle/core'
+import { isTooDeep } from './json.ts'
 import { MAX_METADATA_BYTES } from './limits.ts'
 
 /** A function of a contract. */
@@ -54,7 +55,8 @@ export async function contractMetadata(
   }
   if (bytes.length > MAX_METADATA_BYTES) return undefined
   try {
-    return parseMetadata(JSON.parse(Buffer.from(bytes).toString()) as Document)
+    const document = JSON.parse(Buffer.from(bytes).toString()) as Document
+    return isTooDeep(document) ? undefined : parseMetadata(document)
   } catch {
     // A chaincode without the contract API may answer any function with anything.
     return undefined

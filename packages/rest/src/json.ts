@@ -1,4 +1,16 @@
-import { MAX_JSON_DEPTH } from './limits.ts'
+import { MAX_JSON_CONTAINERS, MAX_JSON_DEPTH } from './limits.ts'
+
+/** Returns whether a text has too many objects and arrays to be parsed. Brackets in strings count too. */
+export function hasTooManyContainers(text: string): boolean {
+  const opening = /[[{]/g
+  for (let count = 0; opening.test(text); count++) if (count === MAX_JSON_CONTAINERS) return true
+  return false
+}
+
+export function isTooDeep(value: unknown, depth = 0): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  return depth === MAX_JSON_DEPTH || Object.values(value).some((each) => isTooDeep(each, depth + 1))
+}
 
 /**
  * Returns why parsed JSON cannot be written back as it was read, or undefined if it can. `JSON.parse` rounds large numbers, and it accepts

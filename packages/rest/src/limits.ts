@@ -5,6 +5,8 @@ export const MAX_BODY_BYTES = 1024 * 1024
 
 /** The deepest JSON that is written as JSON. Deeper results are still available as text. */
 export const MAX_JSON_DEPTH = 100
+/** The most objects and arrays in a result that is written as JSON. Each takes two bytes of text, but a hundred times that to parse and write. */
+export const MAX_JSON_CONTAINERS = 100_000
 
 export const MAX_CONNECTIONS = 4096
 

@@ -50,7 +50,7 @@ export const RESULT = {
   description: "The chaincode's result.",
   properties: {
     ...(VALUE.properties as Schema),
-    json: { description: 'The parsed value, if it is JSON without inexact numbers or very deep nesting.' },
+    json: { description: 'The parsed value, if it is JSON without inexact numbers, very deep nesting or very many objects.' },
   },
 }
 

@@ -1,5 +1,5 @@
 import { createNetwork, type Network } from '@heddle/core'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { call, definition, hooks, type Request, send, tokenOf } from './network.fixture.ts'
 
 const COUNTER = '/channels/main/chaincodes/counter'
@@ -63,10 +63,24 @@ describe('calls', () => {
 
   it.each([
     ['very deep', DEEP],
+    ['very many objects of', `[${new Array(100_000).fill('{}')}]`],
     ['inexact', '{"balance":12345678901234567891}'],
   ])('give %s JSON only as text', async (_what, text) => {
     const { status, body } = await submit('echo', [text])
     expect([status, body.result]).toEqual([200, { size: text.length, text }])
+  })
+
+  it('are not documented if the metadata is very deep, which leaves the rest of the document intact', async () => {
+    const functions = async (schema: string) => {
+      hooks.metadata = `{"contracts":{"c":{"transactions":[{"name":"f","parameters":[{"name":"a","schema":${schema}}]}]}}}`
+      expect((await api('/openapi.json')).status).toBe(200)
+      return (await api(`${COUNTER}/functions`)).body
+    }
+    onTestFinished(() => {
+      hooks.metadata = undefined
+    })
+    expect(await functions('{"maximum":18446744073709551615}')).toHaveLength(1)
+    expect(await functions(DEEP)).toEqual([])
   })
 
   it('name an unknown field, and the known ones', async () => {

@@ -2,8 +2,12 @@ import { createHash } from 'node:crypto'
 import { type ChaincodeStub, defineChaincode, type NetworkOptions } from '@heddle/core'
 import { rest, type ServerOptions } from '@heddle/rest'
 
-/** Runs between the read and the write of `add`. */
-export const hooks: { afterRead?: ((stub: ChaincodeStub) => Promise<void>) | undefined } = {}
+export const hooks: {
+  /** Runs between the read and the write of `add`. */
+  afterRead?: ((stub: ChaincodeStub) => Promise<void>) | undefined
+  /** What the chaincode returns as the metadata of a contract. */
+  metadata?: string | undefined
+} = {}
 
 export const counter = defineChaincode({
   async add(stub, key = '', amount = '1') {
@@ -19,6 +23,7 @@ export const counter = defineChaincode({
   announce: (stub, payload = '') => stub.setEvent('announced', payload),
   quote: (stub, key = '') => stub.putPrivateData('prices', key, stub.getTransient().get('price')!),
   blob: (_stub, bytes = '') => 'x'.repeat(Number(bytes)),
+  'org.hyperledger.fabric:GetMetadata': () => hooks.metadata,
   fail: () => Promise.reject(new Error('against the rules')),
 })
 

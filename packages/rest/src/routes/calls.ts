@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { CallerOf } from '../caller.ts'
 import { contractMetadata } from '../contract-metadata.ts'
 import { found, RestError } from '../errors.ts'
-import { jsonFlaw } from '../json.ts'
+import { hasTooManyContainers, jsonFlaw } from '../json.ts'
 import {
   CHAINCODE,
   COMMIT_STATUS,
@@ -20,7 +20,7 @@ import {
 } from '../schemas.ts'
 import { type Call, commitStatus, IdempotentSubmitter, submit } from '../submission.ts'
 
-/** A chaincode's result. `json` is its parsed text, if that is JSON without inexact numbers or very deep nesting. */
+/** A chaincode's result. `json` is its parsed text, if that is JSON without inexact numbers, very deep nesting or very many objects. */
 export interface ResultView extends ValueView {
   readonly json?: unknown
 }
@@ -123,7 +123,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
 
 export function resultView(bytes: Uint8Array): ResultView {
   const view = valueView(bytes, Number.POSITIVE_INFINITY)
-  if (view.text === undefined) return view
+  if (view.text === undefined || hasTooManyContainers(view.text)) return view
   try {
     const json: unknown = JSON.parse(view.text)
     return jsonFlaw(json) === undefined ? { ...view, json } : view
