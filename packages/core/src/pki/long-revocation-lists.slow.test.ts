@@ -10,7 +10,7 @@ import { manualClock, seededRandom } from '../index.ts'
 import { FabricMSPConfig, MSPConfig } from '../model/messages/msp-config.ts'
 import { encodeName, encodeRevocationList } from './ca/certificate-encoding.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
-import { OrganizationIdentities } from './identities.ts'
+import { type KeyEnvironment, OrganizationIdentities } from './identities.ts'
 import { OrganizationFolder } from './organization-folder.ts'
 
 const environment = { clock: manualClock(Date.UTC(2030, 0)), random: seededRandom('lists'), deterministic: false }
@@ -36,7 +36,7 @@ async function expectLoaded(identities: OrganizationIdentities, published: strin
   const folder = () => new OrganizationFolder(path, 'peer', 'Org1')
   await folder().save(identities)
   await folder().publish(published)
-  const loaded = (await folder().load('Org1', 'Org1MSP', environment, async () => true))!
+  const loaded = (await folder().load('Org1', 'Org1MSP', environment as unknown as KeyEnvironment, async () => true))!
   expect(loaded.isRevoked(certificate)).toBe(true)
   expect(countIn(loaded.mspConfig())).toBe(16_000)
 }
