@@ -11,6 +11,9 @@ import { CouchStore, type PostgresStore, peerContext, Relay, type ServerStore } 
 
 type Store = CouchStore | PostgresStore
 
+/** Only detects hangs. The largest batch takes CouchDB two minutes on a busy machine. */
+const TIMEOUT_MS = 600_000
+
 /** Commits the next block. A value of undefined deletes its key, and one that is not a string is written as JSON. */
 export async function put(db: StateDB, values: Iterable<readonly [string, unknown]>, namespace = 'cc'): Promise<void> {
   const version = { blockNumber: ((await db.savePoint())?.blockNumber ?? 0) + 1, txNumber: 0 }
@@ -38,7 +41,7 @@ const opens = (store: ServerStore, options: StateServerOptions) => withStore(sto
 
 /** @param ca the PEM certificate of the authority that issued the server's certificate */
 export async function serverChecks(checks: Checks, store: Store, ca: string): Promise<void> {
-  const check = (name: string, body: () => Promise<void>) => checks.check(`${store.name}: ${name}`, body)
+  const check = (name: string, body: () => Promise<void>) => checks.check(`${store.name}: ${name}`, body, TIMEOUT_MS)
 
   await check('the password comes from a file or the environment, and no error shows it', async () => {
     using folder = mkdtempDisposableSync(join(tmpdir(), 'heddle-secret-'))
