@@ -189,7 +189,7 @@ export class Endorser {
       ])
       const verdicts = verifying instanceof Promise ? await verifying : verifying
       if (verdicts[0] !== true) throw badSignature(creator)
-      checkCreator(parsed)
+      checkCreator(parsed, creator)
       checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
       slot = this.slots.take(creator)
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')

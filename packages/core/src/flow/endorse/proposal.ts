@@ -14,6 +14,7 @@ import { requestDecodeLimits } from '../../model/protobuf/limits.ts'
 import { MAX_MESSAGE_BYTES } from '../../model/protocol-limits.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import { isUnambiguousCreator, isUnambiguousProposal } from '../../model/unambiguous-proposal.ts'
+import type { Identity } from '../../ports/identity.ts'
 import { EndorserError } from './errors.ts'
 
 /** The largest proposal, as in Fabric. It may hold a chaincode package or transient data, which are never ordered. */
@@ -90,10 +91,18 @@ export function checkTimestamp({ timestamp: { seconds, nanos } }: ParsedProposal
   throw new EndorserError('ENDORSER_BAD_TIMESTAMP', `the proposal's timestamp ${reason}`, { offsetMs, limit: windowMs })
 }
 
-/** Checks that a contract sees the creator that the endorser has authenticated. @throws EndorserError ENDORSER_BAD_PROPOSAL */
-export function checkCreator({ creator }: ParsedProposal): void {
+const MAX_REMEMBERED_CREATOR_BYTES = 4096
+/** The creator with which each identity has last passed `checkCreator`. */
+const checkedCreators = new WeakMap<Identity, Uint8Array>()
+
+/** Checks that a contract sees the identity that the endorser has authenticated. @throws EndorserError ENDORSER_BAD_PROPOSAL */
+export function checkCreator({ creator }: ParsedProposal, identity: Identity): void {
+  const known = checkedCreators.get(identity)
+  if (known !== undefined && Buffer.compare(known, creator) === 0) return
   if (decoded(() => isUnambiguousCreator(creator)) !== true)
     throw bad('the first PEM block of its creator is not a plain, well-formed certificate')
+  // A longer one is rare, and is not worth its memory.
+  if (creator.length <= MAX_REMEMBERED_CREATOR_BYTES) checkedCreators.set(identity, new Uint8Array(creator))
 }
 
 function checked(parsing: () => ParsedProposal): ParsedProposal {
