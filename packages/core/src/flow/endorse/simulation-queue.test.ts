@@ -10,6 +10,8 @@ interface Client {
   readonly name: string
   readonly inFlight: number
   readonly costMs: number
+  /** How long each call then waits without occupying the chaincode. */
+  readonly waitMs?: number
 }
 
 /** Runs clients in virtual time against a chaincode that works in order of arrival. Returns the share of the time that each got. */
@@ -22,7 +24,7 @@ async function sharesOf(...clients: readonly Client[]): Promise<number[]> {
   const call = async (client: Client): Promise<void> => {
     const turn = await queue.enter({ mspId: client.name[0]!, id: client.name })
     busyUntil = Math.max(busyUntil, time.monotonic()) + client.costMs
-    time.setTimer(busyUntil - time.monotonic(), () => {
+    time.setTimer(busyUntil - time.monotonic() + (client.waitMs ?? 0), () => {
       shares[clients.indexOf(client)]! += client.costMs / RUN_MS
       turn.release()
       void call(client)
@@ -59,6 +61,11 @@ describe('SimulationQueue', () => {
   it('counts many identities of an organization as one caller', async () => {
     const identities = Array.from({ length: 300 }, (_, i) => ({ ...flooder, name: `A${i}`, inFlight: 1 }))
     expect((await sharesOf(...identities, { name: 'B1', inFlight: 1, costMs: 1 })).at(-1)).toBeGreaterThan(1 / 3)
+  })
+
+  it("does not pause a caller with a backlog for another's slow calls", async () => {
+    const slow = [1900, 2000, 2100].map((waitMs) => ({ name: 'B1', inFlight: 1, costMs: 1, waitMs }))
+    expect((await sharesOf({ name: 'A1', inFlight: 200, costMs: 1 }, ...slow))[0]).toBeGreaterThan(0.95)
   })
 
   it('keeps the chaincode busy when all callers have a backlog', async () => {

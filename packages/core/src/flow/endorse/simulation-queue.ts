@@ -26,8 +26,8 @@ interface Group {
  *
  * A chaincode's thread or server works in order of arrival, and the cost of a call is unknown until it has run. Only a few
  * simulations therefore run at a time, and the others wait here, where callers take turns. Equal numbers of turns still give almost
- * all the time to a caller with costly calls. So when simulations are slow, the callers that have a backlog are paused one after the
- * other, each until its simulations have ended and for as long again.
+ * all the time to a caller with costly calls. So a caller that has a backlog and whose own simulations are slow is paused, until
+ * they have ended and for as long again. Only one is paused at a time, so that the chaincodes stay busy.
  */
 export class SimulationQueue {
   private readonly clock: Clock
@@ -37,9 +37,7 @@ export class SimulationQueue {
   /** When proposals of different organizations, and of different identities, last followed each other. */
   private organizationsMetAt = Number.NEGATIVE_INFINITY
   private identitiesMetAt = Number.NEGATIVE_INFINITY
-  /** The group of the current or the last pause. */
-  private paused: Group | undefined
-  private pause: Timer | undefined
+  private pause: { readonly group: Group; readonly timer: Timer } | undefined
 
   /** @param limit the number of simulations that run at a time, which callers share */
   constructor(clock: Clock, limit: number) {
@@ -58,7 +56,7 @@ export class SimulationQueue {
   }
 
   private mayStart(tenant: Tenant): boolean {
-    return (this.pause === undefined || !includes(this.paused, tenant)) && this.running.admits(tenant)
+    return (this.pause === undefined || !includes(this.pause.group, tenant)) && this.running.admits(tenant)
   }
 
   private start(tenant: Tenant): SimulationTurn {
@@ -78,30 +76,27 @@ export class SimulationQueue {
     const durationMs = this.clock.monotonic() - startedAt
     // A manual clock would never end the pause.
     if (durationMs >= SLOW_SIMULATION_MS && this.clock.manual !== true) {
-      const isPausing = this.pause !== undefined
-      const group = isPausing ? this.paused : this.nextToPause(startedAt - RECENT_CALLER_MS)
-      if (group !== undefined && (!isPausing || includes(group, tenant))) this.pauseFor(group, durationMs)
+      const group = this.pause?.group ?? this.groupToPause(tenant, startedAt - RECENT_CALLER_MS)
+      if (group !== undefined && includes(group, tenant)) this.pauseFor(group, durationMs)
     }
     this.startWaiters()
   }
 
-  /** Returns a group with a backlog, if anyone else has called since the given time. */
-  private nextToPause(since: number): Group | undefined {
+  /** Returns the tenant's group if that has a backlog, and another has called since the given time. */
+  private groupToPause({ mspId, id }: Tenant, since: number): Group | undefined {
     const byOrganization = this.organizationsMetAt >= since
     if (!byOrganization && this.identitiesMetAt < since) return undefined
-    const backlogged = this.waiting.tenants()
-    const { mspId, id } = backlogged.find((each) => !includes(this.paused, each)) ?? backlogged[0]!
-    return { mspId, id: byOrganization ? undefined : id }
+    const group = { mspId, id: byOrganization ? undefined : id }
+    return this.waiting.tenants().some((each) => includes(group, each)) ? group : undefined
   }
 
   private pauseFor(group: Group, durationMs: number): void {
-    this.paused = group
-    this.pause?.cancel()
+    this.pause?.timer.cancel()
     const end = (): void => {
       this.pause = undefined
       this.startWaiters()
     }
-    this.pause = this.clock.setTimer(Math.min(durationMs, MAX_SIMULATION_PAUSE_MS), end, true)
+    this.pause = { group, timer: this.clock.setTimer(Math.min(durationMs, MAX_SIMULATION_PAUSE_MS), end, true) }
   }
 
   private startWaiters(): void {
@@ -110,6 +105,6 @@ export class SimulationQueue {
   }
 }
 
-function includes(group: Group | undefined, { mspId, id }: Tenant): boolean {
-  return group?.mspId === mspId && (group.id ?? id) === id
+function includes(group: Group, { mspId, id }: Tenant): boolean {
+  return group.mspId === mspId && (group.id ?? id) === id
 }
