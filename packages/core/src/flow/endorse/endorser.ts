@@ -3,11 +3,8 @@ import { Deadlines, type Expiring } from '../../concurrency/deadlines.ts'
 import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
 import { InFlightSet } from '../../concurrency/in-flight.ts'
 import { inject, injectable } from '../../injection.ts'
-import { encodeProposalResponsePayload } from '../../model/hot-encoder.ts'
-import { ChaincodeEvent } from '../../model/messages/chaincode-event.ts'
 import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
 import { LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
-import type { ChaincodeResponse } from '../../ports/chaincode.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Environment } from '../../ports/environment.ts'
@@ -28,10 +25,11 @@ import {
   simulationLimits,
 } from './limits.ts'
 import { checkCreator, checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
+import { respond } from './proposal-response.ts'
 import { ReadBudget } from './read-budget.ts'
 import { RunningDefinitions } from './running-definitions.ts'
 import { SimulationQueue, type SimulationTurn } from './simulation-queue.ts'
-import { type SimulationResults, TransactionSimulator } from './simulator.ts'
+import { TransactionSimulator } from './simulator.ts'
 import type { SystemChaincode } from './system-chaincode.ts'
 import { type CallScope, type Outcome, TransactionContext, type TransactionHost } from './transaction-context.ts'
 
@@ -419,19 +417,6 @@ export class Endorser {
   }
 }
 
-function respond(
-  proposal: ParsedProposal,
-  outcome: Outcome,
-  results: SimulationResults | undefined,
-  unsigned: boolean,
-): ProposalResponse {
-  const { response } = outcome
-  // Fabric includes the unsigned payload for a status of 500 or more, and no payload for 400 to 499.
-  const hasPayload = !unsigned && (response.status < 400 || response.status >= 500)
-  const payload = hasPayload ? responsePayload(proposal, outcome, results) : NONE
-  return { version: 0, timestamp: undefined, response, payload, endorsement: undefined, interest: undefined }
-}
-
 /** A chaincode invocation that did not respond synchronously. */
 class Invocation implements Expiring {
   settle: (() => void) | undefined
@@ -481,23 +466,4 @@ function overloaded(limit: number, what: string): EndorserError {
 
 function stopping(): EndorserError {
   return new EndorserError('ENDORSER_STOPPED', 'the peer is stopping')
-}
-
-/** Encodes the protos.ProposalResponsePayload, which must be identical on every endorser of the transaction. */
-function responsePayload(proposal: ParsedProposal, outcome: Outcome, results: SimulationResults | undefined): Uint8Array {
-  const { event, response, version } = outcome
-  const events =
-    event &&
-    ChaincodeEvent.encode({
-      chaincodeId: proposal.chaincode,
-      txId: proposal.txId,
-      eventName: event.name,
-      payload: event.payload,
-    })
-  return encodeProposalResponsePayload(proposal.hash, {
-    results: results?.bytes ?? NONE,
-    events: response.status < 400 ? (events ?? NONE) : NONE,
-    response: response as ChaincodeResponse,
-    chaincodeId: { name: proposal.chaincode, version },
-  })
 }

@@ -1,0 +1,42 @@
+import { encodeProposalResponsePayload } from '../../model/hot-encoder.ts'
+import { ChaincodeEvent } from '../../model/messages/chaincode-event.ts'
+import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
+import type { ChaincodeResponse } from '../../ports/chaincode.ts'
+import type { ParsedProposal } from './proposal.ts'
+import type { SimulationResults } from './simulator.ts'
+import type { Outcome } from './transaction-context.ts'
+
+const NONE = new Uint8Array(0)
+
+/** Returns the response to a simulated proposal, without an endorsement. @param unsigned whether it will not get one */
+export function respond(
+  proposal: ParsedProposal,
+  outcome: Outcome,
+  results: SimulationResults | undefined,
+  unsigned: boolean,
+): ProposalResponse {
+  const { response } = outcome
+  // Fabric includes the unsigned payload for a status of 500 or more, and no payload for 400 to 499.
+  const hasPayload = !unsigned && (response.status < 400 || response.status >= 500)
+  const payload = hasPayload ? responsePayload(proposal, outcome, results) : NONE
+  return { version: 0, timestamp: undefined, response, payload, endorsement: undefined, interest: undefined }
+}
+
+/** Encodes the protos.ProposalResponsePayload, which must be identical on every endorser of the transaction. */
+function responsePayload(proposal: ParsedProposal, outcome: Outcome, results: SimulationResults | undefined): Uint8Array {
+  const { event, response, version } = outcome
+  const events =
+    event &&
+    ChaincodeEvent.encode({
+      chaincodeId: proposal.chaincode,
+      txId: proposal.txId,
+      eventName: event.name,
+      payload: event.payload,
+    })
+  return encodeProposalResponsePayload(proposal.hash, {
+    results: results?.bytes ?? NONE,
+    events: response.status < 400 ? (events ?? NONE) : NONE,
+    response: response as ChaincodeResponse,
+    chaincodeId: { name: proposal.chaincode, version },
+  })
+}
