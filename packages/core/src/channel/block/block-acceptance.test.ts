@@ -145,6 +145,19 @@ describe('a block whose source has changed its metadata', () => {
     }
   })
 
+  it.each([
+    ['many signatures', 17, 0],
+    ['several signatures over large metadata', 2, 9 << 20],
+  ])('is refused before any verification if it has %s', async (_, count, bytes) => {
+    const block = await genuine()
+    const { value, signatures } = slotOf(block)
+    const slot = Metadata.encode({
+      value: bytes === 0 ? value : new Uint8Array(bytes),
+      signatures: Array(count).fill(signatures[0]),
+    })
+    expect(await refusal(block.withMetadata({ [SIGNATURES]: slot }))).toBe('BLOCK_BAD_METADATA')
+  })
+
   it('names the signed last config block, if release 0.2 has stored it', async () => {
     const value = OrdererBlockMetadata.encode({ lastConfig: { index: 3 } })
     expect(lastConfigOf((await genuine()).withMetadata({ [SIGNATURES]: Metadata.encode({ value }), [LAST_CONFIG]: junk }))).toBe(
@@ -162,9 +175,9 @@ describe('signatures by consenter id', () => {
   const bft = { ...plainChannel({ ordering: { type: 'BFT', organizations } }), consenters }
   const v3 = { ...bft, capabilities: { ...bft.capabilities, channel: new Set(['V3_0']) } }
 
-  async function numbered(block: Block, identifier: number): Promise<Block> {
+  async function numbered(block: Block, identifier: number, nonce = utf8Bytes('nonce')): Promise<Block> {
     const value = OrdererBlockMetadata.encode({ lastConfig: { index: 0 } })
-    const identifierHeader = IdentifierHeader.encode({ identifier, nonce: utf8Bytes('nonce') })
+    const identifierHeader = IdentifierHeader.encode({ identifier, nonce })
     const signature = await orderer.sign(Buffer.concat([value, identifierHeader, block.headerBytes()]))
     return block.withMetadata({
       [BlockMetadataIndex.SIGNATURES]: Metadata.encode({ value, signatures: [{ identifierHeader, signature }] }),
@@ -174,6 +187,7 @@ describe('signatures by consenter id', () => {
   it('count with capability V3_0, for ids that the channel lists', async () => {
     const block = Block.create(5, lastHash, [await envelope()])
     expect(await refusal(await numbered(block, 7), v3)).toBe('accepted')
+    expect(await refusal(await numbered(block, 7, new Uint8Array(2000)), v3)).toBe('BLOCK_NOT_SIGNED')
     expect(await refusal(await numbered(block, 8), v3)).toBe('BLOCK_NOT_SIGNED')
     expect(await refusal(await numbered(block, 7), bft)).toBe('BLOCK_NOT_SIGNED')
   })

@@ -10,6 +10,7 @@ import {
 } from '../../model/messages/common.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
+import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { bftQuorum } from '../config/consenters.ts'
@@ -21,6 +22,14 @@ import { BlockRefused } from './errors.ts'
 
 /** With this capability, BFT ordering services sign with a consenter id instead of an identity. */
 const CONSENTER_ID_CAPABILITY = 'V3_0'
+
+// Every signature covers the whole signed metadata, and the source of a block chooses both. What orderers write is far below these.
+/** The signatures that a block may have beyond one for each consenter. */
+const SPARE_SIGNATURES = 16
+/** The bytes of metadata that several signatures may cover together. */
+const MAX_SIGNED_METADATA_BYTES = 16 * 1024 * 1024
+/** What a signature's header may hold apart from the signer's identity. Its nonce has 24 bytes. */
+const MAX_HEADER_OVERHEAD_BYTES = 1024
 
 /** The end of the chain that the next block must extend. */
 export interface ChainEnd {
@@ -169,14 +178,17 @@ export function blockSignatures(
   if (block.metadata.length === 0) throw rejection('BLOCK_BAD_METADATA', `block ${block.number} has no metadata`, block)
   const byConsenterId = config.capabilities.channel.has(CONSENTER_ID_CAPABILITY)
   const signed = decoded(() => {
-    const { value, signatures } = Metadata.decode(block.metadataAt(slot))
+    const limits = { ...defaultDecodeLimits, maxElements: config.consenters.length + SPARE_SIGNATURES }
+    const { value, signatures } = Metadata.decode(block.metadataAt(slot), limits)
+    if (signatures.length > 1 && signatures.length * value.length > MAX_SIGNED_METADATA_BYTES) return undefined
     return signatures.flatMap((each) => signedData(block, value, each, byConsenterId ? config : undefined) ?? [])
   })
-  if (signed === undefined) throw rejection('BLOCK_BAD_METADATA', `the signatures of block ${block.number} cannot be read`, block)
+  if (signed === undefined)
+    throw rejection('BLOCK_BAD_METADATA', `the signatures of block ${block.number} cannot be read, or are too many`, block)
   return signed
 }
 
-/** Returns undefined for an unknown consenter id, whose signature is ignored. */
+/** Returns undefined for a signature that is ignored: one with an unknown consenter id, or with a padded header. */
 function signedData(
   block: Block,
   value: Uint8Array,
@@ -185,6 +197,7 @@ function signedData(
 ): BlockSignedData | undefined {
   const { signatureHeader, identifierHeader } = entry
   if (config !== undefined && signatureHeader.length === 0 && identifierHeader.length > 0) {
+    if (identifierHeader.length > MAX_HEADER_OVERHEAD_BYTES) return undefined
     const { identifier } = IdentifierHeader.decode(identifierHeader)
     const consenter = config.consenters.find(({ id }) => id === identifier)
     if (consenter === undefined || consenter.mspId.length + consenter.identity.length === 0) return undefined
@@ -192,6 +205,10 @@ function signedData(
     return new BlockSignedData([value, identifierHeader, block.headerBytes()], identity, entry)
   }
   const identity = SignatureHeader.decode(signatureHeader).creator
+  if (signatureHeader.length > identity.length + MAX_HEADER_OVERHEAD_BYTES) return undefined
+  // A consenter could pad its certificate instead.
+  if (config?.ordering.quorum && !config.ordering.consenters.some((each) => Buffer.compare(each.identity, identity) === 0))
+    return undefined
   return new BlockSignedData([value, signatureHeader, block.headerBytes()], identity, entry)
 }
 
