@@ -201,8 +201,9 @@ export class CatchUp {
         // Repeating an old block would otherwise earn the source time forever.
         if (block.number !== number)
           throw new OrderError('ORDER_BLOCK_REFUSED', `received block ${block.number}, expected block ${number}`, { number })
-        deadline.received(block)
+        deadline.cancel()
         yield block
+        deadline.credit(block)
         if (number++ === to) return
         deadline.startWaiting()
       }

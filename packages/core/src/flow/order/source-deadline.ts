@@ -35,8 +35,8 @@ export class SourceDeadline {
     this.timer = this.clock.setTimer(Math.max(0, this.remainingMs), () => this.abort.abort())
   }
 
-  received(block: Block): void {
-    this.cancel()
+  /** Credits a block that has been verified. */
+  credit(block: Block): void {
     const bytes = block.data.reduce((sum, entry) => sum + entry.length, 0)
     const earnedMs = CATCH_UP_MS_PER_BLOCK + bytes / CATCH_UP_BYTES_PER_MS
     this.remainingMs = Math.min(this.timeoutMs, this.remainingMs + earnedMs)
