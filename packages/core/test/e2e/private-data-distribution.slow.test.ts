@@ -4,7 +4,13 @@ import { ProposedTransaction } from '../../src/model/messages/gateway.ts'
 import { KVRWSet } from '../../src/model/messages/kv-rwset.ts'
 import { SignedProposal } from '../../src/model/messages/proposal.ts'
 import { sha256 } from '../../src/model/sha256.ts'
-import { AVOID_PEER_MS, IN_FLIGHT_MS, MAX_BATCH_SETS, MAX_REQUESTS_PER_PEER } from '../../src/node/peer/private-data/limits.ts'
+import {
+  AVOID_PEER_MS,
+  IN_FLIGHT_MS,
+  MAX_BATCH_SETS,
+  MAX_EXAMINED_BYTES,
+  MAX_REQUESTS_PER_PEER,
+} from '../../src/node/peer/private-data/limits.ts'
 import { OFFER, PULL, type ReferenceInput, Request, Response, Status } from '../../src/node/peer/private-data/protocol.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Disk } from '../../src/ports/disk.ts'
@@ -233,6 +239,14 @@ describe('a pull', () => {
     expect(await net.transientFiles(ORG2)).not.toContain('after a removal')
     await endorse(height)
     expect(await net.transientFiles(ORG2)).toContain('after a removal')
+  })
+
+  it('ends early if it names a large set many times with a wrong hash', async () => {
+    await using net = await start()
+    const blockNumber = await net.put('pulled', ['k'], 'x'.repeat(MAX_EXAMINED_BYTES / 4))
+    const reference = { namespace: 'vault', collection: 'pulled', blockNumber, txNumber: 0, hash: new Uint8Array(32) }
+    const answers = await net.ask(ORG2, ORG1, PULL, Array(MAX_BATCH_SETS).fill(reference))
+    expect(answers.map(({ status }) => status)).toEqual(Array(3).fill(Status.MISSING))
   })
 
   it('is answered only for a current peer of a member', async () => {

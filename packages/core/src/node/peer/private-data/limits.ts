@@ -48,3 +48,6 @@ export const REFUSAL_LOG_INTERVAL_MS = 60_000
 
 /** The longest chaincode name, collection name, transaction ID or MSP ID in a request. */
 export const MAX_NAME_LENGTH = 1_024
+
+/** A response also ends when this much has been read and hashed for it, since a request can name large sets that it does not get. */
+export const MAX_EXAMINED_BYTES = 4 * MAX_RESPONSE_BYTES

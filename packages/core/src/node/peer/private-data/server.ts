@@ -13,7 +13,7 @@ import { NodeError } from '../../errors.ts'
 import { channelMember } from '../channel-member.ts'
 import type { Committer } from '../committer.ts'
 import { PrivateDataError } from './errors.ts'
-import { MAX_BATCH_SETS, MAX_NAME_LENGTH, MAX_REQUESTS_PER_PEER, MAX_RESPONSE_BYTES } from './limits.ts'
+import { MAX_BATCH_SETS, MAX_EXAMINED_BYTES, MAX_NAME_LENGTH, MAX_REQUESTS_PER_PEER, MAX_RESPONSE_BYTES } from './limits.ts'
 import type { PeerExchange } from './peer-exchange.ts'
 import { type Answer, type AnswerInput, OFFER, PULL, type Reference, Request, Response, Status } from './protocol.ts'
 
@@ -113,6 +113,7 @@ export class PrivateDataServer {
     this.authenticate(call.from)
     const answers: AnswerInput[] = []
     let block: { readonly number: number; readonly sets: ReadonlyMap<number, readonly BlockWriteSet[]> } | undefined
+    let examinedBytes = 0
     const committed = async ({
       namespace,
       collection,
@@ -121,9 +122,13 @@ export class PrivateDataServer {
       txNumber,
     }: Reference): Promise<Uint8Array | undefined> => {
       const number = Number(blockNumber)
-      if (block?.number !== number)
-        block = { number, sets: Map.groupBy(await ledger.privateData.get(number), (set) => set.txNumber) }
+      if (block?.number !== number) {
+        const sets = await ledger.privateData.get(number)
+        examinedBytes += sets.reduce((sum, { rwset }) => sum + rwset.length, 0)
+        block = { number, sets: Map.groupBy(sets, (set) => set.txNumber) }
+      }
       const rwset = block.sets.get(txNumber)?.find((set) => set.namespace === namespace && set.collection === collection)?.rwset
+      if (hash.length > 0) examinedBytes += rwset?.length ?? 0
       // A set from which keys were purged no longer has its hash. Reconciliation names no hash, and verifies key by key.
       return rwset !== undefined && (hash.length === 0 || Buffer.compare(sha256(rwset), hash) === 0) ? rwset : undefined
     }
@@ -138,6 +143,7 @@ export class PrivateDataServer {
       bytes += rwset?.length ?? 0
       if (answers.length > 0 && (bytes > MAX_RESPONSE_BYTES || call.signal.aborted || this.stopping.signal.aborted)) break
       answers.push(rwset === undefined ? { status: Status.MISSING } : { status: Status.OK, rwset })
+      if (examinedBytes > MAX_EXAMINED_BYTES) break
     }
     return answers
   }
