@@ -11,7 +11,7 @@ export function tenantOf({ mspId, name, isNode }: Admitted): Tenant {
   return isNode ? nodeTenant(mspId, name) : { mspId, id: name }
 }
 
-/** The memory that the inbound connections of one transport share. */
+/** The memory that the connections of one transport share. */
 export class CallerBudgets {
   readonly #partial: Readonly<Record<'maxClientPartialBytes' | 'maxNodePartialBytes', FairPool>>
   readonly #requests: FairPool

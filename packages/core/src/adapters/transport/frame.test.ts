@@ -53,6 +53,8 @@ function pieces(bytes: Buffer, lengths: readonly number[]): Buffer[] {
   return all
 }
 
+const UNLIMITED = { take: () => true, release: () => {} }
+
 describe('frames', () => {
   const frame = fc.record({
     type: fc.integer({ min: 0, max: 255 }),
@@ -154,7 +156,7 @@ describe('transfers', () => {
           })
           const reader = new FrameReader()
           reader.limit = MAX_FRAME_BYTES
-          const inbox = new Inbox(limit)
+          const inbox = new Inbox(limit, UNLIMITED)
           const messages: Uint8Array[] = []
           const others = new Map<number, Uint8Array>()
           const take = (frame: Frame): boolean => {
@@ -205,7 +207,7 @@ describe('transfers', () => {
     for (let i = 0; i < 3; i++) outbox.message(route, new Uint8Array(400).fill(i))
     outbox.flush()
     const got: number[] = []
-    const inbox = new Inbox(1 << 20)
+    const inbox = new Inbox(1 << 20, UNLIMITED)
     new FrameReader().push(sink.take(), (frame) => {
       if (frame.type === FrameType.ROUTE) inbox.route(frame)
       else got.push(inbox.take(frame)!.data[0]!)
@@ -242,7 +244,7 @@ describe('transfers', () => {
     })
     fc.assert(
       fc.property(fc.array(any, { maxLength: 50 }), (frames) => {
-        const inbox = new Inbox(100_000)
+        const inbox = new Inbox(100_000, UNLIMITED)
         try {
           for (const each of frames) {
             const frame = { ...each, body: Buffer.from(each.body) }

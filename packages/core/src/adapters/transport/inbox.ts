@@ -22,7 +22,7 @@ export interface Budget {
   release(bytes: number): void
 }
 
-/** The initial buffer size when a caller announces a large transfer. */
+/** The initial buffer size when the remote side announces a large transfer. */
 const INITIAL_TRANSFER_BUFFER_BYTES = 64 * 1024
 
 /** Views smaller than this are copied, so that they do not keep the socket's larger buffer alive. */
@@ -46,14 +46,14 @@ const ROUTED: readonly number[] = [FrameType.MESSAGE, FrameType.REQUEST, FrameTy
 /** Reassembles transfers from frames, within the limits announced to the remote side. */
 export class Inbox {
   readonly #maxBytes: number
-  readonly #budget: Budget | undefined
+  readonly #budget: Budget
   readonly #routes: (InboundRoute | undefined)[] = []
   readonly #partials = new Map<number, PartialTransfer>()
   /** The total announced size of the incomplete large transfers. */
   #reserved = 0
   #held = 0
 
-  constructor(maxBytes: number, budget?: Budget) {
+  constructor(maxBytes: number, budget: Budget) {
     this.#maxBytes = maxBytes
     this.#budget = budget
   }
@@ -116,7 +116,7 @@ export class Inbox {
     this.#partials.delete(key)
     if (partial.total > CHUNK_BYTES) this.#reserved -= partial.total
     this.#held -= partial.received
-    this.#budget?.release(partial.received)
+    this.#budget.release(partial.received)
   }
 
   has(type: number, id: number): boolean {
@@ -134,7 +134,7 @@ export class Inbox {
 
   close(): void {
     this.#partials.clear()
-    this.#budget?.release(this.#held)
+    this.#budget.release(this.#held)
     this.#held = 0
   }
 
@@ -148,15 +148,15 @@ export class Inbox {
         throw new FrameError('too many concurrent large transfers')
       this.#reserved += total
     }
-    // Under a budget, the buffer grows as data arrives, so that an announcement alone costs little.
-    const size = this.#budget === undefined ? total : Math.min(total, INITIAL_TRANSFER_BUFFER_BYTES)
+    // The buffer grows as data arrives, so that an announcement alone costs little.
+    const size = Math.min(total, INITIAL_TRANSFER_BUFFER_BYTES)
     const partial: PartialTransfer = { route, total, buffer: Buffer.allocUnsafeSlow(size), received: 0, since: undefined }
     this.#partials.set(partialKey(type, id), partial)
     this.#hold(partial, chunk)
   }
 
   #hold(partial: PartialTransfer, chunk: Buffer): void {
-    if (this.#budget?.take(chunk.length) === false) throw new FrameError('more incomplete messages than the memory budget allows')
+    if (!this.#budget.take(chunk.length)) throw new FrameError('more incomplete messages than the memory budget allows')
     const end = partial.received + chunk.length
     if (end > partial.buffer.length) {
       const larger = Buffer.allocUnsafeSlow(Math.min(partial.total, Math.max(end, partial.buffer.length * 2)))

@@ -6,7 +6,7 @@ export interface TcpLimits {
   readonly maxClientMessageBytes: number
   /** Maximum total size of incomplete messages from clients, across all connections. */
   readonly maxClientPartialBytes: number
-  /** The same limit for nodes. */
+  /** The same limit for the messages and responses of nodes. */
   readonly maxNodePartialBytes: number
   /** Maximum total size of the requests and streams whose handlers have not ended, across all connections. */
   readonly maxOpenRequestBytes: number

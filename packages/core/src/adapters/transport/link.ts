@@ -95,6 +95,7 @@ export class Link {
         maxResponseBytes: maxBytes,
         maxRequests,
         streamWindow,
+        budget: deps.budgets.partialMessages(peer),
       })
     else
       this.#inbound = new InboundCalls({

@@ -1,7 +1,7 @@
 import { InFlightMap } from '../../concurrency/in-flight.ts'
 import { TransportError } from '../environment/transport-errors.ts'
 import { Flag, type Frame, FrameError, FrameType } from './frame.ts'
-import { Inbox } from './inbox.ts'
+import { type Budget, Inbox } from './inbox.ts'
 import type { Flow, Outbox, RouteName } from './outbox.ts'
 import { StreamReader } from './stream-reader.ts'
 import { decodeError } from './wire-error.ts'
@@ -16,6 +16,8 @@ export interface OutboundCallsDeps {
   readonly maxResponseBytes: number
   readonly maxRequests: number
   readonly streamWindow: number
+  /** The memory for incomplete responses. */
+  readonly budget: Budget
 }
 
 interface PendingRequest {
@@ -46,7 +48,7 @@ export class OutboundCalls {
   constructor(deps: OutboundCallsDeps) {
     this.#deps = deps
     this.#outbox = deps.outbox
-    this.#inbox = new Inbox(deps.maxResponseBytes)
+    this.#inbox = new Inbox(deps.maxResponseBytes, deps.budget)
   }
 
   /** The number of in-flight requests and streams. */

@@ -31,6 +31,7 @@ export function decodeError(
 ): Error {
   const failed = (message: string): TransportError =>
     new TransportError('TRANSPORT_HANDLER_FAILED', `${where.service} on ${where.to} failed: ${message}`, { ...where })
+  if (bytes.length > MAX_ERROR_BYTES) return failed(`the error has ${bytes.length} bytes`)
   let value: { code?: unknown; duty?: unknown; message?: unknown; data?: unknown } | null
   try {
     value = JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8')) as typeof value

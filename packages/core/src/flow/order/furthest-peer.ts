@@ -5,6 +5,7 @@ import { sleep } from '../../concurrency/sleep.ts'
 import { Block } from '../../model/block.ts'
 import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
+import { requestDecodeLimits } from '../../model/protobuf/limits.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import type { PeerTip } from '../../ports/ordering-service.ts'
@@ -136,7 +137,7 @@ export class FurthestPeerFinder {
     const { environment, channel } = this.deps
     try {
       const response = await environment.transport.request({ to: peer, service: SERVICE, channel }, EMPTY, signal)
-      return [response.length === 0 ? { peer } : { peer, block: Block.decode(response) }]
+      return [response.length === 0 ? { peer } : { peer, block: Block.decode(response, requestDecodeLimits) }]
     } catch {
       // The peer is down or has not joined the channel.
       return []

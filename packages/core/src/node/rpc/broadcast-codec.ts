@@ -76,6 +76,7 @@ export function decodeOutcomes(
   const outcomes: Outcome[] = []
   let at = 0
   while (at < message.length) {
+    if (outcomes.length === count) return undefined
     const kind = message[at++]
     if (kind === ORDERED && at + 8 <= message.length) {
       outcomes.push({ blockNumber: uint32(message, at) * 2 ** 32 + uint32(message, at + 4) })

@@ -10,6 +10,7 @@ import type { Address } from '../../model/address.ts'
 import { Block } from '../../model/block.ts'
 import { AnchorPeer } from '../../model/messages/peer-configuration.ts'
 import { embed, uint64 } from '../../model/protobuf/field.ts'
+import { requestDecodeLimits } from '../../model/protobuf/limits.ts'
 import { message } from '../../model/protobuf/message.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Transport } from '../../ports/transport.ts'
@@ -83,7 +84,7 @@ export async function pullConfigs(
     const response = await transport.request({ ...route, service: DIRECTORY }, request, signal)
     if (response.length === 0) return
     if (directory.config(channel) !== current) continue
-    const block = Block.decode(response)
+    const block = Block.decode(response, requestDecodeLimits)
     if (!block.hasDataHash() || !isConfigBlock(block))
       throw new NodeError('NODE_BAD_CALL', `${to} sent a block that is not a config block`, { node: to, channel })
     await checkBlockSignatures(block, current, provider)
