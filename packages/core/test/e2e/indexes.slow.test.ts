@@ -122,8 +122,9 @@ it.each([
   ['{"index": ', 'is not JSON'],
   ['null', 'lists no fields'],
   ['{"index": {"fields": []}}', 'lists no fields'],
-  ['{"index": {"fields": ["a..b"]}}', 'has the field "a..b"'],
-  ['{"index": {"fields": [{"a": "up"}]}}', 'has the field {"a":"up"}'],
+  ['{"index": {"fields": ["a..b"]}}', 'has an invalid field at position 1'],
+  ['{"index": {"fields": ["b", {"a": "up"}]}}', 'has an invalid field at position 2'],
+  ['{"index": {"fields": [{"a": {"toString": 1}}]}}', 'has an invalid field at position 1'],
   ['{"index": {"fields": ["a"]}, "type": "text"}', 'has a "type" other than "json"'],
 ])('does not start with the index file %s', async (content, problem) => {
   const module = await project({ [`${INDEXES}/indexes/bad.json`]: content })

@@ -48,6 +48,7 @@ async function start(limits: NetworkOptions['limits'] = { privateDataTimeout: 60
   const transports = new Map<string, Transport>()
   const disks = new Map<string, Disk>()
   const tamper = new Map<string, (response: Uint8Array) => Uint8Array | Promise<Uint8Array>>()
+  const beforeRead = new Map<string, () => Promise<void>>()
   // Time can jump, and the transient store's sweeps come early.
   const time = { skipped: 0 }
   const clock: Clock = {
@@ -64,6 +65,15 @@ async function start(limits: NetworkOptions['limits'] = { privateDataTimeout: 60
       network(container) {
         container.register(Tokens.Metrics, { useValue: metrics })
         container.register(Tokens.Clock, { useValue: clock })
+      },
+      channel(container, { node }) {
+        if (node.role !== 'peer') return
+        container.wrap(Tokens.PrivateDataStore, (store) => ({
+          async get(blockNumber) {
+            await beforeRead.get(node.name)?.()
+            return store.get(blockNumber)
+          },
+        }))
       },
       node(container, { name }) {
         container.wrap(Tokens.Disk, (disk) => {
@@ -95,6 +105,7 @@ async function start(limits: NetworkOptions['limits'] = { privateDataTimeout: 60
   return {
     network,
     tamper,
+    beforeRead,
     time,
     contract,
     settled,
@@ -247,6 +258,31 @@ describe('a pull', () => {
     const reference = { namespace: 'vault', collection: 'pulled', blockNumber, txNumber: 0, hash: new Uint8Array(32) }
     const answers = await net.ask(ORG2, ORG1, PULL, Array(MAX_BATCH_SETS).fill(reference))
     expect(answers.map(({ status }) => status)).toEqual(Array(3).fill(Status.MISSING))
+  })
+
+  it('that began before its sender was removed gets nothing that was written afterwards', async () => {
+    await using net = await start()
+    const blockNumber = await net.put('pulled', ['k'], 'before the removal')
+    const reading = Promise.withResolvers<void>()
+    const written = Promise.withResolvers<void>()
+    net.beforeRead.set(ORG1, () => {
+      net.beforeRead.clear()
+      reading.resolve()
+      return written.promise
+    })
+    const references = Array.from({ length: 10 }, (_, ahead) => ({
+      namespace: 'vault',
+      collection: 'pulled',
+      blockNumber: blockNumber + ahead,
+      txNumber: 0,
+    }))
+    const pull = net.ask(ORG2, ORG1, PULL, references)
+    await reading.promise
+    const collections = COLLECTIONS.map((collection) => ({ ...collection, policy: "OR('Org1MSP.member')" }))
+    await net.network.channel('main').deploy('vault', { ...DEFINITION, collections, sequence: 2 })
+    expect(await net.put('pulled', ['k'], 'after the removal')).toBeLessThan(blockNumber + references.length)
+    written.resolve()
+    expect(await pull).toEqual(references.map(() => ({ status: Status.NOT_A_MEMBER, rwset: new Uint8Array(0) })))
   })
 
   it('is answered only for a current peer of a member', async () => {

@@ -47,8 +47,7 @@ function parse(bytes: Uint8Array, fileName: string): ChaincodeIndex | string {
     return 'lists no fields; expected for example {"index": {"fields": ["owner"]}}'
   const fields = index.fields.map(fieldName)
   const bad = fields.indexOf(undefined)
-  if (bad !== -1)
-    return `has the field ${JSON.stringify(index.fields[bad]).slice(0, 100)}; expected for example "owner.name" or {"size": "desc"}`
+  if (bad !== -1) return `has an invalid field at position ${bad + 1}; expected for example "owner.name" or {"size": "desc"}`
   return { name, designDocument: ddoc?.replace(/^_design\//, ''), fields: fields as string[] }
 }
 
@@ -56,7 +55,7 @@ function parse(bytes: Uint8Array, fileName: string): ChaincodeIndex | string {
 function fieldName(field: unknown): string | undefined {
   const entries = typeof field === 'string' ? [[field, 'asc'] as const] : Object.entries(field ?? {})
   const [name = '', direction] = entries[0] ?? []
-  const isValid = entries.length === 1 && /^(asc|desc)$/i.test(String(direction)) && isFieldName(name)
+  const isValid = entries.length === 1 && typeof direction === 'string' && /^(asc|desc)$/i.test(direction) && isFieldName(name)
   return isValid ? name : undefined
 }
 

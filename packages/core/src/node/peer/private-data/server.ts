@@ -105,12 +105,18 @@ export class PrivateDataServer {
 
   /** Answers a pull. This is the only place from which values leave the peer for another one. */
   private async supply(call: Call): Promise<AnswerInput[]> {
+    const isMember = (collection: Collection): boolean =>
+      isCollectionMember(collection, this.authenticate(call.from), this.committer.config.membership)
+    const { definitions, height } = await this.eligible(call, isMember)
+    const answers = await this.read(call, definitions, height)
+    // Blocks commit while the values are read. Rules that are applied afterwards are at least as new as every value.
+    const current = await this.definitions(call, isMember)
+    return answers.map((answer, index) => (current[index] === undefined ? { status: Status.NOT_A_MEMBER } : answer))
+  }
+
+  /** Returns the write sets of the first references of a pull: as many as fit in a response, and in the work that it may cause. */
+  private async read(call: Call, definitions: readonly (Collection | undefined)[], height: number): Promise<AnswerInput[]> {
     const { store, ledger } = this.exchange
-    const { membership } = this.committer.config
-    const caller = this.authenticate(call.from)
-    const { definitions, height } = await this.eligible(call, (collection) => isCollectionMember(collection, caller, membership))
-    // The caller may have been revoked while this peer caught up.
-    this.authenticate(call.from)
     const answers: AnswerInput[] = []
     let block: { readonly number: number; readonly sets: ReadonlyMap<number, readonly BlockWriteSet[]> } | undefined
     let examinedBytes = 0
@@ -192,28 +198,28 @@ export class PrivateDataServer {
   }
 
   /**
-   * Returns the definition of each reference's collection; undefined for those that `allows` rejects. Before it rejects any, it
-   * briefly waits for the caller's height, because the definition may be in a block that this peer is about to commit. The
-   * definitions are at least as new as the returned height.
+   * Like `definitions`, but before it rejects any reference, it briefly waits for the caller's height, because the definition may
+   * be in a block that this peer is about to commit. The definitions are at least as new as the returned height.
    */
   private async eligible(call: Call, allows: (collection: Collection) => boolean) {
-    const { collections, metrics } = this.exchange
-    const decide = async (): Promise<(Collection | undefined)[]> => {
-      const definitions = await Promise.all(call.references.map((reference) => collections.get(reference)))
-      const allowed = new Set([...new Set(definitions)].filter((definition) => definition !== undefined && allows(definition)))
-      return definitions.map((definition) => (allowed.has(definition) ? definition : undefined))
-    }
     let height = this.committer.committed
     const isBehind = height < call.height
-    let definitions = await decide()
+    let definitions = await this.definitions(call, allows)
     if (isBehind && definitions.includes(undefined)) {
       await this.catchUp(Number(call.height), call.signal)
       height = this.committer.committed
-      definitions = await decide()
+      definitions = await this.definitions(call, allows)
     }
     const refused = definitions.filter((definition) => definition === undefined).length
-    if (refused > 0) metrics.refused('not_a_member', call.from.name, refused)
+    if (refused > 0) this.exchange.metrics.refused('not_a_member', call.from.name, refused)
     return { definitions, height }
+  }
+
+  /** Returns the current definition of each reference's collection; undefined for those that `allows` rejects. */
+  private async definitions(call: Call, allows: (collection: Collection) => boolean): Promise<(Collection | undefined)[]> {
+    const definitions = await Promise.all(call.references.map((reference) => this.exchange.collections.get(reference)))
+    const allowed = new Set([...new Set(definitions)].filter((definition) => definition !== undefined && allows(definition)))
+    return definitions.map((definition) => (allowed.has(definition) ? definition : undefined))
   }
 }
 
