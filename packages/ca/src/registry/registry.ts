@@ -106,7 +106,7 @@ export class Registry {
   async change(...changes: readonly Change[]): Promise<void> {
     if (this.writeError !== undefined) throw this.writeError
     for (const change of changes) this.apply(change, undefined)
-    this.waiting.push(...changes)
+    for (const change of changes) this.waiting.push(change)
     // A running flush may have started without these changes. The next one includes them.
     if (this.flushing !== undefined) await this.flushing.catch(() => {})
     if (this.writeError !== undefined) throw this.writeError

@@ -4,13 +4,13 @@ import { OrderError } from '../../flow/order/errors.ts'
 import { memberOf } from '../../flow/order/member-of.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { messageOf } from '../../model/errors.ts'
-import { Config } from '../../model/messages/configtx.ts'
 import { bool, bytes, uint64 } from '../../model/protobuf/field.ts'
 import { message } from '../../model/protobuf/message.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Consenter } from '../../ports/ordering-service.ts'
 import type { Transport } from '../../ports/transport.ts'
+import { decodeProposedConfig } from './proposed-config.ts'
 
 const SERVICE = 'takeover'
 const ORDERER_READERS = '/Channel/Orderer/Readers'
@@ -78,7 +78,7 @@ export class LocalTakeover implements TakeoverEndpoint {
     const { channel } = host
     const { halted } = host.status()
     if (halted !== undefined) throw refused(`it has halted: ${halted.message}`)
-    const next = channelConfigFrom(channel, Config.decode(encoded), provider)
+    const next = channelConfigFrom(channel, decodeProposedConfig(host.config, encoded), provider)
     const { ordering } = next
     const { consenter, members, isByzantine } = await plugin(next)
     consenter.validateMetadata(undefined, ordering)
