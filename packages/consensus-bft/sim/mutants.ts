@@ -189,8 +189,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft host: fetched blocks not verified',
     file: `${host}/catch-up.ts`,
-    find: 'await acceptBlock(',
-    replace: 'if (false) await acceptBlock(',
+    find: 'block = await acceptBlock(',
+    replace: 'if (false) block = await acceptBlock(',
     focus: attack('forged blocks'),
     seed: 0,
   },

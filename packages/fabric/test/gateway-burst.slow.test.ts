@@ -6,13 +6,16 @@ import { expect, it } from 'vitest'
 
 const BURST = 1_000
 
-it('commits a burst of 1,000 submits with the default limits', async () => {
-  // No endorsement finishes until all have started, so that the whole burst is in flight however slow the client is.
+// In the second case, no endorsement finishes until all have started, so the whole burst is in flight however slow the client is.
+it.each([
+  ['with the default limits', {}, 1],
+  ['that are all simulated at once', { concurrentSimulations: BURST }, BURST],
+])('commits a burst of 1,000 submits %s', async (_, limits, simultaneous) => {
   const allStarted = Promise.withResolvers<void>()
   let started = 0
   const burst = defineChaincode({
     async put(stub, key = '') {
-      if (++started === BURST) allStarted.resolve()
+      if (++started === simultaneous) allStarted.resolve()
       await allStarted.promise
       await stub.putState(key, Buffer.from('value'))
     },
@@ -20,6 +23,7 @@ it('commits a burst of 1,000 submits with the default limits', async () => {
   await using network = await createNetwork({
     organizations: ['Org1'],
     base: import.meta.url,
+    limits,
     chaincodes: { burst: { chaincode: burst } },
   })
   await using services = await serveFabric(network)
