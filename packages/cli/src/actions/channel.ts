@@ -1,8 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/core'
-import { writeFileAtomic } from '@heddle/core/host'
+import { DataFolder, writeFileAtomic } from '@heddle/core/host'
 import { configDocument } from '@heddle/core/inspect'
 import { parseDocument } from 'yaml'
 import { exactYaml } from '../channel/config-diff.ts'
@@ -110,7 +109,7 @@ export async function create(name: string, options: CreateOptions, output: Outpu
     // Separate processes read the genesis block from the folder. A single-process network creates it at startup.
     if (config.nodes.length > 0) {
       await prepareNetwork(config)
-      genesis = join(config.folder!, 'public', 'channels', `${name}.block`)
+      genesis = new DataFolder(config.folder!).publicGenesis(name)
     }
   } catch (error) {
     // Restores the file, because an unprepared channel would prevent the nodes from starting.

@@ -4,7 +4,7 @@ import { lchown, lstat, mkdir, readdir, readFile } from 'node:fs/promises'
 import { basename, dirname, extname, join, resolve } from 'node:path'
 import process from 'node:process'
 import { loadConfigFile, prepareNetwork } from '@heddle/core'
-import { readConfigFile, writeFileAtomic } from '@heddle/core/host'
+import { DataFolder, readConfigFile, writeFileAtomic } from '@heddle/core/host'
 import { stringify } from 'yaml'
 import { composeText, planProject } from '../compose/compose-project.ts'
 import { PRIVATE_FOLDER, Project } from '../compose/project.ts'
@@ -54,10 +54,11 @@ export async function compose({ config: file, image, force, json, ...options }: 
       await writeFileAtomic(resolve(project.folder, path), `${variable}=${randomBytes(24).toString('hex')}\n`, 0o600)
   if (existsSync(join(project.folder, PRIVATE_FOLDER)))
     await writeFileAtomic(join(project.folder, PRIVATE_FOLDER, '.gitignore'), '*\n')
+  const data = new DataFolder(config.folder!)
   // Docker would create a missing folder as root.
-  for (const path of ['public/channels', ...config.authorities.map(({ name }) => `nodes/${name}`)])
-    await mkdir(join(config.folder!, path), { recursive: true, mode: 0o700 })
-  const mounted = ['public', 'nodes', 'organizations'].map((name) => join(config.folder!, name))
+  for (const path of [data.publicChannels, ...config.authorities.map(({ name }) => data.node(name))])
+    await mkdir(path, { recursive: true, mode: 0o700 })
+  const mounted = [data.public, data.nodes, data.organizations]
   if (uid === 0) for (const path of [networkPath, ...mounted]) await transfer(path, user.split(':').map(Number))
   await writeFileAtomic(composePath, header('Put your own settings in compose.override.yaml.') + composeText(project))
 

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
 import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/core'
-import { formatAddress, openSnapshotFolder, organizationPath } from '@heddle/core/host'
+import { DataFolder, formatAddress, openSnapshotFolder, organizationPath } from '@heddle/core/host'
 import { serveConfigured } from '@heddle/fabric'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
@@ -85,7 +85,7 @@ export async function up(options: UpOptions, selection: readonly string[] | 'loc
 /** Returns the nodes and certificate authorities whose keys are in the data folder. */
 function localNodes({ folder = '', nodes, authorities }: NetworkConfig, output: Output): readonly string[] {
   const folders = [
-    ...nodes.map(({ name }) => [name, join(folder, 'nodes', name, 'msp')] as const),
+    ...nodes.map(({ name }) => [name, new DataFolder(folder).msp(name)] as const),
     ...authorities.map(
       ({ name, kind, organization }) => [name, join(organizationPath(folder, kind, organization), 'ca')] as const,
     ),

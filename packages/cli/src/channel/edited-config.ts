@@ -13,6 +13,7 @@ import {
 } from '@heddle/core'
 import {
   checkBundles,
+  DataFolder,
   hasPrivateKey,
   readChannelConfig,
   supersedesRevocationList,
@@ -185,7 +186,7 @@ async function baseOf(inspected: Inspected, channel: string, current: Config, co
 async function withRevocations(config: Config, given: string, { folder }: NetworkConfig): Promise<Config> {
   const [name = '', file] = given.split(/=(.*)/)
   const places = ['peerOrganizations', 'ordererOrganizations'].map((kind) =>
-    join(folder ?? '', 'organizations', kind, name.toLowerCase(), 'msp', 'crls'),
+    join(new DataFolder(folder ?? '').organizations, kind, name.toLowerCase(), 'msp', 'crls'),
   )
   const bad = (why: string, cause?: unknown) =>
     new CommandError('COMMAND_BAD_ARGUMENT', `--crl ${given}: ${why}`, { organization: name }, { cause })

@@ -1,6 +1,6 @@
 import { join, relative } from 'node:path'
 import type { NetworkConfig } from '@heddle/core'
-import { organizationPath, resolveConfig } from '@heddle/core/host'
+import { DataFolder, organizationPath, resolveConfig } from '@heddle/core/host'
 import { stringify } from 'yaml'
 import { CommandError } from '../errors.ts'
 import { assignAddresses, hasRoutableNodes } from './addresses.ts'
@@ -40,12 +40,12 @@ export function planProject(project: Project, { image, user, networkFile }: Comp
       environment: { HOME: '/tmp' },
     })
     project.mount(name, networkFile, 'read', `${WORKING_FOLDER}/network.yaml`)
-    project.mount(name, join(data, 'public'), 'read')
+    project.mount(name, new DataFolder(data).public, 'read')
   }
   const nodes = [...project.orderers, ...project.peers]
   for (const name of [...nodes, ...source.authorities.map((each) => each.name)]) {
     add(name, ['node', 'start', '--node', name], { restart: 'unless-stopped', stop_grace_period: '30s' })
-    project.mount(name, join(data, 'nodes', name), 'write')
+    project.mount(name, new DataFolder(data).node(name), 'write')
   }
   // A member of a consortium decides for itself when to approve, and its own machine reaches the nodes.
   const approvers = source.consortium || source.chaincodes.length === 0 ? [] : approversOf(source)

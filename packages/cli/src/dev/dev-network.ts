@@ -3,6 +3,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import solo from '@heddle/consensus-solo'
 import { type ChaincodeDefinition, createNetwork, type Network } from '@heddle/core'
+import { DataFolder } from '@heddle/core/host'
 import { type FabricServices, type ServerTls, ServiceError, serveFabric, TlsFolder } from '@heddle/fabric'
 import processes from '@heddle/fabric/processes'
 import { CommandError } from '../errors.ts'
@@ -118,7 +119,7 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
         return { host: HOST, port: anyPorts ? 0 : port, tls: certificates.get(node)! }
       },
     })
-    const identities = join(folder, 'organizations')
+    const identities = new DataFolder(folder).organizations
     const endpoints = await publish(network, services, identities, all)
     await startHook
     const addresses = Object.fromEntries(all.map(({ node }) => [node, services!.address(node)]))

@@ -1,7 +1,6 @@
 // The pipeline of a peer: endorse, serve as a gateway, receive blocks, validate, commit, read.
 // The order of a list is for the reader. The scope creates each component after its dependencies.
 
-import { ledgerFolder } from '../adapters/disk/ledger-folder.ts'
 import { openHistory } from '../adapters/history/open-history.ts'
 import { PrivateFileStore } from '../adapters/private-data/private-file-store.ts'
 import { remoteProvider } from '../adapters/state-db/remote/remote-provider.ts'
@@ -28,6 +27,7 @@ import { PeerExchange, type PrivateDataOptions } from '../node/peer/private-data
 import { PrivateDataService, PrivateDataServiceToken } from '../node/peer/private-data/private-data-service.ts'
 import { ChannelSnapshots, ChannelSnapshotsToken } from '../node/peer/snapshots/channel-snapshots.ts'
 import { coreToken } from '../ports/tokens.ts'
+import { ledgerFolder } from '../storage/data-folder.ts'
 import { Context } from './context.ts'
 import { BLOCK_STORE_PROVIDER, NODE_PROVIDERS } from './node.ts'
 import { chaincodePlugins } from './plugins/chaincode-plugins.ts'

@@ -1,18 +1,15 @@
 // The configuration of one member of a consortium, which lists only that organization.
 
 import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
 import { diskError } from '../ports/disk-errors.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 import type { Problem } from './check-shape.ts'
 import type { NetworkConfig, NetworkDefinition } from './definition.ts'
-
-/** The folder, relative to a data folder, with the genesis blocks that processes of single nodes start from. */
-export const PUBLIC_CHANNELS = join('public', 'channels')
 
 /** Returns the names of the channels whose genesis blocks a data folder has. @throws DiskError */
 export function joinedChannelNames(folder: string | undefined): readonly string[] {
   if (folder === undefined) return []
-  const path = join(folder, PUBLIC_CHANNELS)
+  const path = new DataFolder(folder).publicChannels
   try {
     return readdirSync(path)
       .flatMap((name) => /^([a-z][a-z0-9.-]*)\.block$/.exec(name)?.[1] ?? [])

@@ -1,5 +1,3 @@
-import { join } from 'node:path'
-import { ledgerFolder } from '../adapters/disk/ledger-folder.ts'
 import type { ClientIdentity } from '../client/options.ts'
 import type { RunningOrderer } from '../compose/nodes/running-orderer.ts'
 import type { RunningPeer } from '../compose/nodes/running-peer.ts'
@@ -19,6 +17,7 @@ import type { ServiceStatus } from '../node/peer/service-plugins/service.ts'
 import type { ChannelSnapshots } from '../node/peer/snapshots/channel-snapshots.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../node/peer/snapshots/ledger-snapshot.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 import type { NetworkComponents } from './open-network.ts'
 import { type PeerHostDeps, peerHost } from './peer-host.ts'
 
@@ -144,7 +143,7 @@ export class Peer {
   /** Returns the folder of a channel's ledger; undefined for an in-memory network. */
   ledgerPath(channel: string): string | undefined {
     const { folder } = this.deps.disks
-    return folder === undefined ? undefined : join(folder, 'nodes', this.name, ledgerFolder(channel))
+    return folder === undefined ? undefined : new DataFolder(folder).ledger(this.name, channel)
   }
 
   /** The peer's own identity. */

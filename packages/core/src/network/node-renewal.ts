@@ -10,6 +10,7 @@ import type { Member } from '../pki/identities.ts'
 import { hasTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls-authority.ts'
 import type { AuthorityClient, AuthorityService, RenewalRequest } from '../ports/certificate-authority.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 import { type AuthorityDeps, authorityService } from './authority-services.ts'
 import { memberGroups } from './consortium/config-block.ts'
 import type { NetworkCertificates, RenewableCertificate } from './network-certificates.ts'
@@ -126,7 +127,7 @@ export class NodeRenewals implements NetworkCertificates {
     const storedTls = await this.localTlsCa(this.organizationOf(mspId))
     // The TLS files in an adopted folder stay as another tool wrote them.
     return storedTls === undefined || (await hasForeignCaKey(storedTls.path))
-      ? join(this.deps.config.folder ?? '', 'nodes', node, 'tls')
+      ? new DataFolder(this.deps.config.folder ?? '').tls(node)
       : join(storedTls.path, `${role}s`, node, 'tls')
   }
 

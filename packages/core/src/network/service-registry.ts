@@ -1,10 +1,10 @@
-import { join } from 'node:path'
 import { loadPlugin } from '../compose/plugins/load-plugin.ts'
 import type { NetworkConfig } from '../config/definition.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
 import type { RegistryEntry } from '../ports/certificate-authority.ts'
 import type { Environment } from '../ports/environment.ts'
 import type { PluginContext } from '../ports/plugin.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 
 /**
  * Returns the certificates that an organization's CA service has issued, from the service's directory in the data folder. The service may be
@@ -23,7 +23,7 @@ export async function readServiceRegistry(
     import('../pki/existing-material.ts'),
   ])
   const name = authorities.find((each) => each.organization === organization)?.name ?? `ca.${organization.toLowerCase()}`
-  const path = join(folder, 'nodes', name)
+  const path = new DataFolder(folder).node(name)
   if ((await listFolder(path)).length === 0) return []
   const plugin = await loadPlugin('certificateAuthority', certificateAuthority, base)
   // Offline commands have no signature pool, and reading a registry needs none.

@@ -21,6 +21,7 @@ import { openTlsAuthority } from '../pki/tls-authority.ts'
 import type { Environment } from '../ports/environment.ts'
 import type { IdentityProvider } from '../ports/identity.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 import { readServiceRegistry } from './service-registry.ts'
 
 /** An organization's CA as stored in a data folder, with its enrolled members. */
@@ -101,8 +102,7 @@ export async function openStoredCas(
           },
           // An address is not enough: all nodes may still run in one process, which would use the new key immediately.
           runsInOwnProcess: async (name) =>
-            config.nodes.some((each) => each.name === name) &&
-            (await readJson(join(folder, 'public', 'members.json'))) !== undefined,
+            config.nodes.some((each) => each.name === name) && (await readJson(new DataFolder(folder).members)) !== undefined,
         })
       },
       release,

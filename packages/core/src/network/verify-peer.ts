@@ -6,6 +6,7 @@ import { levelStateDb } from '../adapters/state-db/level/plugin.ts'
 import { loadPlugin } from '../compose/plugins/load-plugin.ts'
 import { RETRIER } from '../compose/plugins/plugin-faults.ts'
 import type { NetworkConfig } from '../config/definition.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 import type { VerifyReport } from '../verify/report.ts'
 import { replayFolder, type VerifyFolderOptions, verifyFolder } from '../verify/verify-folder.ts'
 import { offlineContext } from './rebuild/rebuild-state.ts'
@@ -22,7 +23,7 @@ export async function verifyPeer(
   folder: string,
   options: VerifyFolderOptions = {},
 ): Promise<VerifyReport> {
-  const nodes = join(config.folder ?? '', 'nodes')
+  const nodes = new DataFolder(config.folder ?? '').nodes
   // NODE/ledgers/CHANNEL/state
   const [node = '', , channel] = relative(nodes, (await stateFolderIn(folder)) ?? nodes).split(sep)
   const organization = config.organizations.find(({ peers }) => peers.includes(node))

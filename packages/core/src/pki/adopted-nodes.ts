@@ -5,6 +5,7 @@ import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { ServiceConfig } from '../config/definition.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 import { authoritiesOf, readTlsPair } from './adopted-folder.ts'
 import { CaError } from './ca/errors.ts'
 import { replaceMspIdentity, writeMspFolder } from './ca/msp-folder.ts'
@@ -27,7 +28,7 @@ export async function installAdoptedNodes(
   for (const member of identities.all) {
     const { name, role } = member
     if ((role !== 'peer' && role !== 'orderer') || !hasKey(member)) continue
-    const target = join(folder, 'nodes', name)
+    const target = new DataFolder(folder).node(name)
     await checkMspOwner(join(target, 'msp'), mspId, authoritiesOf(definition))
     const service = services.find((each) => each.name === name)
     if (service !== undefined) {

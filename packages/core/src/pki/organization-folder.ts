@@ -12,6 +12,7 @@ import { serializeIdentity } from '../model/messages/identities.ts'
 import { splitRevocationLists } from '../model/revocation-lists.ts'
 import { diskError, underlyingDiskError } from '../ports/disk-errors.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 import { CertificateAuthority } from './ca/certificate-authority.ts'
 import type { AuthorityRecord } from './ca/certification.ts'
 import { CaError } from './ca/errors.ts'
@@ -177,7 +178,7 @@ export class OrganizationFolder {
    */
   async checkUnused(name: string, nodes: readonly string[]): Promise<void> {
     const { dataFolder, path } = this
-    const nodeMsps = nodes.map((node) => join(dataFolder, 'nodes', node, 'msp'))
+    const nodeMsps = nodes.map((node) => new DataFolder(dataFolder).msp(node))
     const found = await Promise.all([join(path, 'msp'), ...(await this.memberMsps()), ...nodeMsps].map(findMspMaterial))
     const file = [...(await listFolder(join(path, 'ca'))), ...found].find((each) => each !== undefined)
     if (file === undefined) return

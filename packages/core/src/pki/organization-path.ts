@@ -1,5 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { DataFolder } from '../storage/data-folder.ts'
 
 /** Selects `peerOrganizations` or `ordererOrganizations` in a data folder. */
 export type OrganizationKind = 'peer' | 'orderer'
@@ -9,7 +10,8 @@ export type OrganizationKind = 'peer' | 'orderer'
  * orderers, so `kind` applies only while it has none under the other kind.
  */
 export function organizationPath(folder: string, kind: OrganizationKind, organization: string): string {
-  const pathOf = (each: OrganizationKind) => join(folder, 'organizations', `${each}Organizations`, organization.toLowerCase())
+  const pathOf = (each: OrganizationKind) =>
+    join(new DataFolder(folder).organizations, `${each}Organizations`, organization.toLowerCase())
   return [pathOf(kind), pathOf(kind === 'peer' ? 'orderer' : 'peer')].find((path) => existsSync(path)) ?? pathOf(kind)
 }
 

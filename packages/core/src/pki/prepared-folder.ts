@@ -8,10 +8,11 @@ import { serializeIdentity } from '../model/messages/identities.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import type { Environment } from '../ports/environment.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import { DataFolder } from '../storage/data-folder.ts'
 import { authoritiesOf } from './adopted-folder.ts'
 import { coversHost } from './adopted-nodes.ts'
 import type { EnrollmentRole } from './ca/certification.ts'
-import { type MspDefinition } from './ca/msp-definition.ts'
+import type { MspDefinition } from './ca/msp-definition.ts'
 import { readMspFolder, replaceMspIdentity, writeMspFolder } from './ca/msp-folder.ts'
 import { requestFor } from './ca/own-key.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
@@ -65,7 +66,7 @@ export async function writePrepared(
   for (const { all: members, mspId, authority } of all.filter(({ hasCaKey }) => hasCaKey))
     for (const { name, role } of members)
       if (role === 'peer' || role === 'orderer')
-        await checkMspOwner(join(folder, 'nodes', name, 'msp'), mspId, [authority.certificate])
+        await checkMspOwner(new DataFolder(folder).msp(name), mspId, [authority.certificate])
   const roots = await tlsRoots(folder, config, environment)
   const nodes: PublicNode[] = []
   for (const identities of all) {
@@ -76,7 +77,7 @@ export async function writePrepared(
         nodes.push({ name, mspId, role, certificate: first })
         continue
       }
-      const path = join(folder, 'nodes', name, 'msp')
+      const path = new DataFolder(folder).msp(name)
       const renewed = await readRenewedIdentity(path, identities, first, isKeyExternal)
       await writeMspFolder(path, definition)
       let own = renewed ?? { certificate: first, privateKey }
@@ -93,8 +94,7 @@ export async function writePrepared(
     }
   }
   await writeTls(folder, config, environment)
-  for (const { name, genesis } of channels)
-    await writeFileAtomic(join(folder, 'public', 'channels', `${name}.block`), genesis.encode())
+  for (const { name, genesis } of channels) await writeFileAtomic(new DataFolder(folder).publicGenesis(name), genesis.encode())
   const members: PublicMembers = {
     version: FORMAT,
     network: config.name,
@@ -106,7 +106,7 @@ export async function writePrepared(
     nodes,
   }
   // Written last, so that its presence means that the folder is complete.
-  await writeFileAtomic(join(folder, 'public', 'members.json'), JSON.stringify(members))
+  await writeFileAtomic(new DataFolder(folder).members, JSON.stringify(members))
 }
 
 /** Issues a TLS key and certificate to each node that serves clients and has no usable one. */
@@ -125,7 +125,7 @@ async function writeTls(
     const { authority, save } = await openTlsAuthority(folder, kind, name, environment)
     for (const service of services) {
       const node = service.name
-      const path = join(folder, 'nodes', node, 'tls')
+      const path = new DataFolder(folder).tls(node)
       const hosts = serviceHosts(service)
       // A certificate from another CA was installed by the operator and is left alone.
       if ((await readCertificate(join(path, 'server.crt')))?.isIssuedBy(authority.certificate) === false) continue
@@ -182,7 +182,7 @@ function notAfterOf(certificate: string): number {
 
 /** Replaces the certificate and key in a node's folder. */
 export async function persistNodeMember(folder: string, member: Member): Promise<void> {
-  await replaceMspIdentity(join(folder, 'nodes', member.name, 'msp'), member)
+  await replaceMspIdentity(new DataFolder(folder).msp(member.name), member)
 }
 
 /** Like `readPublic`, but returns undefined if the folder was never prepared. */
@@ -194,7 +194,7 @@ export function findPublic(folder: string): Promise<PublicMembers | undefined> {
 
 /** @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT */
 export async function readPublic(folder: string): Promise<PublicMembers> {
-  const path = join(folder, 'public', 'members.json')
+  const path = new DataFolder(folder).members
   const members = await readJson<PublicMembers>(path)
   if (members === undefined)
     throw new NetworkError('NETWORK_NOT_PREPARED', `${path} is missing: prepare the network, or copy its folder 'public' here`, {
@@ -207,7 +207,7 @@ export async function readPublic(folder: string): Promise<PublicMembers> {
 
 /** @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT */
 export async function readPublicGenesis(folder: string, channel: string): Promise<Block> {
-  const path = join(folder, 'public', 'channels', `${channel}.block`)
+  const path = new DataFolder(folder).publicGenesis(channel)
   const block = await readGenesis(path)
   if (block !== undefined) return block
   throw new NetworkError('NETWORK_NOT_PREPARED', `${path} is missing: prepare the network, or copy its folder 'public' here`, {
@@ -224,7 +224,7 @@ export async function readNodeMember(
   { name, mspId, role, certificate: prepared }: PublicNode,
   mayBeExternal: boolean,
 ): Promise<Member> {
-  const path = join(folder, 'nodes', name, 'msp')
+  const path = new DataFolder(folder).msp(name)
   let found: Awaited<ReturnType<typeof readMspFolder>>
   try {
     found = await readMspFolder(path, mspId)

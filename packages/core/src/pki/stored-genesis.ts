@@ -1,17 +1,13 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openLedgerFolder } from '../adapters/block-store/offline/ledger-folder.ts'
-import { ledgerFolder } from '../adapters/disk/ledger-folder.ts'
 import { createFileAtomic, writeFileAtomic } from '../adapters/disk/write-file.ts'
 import { mspIdsIn } from '../channel/config/msp-ids.ts'
-import { PUBLIC_CHANNELS } from '../config/consortium.ts'
 import { Block } from '../model/block.ts'
 import { ConfigEnvelope } from '../model/messages/configtx.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import { NetworkError } from '../ports/network-errors.ts'
-
-const CHANNELS = 'channels'
-const NODES = 'nodes'
+import { DataFolder, LEDGERS_FOLDER } from '../storage/data-folder.ts'
 
 /**
  * Returns a channel's stored genesis block, or creates and stores one. A missing file is recovered from a node's ledger
@@ -19,7 +15,7 @@ const NODES = 'nodes'
  * continue.
  */
 export async function loadGenesis(folder: string, channel: string, create: () => Promise<Block>): Promise<Block> {
-  const path = join(folder, CHANNELS, `${channel}.block`)
+  const path = new DataFolder(folder).genesis(channel)
   const known = await readGenesis(path)
   if (known !== undefined) return known
   const block = (await recoverGenesis(folder, channel)) ?? (await create())
@@ -29,7 +25,7 @@ export async function loadGenesis(folder: string, channel: string, create: () =>
 
 /** Returns the genesis block that a data folder has of a channel, in a file or in a node's ledger. */
 export async function findGenesis(folder: string, channel: string): Promise<Block | undefined> {
-  return (await readGenesis(join(folder, CHANNELS, `${channel}.block`))) ?? recoverGenesis(folder, channel)
+  return (await readGenesis(new DataFolder(folder).genesis(channel))) ?? recoverGenesis(folder, channel)
 }
 
 /**
@@ -39,20 +35,15 @@ export async function findGenesis(folder: string, channel: string): Promise<Bloc
  * @returns the stored genesis block, which is another one if a concurrent call came first
  */
 export async function storeJoined(folder: string, channel: string, genesis: Block, joinBlock: Block | undefined): Promise<Block> {
-  const path = join(folder, PUBLIC_CHANNELS, `${channel}.block`)
+  const path = new DataFolder(folder).publicGenesis(channel)
   // Written first, because the genesis block marks the channel as joined.
-  if (joinBlock !== undefined) await writeFileAtomic(joinBlockPath(folder, channel), joinBlock.encode())
+  if (joinBlock !== undefined) await writeFileAtomic(new DataFolder(folder).joinBlock(channel), joinBlock.encode())
   return (await createFileAtomic(path, genesis.encode())) ? genesis : (await readGenesis(path))!
 }
 
 /** Returns the config block with which the organization of a data folder joined a channel after its founding, if it did. */
 export function readJoinBlock(folder: string, channel: string): Promise<Block | undefined> {
-  return readBlock(joinBlockPath(folder, channel))
-}
-
-/** The suffix is short enough for the longest channel name to fit in a file name. */
-function joinBlockPath(folder: string, channel: string): string {
-  return join(folder, PUBLIC_CHANNELS, `${channel}.join`)
+  return readBlock(new DataFolder(folder).joinBlock(channel))
 }
 
 /** Returns undefined if the file does not exist. @throws NetworkError NETWORK_DATA_CORRUPT, DiskError */
@@ -82,10 +73,11 @@ async function readBlock(path: string): Promise<Block | undefined> {
 /** Returns the MSP IDs in the genesis blocks of all channels in a data folder. */
 export async function foundingMspIds(folder: string): Promise<ReadonlySet<string>> {
   const channels = new Set<string>()
-  for (const subfolder of [CHANNELS, PUBLIC_CHANNELS])
-    for (const name of await namesIn(join(folder, subfolder))) if (name.endsWith('.block')) channels.add(name.slice(0, -6))
-  for (const node of await namesIn(join(folder, NODES)))
-    for (const name of await namesIn(join(folder, NODES, node, ledgerFolder('')))) channels.add(name)
+  const data = new DataFolder(folder)
+  for (const subfolder of [data.channels, data.publicChannels])
+    for (const name of await namesIn(subfolder)) if (name.endsWith('.block')) channels.add(name.slice(0, -6))
+  for (const node of await namesIn(data.nodes))
+    for (const name of await namesIn(join(data.node(node), LEDGERS_FOLDER))) channels.add(name)
   const founders = new Set<string>()
   for (const channel of channels) {
     const genesis = await findGenesis(folder, channel)
@@ -96,9 +88,10 @@ export async function foundingMspIds(folder: string): Promise<ReadonlySet<string
 }
 
 async function recoverGenesis(folder: string, channel: string): Promise<Block | undefined> {
-  for (const node of await namesIn(join(folder, NODES))) {
+  const data = new DataFolder(folder)
+  for (const node of await namesIn(data.nodes)) {
     try {
-      for await (const { number, bytes } of await openLedgerFolder(join(folder, NODES, node, ledgerFolder(channel), 'blocks'))) {
+      for await (const { number, bytes } of await openLedgerFolder(join(data.ledger(node, channel), 'blocks'))) {
         if (number === 0 && bytes !== undefined) return Block.decode(bytes)
         break
       }
@@ -106,7 +99,7 @@ async function recoverGenesis(folder: string, channel: string): Promise<Block | 
       // The node's ledger is missing or damaged. The node reports damage when it starts.
     }
   }
-  return readGenesis(join(folder, PUBLIC_CHANNELS, `${channel}.block`))
+  return readGenesis(data.publicGenesis(channel))
 }
 
 async function namesIn(folder: string): Promise<readonly string[]> {

@@ -1,5 +1,5 @@
 import type { Plugin } from '../../ports/plugin.ts'
-import { ledgerFolder } from '../disk/ledger-folder.ts'
+import { ledgerFolder } from '../../storage/data-folder.ts'
 import type { BlockFilesOptions } from './block-file-store.ts'
 
 /** The default block store: indexed append-only files on the node's disk. */

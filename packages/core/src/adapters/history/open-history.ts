@@ -1,6 +1,6 @@
 import type { Disk } from '../../ports/disk.ts'
 import type { HistoryStore } from '../../ports/history.ts'
-import { ledgerFolder } from '../disk/ledger-folder.ts'
+import { ledgerFolder } from '../../storage/data-folder.ts'
 import { MemoryHistory } from './memory-history.ts'
 
 /** Opens a channel's key history: in LevelDB if the disk is a real file system, otherwise in memory. */

@@ -1,8 +1,8 @@
-import { join } from 'node:path'
 import type { SharedBuffers } from '../../adapters/disk/memory-content.ts'
 import { MemoryDisk } from '../../adapters/disk/memory-disk.ts'
 import { type SeverableDisk, severableDisk } from '../../adapters/disk/severable-disk.ts'
 import type { Disk } from '../../ports/disk.ts'
+import { DataFolder } from '../../storage/data-folder.ts'
 
 /** The storage of a network's nodes: one folder each, or one in-memory disk each that survives the node's restarts. */
 export class NodeDisks {
@@ -19,14 +19,14 @@ export class NodeDisks {
   }
 
   async open(node: string): Promise<Disk> {
-    const opened = severableDisk(await this.diskAt('nodes', node))
+    const opened = severableDisk(await this.of(node))
     this.opened.set(node, opened)
     return opened.disk
   }
 
   /** Returns a node's disk for files that the network maintains, whether or not the node runs. */
   of(node: string): Promise<Disk> {
-    return this.diskAt('nodes', node)
+    return this.diskAt((data) => data.node(node))
   }
 
   /** Disconnects a running node from its disk, so that it cannot write any more. */
@@ -36,23 +36,22 @@ export class NodeDisks {
 
   /** Returns the disk that all nodes share. */
   common(): Promise<Disk> {
-    return this.diskAt('common', '')
+    return this.diskAt((data) => data.common)
   }
 
-  private async diskAt(parent: string, name: string): Promise<Disk> {
+  private async diskAt(pathIn: (data: DataFolder) => string): Promise<Disk> {
+    const path = pathIn(new DataFolder(this.folder ?? ''))
     if (this.folder !== undefined) {
       const { fileDisk } = await import('../../adapters/disk/file-disk.ts')
       const { closeToOthers } = await import('../../adapters/disk/private-folder.ts')
-      const path = join(this.folder, parent, name)
       // A folder that was copied, or written by an older release, may be world-readable.
       await closeToOthers(path)
       return fileDisk(path)
     }
-    const node = `${parent}/${name}`
-    let disk = this.memory.get(node)
+    let disk = this.memory.get(path)
     if (disk === undefined) {
       disk = new MemoryDisk(this.stored)
-      this.memory.set(node, disk)
+      this.memory.set(path, disk)
     }
     return disk
   }

@@ -2,15 +2,12 @@
 // copied to every machine.
 
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { writeFileAtomic } from '../../adapters/disk/write-file.ts'
 import type { PluginReference } from '../../config/definition.ts'
 import { diskError } from '../../ports/disk-errors.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
+import { DataFolder } from '../../storage/data-folder.ts'
 import type { OrderingSetup } from './ordering-setup.ts'
-
-const SETUPS = join('public', 'ordering.json')
-const OPTIONS = 'ordering-options.json'
 
 type RecordedSetup = Omit<OrderingSetup, 'reference'> & { readonly use: string }
 type RecordedOptions = Readonly<Record<string, PluginReference['options'] | null>>
@@ -21,9 +18,9 @@ type RecordedOptions = Readonly<Record<string, PluginReference['options'] | null
  * @throws NetworkError NETWORK_DATA_CORRUPT, DiskError
  */
 export async function readSetups(folder: string): Promise<readonly OrderingSetup[]> {
-  const setups = (await readJson<{ setups: RecordedSetup[] }>(join(folder, SETUPS)))?.setups ?? []
+  const setups = (await readJson<{ setups: RecordedSetup[] }>(new DataFolder(folder).orderingRecord))?.setups ?? []
   // On a machine that several users share, the options may belong to another user's orderer.
-  const options = await readJson<RecordedOptions>(join(folder, OPTIONS)).catch(() => undefined)
+  const options = await readJson<RecordedOptions>(new DataFolder(folder).orderingOptions).catch(() => undefined)
   return setups.map(({ use, ...setup }) => ({
     ...setup,
     reference: { use, options: options?.[setup.consensusType] ?? undefined },
@@ -36,13 +33,13 @@ export async function writeSetups(folder: string, setups: readonly OrderingSetup
   const recorded = setups.map(
     ({ reference: { use }, ...setup }): RecordedSetup => ({ ...setup, use: typeof use === 'string' ? use : use.name }),
   )
-  await writeJson(join(folder, SETUPS), { setups: recorded })
+  await writeJson(new DataFolder(folder).orderingRecord, { setups: recorded })
 }
 
 /** Records the options on this machine. */
 export async function writeOptions(folder: string, setups: readonly OrderingSetup[]): Promise<void> {
   const options = setups.map(({ consensusType, reference }) => [consensusType, storable(reference.options)])
-  await writeJson(join(folder, OPTIONS), Object.fromEntries(options), 0o600)
+  await writeJson(new DataFolder(folder).orderingOptions, Object.fromEntries(options), 0o600)
 }
 
 /** Options that were given in code may hold functions or connections. A plugin must not start with part of its options. */

@@ -4,6 +4,7 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import { backoffDelay } from '../../concurrency/backoff.ts'
 import { sleep } from '../../concurrency/sleep.ts'
+import { withTimeout } from '../../concurrency/with-timeout.ts'
 import { Block } from '../../model/block.ts'
 import { HeddleError } from '../../model/errors.ts'
 import { SeekBehavior, SeekInfo } from '../../model/messages/orderer.ts'
@@ -121,17 +122,15 @@ export class CatchUp {
   private async isAhead(node: string, signal: AbortSignal): Promise<boolean | undefined> {
     const { chain, environment, channel } = this.deps
     const next = chain.tip.number + 1
-    const timeout = new AbortController()
-    const timer = environment.clock.setTimer(RECOVERY_PROBE_TIMEOUT_MS, () => timeout.abort())
-    const bounded = AbortSignal.any([signal, timeout.signal])
-    try {
+    const probe = async (bounded: AbortSignal): Promise<boolean | undefined> => {
       for await (const _ of fetchBlocks(environment.transport, node, { channel, from: next, to: next }, bounded)) return true
-    } catch (error) {
-      if (isNotFound(error)) return false
-    } finally {
-      timer.cancel()
+      return undefined
     }
-    return undefined
+    try {
+      return await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, probe, { signal })
+    } catch (error) {
+      return isNotFound(error) ? false : undefined
+    }
   }
 
   /** Only orderers are expected to respond, and any of them may be behind. Other failures are logged at debug level. */

@@ -1,3 +1,4 @@
+import { withTimeout } from '../../concurrency/with-timeout.ts'
 import { Block } from '../../model/block.ts'
 import { SeekBehavior, SeekInfo } from '../../model/messages/orderer.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
@@ -22,10 +23,7 @@ export async function compareChains(
   signal: AbortSignal,
 ): Promise<ChainComparison[]> {
   const { transport, clock, logger } = environment
-  const timeout = new AbortController()
-  const bounded = AbortSignal.any([signal, timeout.signal])
-  const timer = clock.setTimer(COMPARE_CHAINS_TIMEOUT_MS, () => timeout.abort(), true)
-  const compare = async (orderer: string): Promise<ChainComparison[]> => {
+  const compare = async (orderer: string, bounded: AbortSignal): Promise<ChainComparison[]> => {
     try {
       const bytes = await first(transport.stream({ to: orderer, service: 'deliver', channel }, SeekInfo.encode(NEWEST), bounded))
       if (bytes === undefined) return []
@@ -40,11 +38,9 @@ export async function compareChains(
       return []
     }
   }
-  try {
-    return (await Promise.all(orderers.filter((name) => name !== transport.self).map(compare))).flat()
-  } finally {
-    timer.cancel()
-  }
+  const others = orderers.filter((name) => name !== transport.self)
+  const compareAll = (bounded: AbortSignal) => Promise.all(others.map((orderer) => compare(orderer, bounded)))
+  return (await withTimeout(clock, COMPARE_CHAINS_TIMEOUT_MS, compareAll, { signal, hold: true })).flat()
 }
 
 async function first<T>(items: AsyncIterable<T>): Promise<T | undefined> {

@@ -2,6 +2,7 @@ import { checkBlockSignatures, checkData } from '../../channel/block/block-accep
 import { BlockRefused } from '../../channel/block/errors.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { sleep } from '../../concurrency/sleep.ts'
+import { withTimeout } from '../../concurrency/with-timeout.ts'
 import { Block } from '../../model/block.ts'
 import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
@@ -123,14 +124,8 @@ export class FurthestPeerFinder {
     return undefined
   }
 
-  private async withTimeout<T>(milliseconds: number, signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const timeout = new AbortController()
-    const timer = this.deps.environment.clock.setTimer(milliseconds, () => timeout.abort())
-    try {
-      return await work(AbortSignal.any([signal, timeout.signal]))
-    } finally {
-      timer.cancel()
-    }
+  private withTimeout<T>(timeoutMs: number, signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return withTimeout(this.deps.environment.clock, timeoutMs, work, { signal })
   }
 
   private async queryTip(peer: string, signal: AbortSignal): Promise<TipResponse[]> {

@@ -3,6 +3,7 @@ import { bftQuorum } from '../../channel/config/consenters.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { backoffDelay } from '../../concurrency/backoff.ts'
 import { sleep } from '../../concurrency/sleep.ts'
+import { withTimeout } from '../../concurrency/with-timeout.ts'
 import type { Block } from '../../model/block.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
@@ -131,18 +132,17 @@ export class Onboarding {
   /** Fetches one block from an orderer. Returns undefined if the orderer does not respond or does not have it yet. */
   private async fetchBlock(name: string, number: number, signal: AbortSignal): Promise<Block | undefined> {
     const { channel, environment } = this.deps
-    const timeout = new AbortController()
-    const timer = environment.clock.setTimer(ONBOARDING_BLOCK_TIMEOUT_MS, () => timeout.abort())
-    try {
-      const range = { channel, from: number, to: number }
-      for await (const block of fetchBlocks(environment.transport, name, range, AbortSignal.any([signal, timeout.signal])))
+    const fetch = async (bounded: AbortSignal): Promise<Block | undefined> => {
+      for await (const block of fetchBlocks(environment.transport, name, { channel, from: number, to: number }, bounded))
         return block.number === number ? block : undefined
+      return undefined
+    }
+    try {
+      return await withTimeout(environment.clock, ONBOARDING_BLOCK_TIMEOUT_MS, fetch, { signal })
     } catch (err) {
       this.logger.debug({ err, orderer: name, number }, 'failed to fetch block from orderer')
-    } finally {
-      timer.cancel()
+      return undefined
     }
-    return undefined
   }
 
   /** Extends the stored chain as far as possible. Returns false if the fetched blocks do not follow from the stored ones. */

@@ -8,7 +8,6 @@ import { readStart, START_FILE } from '../../adapters/block-store/chain-start.ts
 import { BLOCK_FILE_FORMAT } from '../../adapters/block-store/frame.ts'
 import { segmentPath, segmentsEnd } from '../../adapters/block-store/segment.ts'
 import { fileDisk } from '../../adapters/disk/file-disk.ts'
-import { ledgerFolder } from '../../adapters/disk/ledger-folder.ts'
 import { PRIVATE_FILE_FORMAT } from '../../adapters/private-data/private-file-store.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { Block } from '../../model/block.ts'
@@ -17,6 +16,7 @@ import { numbersIn } from '../../node/peer/snapshots/base.ts'
 import { KEY_FOLDERS } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { Disk } from '../../ports/disk.ts'
+import { DataFolder, LEDGERS_FOLDER, ledgerFolder } from '../../storage/data-folder.ts'
 import { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath, locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 import { type IntactPart, LiveFile } from './live-file.ts'
@@ -54,11 +54,11 @@ interface Chain {
 export async function captureNode(config: NetworkConfig, node: string, { withKeys = false } = {}): Promise<NodeCapture> {
   const { role, mspId, folder, dataFolder } = locateNode(config, node, 'BACKUP_NOT_POSSIBLE')
   const disk = fileDisk(folder)
-  const names = await disk.list(ledgerFolder(''))
+  const names = await disk.list(LEDGERS_FOLDER)
   if (names.length === 0) throw new BackupError('BACKUP_NOT_POSSIBLE', `${folder} has no ledger`, { node })
   const keys = withKeys ? (await Promise.all(KEY_FOLDERS.map((name) => filesIn(disk, name)))).flat() : []
   if (withKeys && keys.length === 0) {
-    const message = `${folder} has no keys; those of a network in one process are in ${join(dataFolder, 'organizations')}`
+    const message = `${folder} has no keys; those of a network in one process are in ${new DataFolder(dataFolder).organizations}`
     throw new BackupError('BACKUP_NOT_POSSIBLE', message, { node })
   }
 

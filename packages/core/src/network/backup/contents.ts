@@ -1,6 +1,6 @@
-import { join } from 'node:path'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
+import { DataFolder } from '../../storage/data-folder.ts'
 import { BackupError } from './errors.ts'
 
 /** What a backup says about itself. */
@@ -72,5 +72,5 @@ export function locateNode(
     throw new BackupError(code, `${node} is not a peer or an orderer of this configuration${suggestion(node, names)}`, { node })
   }
   if (config.folder === undefined) throw new BackupError('BACKUP_NOT_POSSIBLE', `network ${config.name} has no data folder`)
-  return { role: found.role, mspId: found.mspId, dataFolder: config.folder, folder: join(config.folder, 'nodes', node) }
+  return { role: found.role, mspId: found.mspId, dataFolder: config.folder, folder: new DataFolder(config.folder).node(node) }
 }

@@ -1,6 +1,4 @@
-import { join } from 'node:path'
 import { fileDisk } from '../../adapters/disk/file-disk.ts'
-import { ledgerFolder } from '../../adapters/disk/ledger-folder.ts'
 import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
 import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
 import { lastConfigOf } from '../../channel/block/block-metadata.ts'
@@ -15,6 +13,7 @@ import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts
 import { lockNodeFolder } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { Disk } from '../../ports/disk.ts'
+import { DataFolder, LEDGERS_FOLDER } from '../../storage/data-folder.ts'
 import { offlineContext } from '../rebuild/rebuild-state.ts'
 import { locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
@@ -55,7 +54,7 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
   const configured = config.orderers.flatMap(({ nodes }) => nodes)
   const isLost = (name: string, mspId = config.orderers.find(({ nodes }) => nodes.includes(name))?.mspId): boolean =>
     lost.includes(name) || lost.includes(`@${mspId}`)
-  const present = config.folder === undefined ? [] : await fileDisk(join(config.folder, 'nodes')).list('')
+  const present = config.folder === undefined ? [] : await fileDisk(new DataFolder(config.folder).nodes).list('')
   const names = [...new Set(options.orderers ?? configured.filter((name) => present.includes(name) && !isLost(name)))]
   if (names.length === 0) throw impossible('no remaining orderer has its folder on this machine')
   for (const name of names) {
@@ -116,7 +115,7 @@ async function readChainEnd(
 ): Promise<{ readonly height: number; readonly configBlock?: Block | undefined }> {
   const plugin = await loadPlugin('blockStore', config.blockStore, config.base)
   // Opening the store would create the ledger of a mistyped channel.
-  if (!(await disk.list(ledgerFolder(''))).includes(channel)) return { height: 0 }
+  if (!(await disk.list(LEDGERS_FOLDER)).includes(channel)) return { height: 0 }
   const context = await offlineContext(config, node, mspId, disk)
   const stores = await plugin.create({ ...context, role: 'orderer' })
   try {

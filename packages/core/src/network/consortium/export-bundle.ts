@@ -10,6 +10,7 @@ import { findMspMaterial, readCertificate } from '../../pki/existing-material.ts
 import { organizationPath } from '../../pki/organization-path.ts'
 import { readPublic } from '../../pki/prepared-folder.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
+import { DataFolder } from '../../storage/data-folder.ts'
 import { listedNodes } from '../channel-definition.ts'
 import { unknownName } from '../unknown-name.ts'
 
@@ -60,7 +61,7 @@ export async function exportBundle(config: NetworkConfig, organization?: string)
 export async function nodeCertificates(folder: string, mspId: string): Promise<(node: string) => string> {
   const certificates = new Map<string, string>()
   for (const node of (await readPublic(folder)).nodes.filter((each) => each.mspId === mspId)) {
-    const renewed = await readCertificate(join(folder, 'nodes', node.name, 'msp', 'signcerts', 'cert.pem'))
+    const renewed = await readCertificate(join(new DataFolder(folder).msp(node.name), 'signcerts', 'cert.pem'))
     certificates.set(node.name, renewed === undefined ? blocksOf([node.certificate])[0]! : encodePem('CERTIFICATE', renewed.raw))
   }
   return (node) => {

@@ -1,4 +1,3 @@
-import { ledgerFolder } from '../../adapters/disk/ledger-folder.ts'
 import { PrivateFileStore } from '../../adapters/private-data/private-file-store.ts'
 import { PeerLedger } from '../../flow/commit/peer-ledger.ts'
 import { messageOf } from '../../model/errors.ts'
@@ -8,6 +7,7 @@ import { retainedSnapshot } from '../../node/peer/snapshots/base.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { StateDB } from '../../ports/state-db.ts'
+import { ledgerFolder } from '../../storage/data-folder.ts'
 import { auditedState } from './audited-state.ts'
 import { RebuildError } from './errors.ts'
 

@@ -1,6 +1,4 @@
-import { join } from 'node:path'
 import { fileDisk } from '../../adapters/disk/file-disk.ts'
-import { ledgerFolder } from '../../adapters/disk/ledger-folder.ts'
 import { systemClock } from '../../adapters/environment/clock.ts'
 import { InProcessHub } from '../../adapters/environment/in-process-transport.ts'
 import { noMetrics } from '../../adapters/environment/metrics.ts'
@@ -17,6 +15,7 @@ import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
 import { lockNodeFolder } from '../../node/staged-restore.ts'
 import type { StateDB, StateDBProvider } from '../../ports/state-db.ts'
+import { DataFolder, LEDGERS_FOLDER, ledgerFolder } from '../../storage/data-folder.ts'
 import { RebuildError } from './errors.ts'
 import { type RebuildProgress, type RebuiltChannel, rebuildChannel } from './rebuild-channel.ts'
 
@@ -53,8 +52,8 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
   const plugin = await loadPlugin('stateDb', config.stateDbByPeer[node] ?? config.stateDb, config.base)
   if (config.folder === undefined || !plugin.capabilities.durable) throw impossible('its state is in memory')
 
-  const disk = fileDisk(join(config.folder, 'nodes', node))
-  const ledgers = await disk.list(ledgerFolder(''))
+  const disk = fileDisk(new DataFolder(config.folder).node(node))
+  const ledgers = await disk.list(LEDGERS_FOLDER)
   const channels = ledgers.filter((name) => name === (options.channel ?? name))
   if (channels.length === 0) {
     const message = `${disk.realPath('')} has no ledger${options.channel === undefined ? '' : ` of channel ${options.channel}`}`

@@ -1,5 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
+import { withTimeout } from '../../concurrency/with-timeout.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import { memberOf } from '../../flow/order/member-of.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
@@ -140,17 +141,13 @@ export async function checkTakeover(
 ): Promise<void> {
   const { channel, ordering, configBytes } = next
   for (const [node, endpoint] of orderers) {
-    const timeout = new AbortController()
-    const timer = clock.setTimer(timeoutMs, () => timeout.abort(), true)
-    try {
-      await endpoint.check(configBytes, preflight, timeout.signal)
-    } catch (cause) {
-      const reason = timeout.signal.aborted ? `it was not ready within ${timeoutMs} ms (${messageOf(cause)})` : messageOf(cause)
-      const text = `${node} cannot take over channel ${channel} with ${ordering.consensusType}: ${reason}`
-      throw new OrderError('ORDER_CONFIG_REFUSED', text, { node }, { cause })
-    } finally {
-      timer.cancel()
-    }
+    const check = (signal: AbortSignal): Promise<void> =>
+      endpoint.check(configBytes, preflight, signal).catch((cause: unknown) => {
+        const reason = signal.aborted ? `it was not ready within ${timeoutMs} ms (${messageOf(cause)})` : messageOf(cause)
+        const text = `${node} cannot take over channel ${channel} with ${ordering.consensusType}: ${reason}`
+        throw new OrderError('ORDER_CONFIG_REFUSED', text, { node }, { cause })
+      })
+    await withTimeout(clock, timeoutMs, check, { hold: true })
   }
 }
 

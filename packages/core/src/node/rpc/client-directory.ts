@@ -1,3 +1,4 @@
+import { withTimeout } from '../../concurrency/with-timeout.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Logger } from '../../ports/logger.ts'
@@ -57,14 +58,13 @@ export class ClientDirectory {
   private async pull(channel: string, mspId: string, transport: Transport): Promise<void> {
     const { directory, clock } = this.deps
     const nodes = ownFirst([...directory.peers(channel), ...directory.preferredOrderers(channel)], mspId)
-    const ask = async (asked: readonly DirectoryNode[]): Promise<void> => {
-      const timeout = new AbortController()
-      const timer = clock.setTimer(CLIENT_REFRESH_TIMEOUT_MS, () => timeout.abort())
-      const pulls = asked.map(({ name }) => pullConfigs({ ...this.deps, transport }, { to: name, channel }, timeout.signal))
-      // The first node to respond may be behind.
-      await Promise.allSettled(pulls).finally(() => timer.cancel())
-      await Promise.any(pulls)
-    }
+    const ask = (asked: readonly DirectoryNode[]): Promise<void> =>
+      withTimeout(clock, CLIENT_REFRESH_TIMEOUT_MS, async (signal) => {
+        const pulls = asked.map(({ name }) => pullConfigs({ ...this.deps, transport }, { to: name, channel }, signal))
+        // The first node to respond may be behind.
+        await Promise.allSettled(pulls)
+        await Promise.any(pulls)
+      })
     await ask(nodes.slice(0, 1)).catch(() => ask(nodes.slice(1)))
   }
 }

@@ -1,6 +1,7 @@
 import { isAddress } from '../../channel/config/listed-nodes.ts'
 import { backoffDelay, withJitter } from '../../concurrency/backoff.ts'
 import { sleep } from '../../concurrency/sleep.ts'
+import { withTimeout } from '../../concurrency/with-timeout.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import { memberOf } from '../../flow/order/member-of.ts'
 import type { Address } from '../../model/address.ts'
@@ -123,23 +124,17 @@ export class DirectorySync {
     const { channel, address, environment } = this.deps
     const { clock, random, logger, transport } = environment
     const interval = Math.max(DIRECTORY_REFRESH_MS, this.contacts.size * DIRECTORY_REFRESH_PER_NODE_MS)
-    const request = new AbortController()
-    const abort = (): void => request.abort()
-    const timer = clock.setTimer(DIRECTORY_REQUEST_TIMEOUT_MS, abort)
-    this.stopped.signal.addEventListener('abort', abort)
+    const pull = (signal: AbortSignal) => pullConfigs({ ...this.deps, transport }, { to: node.name, channel }, signal, address)
     contact.isInFlight = true
     // If the contact becomes due again during the request, that earlier time stays.
     contact.dueAt = Number.POSITIVE_INFINITY
     let delay = interval
     try {
-      await pullConfigs({ ...this.deps, transport }, { to: node.name, channel }, request.signal, address)
+      await withTimeout(clock, DIRECTORY_REQUEST_TIMEOUT_MS, pull, { signal: this.stopped.signal })
       contact.failures = 0
     } catch (err) {
       delay = backoffDelay(contact.failures++, DIRECTORY_INITIAL_BACKOFF_MS, interval)
       logger.debug({ err, channel, to: node.name }, 'failed to exchange addresses with node')
-    } finally {
-      timer.cancel()
-      this.stopped.signal.removeEventListener('abort', abort)
     }
     contact.isInFlight = false
     contact.dueAt = Math.min(contact.dueAt, clock.monotonic() + withJitter(delay, random))

@@ -1,7 +1,7 @@
 import { ConfigError } from '../../../config/errors.ts'
 import type { Plugin } from '../../../ports/plugin.ts'
 import type { StateDB } from '../../../ports/state-db.ts'
-import { ledgerFolder } from '../../disk/ledger-folder.ts'
+import { ledgerFolder } from '../../../storage/data-folder.ts'
 import type { LevelStateOptions } from './level-state-db.ts'
 
 const bytes = (fallback: number, description: string): object => ({ type: 'integer', minimum: 0, default: fallback, description })

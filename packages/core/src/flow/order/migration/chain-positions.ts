@@ -1,3 +1,4 @@
+import { withTimeout } from '../../../concurrency/with-timeout.ts'
 import { uint64 } from '../../../model/protobuf/field.ts'
 import { message } from '../../../model/protobuf/message.ts'
 import type { Environment } from '../../../ports/environment.ts'
@@ -49,23 +50,18 @@ export class ChainPositions {
   /** Returns the positions of the orderers that respond in time. It returns early with the first that `isAhead` accepts. */
   async query(isAhead: (position: ChainPosition) => boolean, signal: AbortSignal): Promise<readonly ChainPosition[]> {
     const { channel, environment } = this
-    const done = new AbortController()
-    const abort = (): void => done.abort()
-    const timer = environment.clock.setTimer(CHAIN_POSITION_TIMEOUT_MS, abort)
-    signal.addEventListener('abort', abort)
+    const found = new AbortController()
     const positions: ChainPosition[] = []
-    await Promise.allSettled(
-      this.others.map(async (to) => {
-        const { last, epoch } = PositionMessage.decode(
-          await environment.transport.request({ to, service: SERVICE, channel }, EMPTY, done.signal),
-        )
-        const position = { last: Number(last), epoch: Number(epoch) }
-        positions.push(position)
-        if (isAhead(position)) abort()
-      }),
-    )
-    timer.cancel()
-    signal.removeEventListener('abort', abort)
+    const ask = async (to: string, bounded: AbortSignal): Promise<void> => {
+      const response = await environment.transport.request({ to, service: SERVICE, channel }, EMPTY, bounded)
+      const { last, epoch } = PositionMessage.decode(response)
+      const position = { last: Number(last), epoch: Number(epoch) }
+      positions.push(position)
+      if (isAhead(position)) found.abort()
+    }
+    const askAll = (bounded: AbortSignal) =>
+      Promise.allSettled(this.others.map((to) => ask(to, AbortSignal.any([bounded, found.signal]))))
+    await withTimeout(environment.clock, CHAIN_POSITION_TIMEOUT_MS, askAll, { signal })
     return positions
   }
 }
