@@ -8,16 +8,16 @@ import {
   FABRIC_SNAPSHOT,
   filesIn,
   temporaryFolder,
-} from '../../test/support/network/snapshot.fixture.ts'
-import { openSnapshotFolder } from '../adapters/disk/snapshot-folder.ts'
-import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
-import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
-import { MemoryStateDB } from '../adapters/state-db/memory/memory-state-db.ts'
-import { chaincodeWithoutHistory, historyWrite, pastCollections } from '../flow/commit/collection-history.ts'
-import { ADDITIONAL_METADATA, SIGNABLE_METADATA } from '../flow/snapshot/format.ts'
-import { restoreState } from '../flow/snapshot/restore-state.ts'
-import { SnapshotReader } from '../flow/snapshot/snapshot-reader.ts'
-import { sha256Hex } from '../model/sha256.ts'
+} from '../../../test/support/network/snapshot.fixture.ts'
+import { openSnapshotFolder } from '../../adapters/disk/snapshot-folder.ts'
+import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
+import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
+import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
+import { chaincodeWithoutHistory, historyWrite, pastCollections } from '../../flow/commit/collection-history.ts'
+import { ADDITIONAL_METADATA, SIGNABLE_METADATA } from '../../flow/snapshot/format.ts'
+import { restoreState } from '../../flow/snapshot/restore-state.ts'
+import { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'
+import { sha256Hex } from '../../model/sha256.ts'
 import { exportSnapshot } from './export-snapshot.ts'
 import { verifyFolder } from './verify-folder.ts'
 

@@ -1,6 +1,6 @@
-import { baseSnapshotIn, openLedgerFolder, stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
-import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
-import { ThreadedSignaturePool } from '../adapters/signature-pool/threaded-signature-pool.ts'
+import { baseSnapshotIn, openLedgerFolder, stateFolderIn } from '../../adapters/block-store/offline/ledger-folder.ts'
+import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
+import { ThreadedSignaturePool } from '../../adapters/signature-pool/threaded-signature-pool.ts'
 import type { VerifyReport } from './report.ts'
 import { openStateCopy } from './stored-state.ts'
 import { type LedgerVerifier, replayLedger, type VerifyOptions } from './verify-ledger.ts'
@@ -36,7 +36,7 @@ export async function replayFolder(
 ): Promise<LedgerVerifier> {
   const path = options.snapshot ?? (await baseSnapshotIn(folder))
   const base =
-    path === undefined ? undefined : await (await import('../adapters/disk/snapshot-folder.ts')).openSnapshotFolder(path)
+    path === undefined ? undefined : await (await import('../../adapters/disk/snapshot-folder.ts')).openSnapshotFolder(path)
   const blocks = await openLedgerFolder(folder, base === undefined ? 0 : base.info.block + 1)
   const signatures = new ThreadedSignaturePool()
   try {

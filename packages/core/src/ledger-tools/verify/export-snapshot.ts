@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
-import { SnapshotError } from '../flow/snapshot/errors.ts'
-import type { SnapshotInfo } from '../flow/snapshot/format.ts'
+import { SnapshotError } from '../../flow/snapshot/errors.ts'
+import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import { replayFolder, type VerifyFolderOptions } from './verify-folder.ts'
 
 /** Options for `exportSnapshot`. */
@@ -36,9 +36,9 @@ export async function exportSnapshot(folder: string, options: ExportSnapshotOpti
     throw new SnapshotError('SNAPSHOT_BAD_REQUEST', `cannot export block ${block}: ${message}`, { block })
   }
   const [{ fileDisk }, { writeFolder }, { writeSnapshot }] = await Promise.all([
-    import('../adapters/disk/file-disk.ts'),
-    import('../flow/snapshot/snapshot-files.ts'),
-    import('../flow/snapshot/snapshot-writer.ts'),
+    import('../../adapters/disk/file-disk.ts'),
+    import('../../flow/snapshot/snapshot-files.ts'),
+    import('../../flow/snapshot/snapshot-writer.ts'),
   ])
   const disk = fileDisk(dirname(output))
   // The temporary folder is removed first, so it must have a name that the user does not use.

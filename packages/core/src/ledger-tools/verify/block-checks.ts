@@ -1,9 +1,9 @@
-import type { StoredBlock } from '../adapters/block-store/offline/stored-block.ts'
-import { checkData, isConfigBlock } from '../channel/block/block-acceptance.ts'
-import { BlockRefused } from '../channel/block/errors.ts'
-import { Block, blockDataHash } from '../model/block.ts'
-import { BlockMetadataIndex, LastConfig, Metadata, OrdererBlockMetadata } from '../model/messages/common.ts'
-import { DecodeError, decoded } from '../model/protobuf/errors.ts'
+import type { StoredBlock } from '../../adapters/block-store/offline/stored-block.ts'
+import { checkData, isConfigBlock } from '../../channel/block/block-acceptance.ts'
+import { BlockRefused } from '../../channel/block/errors.ts'
+import { Block, blockDataHash } from '../../model/block.ts'
+import { BlockMetadataIndex, LastConfig, Metadata, OrdererBlockMetadata } from '../../model/messages/common.ts'
+import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
 import type { Difference, DifferenceKind } from './report.ts'
 
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')

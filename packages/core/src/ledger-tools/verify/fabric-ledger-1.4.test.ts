@@ -2,15 +2,15 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
-import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
-import { Block } from '../model/block.ts'
-import { BlockMetadataIndex, Metadata, OrdererBlockMetadata } from '../model/messages/common.ts'
+import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
+import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
+import { Block } from '../../model/block.ts'
+import { BlockMetadataIndex, Metadata, OrdererBlockMetadata } from '../../model/messages/common.ts'
 import { metadataDifferences } from './block-checks.ts'
 import type { VerifyReport } from './report.ts'
 import { verifyLedger } from './verify-ledger.ts'
 
-const VECTORS = fileURLToPath(new URL('../../test/vectors/fabric-ledger-1.4', import.meta.url))
+const VECTORS = fileURLToPath(new URL('../../../test/vectors/fabric-ledger-1.4', import.meta.url))
 
 let blocks: Block[]
 beforeAll(async () => {

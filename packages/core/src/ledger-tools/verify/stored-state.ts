@@ -2,13 +2,13 @@ import { constants, existsSync } from 'node:fs'
 import { copyFile, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { VerifyError } from '../adapters/block-store/offline/errors.ts'
-import { StateError } from '../adapters/state-db/memory/errors.ts'
-import { type StateEntry } from '../flow/snapshot/format.ts'
-import { isLocalNamespace } from '../model/namespace.ts'
-import { sha256Hex } from '../model/sha256.ts'
-import { compareUtf8 } from '../model/utf8.ts'
-import type { StateDB } from '../ports/state-db.ts'
+import { VerifyError } from '../../adapters/block-store/offline/errors.ts'
+import { StateError } from '../../adapters/state-db/memory/errors.ts'
+import { type StateEntry } from '../../flow/snapshot/format.ts'
+import { isLocalNamespace } from '../../model/namespace.ts'
+import { sha256Hex } from '../../model/sha256.ts'
+import { compareUtf8 } from '../../model/utf8.ts'
+import type { StateDB } from '../../ports/state-db.ts'
 
 /** A peer's state database, as far as verification reads it. It must not change meanwhile. */
 export type StoredState = Pick<StateDB, 'savePoint' | 'entries'>
@@ -28,7 +28,7 @@ export async function openStateCopy(folder: string): Promise<(StoredState & Asyn
   const temporary = await mkdtemp(join(tmpdir(), 'heddle-verify-'))
   const remove = () => rm(temporary, { recursive: true, force: true })
   try {
-    const { LevelStateDB } = await import('../adapters/state-db/level/level-state-db.ts')
+    const { LevelStateDB } = await import('../../adapters/state-db/level/level-state-db.ts')
     const copy = await copyOf(folder, temporary)
     const db = new LevelStateDB(copy)
     return {
