@@ -4,11 +4,11 @@ import type { WireEnvironment } from '../node/rpc/tcp-wire.ts'
 import { lockNodeFolder } from '../node/staged-restore.ts'
 import { signerOf } from '../pki/external-key.ts'
 import { RotatingSigner } from '../pki/rotating-signer.ts'
+import { SIGNATURE_POOL } from '../ports/descriptors/identity.ts'
 import { coreToken } from '../ports/tokens.ts'
 import { Context } from './context.ts'
 import { guardPort, isGuarded, RETRIER } from './plugins/plugin-faults.ts'
-import { BLOCK_STORE, pluginStep } from './plugins/plugin-step.ts'
-import { SIGNATURE_POOL } from './plugins/port-contracts.ts'
+import { pluginStep } from './plugins/plugin-step.ts'
 import { close, type Provider, stop, useFactory } from './provider.ts'
 import { Tokens } from './tokens.ts'
 
@@ -90,12 +90,11 @@ export const NODE_PROVIDERS: readonly Provider[] = [
 ]
 
 /** The block store of a channel, on a peer or an orderer. */
-export const BLOCK_STORE_PROVIDER: Provider = useFactory(
+export const CHANNEL_BLOCK_STORE: Provider = useFactory(
   Tokens.BlockStore,
   [BlockStoreProvider, Tokens.ChannelName, Plugins, PluginContext],
   {
-    create: (stores, channel, plugins, context) =>
-      pluginStep(plugins.blockStore, context, () => stores.open(channel), BLOCK_STORE),
+    create: (stores, channel, plugins, context) => pluginStep(plugins.blockStore, context, () => stores.open(channel)),
     stop: close,
   },
 )

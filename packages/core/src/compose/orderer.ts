@@ -6,7 +6,7 @@ import { OrderingHost, OrderingHostToken } from '../flow/order/ordering-host.ts'
 import { openChain } from '../node/open-chain.ts'
 import { OrdererNode, OrdererNodeToken } from '../node/orderer/orderer-node.ts'
 import { Context } from './context.ts'
-import { BLOCK_STORE_PROVIDER, NODE_PROVIDERS } from './node.ts'
+import { CHANNEL_BLOCK_STORE, NODE_PROVIDERS } from './node.ts'
 import { ConsenterSet, ConsenterSetToken } from './nodes/consenter-set.ts'
 import { pluginStep } from './plugins/plugin-step.ts'
 import { type Provider, useClass, useFactory } from './provider.ts'
@@ -28,7 +28,7 @@ export const ORDERER_PROVIDERS: readonly Provider[] = [
 
 /** The channel scope of an orderer. */
 export const ORDERER_CHANNEL_PROVIDERS: readonly Provider[] = [
-  BLOCK_STORE_PROVIDER,
+  CHANNEL_BLOCK_STORE,
 
   // The chain with its ingress filters, and the part of it that consensus may use
   useFactory(

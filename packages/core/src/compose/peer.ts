@@ -29,9 +29,9 @@ import { ChannelSnapshots, ChannelSnapshotsToken } from '../node/peer/snapshots/
 import { coreToken } from '../ports/tokens.ts'
 import { ledgerFolder } from '../storage/data-folder.ts'
 import { Context } from './context.ts'
-import { BLOCK_STORE_PROVIDER, NODE_PROVIDERS } from './node.ts'
+import { CHANNEL_BLOCK_STORE, NODE_PROVIDERS } from './node.ts'
 import { chaincodePlugins } from './plugins/chaincode-plugins.ts'
-import { pluginStep, STATE_DB } from './plugins/plugin-step.ts'
+import { pluginStep } from './plugins/plugin-step.ts'
 import { close, type Provider, stop, useClass, useFactory } from './provider.ts'
 import { Tokens } from './tokens.ts'
 
@@ -109,10 +109,10 @@ export const GATEWAY_PROVIDERS: readonly Provider[] = [useClass(Tokens.GatewaySe
 /** The channel scope of a peer. */
 export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   // Stores
-  BLOCK_STORE_PROVIDER,
+  CHANNEL_BLOCK_STORE,
   useFactory(StateDB, [Tokens.StateDBProvider, ChannelName, Plugins, PluginContext], {
     create: (stores, channel, plugins, context) =>
-      pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel), STATE_DB),
+      pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel)),
     // A store in plain JavaScript may have nothing to open.
     start: (db, _stores, _channel, plugins, context) => pluginStep(plugins.stateDbOf(context.node), context, () => db.open?.()),
     stop: close,

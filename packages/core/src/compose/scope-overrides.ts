@@ -1,6 +1,8 @@
 import { ConfigError } from '../config/errors.ts'
 import { nearest } from '../config/nearest.ts'
 import { nameOf } from '../injection.ts'
+import { missingMethod } from '../ports/descriptors/descriptor.ts'
+import { SERVICE } from '../ports/descriptors/services.ts'
 import type { ComponentSource, Container, Resolver, ScopeKind } from './container.ts'
 import type { Key } from './provider.ts'
 import { rulesOf } from './tokens.ts'
@@ -82,8 +84,10 @@ function invalid(key: Key, message: string): ConfigError {
 export function shapeProblem(key: Key, component: unknown, isService: boolean): string | undefined {
   if (component === undefined || component === null) return `is ${component}`
   const members = component as Readonly<Record<string, unknown>>
-  const { methods = isService ? ['start', 'stop'] : [], properties = [], promises = [] } = rulesOf(key) ?? {}
-  const method = methods.find((name) => typeof members[name] !== 'function')
+  const descriptor = rulesOf(key) ?? (isService ? SERVICE : undefined)
+  if (descriptor === undefined) return undefined
+  const { properties = [], promises = [] } = descriptor
+  const method = missingMethod(descriptor, component)
   if (method !== undefined) return `has no method '${method}'`
   const property = properties.find((name) => members[name] === undefined)
   if (property !== undefined) return `has no property '${property}'`

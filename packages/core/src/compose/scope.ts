@@ -9,7 +9,6 @@ import { ContainerError, NetworkError, PluginError } from '../ports/network-erro
 import type { Token } from '../ports/tokens.ts'
 import type { ComponentSource, Container, InjectableClass, Resolver, ScopeKind } from './container.ts'
 import { guardPort } from './plugins/plugin-faults.ts'
-import { OVERRIDE_CONTRACTS } from './plugins/port-contracts.ts'
 import type { Key, Provider } from './provider.ts'
 import { overlay, ScopeOverrides, shapeProblem, wrapperProblem } from './scope-overrides.ts'
 import { rulesOf, Tokens } from './tokens.ts'
@@ -186,10 +185,10 @@ export class Scope {
   /** Holds a port that an override has replaced or wrapped to the same contract as a plugin. */
   private guarded(key: Key, component: unknown): unknown {
     const { registrations, wrappers } = this.overrides
-    const contract = rulesOf(key) && OVERRIDE_CONTRACTS.get(nameOf(key))
-    if (contract === undefined || !(registrations.has(key) || wrappers.has(key))) return component
+    const descriptor = rulesOf(key)
+    if (descriptor?.contracts === undefined || !(registrations.has(key) || wrappers.has(key))) return component
     const node = this.find(Tokens.NodeName) ?? this.name
-    return guardPort(component, contract, { plugin: `overrides.${this.kind}`, node, retrier: this.find(RetrierToken) })
+    return guardPort(component, descriptor, { plugin: `overrides.${this.kind}`, node, retrier: this.find(RetrierToken) })
   }
 
   private instantiate(key: Key, path: readonly Key[]): Awaitable<unknown> {

@@ -4,10 +4,21 @@ import { BlockValidatorToken } from '../flow/validate/block-validator.ts'
 import { CommitterToken } from '../node/peer/committer.ts'
 import { GatewayServiceToken } from '../node/peer/gateway/gateway-service.ts'
 import { LedgerReaderToken } from '../node/peer/ledger-reader.ts'
+import type { PortDescriptor } from '../ports/descriptors/descriptor.ts'
+import { describePort } from '../ports/descriptors/descriptor.ts'
+import { CLOCK, DISK, ENVIRONMENT, LOGGER, METRICS, RANDOM, TRANSPORT } from '../ports/descriptors/environment.ts'
+import { IDENTITY_PROVIDER, SIGNATURE_POOL, SIGNER } from '../ports/descriptors/identity.ts'
+import { CHAINCODE_RUNTIME, CHANNEL_HOST, CONSENTER, DISSEMINATION, ORDERING_SERVICE } from '../ports/descriptors/services.ts'
+import {
+  BLOCK_STORE,
+  BLOCK_STORE_PROVIDER,
+  HISTORY_STORE,
+  PRIVATE_DATA_STORE,
+  STATE_DB,
+  STATE_DB_PROVIDER,
+} from '../ports/descriptors/stores.ts'
 import { PortTokens, type Token } from '../ports/tokens.ts'
 import type { NodeScope, ScopeKind } from './container.ts'
-import { METHODS } from './plugins/load-plugin.ts'
-import { BLOCK_STORE, STATE_DB } from './plugins/plugin-step.ts'
 
 /** The components that an override can resolve, replace or wrap. docs/reference/tokens.md lists the scope of each. */
 export const Tokens = {
@@ -30,7 +41,7 @@ type Name = keyof typeof Tokens
 type ComponentOf<N extends Name> = (typeof Tokens)[N] extends Token<infer T> ? T : never
 
 /** Where a public component lives and what an override must supply for it. */
-export interface TokenRules<Member extends string = string> {
+export interface TokenRules extends PortDescriptor {
   readonly scope: ScopeKind
   /** Only nodes of this role have the component. */
   readonly role?: NodeScope['role']
@@ -38,12 +49,6 @@ export interface TokenRules<Member extends string = string> {
   readonly alsoIn?: readonly ScopeKind[]
   /** It names the scope and cannot be changed. */
   readonly isFixed?: true
-  /** Methods that Heddle calls. They are checked at run time, because plain JavaScript can register anything. */
-  readonly methods: readonly Member[]
-  /** Properties that Heddle reads and that must not be undefined. */
-  readonly properties?: readonly Member[]
-  /** Properties that must be promises. */
-  readonly promises?: readonly Member[]
 }
 
 const SHARED = { scope: 'network', alsoIn: ['node'] } as const
@@ -51,75 +56,74 @@ const PEER = { scope: 'node', role: 'peer' } as const
 const PEER_CHANNEL = { scope: 'channel', role: 'peer' } as const
 const ORDERER_CHANNEL = { scope: 'channel', role: 'orderer' } as const
 
-export const TOKEN_RULES: { readonly [N in Name]: TokenRules<keyof ComponentOf<N> & string> } = {
-  Clock: { ...SHARED, methods: ['now', 'monotonic', 'setTimer'] },
-  Random: { ...SHARED, methods: ['bytes', 'float', 'fork'] },
-  Logger: { ...SHARED, methods: ['child', 'isEnabled', 'trace', 'debug', 'info', 'warn', 'error', 'fatal'] },
-  Metrics: { ...SHARED, methods: ['counter', 'gauge', 'histogram'] },
-  SignaturePool: { ...SHARED, methods: ['sign', 'verify', 'verifyAll', 'close'] },
-  IdentityProvider: { scope: 'network', alsoIn: ['node', 'channel'], methods: METHODS.identity },
+/** Describes a component of the pipeline, which is a class of core instead of a port. */
+function component<N extends Name>(name: N, members: Omit<PortDescriptor<ComponentOf<N>>, 'name'>): PortDescriptor {
+  return describePort({ name, ...members })
+}
 
-  GatewayService: { scope: 'gateway', methods: ['evaluate', 'endorse', 'submit', 'commitStatus', 'chaincodeEvents', 'blocks'] },
+export const TOKEN_RULES: { readonly [N in Name]: TokenRules } = {
+  Clock: { ...SHARED, ...CLOCK },
+  Random: { ...SHARED, ...RANDOM },
+  Logger: { ...SHARED, ...LOGGER },
+  Metrics: { ...SHARED, ...METRICS },
+  SignaturePool: { ...SHARED, ...SIGNATURE_POOL },
+  IdentityProvider: { scope: 'network', alsoIn: ['node', 'channel'], ...IDENTITY_PROVIDER },
 
-  NodeName: { scope: 'node', isFixed: true, methods: [] },
-  Disk: {
-    scope: 'node',
-    methods: ['open', 'exists', 'list', 'rename', 'remove', 'makeFolder', 'syncFolder', 'lock', 'realPath'],
+  GatewayService: {
+    scope: 'gateway',
+    ...component('GatewayService', { methods: ['evaluate', 'endorse', 'submit', 'commitStatus', 'chaincodeEvents', 'blocks'] }),
   },
-  Transport: {
-    scope: 'node',
-    methods: ['start', 'stop', 'send', 'onMessage', 'request', 'onRequest', 'stream', 'onStream', 'withdraw'],
-  },
-  Environment: {
-    scope: 'node',
-    alsoIn: ['channel'],
-    methods: [],
-    properties: ['clock', 'random', 'disk', 'transport', 'logger', 'metrics'],
-  },
-  Signer: { scope: 'node', alsoIn: ['channel'], methods: ['sign'], properties: ['mspId', 'identity'] },
-  BlockStoreProvider: { scope: 'node', methods: METHODS.blockStore },
-  StateDBProvider: { ...PEER, methods: METHODS.stateDb },
-  ChaincodeRuntime: { ...PEER, methods: METHODS.chaincodeRuntime },
-  Endorser: { ...PEER, methods: ['processProposal', 'stop'] },
-  Dissemination: { ...PEER, methods: METHODS.dissemination },
-  Consenter: { scope: 'node', role: 'orderer', alsoIn: ['channel'], methods: METHODS.ordering },
 
-  ChannelName: { scope: 'channel', isFixed: true, methods: [] },
-  BlockStore: { scope: 'channel', methods: BLOCK_STORE.methods },
-  ChannelHost: { ...ORDERER_CHANNEL, methods: ['cutter', 'recheck', 'recheckConfig', 'decide', 'pull', 'send', 'halt'] },
-  OrderingService: {
-    ...ORDERER_CHANNEL,
-    methods: ['start', 'stop', 'submit', 'configure', 'receive', 'adopted', 'status'],
-    promises: ['failed'],
-  },
-  StateDB: { ...PEER_CHANNEL, methods: STATE_DB.methods, properties: ['capabilities'] },
-  HistoryStore: { ...PEER_CHANNEL, methods: ['savePoint', 'commit', 'writes', 'close'] },
-  PrivateDataStore: { ...PEER_CHANNEL, methods: ['put', 'get', 'erase', 'close'] },
+  NodeName: { scope: 'node', isFixed: true, ...component('NodeName', { methods: [] }) },
+  Disk: { scope: 'node', ...DISK },
+  Transport: { scope: 'node', ...TRANSPORT },
+  Environment: { scope: 'node', alsoIn: ['channel'], ...ENVIRONMENT },
+  Signer: { scope: 'node', alsoIn: ['channel'], ...SIGNER },
+  BlockStoreProvider: { scope: 'node', ...BLOCK_STORE_PROVIDER },
+  StateDBProvider: { ...PEER, ...STATE_DB_PROVIDER },
+  ChaincodeRuntime: { ...PEER, ...CHAINCODE_RUNTIME },
+  Endorser: { ...PEER, ...component('Endorser', { methods: ['processProposal', 'stop'] }) },
+  Dissemination: { ...PEER, ...DISSEMINATION },
+  Consenter: { scope: 'node', role: 'orderer', alsoIn: ['channel'], ...CONSENTER },
+
+  ChannelName: { scope: 'channel', isFixed: true, ...component('ChannelName', { methods: [] }) },
+  BlockStore: { scope: 'channel', ...BLOCK_STORE },
+  ChannelHost: { ...ORDERER_CHANNEL, ...CHANNEL_HOST },
+  OrderingService: { ...ORDERER_CHANNEL, ...ORDERING_SERVICE },
+  StateDB: { ...PEER_CHANNEL, ...STATE_DB },
+  HistoryStore: { ...PEER_CHANNEL, ...HISTORY_STORE },
+  PrivateDataStore: { ...PEER_CHANNEL, ...PRIVATE_DATA_STORE },
   PeerLedger: {
     ...PEER_CHANNEL,
-    methods: [
-      'config',
-      'context',
-      'commit',
-      'snapshot',
-      'hasTransaction',
-      'transaction',
-      'changedBefore',
-      'history',
-      'contentHash',
-    ],
-    properties: ['height', 'blocks', 'state', 'privateData', 'commitHash'],
+    ...component('PeerLedger', {
+      methods: [
+        'config',
+        'context',
+        'commit',
+        'snapshot',
+        'hasTransaction',
+        'transaction',
+        'changedBefore',
+        'history',
+        'contentHash',
+      ],
+      properties: ['height', 'blocks', 'state', 'privateData', 'commitHash'],
+    }),
   },
-  BlockValidator: { ...PEER_CHANNEL, methods: ['prepare', 'validate'] },
+  BlockValidator: { ...PEER_CHANNEL, ...component('BlockValidator', { methods: ['prepare', 'validate'] }) },
   Committer: {
     ...PEER_CHANNEL,
-    methods: ['receive', 'verifyBlock', 'preverify', 'halt', 'onConfig', 'onCommit', 'reach', 'settle', 'stop'],
-    properties: ['config', 'notifier', 'tail'],
+    ...component('Committer', {
+      methods: ['receive', 'verifyBlock', 'preverify', 'halt', 'onConfig', 'onCommit', 'reach', 'settle', 'stop'],
+      properties: ['config', 'notifier', 'tail'],
+    }),
   },
   LedgerReader: {
     ...PEER_CHANNEL,
-    methods: ['block', 'blocks', 'transaction', 'snapshot', 'history', 'contentHash', 'onCommit'],
-    properties: ['height', 'config', 'state'],
+    ...component('LedgerReader', {
+      methods: ['block', 'blocks', 'transaction', 'snapshot', 'history', 'contentHash', 'onCommit'],
+      properties: ['height', 'config', 'state'],
+    }),
   },
 }
 

@@ -1,7 +1,7 @@
 import { isAbsolute } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Overrides } from '../compose/container.ts'
-import { TOKEN_RULES, Tokens } from '../compose/tokens.ts'
+import { Tokens } from '../compose/tokens.ts'
 import type { NetworkConfig, NetworkDefinition, OptionTypes, UncheckedOptions } from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
 import { loadConfigFile } from '../config/load-file.ts'
@@ -9,6 +9,8 @@ import { suggestion } from '../config/nearest.ts'
 import { resolveConfig } from '../config/resolve-config.ts'
 import { formatAddress } from '../model/address.ts'
 import type { Clock } from '../ports/clock.ts'
+import { missingMethod } from '../ports/descriptors/descriptor.ts'
+import { CLOCK, LOGGER, METRICS, RANDOM } from '../ports/descriptors/environment.ts'
 import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import { NetworkError } from '../ports/network-errors.ts'
@@ -186,12 +188,7 @@ function checkRuntime(): void {
 }
 
 /** The components that can be passed directly as options. */
-const SHORTHAND_OPTIONS = {
-  clock: TOKEN_RULES.Clock,
-  random: TOKEN_RULES.Random,
-  logger: TOKEN_RULES.Logger,
-  metrics: TOKEN_RULES.Metrics,
-} as const
+const SHORTHAND_OPTIONS = { clock: CLOCK, random: RANDOM, logger: LOGGER, metrics: METRICS } as const
 
 /** Checks options from untyped callers. @throws ConfigError CONFIG_INVALID */
 function checkCodeOptions(options: CodeOptions): void {
@@ -199,10 +196,10 @@ function checkCodeOptions(options: CodeOptions): void {
   for (const name of Object.keys(options))
     if (!known.includes(name))
       throw new ConfigError('CONFIG_INVALID', `${name} is not a valid option here; the options are ${known.join(', ')}`)
-  for (const [name, { methods }] of Object.entries(SHORTHAND_OPTIONS)) {
-    const component = options[name as keyof typeof SHORTHAND_OPTIONS] as Readonly<Record<string, unknown>> | undefined
+  for (const [name, descriptor] of Object.entries(SHORTHAND_OPTIONS)) {
+    const component = options[name as keyof typeof SHORTHAND_OPTIONS]
     if (component instanceof Promise) throw new ConfigError('CONFIG_INVALID', `${name} is a promise: await it`)
-    const missing = component === undefined ? undefined : methods.find((method) => typeof component?.[method] !== 'function')
+    const missing = component === undefined ? undefined : missingMethod(descriptor, component)
     if (missing !== undefined) throw new ConfigError('CONFIG_INVALID', `${name} has no method '${missing}'`)
   }
   const hooks = ['network', 'node', 'channel', 'gateway']

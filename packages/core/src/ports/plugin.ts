@@ -110,6 +110,11 @@ export interface Plugin<K extends PluginKind = PluginKind, O = unknown> {
    * format. It must be a pure function. Default: empty metadata.
    */
   genesisMetadata?(nodes: readonly GenesisNode[], options: O): Uint8Array
+  /**
+   * Returns the names of the entries that the plugin creates in a node's folder, and that a restored node does without. A backup leaves
+   * them out, and warns of any entry that no plugin declares. It must be a pure function. Default: none.
+   */
+  nodeFolders?(options: O): readonly string[]
 }
 
 /** A selected plugin that is not loaded yet. */

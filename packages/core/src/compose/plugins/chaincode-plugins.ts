@@ -6,7 +6,7 @@ import { indexesOf } from './chaincode-indexes.ts'
 import { mainModuleOf, sourceOf } from './chaincode-source.ts'
 import { loadPlugin } from './load-plugin.ts'
 import type { NetworkPlugins } from './network-plugins.ts'
-import { CHAINCODE, pluginStep } from './plugin-step.ts'
+import { pluginStep } from './plugin-step.ts'
 
 /** Connects a peer's chaincode loader to the plugins that the configuration names. */
 export function chaincodePlugins(
@@ -26,6 +26,6 @@ export function chaincodePlugins(
     sourceOf: (chaincode) => sourceOf(chaincode, context.node, base),
     indexesOf: (chaincode) => indexesOf(chaincode, base),
     mainModuleOf,
-    load: (runtime, name, source) => pluginStep(runtime, context, () => runtime.load(name, source), CHAINCODE),
+    load: (runtime, name, source) => pluginStep(runtime, context, () => runtime.load(name, source)),
   }
 }

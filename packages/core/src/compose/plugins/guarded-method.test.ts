@@ -3,12 +3,12 @@ import { BlockStoreError } from '../../adapters/block-store/errors.ts'
 import { silentLogger } from '../../adapters/environment/silent-logger.ts'
 import { Retrier } from '../../concurrency/retrier.ts'
 import { seededRandom } from '../../testing.ts'
+import { TOKEN_RULES } from '../tokens.ts'
 import { guardPort } from './plugin-faults.ts'
 import { withDefaults } from './plugin-options.ts'
-import { OVERRIDE_CONTRACTS } from './port-contracts.ts'
 
 /** Guards a port on a clock whose backoffs take no time and whose deadlines never expire. */
-function guard<T>(name: string, port: T): T {
+function guard<T>(name: keyof typeof TOKEN_RULES, port: T): T {
   let now = 0
   const setTimer = (delay: number, task: () => void) => {
     if (delay < 30_000) {
@@ -19,7 +19,7 @@ function guard<T>(name: string, port: T): T {
   }
   const clock = { now: () => now, monotonic: () => now, setTimer }
   const retrier = new Retrier({ clock, random: seededRandom('guard'), logger: silentLogger })
-  return guardPort(port, OVERRIDE_CONTRACTS.get(name)!, { plugin: 'acme', node: 'peer0', retrier })
+  return guardPort(port, TOKEN_RULES[name], { plugin: 'acme', node: 'peer0', retrier })
 }
 
 const unavailable = new BlockStoreError('LEDGER_UNAVAILABLE', 'down')

@@ -1,7 +1,8 @@
 import type { Retrier } from '../../concurrency/retrier.ts'
 import { HeddleError, isTransient } from '../../model/errors.ts'
+import type { MethodContract, PortDescriptor } from '../../ports/descriptors/descriptor.ts'
+import { CALL_TIMEOUT_MS, missingMethod } from '../../ports/descriptors/descriptor.ts'
 import { type CallSite, undeclaredError, withinDeadline, wrongResult } from '../../ports/plugin-fault.ts'
-import { CALL_TIMEOUT_MS, type MethodContract, type PortContract } from './port-contracts.ts'
 
 export type Callable = (...args: unknown[]) => unknown
 
@@ -13,7 +14,7 @@ export interface GuardedMethodDeps {
   readonly contract: MethodContract
   readonly retrier: Retrier | undefined
   /** Guards a port that the method has returned. */
-  readonly guard: (result: object, contract: PortContract) => unknown
+  readonly guard: (result: object, descriptor: PortDescriptor) => unknown
 }
 
 /** A synchronous method cannot back off, so it gets this many attempts in a row. */
@@ -148,8 +149,8 @@ export class GuardedMethod {
     const rule = `return a ${returns.name}`
     if (typeof result !== 'object' || result === null)
       throw wrongResult(site, result, rule, `it returned ${String(result)} instead of a ${returns.name}`)
-    const missing = returns.required?.find((name) => typeof Reflect.get(result, name) !== 'function')
-    if (missing !== undefined) throw wrongResult(site, result, rule, `its result has no function '${missing}'`)
+    const missing = missingMethod(returns, result)
+    if (missing !== undefined) throw wrongResult(site, result, rule, `its ${returns.name} has no function '${missing}'`)
     return guard(result, returns)
   }
 

@@ -1,6 +1,6 @@
 import { checkShape, pathText } from '../../config/check-shape.ts'
 import type { PluginReference } from '../../config/definition.ts'
-import type { Schema } from '../../config/schema-parts.ts'
+import { missingMethod } from '../../ports/descriptors/descriptor.ts'
 import { PluginError } from '../../ports/network-errors.ts'
 import {
   PLUGIN_API,
@@ -13,6 +13,7 @@ import {
 import { BUILTIN_PLUGINS } from './builtin-plugins.ts'
 import { findPlugin } from './find-plugin.ts'
 import { attributeFaults, type HostedContext, RETRIER } from './plugin-faults.ts'
+import { PLUGIN_KINDS } from './plugin-kinds.ts'
 import { checkOptions, effectiveOptions } from './plugin-options.ts'
 import { pluginStep } from './plugin-step.ts'
 
@@ -24,6 +25,8 @@ export interface LoadedPlugin<K extends PluginKind = PluginKind> {
   readonly plugin: Plugin<K, never>
   /** The options that `create` passes to the plugin. */
   readonly options: unknown
+  /** See `Plugin.nodeFolders`. */
+  nodeFolders(): readonly string[]
   create(context: PluginContext): Promise<PluginKinds[K]['product']>
 }
 
@@ -51,45 +54,18 @@ export async function loadPlugin<K extends PluginKind>(
     capabilities: plugin.capabilities,
     options,
     plugin,
+    nodeFolders: () => plugin.nodeFolders?.(options as never) ?? [],
     async create(context) {
-      const product = await pluginStep(plugin, context, () => plugin.create(context, options as never), {
-        what: 'the created object',
-        methods: METHODS[kind],
+      const product = await pluginStep(plugin, context, async () => {
+        const created = await plugin.create(context, options as never)
+        // A plugin in plain JavaScript may lack a method.
+        const missing = missingMethod(PLUGIN_KINDS[kind].product, created)
+        if (missing !== undefined) throw new Error(`the created object has no function '${missing}'`)
+        return created
       })
       return isBuiltin ? product : attributeFaults(product, kind, plugin.name, context.node, (context as HostedContext)[RETRIER])
     },
   }
-}
-
-/** The methods that the host calls on each kind of product. A plugin in plain JavaScript may lack them. */
-export const METHODS: { readonly [K in PluginKind]: readonly (keyof PluginKinds[K]['product'] & string)[] } = {
-  ordering: ['start', 'stop', 'join', 'validateMetadata', 'isConsenter'],
-  stateDb: ['open', 'close'],
-  identity: ['createMembership', 'keyOf', 'verifyAll', 'signer', 'close'],
-  chaincodeRuntime: ['start', 'stop', 'load'],
-  dissemination: ['start', 'stop', 'join', 'leave', 'status'],
-  blockStore: ['open', 'close'],
-  certificateAuthority: ['serve', 'connect'],
-  service: ['start', 'stop'],
-}
-
-const BOOLEAN: Schema = { type: 'boolean' }
-const NODES: Schema = {
-  type: 'object',
-  required: ['min'],
-  properties: { min: { type: 'integer', minimum: 1 }, max: { type: 'integer', minimum: 1 } },
-}
-
-/** The capabilities that each kind must declare. Additional ones are ignored. */
-const CAPABILITIES: { readonly [K in PluginKind]: Readonly<Record<string, Schema>> } = {
-  ordering: { faultModel: { type: 'string', enum: ['none', 'crash', 'byzantine'] }, simulable: BOOLEAN, nodes: NODES },
-  stateDb: { durable: BOOLEAN, snapshot: BOOLEAN, richQuery: BOOLEAN },
-  identity: { verifies: BOOLEAN },
-  chaincodeRuntime: { isolated: BOOLEAN },
-  dissemination: {},
-  blockStore: { durable: BOOLEAN },
-  certificateAuthority: {},
-  service: {},
 }
 
 function checkMetadata<K extends PluginKind>(kind: K, value: unknown, label: string): Plugin<K, never> {
@@ -114,7 +90,7 @@ function checkMetadata<K extends PluginKind>(kind: K, value: unknown, label: str
   if (provides !== kind)
     throw new PluginError('PLUGIN_WRONG_KIND', `${label} provides '${provides}', but '${kind}' is required`, { kind, provides })
   if (typeof capabilities !== 'object' || capabilities === null) throw invalid("declares no 'capabilities'")
-  const declared = CAPABILITIES[kind]
+  const declared = PLUGIN_KINDS[kind].capabilities
   const [problem] = checkShape({ type: 'object', required: Object.keys(declared), properties: declared }, capabilities)
   if (problem !== undefined)
     throw invalid(`declares wrong capabilities: ${pathText(['capabilities', ...problem.path])} ${problem.message}`)

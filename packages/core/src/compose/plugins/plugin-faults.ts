@@ -1,7 +1,8 @@
 import type { Retrier } from '../../concurrency/retrier.ts'
+import type { PortDescriptor } from '../../ports/descriptors/descriptor.ts'
 import type { PluginContext, PluginKind } from '../../ports/plugin.ts'
 import { type Callable, GuardedMethod } from './guarded-method.ts'
-import { type PortContract, PRODUCT_CONTRACTS } from './port-contracts.ts'
+import { PLUGIN_KINDS } from './plugin-kinds.ts'
 
 /** The key under which a node's plugin context holds its Retrier. It is not part of the plugin API. */
 export const RETRIER = Symbol('Retrier')
@@ -25,14 +26,14 @@ export function isGuarded(component: object): boolean {
 
 /** Applies `guardPort` to the product of a plugin. */
 export function attributeFaults<T>(product: T, kind: PluginKind, plugin: string, node: string, retrier?: Retrier): T {
-  return guardPort(product, PRODUCT_CONTRACTS[kind], { plugin, node, retrier })
+  return guardPort(product, PLUGIN_KINDS[kind].product, { plugin, node, retrier })
 }
 
 /**
  * Wraps an implementation of a port, and the ports that it returns, so that every call is held to the port's contract. Built-in
  * implementations are not wrapped and pay nothing.
  */
-export function guardPort<T>(target: T, contract: PortContract, owner: GuardOwner): T {
+export function guardPort<T>(target: T, descriptor: PortDescriptor, owner: GuardOwner): T {
   // The caller reports a product that is not an object.
   if (typeof target !== 'object' || target === null) return target
   const wrappers = new Map<PropertyKey, { readonly original: Callable; readonly call: Callable }>()
@@ -45,8 +46,8 @@ export function guardPort<T>(target: T, contract: PortContract, owner: GuardOwne
     const method = new GuardedMethod({
       invoke: (args) => value.apply(target, args),
       port: proxy,
-      site: { plugin: owner.plugin, node: owner.node, function: `${contract.name}.${String(key)}` },
-      contract: contract.methods[key as string] ?? {},
+      site: { plugin: owner.plugin, node: owner.node, function: `${descriptor.name}.${String(key)}` },
+      contract: descriptor.contracts?.[key as string] ?? {},
       retrier: owner.retrier,
       guard: (result, returned) => guardPort(result, returned, owner),
     })

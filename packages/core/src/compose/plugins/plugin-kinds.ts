@@ -1,0 +1,35 @@
+import type { Schema } from '../../config/schema-parts.ts'
+import type { PortDescriptor } from '../../ports/descriptors/descriptor.ts'
+import { IDENTITY_PROVIDER } from '../../ports/descriptors/identity.ts'
+import { AUTHORITY_SERVICE, CHAINCODE_RUNTIME, CONSENTER, DISSEMINATION, SERVICE } from '../../ports/descriptors/services.ts'
+import { BLOCK_STORE_PROVIDER, STATE_DB_PROVIDER } from '../../ports/descriptors/stores.ts'
+import type { PluginKind } from '../../ports/plugin.ts'
+
+/** What the host checks of one kind of plugin. */
+export interface KindRules {
+  /** The port that its `create` returns. */
+  readonly product: PortDescriptor
+  /** The capabilities that it must declare. Additional ones are ignored. */
+  readonly capabilities: Readonly<Record<string, Schema>>
+}
+
+const FLAG: Schema = { type: 'boolean' }
+const NODES: Schema = {
+  type: 'object',
+  required: ['min'],
+  properties: { min: { type: 'integer', minimum: 1 }, max: { type: 'integer', minimum: 1 } },
+}
+
+export const PLUGIN_KINDS: { readonly [K in PluginKind]: KindRules } = {
+  ordering: {
+    product: CONSENTER,
+    capabilities: { faultModel: { type: 'string', enum: ['none', 'crash', 'byzantine'] }, simulable: FLAG, nodes: NODES },
+  },
+  stateDb: { product: STATE_DB_PROVIDER, capabilities: { durable: FLAG, snapshot: FLAG, richQuery: FLAG } },
+  identity: { product: IDENTITY_PROVIDER, capabilities: { verifies: FLAG } },
+  chaincodeRuntime: { product: CHAINCODE_RUNTIME, capabilities: { isolated: FLAG } },
+  dissemination: { product: DISSEMINATION, capabilities: {} },
+  blockStore: { product: BLOCK_STORE_PROVIDER, capabilities: { durable: FLAG } },
+  certificateAuthority: { product: AUTHORITY_SERVICE, capabilities: {} },
+  service: { product: SERVICE, capabilities: {} },
+}
