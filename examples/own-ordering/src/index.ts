@@ -13,9 +13,11 @@ export default definePlugin<'ordering', { folder?: string }>({
       folder: { type: 'string', default: 'file-log', description: "Folder for the logs, inside the node's data folder." },
     },
   },
+  nodeFolders: ({ folder = 'file-log' }) => [folder],
   create: ({ environment }, { folder = 'file-log' }) =>
     orderingFromLog({
       provider: {
+        isLocal: true,
         start: async () => {},
         stop: async () => {},
         open: async (channel) => new FileLog(environment.disk, `${folder}/${channel}.log`),

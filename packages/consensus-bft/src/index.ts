@@ -1,5 +1,6 @@
 import { definePlugin, findConsenter, resolveBatching } from '@heddle/core/plugin'
 import { checkConfig } from './config-rules.ts'
+import { VOTES_FOLDER } from './driver/vote-log.ts'
 import { MIN_CONSENTERS } from './limits.ts'
 import { MAX_CONSENTERS } from './messages/codec.ts'
 import { type BftOptions, bftMetadata, optionsSchema, resolveTimeouts } from './options.ts'
@@ -22,6 +23,7 @@ export const bft = definePlugin<'ordering', BftOptions>({
     nodes: { min: MIN_CONSENTERS, max: MAX_CONSENTERS },
   },
   options: optionsSchema,
+  nodeFolders: () => [VOTES_FOLDER],
   genesisMetadata: (_, options) => bftMetadata(options),
   create(_, options) {
     resolveTimeouts(options)

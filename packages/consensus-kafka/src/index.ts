@@ -34,7 +34,7 @@ const CLUSTER_OPTIONS = [
 export const kafka = definePlugin<'ordering', KafkaOptions>({
   name: '@heddle/consensus-kafka',
   provides: 'ordering',
-  capabilities: { consensusType: 'kafka', faultModel: 'crash', simulable: false, nodes: { min: 1 } },
+  capabilities: { consensusType: 'kafka', faultModel: 'crash', simulable: false, nodes: { min: 1 }, externalLog: true },
   options: optionsSchema,
   create: async (context, options) => {
     const { requests, timeouts } = options

@@ -32,6 +32,7 @@ export const raft = definePlugin<'ordering', RaftOptions>({
   provides: 'ordering',
   capabilities: { consensusType: 'etcdraft', faultModel: 'crash', simulable: true, nodes: { min: 1 } },
   options: optionsSchema,
+  nodeFolders: () => [FOLDER],
   create: (context, options) => createConsenter(context, options),
   genesisMetadata(nodes, options) {
     const { electionTimeout, heartbeat, maxInflightBlocks, snapshotInterval } = resolveOptions(options)

@@ -1,5 +1,6 @@
 import { definePlugin } from '@heddle/core/plugin'
 import { GossipError } from './errors.ts'
+import { GOSSIP_FOLDER } from './folder.ts'
 import { GossipDissemination } from './gossip-dissemination.ts'
 import { type GossipOptions, resolveOptions } from './options.ts'
 import { optionsSchema } from './options-schema.ts'
@@ -16,6 +17,7 @@ export const gossip = definePlugin<'dissemination', GossipOptions>({
   provides: 'dissemination',
   capabilities: {},
   options: optionsSchema,
+  nodeFolders: () => [GOSSIP_FOLDER],
   create({ node, environment, peers, seeded }, given) {
     const options = resolveOptions(given, node, peers)
     const exposed = options.listen?.find((address) => !/^\/(memory|ip4\/127(\.\d+){3}|ip6\/::1)\//.test(address))

@@ -17,6 +17,9 @@ import type { VoteRecord } from '../core/types.ts'
 import { BftError } from '../errors.ts'
 import { decodeRecord, encodeRecord } from '../messages/codec.ts'
 
+/** The folder on an orderer's disk with the vote logs of all its channels. */
+export const VOTES_FOLDER = 'bft'
+
 /*
  * A segment is a segment header, whose `base` exceeds every height in earlier segments, followed by frames:
  *

@@ -18,7 +18,7 @@ import {
 } from '@heddle/core/plugin'
 import type { Equivocation, VoteRecord } from '../core/types.ts'
 import { Replica, type ReplicaEvents } from '../driver/replica.ts'
-import { VoteLog } from '../driver/vote-log.ts'
+import { VOTES_FOLDER, VoteLog } from '../driver/vote-log.ts'
 import { BftError } from '../errors.ts'
 import { VOTE_SEGMENT_BYTES } from '../limits.ts'
 import { encodeMessage } from '../messages/codec.ts'
@@ -91,7 +91,7 @@ export class BftOrdering implements OrderingService {
 
   async start(): Promise<void> {
     const { environment, channel, genesisHash } = this.#host
-    const [parent, name] = [`bft/${channel}`, asBuffer(genesisHash).toString('hex', 0, 8)]
+    const [parent, name] = [`${VOTES_FOLDER}/${channel}`, asBuffer(genesisHash).toString('hex', 0, 8)]
     // A channel that migrated away and back has a new genesis hash, and its old votes mean nothing.
     for (const other of await environment.disk.list(parent))
       if (other !== name) await environment.disk.remove(`${parent}/${other}`)

@@ -130,3 +130,13 @@ export const DEFAULTS = {
     reason: 'Room for 2,500 concurrent endorsements with 50 KB of private data each. It is used only while they are in flight.',
   },
 } as const satisfies Record<string, Default>
+
+/**
+ * The ordering plugins that the orderers of a consortium run besides the configured one, because other organizations decide with them
+ * which one a channel uses. The first is the default of a new channel. They need no options, and are loaded only when a channel uses
+ * them. A ledger names only a consensus type, so it cannot make an orderer load any other module.
+ */
+export const CONSORTIUM_ORDERING = [
+  { consensusType: 'etcdraft', name: '@heddle/consensus-raft', faultModel: 'crash' },
+  { consensusType: 'BFT', name: '@heddle/consensus-bft', faultModel: 'byzantine' },
+] as const

@@ -1,3 +1,4 @@
+import { ETCDRAFT } from '../channel/genesis/consensus-metadata.ts'
 import { parseSignaturePolicy, signaturePolicyToString } from '../channel/policy/policy-text.ts'
 import {
   ACLs,
@@ -57,7 +58,7 @@ export const CONFIG_VALUE_TYPES: Readonly<Record<string, MessageType<never>>> = 
 
 const FABRIC_MSP = 0
 /** The consensus types whose metadata is shown and edited as fields. */
-export const CONSENSUS_METADATA_TYPES = new Map([['etcdraft', EtcdRaftConfigMetadata]])
+export const CONSENSUS_METADATA_TYPES = new Map([[ETCDRAFT, EtcdRaftConfigMetadata]])
 
 /** Returns a channel configuration as plain data. @throws DecodeError */
 export function configDocument(config: Config): GroupDocument {

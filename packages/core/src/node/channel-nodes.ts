@@ -3,6 +3,7 @@ import { acceptsBlocksOf } from '../channel/block/block-signers.ts'
 import type { ChannelConfig, ListedNode } from '../channel/config/channel-config.ts'
 import { consenterIdentity } from '../channel/config/consenters.ts'
 import { isNodeName } from '../channel/config/listed-nodes.ts'
+import { ETCDRAFT } from '../channel/genesis/consensus-metadata.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
 import type { Address } from '../model/address.ts'
 import { HeddleError } from '../model/errors.ts'
@@ -110,7 +111,7 @@ function readable(certificate: string): ReturnType<typeof presentedCertificate> 
 
 function consentersIn(config: ChannelConfig): LedgerNode[] {
   const { consensusType, consensusMetadata } = config.ordering
-  const raft = consensusType === 'etcdraft' ? decoded(() => EtcdRaftConfigMetadata.decode(consensusMetadata)) : undefined
+  const raft = consensusType === ETCDRAFT ? decoded(() => EtcdRaftConfigMetadata.decode(consensusMetadata)) : undefined
   const raftEntries = (raft?.consenters ?? []).flatMap(({ host, port, clientTlsCert }) =>
     raftIdentities(config, clientTlsCert).map((identity, _, all) => ({ host, port, identity, isDisputed: all.length > 1 })),
   )

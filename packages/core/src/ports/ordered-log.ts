@@ -87,4 +87,9 @@ export interface OrderedLogProvider extends Lifecycle {
    * block.
    */
   startsAfterBlock?(channel: string): number
+  /**
+   * Whether the logs are on the disk of the channel's only orderer, and so are lost with it. After a restore or a recovery, the orderer
+   * then fetches the blocks that the peers have, and opens a new log that is named after the last of them. Default: false.
+   */
+  readonly isLocal?: boolean
 }

@@ -434,4 +434,9 @@ export interface OrderingCapabilities {
   readonly simulable: boolean
   /** The minimum and maximum number of orderers. Omit `max` for no limit. */
   readonly nodes: { readonly min: number; readonly max?: number }
+  /**
+   * Whether the order is kept outside the orderers, as in a message broker, so that one that has lost blocks builds them again by itself.
+   * `heddle channel recover` then refuses the channel. Default: false.
+   */
+  readonly externalLog?: boolean
 }

@@ -2,7 +2,7 @@
  * A recovery that an ordering plugin must complete before it orders a channel on this node. It is pending after `heddle restore` or
  * `heddle channel recover`, across restarts, until the plugin calls `complete`.
  *
- * A plugin whose state is outside the node, such as in Kafka, may ignore it.
+ * A plugin with the capability `externalLog` may ignore it.
  */
 export interface Recovery {
   /**

@@ -1,7 +1,8 @@
 import type { Environment } from '@heddle/core/plugin'
 import { GossipError } from '../errors.ts'
+import { GOSSIP_FOLDER } from '../folder.ts'
 
-const PATH = 'gossip/node-key'
+const PATH = `${GOSSIP_FOLDER}/node-key`
 const FORMAT = Buffer.from('heddle-gossip-key 1\n')
 const SEED_BYTES = 32
 

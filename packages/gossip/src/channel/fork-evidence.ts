@@ -1,5 +1,6 @@
 import { Block } from '@heddle/core/model'
 import type { Disk } from '@heddle/core/plugin'
+import { GOSSIP_FOLDER } from '../folder.ts'
 
 /** Two conflicting blocks, both signed by the orderers. */
 export interface Fork {
@@ -8,7 +9,7 @@ export interface Fork {
 }
 
 /** Returns the folder that holds a channel's fork evidence. */
-const folderOf = (channel: string): string => `gossip/forks/${encodeURIComponent(channel)}`
+const folderOf = (channel: string): string => `${GOSSIP_FOLDER}/forks/${encodeURIComponent(channel)}`
 
 /** Stores both blocks durably, so that the channel halts again for the same reason after a restart. */
 export async function storeFork(disk: Disk, channel: string, { held, other }: Fork): Promise<void> {

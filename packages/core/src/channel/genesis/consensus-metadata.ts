@@ -3,6 +3,9 @@ import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { Input } from '../../model/protobuf/message.ts'
 import { ChannelError } from '../errors.ts'
 
+/** The consensus type under which Fabric's format lists the consenters in the consensus metadata. */
+export const ETCDRAFT = 'etcdraft'
+
 /** A consenter in Fabric's etcdraft metadata. */
 export interface RaftConsenter {
   readonly host: string

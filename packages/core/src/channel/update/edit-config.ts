@@ -12,6 +12,7 @@ import { formatDuration } from '../config/duration.ts'
 import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.ts'
 import { trustAnchorOf } from '../config/trust-anchor.ts'
 import { ChannelError } from '../errors.ts'
+import { ETCDRAFT } from '../genesis/consensus-metadata.ts'
 import { fabricMspOf } from '../genesis/default-policies.ts'
 import type {
   ApplicationOrganizationDefinition,
@@ -62,7 +63,7 @@ export function addOrdererOrganization(config: Config, organization: OrdererOrga
     ),
   )
   const { type } = ConsensusType.decode(groupAt(channelGroupOf(config), path).values.get('ConsensusType')!.value)
-  return type === 'etcdraft' ? edited : addBlockSigners(edited, orderersOf(organization))
+  return type === ETCDRAFT ? edited : addBlockSigners(edited, orderersOf(organization))
 }
 
 /** Removes an organization from a section of the channel. An orderer organization can then no longer sign blocks. */

@@ -1,17 +1,9 @@
+import { CONSORTIUM_ORDERING } from '../../config/defaults.ts'
 import type { NetworkConfig, OrdererOrganizationConfig, OrderingChoice } from '../../config/definition.ts'
 import { PluginError } from '../../ports/network-errors.ts'
 import { type LoadedPlugin, loadPlugin } from './load-plugin.ts'
 import { checkOrderers } from './network-plugins.ts'
 import { type OrderingSetup, ordererNames } from './ordering-setup.ts'
-
-/**
- * The plugins that the orderers of a consortium run besides the configured one, because other organizations decide with them which one a
- * channel uses. They need no options. A ledger names only a consensus type, so it cannot make an orderer load any other module.
- */
-const CONSORTIUM_PLUGINS = [
-  { consensusType: 'etcdraft', name: '@heddle/consensus-raft', faultModel: 'crash' },
-  { consensusType: 'BFT', name: '@heddle/consensus-bft', faultModel: 'byzantine' },
-] as const
 
 /**
  * The ordering plugins that the channels of a network may use, by consensus type. Outside a migration there is only the configured one.
@@ -41,7 +33,7 @@ export class OrderingSetups {
     if (config.consortium) {
       // The channels, not the plugins, determine which of the organization's orderers take part.
       const { orderers, nodes, services } = setups.preferred
-      const standard = CONSORTIUM_PLUGINS.map((each) => ({ ...each, reference: { use: each.name, options: {} } }))
+      const standard = CONSORTIUM_ORDERING.map((each) => ({ ...each, reference: { use: each.name, options: {} } }))
       const earlier = recorded.filter(({ reference }) => reference.options !== undefined)
       for (const setup of [...standard, ...earlier]) setups.add({ ...setup, orderers, nodes, services })
     } else for (const setup of recorded) setups.add(setup)

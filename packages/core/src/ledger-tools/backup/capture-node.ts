@@ -20,17 +20,18 @@ import { DataFolder, LEDGERS_FOLDER, ledgerFolder } from '../../storage/data-fol
 import { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath, locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 import { type IntactPart, LiveFile } from './live-file.ts'
+import { pluginFolders } from './node-plugins.ts'
 
-/** The entries of a node's folder that a backup contains, or that a restored node does without. */
+/** The entries of a node's folder that core writes: a backup contains them, or a restored node does without. */
 const KNOWN_ENTRY =
-  /^(joined|ledgers|chaincodes|chaincode-settings\.json|services|state-owner|msp|tls|snapshots|private|gossip|raft|bft|recovery|LOCK\..*)$/
+  /^(joined|ledgers|chaincodes|chaincode-settings\.json|services|state-owner|msp|tls|snapshots|private|recovery|log-starts|LOCK\..*)$/
 
 /** A consistent view of a node's data. */
 export interface NodeCapture {
   readonly info: BackupInfo
   /** An estimate of the total size of the files. */
   readonly bytes: number
-  /** The entries of the node's folder that are left out because Heddle does not know them, such as the files of a plugin. */
+  /** The entries of the node's folder that are left out although neither core nor a plugin declares them. */
   readonly unknown: readonly string[]
   /** @throws BackupError BACKUP_SOURCE_DAMAGED or BACKUP_SOURCE_CHANGED while it is iterated */
   readonly files: AsyncIterable<BackupFile>
@@ -52,7 +53,8 @@ interface Chain {
  * @throws BackupError, BlockStoreError, DiskError
  */
 export async function captureNode(config: NetworkConfig, node: string, { withKeys = false } = {}): Promise<NodeCapture> {
-  const { role, mspId, folder, dataFolder } = locateNode(config, node, 'BACKUP_NOT_POSSIBLE')
+  const located = locateNode(config, node, 'BACKUP_NOT_POSSIBLE')
+  const { role, mspId, folder, dataFolder } = located
   const disk = fileDisk(folder)
   const names = await disk.list(LEDGERS_FOLDER)
   if (names.length === 0) throw new BackupError('BACKUP_NOT_POSSIBLE', `${folder} has no ledger`, { node })
@@ -97,10 +99,13 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
   for (const path of [...whole, ...privateFiles, ...chains.flatMap(({ segments }) => segments)])
     bytes += (await stat(join(folder, path)).catch(changedIfMissing)).size
   const channels = chains.map(({ channel }) => channel)
+  const others = (await disk.list('')).filter((name) => !KNOWN_ENTRY.test(name))
+  // The list only warns, so a plugin that cannot be loaded must not prevent a backup.
+  const declared = others.length === 0 ? [] : await pluginFolders(config, located).catch((): string[] => [])
   return {
     info: { network: config.name, node, role, mspId, createdAt: new Date().toISOString(), hasKeys: withKeys, channels },
     bytes,
-    unknown: (await disk.list('')).filter((name) => !KNOWN_ENTRY.test(name)),
+    unknown: others.filter((name) => !declared.includes(name)),
     files: files(),
   }
 }

@@ -1,6 +1,7 @@
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
 import { DataFolder } from '../../storage/data-folder.ts'
+import { configuredNodes } from '../stopped-node.ts'
 import { BackupError } from './errors.ts'
 
 /** What a backup says about itself. */
@@ -62,15 +63,12 @@ export function locateNode(
   node: string,
   code: 'BACKUP_NOT_POSSIBLE' | 'BACKUP_FOREIGN' | 'RECOVERY_NOT_POSSIBLE',
 ) {
-  const nodes = [
-    ...config.organizations.flatMap(({ peers, mspId }) => peers.map((name) => ({ name, mspId, role: 'peer' as const }))),
-    ...config.orderers.flatMap(({ nodes, mspId }) => nodes.map((name) => ({ name, mspId, role: 'orderer' as const }))),
-  ]
+  const nodes = configuredNodes(config)
   const found = nodes.find(({ name }) => name === node)
   if (found === undefined) {
     const names = nodes.map(({ name }) => name)
     throw new BackupError(code, `${node} is not a peer or an orderer of this configuration${suggestion(node, names)}`, { node })
   }
   if (config.folder === undefined) throw new BackupError('BACKUP_NOT_POSSIBLE', `network ${config.name} has no data folder`)
-  return { role: found.role, mspId: found.mspId, dataFolder: config.folder, folder: new DataFolder(config.folder).node(node) }
+  return { ...found, dataFolder: config.folder, folder: new DataFolder(config.folder).node(node) }
 }

@@ -3,20 +3,19 @@ import { X509IdentityProvider } from '../../adapters/identity/x509-identity-prov
 import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
 import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
-import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
-import { RETRIER } from '../../compose/plugins/plugin-faults.ts'
+import { awaitAll } from '../../concurrency/await-all.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
 import type { Block } from '../../model/block.ts'
 import { nodesOf, qualifiedName } from '../../node/channel-nodes.ts'
 import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
-import { lockNodeFolder } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
-import type { Disk } from '../../ports/disk.ts'
 import { DataFolder, LEDGERS_FOLDER } from '../../storage/data-folder.ts'
-import { offlineContext } from '../rebuild/rebuild-state.ts'
+import type { StoppedNode } from '../stopped-node.ts'
+import { openStoppedNode } from '../stopped-node.ts'
 import { locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
+import { orderingPlugins } from './node-plugins.ts'
 
 /** What a recovery is going to do, as far as the orderers on this machine know the channel. */
 export interface RecoveryPlan {
@@ -25,7 +24,7 @@ export interface RecoveryPlan {
   /** The orderers on this machine that recover, with the heights of their chains. */
   readonly orderers: readonly { readonly name: string; readonly height: number }[]
   readonly lost: readonly string[]
-  /** The other consenters that are not lost. With Raft, each must start the same recovery. */
+  /** The other consenters that are not lost. A plugin with a majority rule needs each to start the same recovery. */
   readonly otherConsenters: readonly string[]
 }
 
@@ -62,20 +61,21 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       throw impossible(`${name} is not an orderer of this configuration${suggestion(name, configured)}`)
     if (isLost(name)) throw impossible(`${name} cannot both recover and be lost`)
   }
-  const locks: { release(): Promise<void> }[] = []
+  const stopped: StoppedNode[] = []
   try {
     const orderers = []
     for (const name of names) {
-      const { folder, mspId } = locateNode(config, name, 'RECOVERY_NOT_POSSIBLE')
-      const disk = fileDisk(folder)
-      locks.push(await lockNodeFolder(disk))
-      orderers.push({ name, disk, ...(await readChainEnd(config, name, mspId, disk, channel)) })
+      const node = await openStoppedNode(config, locateNode(config, name, 'RECOVERY_NOT_POSSIBLE'))
+      stopped.push(node)
+      orderers.push({ name, disk: node.disk, ...(await readChainEnd(node, channel)) })
     }
     const block = orderers.toSorted((a, b) => b.height - a.height)[0]!.configBlock ?? (await findGenesis(config.folder!, channel))
     if (block === undefined) throw impossible(`this machine has no block of channel ${channel}`)
     const channelConfig = channelConfigFromBlock(block, new X509IdentityProvider(new InlineSignaturePool()))
     const { consensusType } = channelConfig.ordering
-    if (consensusType === 'kafka') throw impossible(`the orderers of ${channel} recover from Kafka by themselves`)
+    const plugin = (await orderingPlugins(config)).get(consensusType)
+    if (plugin?.capabilities.externalLog === true)
+      throw impossible(`the orderers of ${channel} recover from the log of ${plugin.name} by themselves`)
     const nodes = nodesOf(channelConfig)
     const known = new Set([
       ...nodes.flatMap(({ name, mspId }) => [name, `@${mspId}`]),
@@ -102,32 +102,17 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     }
     return plan
   } finally {
-    for (const lock of locks) await lock.release()
+    await awaitAll(stopped.map(async (node) => node[Symbol.asyncDispose]()))
   }
 }
 
 async function readChainEnd(
-  config: NetworkConfig,
-  node: string,
-  mspId: string,
-  disk: Disk,
+  node: StoppedNode,
   channel: string,
 ): Promise<{ readonly height: number; readonly configBlock?: Block | undefined }> {
-  const plugin = await loadPlugin('blockStore', config.blockStore, config.base)
   // Opening the store would create the ledger of a mistyped channel.
-  if (!(await disk.list(LEDGERS_FOLDER)).includes(channel)) return { height: 0 }
-  const context = await offlineContext(config, node, mspId, disk)
-  const stores = await plugin.create({ ...context, role: 'orderer' })
-  try {
-    const store = await stores.open(channel)
-    try {
-      const last = await store.get(store.height - 1)
-      return { height: store.height, configBlock: last && (await store.get(lastConfigOf(last))) }
-    } finally {
-      await store.close()
-    }
-  } finally {
-    context[RETRIER]!.stop()
-    await stores.close()
-  }
+  if (!(await node.disk.list(LEDGERS_FOLDER)).includes(channel)) return { height: 0 }
+  const store = node.own(await (await node.blockStores()).open(channel))
+  const last = await store.get(store.height - 1)
+  return { height: store.height, configBlock: last && (await store.get(lastConfigOf(last))) }
 }

@@ -1,6 +1,5 @@
 import { readdir } from 'node:fs/promises'
 import { fileDisk } from '../../adapters/disk/file-disk.ts'
-import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { CHAINCODE_SETTINGS_FILE } from '../../node/peer/chaincode/recorded-settings.ts'
@@ -10,6 +9,7 @@ import type { Disk } from '../../ports/disk.ts'
 import { DiskError } from '../../ports/disk-errors.ts'
 import { ledgerFolder } from '../../storage/data-folder.ts'
 import { folderOf } from '../../storage/path.ts'
+import { stateDbOf } from '../stopped-node.ts'
 import { type BackupFile, type BackupInfo, isBackupPath, locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 
@@ -37,8 +37,7 @@ export async function restoreNode(
   files: AsyncIterable<BackupFile>,
 ): Promise<RestoreReport> {
   const folder = await checkOrigin(config, info)
-  const stateDb =
-    info.role === 'peer' && (await loadPlugin('stateDb', config.stateDbByPeer[info.node] ?? config.stateDb, config.base))
+  const stateDb = info.role === 'peer' && (await stateDbOf(config, info.node))
   const disk = fileDisk(folder)
   const lock = await disk.lock('').catch((cause: unknown) => {
     if (!(cause instanceof DiskError && cause.code === 'DISK_LOCKED')) throw cause

@@ -1,21 +1,12 @@
 import { fileDisk } from '../../adapters/disk/file-disk.ts'
-import { systemClock } from '../../adapters/environment/clock.ts'
-import { InProcessHub } from '../../adapters/environment/in-process-transport.ts'
-import { noMetrics } from '../../adapters/environment/metrics.ts'
-import { systemRandom } from '../../adapters/environment/random.ts'
-import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
 import { levelStateDb } from '../../adapters/state-db/level/plugin.ts'
 import { ValueCache } from '../../adapters/state-db/level/value-cache.ts'
 import { CachedStateDB } from '../../adapters/state-db/remote/cached-state-db.ts'
-import { createLogger } from '../../compose/network.ts'
-import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
-import { type HostedContext, RETRIER } from '../../compose/plugins/plugin-faults.ts'
-import { Retrier } from '../../concurrency/retrier.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
-import { lockNodeFolder } from '../../node/staged-restore.ts'
 import type { StateDB, StateDBProvider } from '../../ports/state-db.ts'
 import { DataFolder, LEDGERS_FOLDER, ledgerFolder } from '../../storage/data-folder.ts'
+import { configuredNodes, openStoppedNode, stateDbOf } from '../stopped-node.ts'
 import { RebuildError } from './errors.ts'
 import { type RebuildProgress, type RebuiltChannel, rebuildChannel } from './rebuild-channel.ts'
 
@@ -46,102 +37,64 @@ export interface RebuildReport {
  */
 export async function rebuildState(config: NetworkConfig, node: string, options: RebuildOptions = {}): Promise<RebuildReport> {
   const impossible = (reason: string) => new RebuildError('REBUILD_NOT_POSSIBLE', `cannot rebuild ${node}: ${reason}`, { node })
-  const peers = config.organizations.flatMap((each) => each.peers)
-  const organization = config.organizations.find((each) => each.peers.includes(node))
-  if (organization === undefined) throw impossible(`it is not a peer of the network${suggestion(node, peers)}`)
-  const plugin = await loadPlugin('stateDb', config.stateDbByPeer[node] ?? config.stateDb, config.base)
+  const peers = configuredNodes(config).filter(({ role }) => role === 'peer')
+  const peer = peers.find(({ name }) => name === node)
+  if (peer === undefined) {
+    const names = peers.map(({ name }) => name)
+    throw impossible(`it is not a peer of the network${suggestion(node, names)}`)
+  }
+  const plugin = await stateDbOf(config, node)
   if (config.folder === undefined || !plugin.capabilities.durable) throw impossible('its state is in memory')
 
-  const disk = fileDisk(new DataFolder(config.folder).node(node))
-  const ledgers = await disk.list(LEDGERS_FOLDER)
-  const channels = ledgers.filter((name) => name === (options.channel ?? name))
+  const folder = new DataFolder(config.folder).node(node)
+  const channels = (await fileDisk(folder).list(LEDGERS_FOLDER)).filter((name) => name === (options.channel ?? name))
   if (channels.length === 0) {
-    const message = `${disk.realPath('')} has no ledger${options.channel === undefined ? '' : ` of channel ${options.channel}`}`
+    const message = `${folder} has no ledger${options.channel === undefined ? '' : ` of channel ${options.channel}`}`
     throw new RebuildError('REBUILD_SOURCE_MISSING', message, { node })
   }
-  // Fails while the peer is running, and keeps it from starting.
-  const lock = await lockNodeFolder(disk)
-  const context = await offlineContext(config, node, organization.mspId, disk)
+  await using stopped = await openStoppedNode(config, peer)
+  const { disk, context } = stopped
   const { environment } = context
-  const cleanups: (() => Promise<void>)[] = [() => lock.release()]
-  const owned = <T extends { close(): Promise<void> }>(resource: T): T => {
-    cleanups.unshift(() => resource.close())
-    return resource
-  }
-  try {
-    const stores = owned(await plugin.create(context))
-    const blockStores = owned(await (await loadPlugin('blockStore', config.blockStore, config.base)).create(context))
-    const rebuilt: RebuiltChannel[] = []
-    for (const channel of channels) {
-      const levelFolder = `${ledgerFolder(channel)}/state`
-      const leavesLevel = plugin.name !== levelStateDb.name && (await disk.exists(levelFolder))
-      const canStage = stores.openStaging !== undefined
-      const previous: StateDBProvider[] = [
-        ...(canStage ? [stores] : []),
-        ...(leavesLevel ? [await levelStateDb.create(context, {})] : []),
-      ]
-      const blocks = owned(await blockStores.open(channel))
-      let target: StateDB = await (stores.openStaging?.(channel) ?? stores.open(channel))
-      if (plugin.capabilities.remote)
-        target = new CachedStateDB(target, new ValueCache(config.limits.stateCacheBytes), 0, environment)
-      try {
-        await target.open?.()
-        if ((await target.savePoint()) !== undefined)
-          throw impossible(`plugin ${plugin.name} cannot replace a state; empty its store of channel ${channel} first`)
-        const { allowMissingPrivateData = false, onProgress = () => {} } = options
-        const openers = previous.map((provider) => () => provider.open(channel))
-        rebuilt.push(
-          await rebuildChannel({
-            node,
-            channel,
-            environment,
-            blocks,
-            target,
-            previous: openers,
-            allowMissingPrivateData,
-            onProgress,
-          }),
-        )
-      } finally {
-        await target.close()
-      }
-      await stores.promoteStaging?.(channel)
-      // No purge would ever reach the private data in it.
-      if (leavesLevel) await disk.remove(levelFolder)
-      options.onRebuilt?.(rebuilt.at(-1)!)
+  const stores = stopped.own(await plugin.create(context))
+  const blockStores = await stopped.blockStores()
+  const rebuilt: RebuiltChannel[] = []
+  for (const channel of channels) {
+    const levelFolder = `${ledgerFolder(channel)}/state`
+    const leavesLevel = plugin.name !== levelStateDb.name && (await disk.exists(levelFolder))
+    const canStage = stores.openStaging !== undefined
+    const previous: StateDBProvider[] = [
+      ...(canStage ? [stores] : []),
+      ...(leavesLevel ? [await levelStateDb.create(context, {})] : []),
+    ]
+    const blocks = stopped.own(await blockStores.open(channel))
+    let target: StateDB = await (stores.openStaging?.(channel) ?? stores.open(channel))
+    if (plugin.capabilities.remote)
+      target = new CachedStateDB(target, new ValueCache(config.limits.stateCacheBytes), 0, environment)
+    try {
+      await target.open?.()
+      if ((await target.savePoint()) !== undefined)
+        throw impossible(`plugin ${plugin.name} cannot replace a state; empty its store of channel ${channel} first`)
+      const { allowMissingPrivateData = false, onProgress = () => {} } = options
+      const openers = previous.map((provider) => () => provider.open(channel))
+      rebuilt.push(
+        await rebuildChannel({
+          node,
+          channel,
+          environment,
+          blocks,
+          target,
+          previous: openers,
+          allowMissingPrivateData,
+          onProgress,
+        }),
+      )
+    } finally {
+      await target.close()
     }
-    return { stateDb: plugin.name, channels: rebuilt }
-  } finally {
-    context[RETRIER]!.stop()
-    for (const cleanup of cleanups) await cleanup()
+    await stores.promoteStaging?.(channel)
+    // No purge would ever reach the private data in it.
+    if (leavesLevel) await disk.remove(levelFolder)
+    options.onRebuilt?.(rebuilt.at(-1)!)
   }
-}
-
-/** Returns the context in which the stores of a stopped peer are opened. It has no identity and reaches no other node. */
-export async function offlineContext(
-  config: NetworkConfig,
-  node: string,
-  mspId: string,
-  disk: HostedContext['environment']['disk'],
-): Promise<HostedContext> {
-  const identity = new Uint8Array(0)
-  const environment = {
-    clock: systemClock,
-    random: systemRandom(),
-    logger: (await createLogger(config)).child({ node }),
-    metrics: noMetrics,
-    disk,
-    transport: new InProcessHub().connect({ name: node, identity }),
-  }
-  const signatures = new InlineSignaturePool()
-  return {
-    node,
-    role: 'peer',
-    mspId,
-    identity,
-    environment,
-    signatures,
-    [RETRIER]: new Retrier(environment),
-    ...(config.base !== undefined && { base: config.base }),
-  }
+  return { stateDb: plugin.name, channels: rebuilt }
 }

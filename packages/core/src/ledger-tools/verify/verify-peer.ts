@@ -1,13 +1,10 @@
 import { join, relative, sep } from 'node:path'
 import { VerifyError } from '../../adapters/block-store/offline/errors.ts'
 import { stateFolderIn } from '../../adapters/block-store/offline/ledger-folder.ts'
-import { fileDisk } from '../../adapters/disk/file-disk.ts'
 import { levelStateDb } from '../../adapters/state-db/level/plugin.ts'
-import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
-import { RETRIER } from '../../compose/plugins/plugin-faults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { DataFolder } from '../../storage/data-folder.ts'
-import { offlineContext } from '../rebuild/rebuild-state.ts'
+import { configuredNodes, openStoppedNode, stateDbOf } from '../stopped-node.ts'
 import type { VerifyReport } from './report.ts'
 import { replayFolder, type VerifyFolderOptions, verifyFolder } from './verify-folder.ts'
 
@@ -26,30 +23,17 @@ export async function verifyPeer(
   const nodes = new DataFolder(config.folder ?? '').nodes
   // NODE/ledgers/CHANNEL/state
   const [node = '', , channel] = relative(nodes, (await stateFolderIn(folder)) ?? nodes).split(sep)
-  const organization = config.organizations.find(({ peers }) => peers.includes(node))
-  if (organization === undefined || channel === undefined) {
+  const peer = configuredNodes(config).find(({ name, role }) => name === node && role === 'peer')
+  if (peer === undefined || channel === undefined) {
     const message = `${folder} is not the ledger of one peer of this network, such as ${join(nodes, 'PEER/ledgers/CHANNEL')}`
     throw new VerifyError('VERIFY_NO_LEDGER', message, { folder })
   }
-  const plugin = await loadPlugin('stateDb', config.stateDbByPeer[node] ?? config.stateDb, config.base)
+  const plugin = await stateDbOf(config, node)
   if (plugin.name === levelStateDb.name || !plugin.capabilities.durable) return verifyFolder(folder, options)
 
-  const disk = await fileDisk(join(nodes, node))
-  const context = await offlineContext(config, node, organization.mspId, disk)
-  const lock = await disk.lock('')
-  try {
-    const stores = await plugin.create(context)
-    try {
-      const state = await stores.open(channel)
-      await state.open?.()
-      return await replayFolder(folder, { ...options, state })
-        .then((verifier) => verifier.report())
-        .finally(() => state.close())
-    } finally {
-      await stores.close()
-    }
-  } finally {
-    context[RETRIER]!.stop()
-    await lock.release()
-  }
+  await using stopped = await openStoppedNode(config, peer)
+  const stores = stopped.own(await plugin.create(stopped.context))
+  const state = stopped.own(await stores.open(channel))
+  await state.open?.()
+  return await (await replayFolder(folder, { ...options, state })).report()
 }

@@ -5,7 +5,7 @@ import type { ChannelConfig, ListedNode } from '../../channel/config/channel-con
 import { policyToString } from '../../channel/config/compare-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
-import { readEtcdraftMetadata } from '../../channel/genesis/consensus-metadata.ts'
+import { ETCDRAFT, readEtcdraftMetadata } from '../../channel/genesis/consensus-metadata.ts'
 import { fabricMspOf } from '../../channel/genesis/default-policies.ts'
 import { formatAddress } from '../../model/address.ts'
 import type { Block } from '../../model/block.ts'
@@ -121,7 +121,7 @@ export function inspectConfigBlock(block: Block): ConfigBlockSummary {
   const { consensusType, batchSize, batchTimeout } = config.ordering
   const root = config.config.channelGroup!
   const voters =
-    consensusType === 'etcdraft' ? readEtcdraftMetadata(config.ordering.consensusMetadata).consenters : config.ordering.consenters
+    consensusType === ETCDRAFT ? readEtcdraftMetadata(config.ordering.consensusMetadata).consenters : config.ordering.consenters
   return {
     channel: config.channel,
     number: block.number,

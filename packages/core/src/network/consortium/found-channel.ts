@@ -2,6 +2,7 @@ import { systemClock } from '../../adapters/environment/clock.ts'
 import { systemRandom } from '../../adapters/environment/random.ts'
 import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
 import { checkOrderers } from '../../compose/plugins/network-plugins.ts'
+import { CONSORTIUM_ORDERING } from '../../config/defaults.ts'
 import type { ChannelDefinition, NetworkDefinition, PluginChoice } from '../../config/definition.ts'
 import { resolveConfig } from '../../config/resolve-config.ts'
 import type { Block } from '../../model/block.ts'
@@ -50,7 +51,7 @@ export async function foundChannel(options: FoundChannelOptions): Promise<Block>
 
 /** Describes the members as one network, so that the channel is validated and built like one in a file that lists them all. */
 function definitionOf(bundles: readonly OrganizationBundle[], options: FoundChannelOptions): NetworkDefinition {
-  const { name: channel, bundles: _, base: __, ordering = 'raft', ...settings } = options
+  const { name: channel, bundles: _, base: __, ordering = CONSORTIUM_ORDERING[0].name, ...settings } = options
   const inSection = (section: 'application' | 'orderer', role: string) => {
     const members = bundles.filter(({ sections }) => sections.includes(section))
     if (members.length === 0)

@@ -37,7 +37,7 @@ const EMPTY = new Uint8Array(0)
 
 export interface LogOrderingDeps {
   readonly host: ChannelHost
-  readonly provider: OrderedLogProvider
+  readonly provider: Pick<OrderedLogProvider, 'open' | 'startsAfterBlock'>
   readonly batching: BatchingOptions
   readonly limits: AppendLimits
 }

@@ -3,6 +3,7 @@ import type { ChannelHost, Consenter } from '../../../ports/ordering-service.ts'
 import { type BatchingConfig, resolveBatching } from '../batch-pacer.ts'
 import { LogError } from '../errors.ts'
 import { DEFAULT_APPEND_LIMITS } from '../limits.ts'
+import { LocalLogOrdering } from './local-log-ordering.ts'
 import { LogOrdering } from './log-ordering.ts'
 import type { AppendLimits } from './log-producer.ts'
 import { logName, RECORD_OVERHEAD_BYTES } from './log-record.ts'
@@ -30,10 +31,11 @@ export interface OrderingFromLogOptions extends BatchingConfig {
 export function orderingFromLog(options: OrderingFromLogOptions): Consenter {
   const { provider, append, validateMetadata = () => {} } = options
   const batching = resolveBatching(options)
+  const Service = provider.isLocal === true ? LocalLogOrdering : LogOrdering
   return {
     start: () => provider.start(),
     stop: () => provider.stop(),
-    join: (host) => new LogOrdering({ host, provider, batching, limits: { ...DEFAULT_APPEND_LIMITS, ...append } }),
+    join: (host) => new Service({ host, provider, batching, limits: { ...DEFAULT_APPEND_LIMITS, ...append } }),
     preflight: (channel, signal) => tryLog(provider, channel, signal),
     validateMetadata,
     isConsenter: () => true,

@@ -1,0 +1,105 @@
+import { handled } from '../../../concurrency/handled.ts'
+import type { ConfigSubmission, Ordered, OrderingService, Submission } from '../../../ports/ordering-service.ts'
+import type { Recovery } from '../../../ports/recovery.ts'
+import { readFile } from '../../../storage/read-file.ts'
+import { displayPath } from '../../../storage/segment-file.ts'
+import { writeAtomic } from '../../../storage/write-atomic.ts'
+import { LogError, OrderError } from '../errors.ts'
+import type { LogOrderingDeps } from './log-ordering.ts'
+import { LogOrdering } from './log-ordering.ts'
+import { logName } from './log-record.ts'
+
+/** Has a file for each channel with the number of the last block that predates its current log. */
+const LOG_STARTS_FOLDER = 'log-starts'
+
+/**
+ * Orders a channel through a log that is lost with its only orderer. A recovery fetches the blocks that the peers have, whose records
+ * no log has any more, and continues in a new log.
+ */
+export class LocalLogOrdering implements OrderingService {
+  private readonly failure = Promise.withResolvers<never>()
+  readonly failed = handled(this.failure.promise)
+  private readonly stopping = new AbortController()
+  private recovering: Promise<void> | undefined
+  private current: LogOrdering | undefined
+
+  constructor(private readonly deps: LogOrderingDeps) {}
+
+  async start(): Promise<void> {
+    const { recovery } = this.deps.host
+    if (recovery === undefined) await this.openLog(await this.readStart())
+    // The peers may not start before this orderer has.
+    else this.recovering = this.recover(recovery).catch(this.failure.reject)
+  }
+
+  async stop(): Promise<void> {
+    this.stopping.abort()
+    await this.current?.stop()
+    await this.recovering
+  }
+
+  async submit(submission: Submission, signal?: AbortSignal): Promise<Ordered> {
+    return this.running().submit(submission, signal)
+  }
+
+  async configure(submission: ConfigSubmission, signal?: AbortSignal): Promise<Ordered> {
+    return this.running().configure(submission, signal)
+  }
+
+  receive(): void {}
+
+  adopted(): void {}
+
+  status(): Readonly<Record<string, unknown>> {
+    return this.current?.status() ?? {}
+  }
+
+  get notReadyReason(): string | undefined {
+    const { recovery } = this.deps.host
+    if (recovery === undefined) return this.current?.notReadyReason
+    return `this orderer is recovering, and waits for the blocks of ${recovery.waitingFor.join(', ') || 'the peers'}`
+  }
+
+  private running(): LogOrdering {
+    if (this.current !== undefined) return this.current
+    throw new OrderError('ORDER_UNAVAILABLE', this.notReadyReason ?? 'the orderer is not started')
+  }
+
+  private async recover(recovery: Recovery): Promise<void> {
+    const { host } = this.deps
+    await recovery.pullLongest(this.stopping.signal)
+    if (this.stopping.signal.aborted) return
+    const last = host.tip.number
+    await writeAtomic(host.environment.disk, this.path, Buffer.from(`${last}\n`))
+    await recovery.complete()
+    await this.openLog(last)
+  }
+
+  private async openLog(lastRecovered: number): Promise<void> {
+    if (this.stopping.signal.aborted) return
+    const { host, provider } = this.deps
+    // A migration since the recovery has started a later log.
+    const last = Math.max(lastRecovered, host.genesisNumber)
+    this.current = new LogOrdering({
+      ...this.deps,
+      provider: {
+        open: (_, about) => provider.open(logName(host.channel, last), about),
+        startsAfterBlock: (channel) => Math.max(last, provider.startsAfterBlock?.(channel) ?? 0),
+      },
+    })
+    this.current.failed.catch(this.failure.reject)
+    await this.current.start()
+  }
+
+  private async readStart(): Promise<number> {
+    const { disk } = this.deps.host.environment
+    if (!(await disk.exists(this.path))) return 0
+    const text = (await readFile(disk, this.path)).toString()
+    if (/^\d{1,15}\n$/.test(text)) return Number(text)
+    throw new LogError('LOG_CORRUPT', `${displayPath(disk, this.path)} does not contain a block number`)
+  }
+
+  private get path(): string {
+    return `${LOG_STARTS_FOLDER}/${this.deps.host.channel}`
+  }
+}

@@ -1,0 +1,99 @@
+import { fileDisk } from '../adapters/disk/file-disk.ts'
+import { systemClock } from '../adapters/environment/clock.ts'
+import { InProcessHub } from '../adapters/environment/in-process-transport.ts'
+import { noMetrics } from '../adapters/environment/metrics.ts'
+import { systemRandom } from '../adapters/environment/random.ts'
+import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
+import { createLogger } from '../compose/network.ts'
+import type { LoadedPlugin } from '../compose/plugins/load-plugin.ts'
+import { loadPlugin } from '../compose/plugins/load-plugin.ts'
+import type { HostedContext } from '../compose/plugins/plugin-faults.ts'
+import { RETRIER } from '../compose/plugins/plugin-faults.ts'
+import { Retrier } from '../concurrency/retrier.ts'
+import type { NetworkConfig } from '../config/definition.ts'
+import { lockNodeFolder } from '../node/staged-restore.ts'
+import type { Disk } from '../ports/disk.ts'
+import type { BlockStoreProvider, PluginContext } from '../ports/plugin.ts'
+import { DataFolder } from '../storage/data-folder.ts'
+
+/** A peer or an orderer of a configuration. */
+export interface ConfiguredNode {
+  readonly name: string
+  readonly role: 'peer' | 'orderer'
+  readonly mspId: string
+}
+
+/** Returns the peers and then the orderers of a configuration. */
+export function configuredNodes({ organizations, orderers }: NetworkConfig): readonly ConfiguredNode[] {
+  return [
+    ...organizations.flatMap(({ peers, mspId }) => peers.map((name) => ({ name, mspId, role: 'peer' as const }))),
+    ...orderers.flatMap(({ nodes, mspId }) => nodes.map((name) => ({ name, mspId, role: 'orderer' as const }))),
+  ]
+}
+
+/** Returns the plugin that holds a peer's state. @throws PluginError */
+export function stateDbOf(config: NetworkConfig, peer: string): Promise<LoadedPlugin<'stateDb'>> {
+  return loadPlugin('stateDb', config.stateDbByPeer[peer] ?? config.stateDb, config.base)
+}
+
+/** The folder of a node that is not running, and cannot start until this is disposed of. */
+export interface StoppedNode extends AsyncDisposable {
+  readonly disk: Disk
+  /** The context for the node's plugins. It has no identity and reaches no other node. */
+  readonly context: PluginContext
+  /** Returns the provider of the node's block stores. */
+  blockStores(): Promise<BlockStoreProvider>
+  /** Closes a store or a provider before the folder is released, in the reverse order of the calls. */
+  own<T extends { close(): Promise<void> }>(resource: T): T
+}
+
+/**
+ * Locks the folder of a node in the configuration's data folder.
+ *
+ * @throws DiskError DISK_LOCKED if the node is running
+ * @throws NodeError NODE_RESTORE_INCOMPLETE
+ */
+export async function openStoppedNode(config: NetworkConfig, { name, role, mspId }: ConfiguredNode): Promise<StoppedNode> {
+  const disk = fileDisk(new DataFolder(config.folder!).node(name))
+  const identity = new Uint8Array(0)
+  const environment = {
+    clock: systemClock,
+    random: systemRandom(),
+    logger: (await createLogger(config)).child({ node: name }),
+    metrics: noMetrics,
+    disk,
+    transport: new InProcessHub().connect({ name, identity }),
+  }
+  const retrier = new Retrier(environment)
+  const context: HostedContext = {
+    node: name,
+    role,
+    mspId,
+    identity,
+    environment,
+    signatures: new InlineSignaturePool(),
+    [RETRIER]: retrier,
+    ...(config.base !== undefined && { base: config.base }),
+  }
+  const lock = await lockNodeFolder(disk)
+  const resources: { close(): Promise<void> }[] = []
+  const own: StoppedNode['own'] = (resource) => {
+    resources.unshift(resource)
+    return resource
+  }
+  return {
+    disk,
+    context,
+    own,
+    blockStores: async () => own(await (await loadPlugin('blockStore', config.blockStore, config.base)).create(context)),
+    async [Symbol.asyncDispose]() {
+      // A store waits for its calls when it closes, and an outage would keep them pending.
+      retrier.stop()
+      try {
+        for (const resource of resources) await resource.close()
+      } finally {
+        await lock.release()
+      }
+    },
+  }
+}
