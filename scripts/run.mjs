@@ -3,7 +3,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { delimiter, dirname, join, resolve } from 'node:path'
+import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
@@ -66,9 +66,12 @@ const tasks = {
     steps: () => [['node_modules/@biomejs/biome/bin/biome', ['check', '--write', ...or(args, '.')]]],
   },
   bench: { about: 'run a benchmark: npm run bench -- NAME [--json]', steps: bench },
-  fuzz: { about: 'feed the decoders a million mutated inputs', steps: () => [['packages/core/fuzz/main.ts', args]] },
+  fuzz: { about: 'feed the decoders a million mutated inputs', steps: () => [['packages/core/test/fuzz/main.ts', args]] },
   sim: { about: 'test ordering plugins in the deterministic simulator', steps: () => [['packages/testkit/sim/main.ts', args]] },
-  soak: { about: 'run a network under load for 30 minutes, and then overload it', steps: () => [['test/soak/main.ts', args]] },
+  soak: {
+    about: 'run a network under load for 30 minutes, and then overload it',
+    steps: () => [['test/system/soak/main.ts', args]],
+  },
   image: {
     about: 'build the container image, and commit a transaction in it',
     build: false,
@@ -104,55 +107,55 @@ const tasks = {
   },
   'test:packages': {
     about: 'pack, lint and install the packages; run their READMEs and generated plugins',
-    steps: () => [['scripts/packages/main.ts', args]],
+    steps: () => [['test/system/packages/main.ts', args]],
   },
   'test:raft': {
     about: 'kill orderer processes under load, at least 30 times',
-    steps: () => [['packages/consensus-raft/processes/main.ts', args]],
+    steps: () => [['test/system/raft/main.ts', args]],
   },
   'test:bft': {
     about: 'run a network of four BFT orderers as processes, and kill the leader and then all of them',
     steps: () => {
       const short = ['--skip', '(peer0.*|orderer[1-3].*) is (killed|suspended)|letter of credit|other clients|another network']
       const network = ['--ordering', '@heddle/consensus-bft', '--orderers', '4']
-      return [['packages/testkit/processes/main.ts', [...network, ...(args.includes('--full') ? [] : short), ...args]]]
+      return [['test/system/network/main.ts', [...network, ...(args.includes('--full') ? [] : short), ...args]]]
     },
   },
   'test:kafka': {
     about: 'order through a real Apache Kafka while killing brokers and orderers',
-    steps: () => [['packages/consensus-kafka/processes/main.ts', args]],
+    steps: () => [['test/system/kafka/main.ts', args]],
   },
   'test:state': {
     about: 'keep the state in a real CouchDB and a real PostgreSQL while killing servers and peers',
-    steps: () => [['packages/testkit/processes/state/main.ts', args]],
+    steps: () => [['test/system/state/main.ts', args]],
   },
   'test:compose': {
     about: 'validate generated Compose projects, and run their containers in Linux namespaces',
-    steps: () => [['packages/cli/processes/compose.ts', args]],
+    steps: () => [['test/system/compose/compose.ts', args]],
   },
   'test:hsm': {
     about: 'run nodes and CAs with their keys in SoftHSM',
-    steps: () => [['packages/pkcs11/processes/main.ts', args]],
+    steps: () => [['test/system/hsm/main.ts', args]],
   },
   'test:gossip': {
     about: 'run ten gossip peers; kill leaders, restart peers and add one',
-    steps: () => [['packages/gossip/processes/main.ts', args]],
+    steps: () => [['test/system/gossip/main.ts', args]],
   },
   'test:processes': {
     about: 'run a network as processes, and kill each of them',
-    steps: () => [['packages/testkit/processes/main.ts', args]],
+    steps: () => [['test/system/network/main.ts', args]],
   },
   'test:private-data': {
     about: 'share private data among three organizations as processes, and search the others for it',
-    steps: () => [['packages/cli/processes/private-data.ts', args]],
+    steps: () => [['test/system/private-data/private-data.ts', args]],
   },
   'test:consortium': {
     about: 'execute the deployment guide: five organizations that keep their own keys, under load',
-    steps: () => [['packages/cli/processes/consortium/main.ts', args]],
+    steps: () => [['test/system/consortium/main.ts', args]],
   },
   'test:histories': {
     about: 'check random histories of networks against a simple model',
-    steps: () => [['packages/testkit/histories/main.ts', args]],
+    steps: () => [['test/system/histories/main.ts', args]],
   },
   'test:hostile': {
     about: 'let one organization attack the others with all of its keys',
@@ -162,7 +165,7 @@ const tasks = {
         ['--scenario', 'hostile-member', ...mode],
       ]),
   },
-  'test:crash': { about: 'kill a node under load, at least 50 times', steps: () => [['packages/testkit/crash/main.ts', args]] },
+  'test:crash': { about: 'kill a node under load, at least 50 times', steps: () => [['test/system/crash/main.ts', args]] },
 }
 
 if (task === undefined || !(task in tasks)) {
@@ -259,17 +262,10 @@ function pageFolders() {
     .filter((folder) => existsSync(join(folder, 'index.html')))
 }
 
-/** Finds the benchmark among the `bench/` folders. */
+/** Finds the benchmark NAME, which is `bench/SUBJECT/NAME.bench.ts`. */
 function bench() {
-  const found = new Map()
-  for (const parent of ['packages', 'examples']) {
-    for (const name of readdirSync(join(root, parent))) {
-      const folder = join(root, parent, name, 'bench')
-      if (!existsSync(folder)) continue
-      for (const file of readdirSync(folder))
-        if (/^[a-z-]+\.bench\.ts$/.test(file)) found.set(file.slice(0, -'.bench.ts'.length), join(folder, file))
-    }
-  }
+  const files = readdirSync(join(root, 'bench'), { recursive: true }).filter((file) => file.endsWith('.bench.ts'))
+  const found = new Map(files.map((file) => [basename(file, '.bench.ts'), join('bench', file)]))
   const [name, ...rest] = args
   const file = found.get(name)
   if (file === undefined)

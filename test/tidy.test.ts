@@ -6,7 +6,7 @@ import { filesBelow, root, type SourceFile, sourcesBelow, withoutComments } from
 
 const packages = sourcesBelow('packages')
 const examples = sourcesBelow('examples')
-const everything = [...packages, ...examples, ...sourcesBelow('test'), ...sourcesBelow('scripts')]
+const everything = [...packages, ...examples, ...sourcesBelow('test'), ...sourcesBelow('bench'), ...sourcesBelow('scripts')]
 const shipped = packages.filter((file) => !file.isTest && file.path.includes('/src/'))
 const core = shipped.filter((file) => file.path.startsWith('packages/core/src/'))
 

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import process from 'node:process'
-import { installDebianPackages } from '../../packages/testkit/processes/install.ts'
+import { installDebianPackages } from '../../test/system/support/install.ts'
 
 /** A program that builds and runs images. */
 export interface Engine {

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { parseArgs } from 'node:util'
-import { Checks } from '../../packages/testkit/processes/checks.ts'
+import { Checks } from '../../test/system/support/checks.ts'
 import { buildStandIn, findEngine } from './engines.ts'
 
 const TARGET_MB = 150

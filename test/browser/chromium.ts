@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type Browser, chromium } from 'playwright-core'
-import { installDebianPackages } from '../../packages/testkit/processes/install.ts'
+import { installDebianPackages } from '../system/support/install.ts'
 
 /** Without these, Chromium tries to reach Google's servers. */
 const OFFLINE = [

@@ -20,7 +20,7 @@ import {
 } from '@heddle/core'
 import { Block, type Config, ConfigEnvelope, Envelope, Payload } from '@heddle/core/model'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { memberDefinition } from '../../packages/testkit/processes/founding.ts'
+import { memberDefinition } from './founding.ts'
 
 const KEY = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'pkcs8', format: 'pem' }) as string
 

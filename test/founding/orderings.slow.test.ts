@@ -5,7 +5,7 @@ import { bft } from '@heddle/consensus-bft'
 import { raft } from '@heddle/consensus-raft'
 import { solo } from '@heddle/consensus-solo'
 import { it, onTestFinished } from 'vitest'
-import { foundAndCommit } from '../../packages/testkit/processes/founding.ts'
+import { foundAndCommit } from './founding.ts'
 
 it.each([
   ['solo', solo, [0, 1]],

@@ -1,6 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { checkEnvelope, genericOutcome, viewOutcome } from '../fuzz/checks.ts'
 import {
   Block,
   BlockMetadataIndex,
@@ -20,6 +19,7 @@ import {
   transactionId,
   validationCodeName,
 } from '../src/model/index.ts'
+import { checkEnvelope, genericOutcome, viewOutcome } from './fuzz/checks.ts'
 
 const folder = new URL('./vectors/fabric-ledger/', import.meta.url)
 const files = readdirSync(folder)

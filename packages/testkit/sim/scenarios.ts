@@ -1,4 +1,4 @@
-// Campaigns that run whole networks on real sockets instead of one ordering plugin in the simulator. Each is `test/NAME/scenario.ts`.
+// Campaigns that run whole networks on real sockets instead of one ordering plugin in the simulator. Each is `test/system/NAME/scenario.ts`.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -7,6 +7,7 @@ import { checkMutant, inParallel, type MutantReport, mutantProcess, reportMutant
 import type { SimOptions } from './options.ts'
 import { root } from './subjects.ts'
 
+const SCENARIOS = join(root, 'test', 'system')
 /** A mutant must be detected by one of this many seeds that can expose it. */
 const SEEDS_PER_MUTANT = 4
 
@@ -38,13 +39,13 @@ interface Output {
 }
 
 export function scenarioNames(): string[] {
-  return readdirSync(join(root, 'test')).filter((name) => existsSync(join(root, 'test', name, 'scenario.ts')))
+  return readdirSync(SCENARIOS).filter((name) => existsSync(join(SCENARIOS, name, 'scenario.ts')))
 }
 
 /** Runs the scenario that the options name, and returns the exit status. @throws RangeError if it does not exist */
 export async function runScenario(name: string, options: SimOptions, output: Output): Promise<number> {
   if (!scenarioNames().includes(name)) throw new RangeError(`unknown scenario ${name}; use one of ${scenarioNames().join(', ')}`)
-  const scenario: Scenario<unknown> = (await import(pathToFileURL(join(root, 'test', name, 'scenario.ts')).href)).default
+  const scenario: Scenario<unknown> = (await import(pathToFileURL(join(SCENARIOS, name, 'scenario.ts')).href)).default
   for (const mutant of scenario.mutants) checkMutant(mutant)
   if (options.mutations) return mutations(name, scenario, options, output)
   if (options.seeds !== undefined) return campaign(name, scenario, options, output)

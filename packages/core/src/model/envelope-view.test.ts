@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { check, hotDecoders } from '../../fuzz/checks.ts'
+import { check, hotDecoders } from '../../test/fuzz/checks.ts'
 import { arbitraryValue } from '../../test/support/model/protobuf/arbitrary-message.fixture.ts'
 import { EnvelopeView } from './envelope-view.ts'
 import * as model from './index.ts'

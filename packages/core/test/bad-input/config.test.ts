@@ -8,9 +8,9 @@ import { createNetwork, createNetworkFromFile, HeddleError, loadConfigFile, manu
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { readLetters } from '../../../../examples/letter-of-credit/src/letters-file.ts'
 import { readOptions } from '../../../../examples/letter-of-credit/src/options.ts'
-import { mutate } from '../../fuzz/mutate.ts'
-import { Seeded } from '../../fuzz/seeded.ts'
 import { WorkerRuntime } from '../../src/adapters/chaincode/worker/worker-runtime.ts'
+import { mutate } from '../fuzz/mutate.ts'
+import { Seeded } from '../fuzz/seeded.ts'
 import { failure } from './bad-input.fixture.ts'
 
 let folder: string

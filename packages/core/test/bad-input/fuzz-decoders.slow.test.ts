@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { fuzz } from '../../fuzz/fuzz.ts'
+import { fuzz } from '../fuzz/fuzz.ts'
 
 it('the decoders keep their invariants on a hundred thousand mutated inputs', () => {
   const vectors = fileURLToPath(new URL('../vectors/fabric-ledger', import.meta.url))

@@ -1,13 +1,13 @@
 import { HeddleError, type Network } from '@heddle/core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { mutate } from '../../fuzz/mutate.ts'
-import { Seeded } from '../../fuzz/seeded.ts'
 import { ChannelHeader, Header, Payload } from '../../src/model/messages/common.ts'
 import { PreparedTransaction } from '../../src/model/messages/gateway.ts'
 import { ChaincodeAction, Proposal, SignedProposal } from '../../src/model/messages/proposal.ts'
 import { ProposalResponsePayload } from '../../src/model/messages/proposal-response.ts'
 import { TxReadWriteSet } from '../../src/model/messages/rwset.ts'
 import { ChaincodeActionPayload, Transaction } from '../../src/model/messages/transaction.ts'
+import { mutate } from '../fuzz/mutate.ts'
+import { Seeded } from '../fuzz/seeded.ts'
 import {
   type Actor,
   client,

@@ -1,0 +1,78 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import process from 'node:process'
+import { fileURLToPath } from 'node:url'
+import { Child } from '../../packages/testkit/src/child.ts'
+
+/** Usage is read from Linux's /proc, so that a node needs no instrumentation. On other systems every figure is NaN. */
+const HAS_PROC = existsSync('/proc/self/schedstat')
+
+/** CPU time in microseconds. */
+export interface CpuTime {
+  readonly total: number
+  readonly mainThread: number
+}
+
+/** A process of a benchmark, whose CPU time and memory are observed from outside. */
+export class MeasuredProcess {
+  readonly name: string
+  readonly child: Child
+
+  private constructor(child: Child) {
+    this.name = child.name
+    this.child = child
+  }
+
+  /** Runs the `heddle` command as a user does. To record a profile, set HEDDLE_BENCH_NODE_OPTIONS to `--cpu-prof`. */
+  static heddle(name: string, cli: string, args: readonly string[]): MeasuredProcess {
+    const execArgv = process.env.HEDDLE_BENCH_NODE_OPTIONS?.split(' ').filter((each) => each !== '') ?? []
+    return new MeasuredProcess(Child.node(name, cli, args, { execArgv, stderr: 'inherit' }))
+  }
+
+  /** Runs a script of this folder with the benchmark's own V8 options. It is controlled through `ask`. */
+  static script(name: string, file: string): MeasuredProcess {
+    const script = fileURLToPath(new URL(file, import.meta.url))
+    return new MeasuredProcess(Child.node(name, script, [], { execArgv: process.execArgv, ipc: 'json', stderr: 'inherit' }))
+  }
+
+  /** Returns a function that gives the CPU time used since this call, by the threads that still exist. */
+  startCpuTimer(): () => CpuTime {
+    if (!HAS_PROC) return () => ({ total: Number.NaN, mainThread: Number.NaN })
+    const before = this.threadTimes()
+    return () => {
+      const used = new Map([...this.threadTimes()].map(([id, time]) => [id, time - (before.get(id) ?? 0)]))
+      return { total: [...used.values()].reduce((sum, time) => sum + time), mainThread: used.get(String(this.child.pid))! }
+    }
+  }
+
+  /** The resident memory in MiB, now and at its highest. */
+  memory(): { readonly current: number; readonly peak: number } {
+    const status = HAS_PROC ? readFileSync(`/proc/${this.child.pid}/status`, 'utf8') : ''
+    const read = (field: string): number => Number(new RegExp(`^${field}:\\s*(\\d+) kB`, 'm').exec(status)?.[1]) / 1024
+    return { current: read('VmRSS'), peak: read('VmHWM') }
+  }
+
+  /** Sends a message, and waits for the first reply that `pick` accepts. */
+  async ask<T>(question: unknown, pick: (answer: object) => T | undefined, timeoutMs?: number): Promise<T> {
+    const answer = await this.child.request(question, (each: object) => 'error' in each || pick(each) !== undefined, timeoutMs)
+    if ('error' in answer) throw new Error(`${this.name}: ${answer.error}`)
+    return pick(answer)!
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.child.stop('SIGTERM', 10_000)
+  }
+
+  /** Microseconds on a CPU by thread ID. Unlike `stat`, `schedstat` is precise enough for an idle process. */
+  private threadTimes(): Map<string, number> {
+    const tasks = `/proc/${this.child.pid}/task`
+    const times = new Map<string, number>()
+    for (const id of readdirSync(tasks)) {
+      try {
+        times.set(id, Number.parseInt(readFileSync(`${tasks}/${id}/schedstat`, 'utf8'), 10) / 1000)
+      } catch {
+        // The thread has just exited.
+      }
+    }
+    return times
+  }
+}

@@ -1,0 +1,145 @@
+import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { freePorts } from '@heddle/testkit'
+import { Child } from '../../packages/testkit/src/child.ts'
+import type { LoadPlan, Target } from './load-process.ts'
+import { MeasuredProcess } from './measured-process.ts'
+
+export const THIS_CHECKOUT = fileURLToPath(new URL('../..', import.meta.url))
+/** The `heddle` command within a built checkout. */
+export const CLI = 'packages/cli/dist/main.js'
+const HOST = '127.0.0.1'
+const ORGANIZATIONS = ['org1', 'org2']
+
+const CHAINCODE = `export default {
+  async invoke(stub) {
+    const [fcn, key, value] = stub.getBufferArgs()
+    const name = key.toString()
+    if (name === 'compute') for (let i = 0; i < 20_000; i++) JSON.parse(JSON.stringify({ i }))
+    if (name === 'read') await Promise.all(Array.from({ length: 1000 }, (_, i) => stub.getState('key' + i)))
+    const known = await stub.getState(name)
+    if (fcn.toString() === 'get') return known
+    await stub.putState(name, value)
+  },
+}
+`
+
+/** How the benchmark's nodes run: each in its own `heddle node start` process, or all in one `heddle up`. */
+export interface ProcessLayout {
+  readonly processes: 'each' | 'one'
+  readonly ordering: `@heddle/consensus-${'raft' | 'solo' | 'bft'}`
+  /** Default: 1. Each of several orderers also serves metrics, from which `leader` is read. */
+  readonly orderers?: number
+  /** Whether the peers get their blocks by gossip. Default: each peer pulls them from the orderers. */
+  readonly gossip?: boolean
+  /** The built checkout whose commands and packages run the network. Default: this one. */
+  readonly checkout?: string
+}
+
+/** Two organizations with a peer each, and their orderers, with Fabric's services over TLS. */
+export class NetworkOfProcesses {
+  readonly folder: string
+  readonly nodes: readonly MeasuredProcess[]
+  readonly plan: LoadPlan
+  private readonly metricsPorts: readonly number[]
+
+  private constructor(folder: string, nodes: readonly MeasuredProcess[], plan: LoadPlan, metricsPorts: readonly number[]) {
+    this.metricsPorts = metricsPorts
+    this.folder = folder
+    this.nodes = nodes
+    this.plan = plan
+  }
+
+  static async start(layout: ProcessLayout): Promise<NetworkOfProcesses> {
+    const { processes, ordering, orderers = 1, gossip = false, checkout = THIS_CHECKOUT } = layout
+    const folder = await mkdtemp(join(tmpdir(), 'heddle-bench-'))
+    const ordererNames = Array.from({ length: orderers }, (_, i) => `orderer${i}.orderer`)
+    const names = [...ordererNames, ...ORGANIZATIONS.map((organization) => `peer0.${organization}`)]
+    const ports = await freePorts(2 * names.length + (orderers > 1 ? orderers : 0))
+    const servicePort = (name: string): number => ports[names.length + names.indexOf(name)]!
+    const metricsPorts = ports.slice(2 * names.length)
+    const file = join(folder, 'network.json')
+    await writeFile(join(folder, 'chaincode.mjs'), CHAINCODE)
+    // Plugins are resolved from the folder of the configuration file.
+    await symlink(join(checkout, 'node_modules'), join(folder, 'node_modules'), 'junction')
+    await writeFile(
+      file,
+      JSON.stringify({
+        organizations: ['Org1', 'Org2'],
+        ordering,
+        dissemination: gossip ? '@heddle/gossip' : undefined,
+        chaincodes: { kv: { module: './chaincode.mjs', endorsement: "AND('Org1MSP.peer','Org2MSP.peer')", version: '1' } },
+        storage: { folder: './data' },
+        orderers,
+        nodes: Object.fromEntries(
+          names.map((name, i) => [name, { address: `${HOST}:${ports[i]}`, operations: metricsPorts[i] }]),
+        ),
+        services: Object.fromEntries(names.map((name) => [name, `${HOST}:${servicePort(name)}`])),
+        log: { level: 'error' },
+      }),
+    )
+    const cli = join(checkout, CLI)
+    const common = ['--json', '--config', file]
+    const run = (...args: string[]) => Child.node(`heddle ${args.join(' ')}`, cli, [...args, ...common]).output()
+    const nodes: MeasuredProcess[] = []
+    try {
+      await run('node', 'prepare')
+      if (processes === 'one') nodes.push(MeasuredProcess.heddle('network', cli, ['up', ...common]))
+      else for (const name of names) nodes.push(MeasuredProcess.heddle(name, cli, ['node', 'start', '--node', name, ...common]))
+      await Promise.all(nodes.map(ready))
+      if (processes === 'each') await run('chaincode', 'deploy')
+      const target = async (role: string, organization: string, name: string): Promise<Target> => ({
+        host: HOST,
+        port: servicePort(name),
+        servername: name,
+        ca: await readFile(
+          join(folder, 'data/organizations', `${role}Organizations`, organization, `${role}s`, name, 'tls/ca.crt'),
+          'utf8',
+        ),
+      })
+      const plan: LoadPlan = {
+        channel: 'main',
+        chaincode: 'kv',
+        peers: await Promise.all(ORGANIZATIONS.map((organization) => target('peer', organization, `peer0.${organization}`))),
+        orderers: await Promise.all(ordererNames.map((name) => target('orderer', 'orderer', name))),
+        sendsToAll: ordering === '@heddle/consensus-bft',
+        ...(await clientIdentity(folder, 'Org1')),
+      }
+      return new NetworkOfProcesses(folder, nodes, plan, metricsPorts)
+    } catch (error) {
+      await Promise.all(nodes.map((node) => node[Symbol.asyncDispose]()))
+      await rm(folder, { recursive: true, force: true })
+      throw error
+    }
+  }
+
+  /** Returns the process of the orderer that leads. */
+  async leader(): Promise<MeasuredProcess> {
+    for (const [i, port] of this.metricsPorts.entries()) {
+      const metrics = await (await fetch(`http://${HOST}:${port}/metrics`)).text()
+      if (/^heddle_[a-z]+_is_leader\{.*\} 1$/m.test(metrics)) return this.nodes[i]!
+    }
+    throw new Error('no orderer reports that it leads')
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node[Symbol.asyncDispose]()))
+    await rm(this.folder, { recursive: true, force: true })
+  }
+}
+
+/** Reads the identity of an organization's client, which `heddle node prepare` has written. */
+export async function clientIdentity(folder: string, organization: 'Org1' | 'Org2') {
+  const domain = organization.toLowerCase()
+  const msp = join(folder, `data/organizations/peerOrganizations/${domain}/users/Client@${domain}/msp`)
+  const onlyFile = async (name: string) => readFile(join(msp, name, (await readdir(join(msp, name)))[0]!), 'utf8')
+  return { mspId: `${organization}MSP`, certificate: await onlyFile('signcerts'), privateKey: await onlyFile('keystore') }
+}
+
+/** Waits for the line that `heddle node start --json` prints when the node is ready. */
+async function ready({ name, child }: MeasuredProcess): Promise<void> {
+  const line = await child.waitForLine()
+  if ((JSON.parse(line) as { event?: string }).event !== 'ready') throw new Error(`${name}: ${line}`)
+}

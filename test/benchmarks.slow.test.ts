@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest'
+import { Child } from '../packages/testkit/src/child.ts'
+
+const overhead = new URL('../bench/pipeline/overhead.bench.ts', import.meta.url)
+
+// `.ci/run` runs no benchmarks, so this one, which has its own identity plugin, could otherwise break unnoticed.
+it('the `overhead` benchmark commits transactions and reports them', async () => {
+  const env = { HEDDLE_BENCH_KEYS: '1000', HEDDLE_BENCH_TRANSACTIONS: '300' }
+  const stdout = await Child.node('the benchmark', overhead, ['--json'], { env }).output()
+  const { bench, rows } = JSON.parse(stdout) as { bench: string; rows: { metric: string; value: number }[] }
+  expect(bench).toBe('overhead')
+  expect(rows.find(({ metric }) => metric === 'throughput')?.value).toBeGreaterThan(0)
+  expect(rows.map(({ metric }) => metric)).toEqual(expect.arrayContaining(['throughput-to-hashes', 'time-model', 'time-rest']))
+})
+
+it('the `processes` benchmark goes through all its phases', async () => {
+  const processes = new URL('../bench/gateway/processes.bench.ts', import.meta.url)
+  const stdout = await Child.node('the benchmark', processes, ['--transactions', '60', '--json']).output()
+  const { rows } = JSON.parse(stdout) as { rows: { metric: string; value: number }[] }
+  const measured = rows.filter(({ value }) => value > 0).map(({ metric }) => metric)
+  expect(measured).toEqual(expect.arrayContaining(['throughput', 'throughput-cold', 'throughput-gateway', 'p50-lone']))
+  if (process.platform === 'linux') expect(measured).toEqual(expect.arrayContaining(['cpu-main-thread', 'peak-memory-peer']))
+}, 300_000)

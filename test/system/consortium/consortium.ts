@@ -1,0 +1,136 @@
+import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
+import { appendFileSync } from 'node:fs'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { delimiter, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { Child } from '../../../packages/testkit/src/child.ts'
+import { eventually } from '../support/node-processes.ts'
+import { readGuide, type Step } from './guide.ts'
+
+const GUIDE = new URL('../../../docs/guides/deploy-a-consortium.md', import.meta.url)
+const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
+const START_TIMEOUT_MS = 240_000
+/** The guide gives organization N the ports 7N00 to 7N09. */
+const GUIDE_PORT = /\b7([1-5])0(\d)\b/g
+const PORTS = 50
+/** These report how far a node has caught up, so an operator repeats them too. No command that changes anything is repeated. */
+const REPEATABLE = /^heddle (status|query) ?/
+
+export const ORGANIZATIONS = ['buyer', 'seller', 'bank', 'notary', 'carrier'] as const
+
+/** The folders of the guide's organizations, and the processes that its commands have started. */
+export class Consortium {
+  readonly root: string
+  /** The sections of the guide that have not been run. */
+  readonly remaining: Map<string, readonly Step[]>
+  private readonly servers: { readonly child: Child; readonly lines: string[] }[] = []
+
+  private constructor(root: string, sections: Map<string, readonly Step[]>) {
+    this.root = root
+    this.remaining = sections
+  }
+
+  static async create(): Promise<Consortium> {
+    const root = await mkdtemp(join(tmpdir(), 'heddle-guide-'))
+    for (const name of [...ORGANIZATIONS, 'exchange', 'logs', 'bin', 'impostor']) await mkdir(join(root, name))
+    await writeFile(join(root, 'bin', 'heddle'), `#!/bin/sh\nexec '${process.execPath}' '${HEDDLE}' "$@"\n`, { mode: 0o755 })
+    const first = await freePortRange(PORTS)
+    const rewrite = (code: string) =>
+      code.replace(GUIDE_PORT, (_, organization, port) => `${first + (organization - 1) * 10 + Number(port)}`)
+    return new Consortium(root, await readGuide(GUIDE, rewrite))
+  }
+
+  path(...parts: readonly string[]): string {
+    return join(this.root, ...parts)
+  }
+
+  /** Runs the next section of the guide, and returns the output of its commands. Organizations under one comment work concurrently. */
+  async run(heading: string): Promise<string> {
+    const [[next, steps] = []] = this.remaining
+    if (next !== heading) throw new Error(`the guide continues with '${next}', not '${heading}'`)
+    this.remaining.delete(heading)
+    const outputs: string[] = []
+    for (const step of steps!) {
+      if ('path' in step) await writeFile(this.path(step.path), step.content)
+      else
+        await Promise.all(
+          step.organizations.map(async (organization) => {
+            for (const action of step.actions) {
+              if ('stop' in action) await this.stop(action.stop)
+              else outputs.push(await this.perform(organization, action.command))
+            }
+          }),
+        )
+    }
+    const ended = this.servers.find(({ child }) => !child.isRunning)
+    if (ended !== undefined) throw new Error(ended.child.describeExit())
+    return outputs.join('\n')
+  }
+
+  /** Runs a shell command in an organization's folder, and returns its output. @throws Error with that output if it fails */
+  shell(organization: string, command: string): Promise<string> {
+    return this.spawn(organization, command).output()
+  }
+
+  /** Runs a `heddle` command with `--json`, and returns the objects that it prints. */
+  async json<T>(organization: string, args: string): Promise<T[]> {
+    const lines = (await this.shell(organization, `heddle ${args} --json`)).split('\n')
+    return lines.filter((line) => line.startsWith('{')).map((line) => JSON.parse(line) as T)
+  }
+
+  async stopAll(): Promise<void> {
+    await Promise.all(this.servers.splice(0).map(({ child }) => child.stop()))
+  }
+
+  async close(keep: boolean): Promise<void> {
+    await Promise.all(this.servers.map(({ child }) => child.kill()))
+    if (keep) process.stdout.write(`the folders and logs are in ${this.root}\n`)
+    else await rm(this.root, { recursive: true, force: true })
+  }
+
+  private async perform(organization: string, command: string): Promise<string> {
+    // A query prints nothing while the peer has the chaincode's definition, but not yet the block with the key.
+    if (REPEATABLE.test(command))
+      return eventually(`\`${command}\` prints a result`, async () => (await this.shell(organization, command)) || false)
+    if (!command.startsWith('heddle node start')) return this.shell(organization, command)
+    const server = { child: this.spawn(organization, command), lines: [] as string[] }
+    this.servers.push(server)
+    server.child.onLine((line) => server.lines.push(line))
+    await server.child.waitForLine((line) => line.endsWith('Ctrl-C'), START_TIMEOUT_MS)
+    return ''
+  }
+
+  private async stop(node: string): Promise<void> {
+    const index = this.servers.findIndex(({ lines }) => lines.some((line) => line.startsWith(`  ${node} `)))
+    if (index < 0) throw new Error(`${node} is not running`)
+    await this.servers.splice(index, 1)[0]!.child.stop('SIGINT')
+  }
+
+  private spawn(organization: string, command: string): Child {
+    const env = { PATH: `${this.path('bin')}${delimiter}${process.env.PATH}` }
+    // With `exec`, signals reach the command instead of a shell.
+    const child = new Child(`at ${organization}, \`${command}\``, 'sh', ['-c', `exec ${command}`], {
+      cwd: this.path(organization),
+      env,
+      stderr: 'lines',
+    })
+    const log = (line: string): void => appendFileSync(this.path('logs', `${organization}.log`), `${line}\n`)
+    log(`$ ${command}`)
+    child.onLine(log)
+    return child
+  }
+}
+
+/** Returns the first of some consecutive free ports. They are below those that Linux and macOS give to outgoing connections. */
+async function freePortRange(count: number): Promise<number> {
+  for (;;) {
+    const first = randomInt(20_000, 32_000 - count)
+    const servers = Array.from({ length: count }, (_, index) => createServer().listen(first + index, '127.0.0.1'))
+    const results = await Promise.allSettled(servers.map((server) => once(server, 'listening')))
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
+    if (results.every(({ status }) => status === 'fulfilled')) return first
+  }
+}

@@ -1,0 +1,108 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { delimiter, join, resolve } from 'node:path'
+import process from 'node:process'
+
+export const root = resolve(import.meta.dirname, '../../..')
+
+/** It only catches hangs: a command usually takes seconds. */
+const COMMAND_TIMEOUT_MS = 600_000
+
+export interface Check {
+  readonly title: string
+  /** Rejects if the check fails. */
+  run(): Promise<unknown>
+}
+
+export interface Package {
+  readonly name: string
+  /** The source folder, relative to the repository. */
+  readonly folder: string
+  readonly archive: string
+  /** The specifiers that a program can import, such as `@heddle/core/plugin`. */
+  readonly entries: readonly string[]
+}
+
+export interface Workspace {
+  readonly packages: readonly Package[]
+  /** The folder of the archives, which the READMEs call CLONE. */
+  readonly archives: string
+  /** Creates a folder with these files, by name. No folder above it has a node_modules. */
+  project(name: string, files?: Readonly<Record<string, string>>): string
+}
+
+/** Returns the folder of a project with every package. All callers share one installation. */
+export type Installed = () => Promise<string>
+
+/** A user's environment: it lacks what `npm run` adds, so that no command finds the repository's tools or its project. */
+const ENVIRONMENT = {
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(
+      ([name]) => !/^(npm_(package|lifecycle|config_(local_prefix|loglevel))|INIT_CWD|NODE_ENV|HEDDLE_)/.test(name),
+    ),
+  ),
+  PATH: process.env
+    .PATH!.split(delimiter)
+    .filter((folder) => !folder.endsWith(join('node_modules', '.bin')))
+    .join(delimiter),
+  // A busy machine must not make a conformance rule time out.
+  HEDDLE_CONFORMANCE_TIMEOUT_MS: '300000',
+  npm_config_prefer_offline: 'true',
+  npm_config_audit: 'false',
+  npm_config_fund: 'false',
+  npm_config_update_notifier: 'false',
+}
+
+/** The process groups of the running scripts. */
+const groups = new Set<number>()
+process.on('exit', () => groups.forEach(killGroup))
+
+function killGroup(pid: number): void {
+  groups.delete(pid)
+  try {
+    process.kill(-pid, 'SIGKILL')
+  } catch {
+    // No process is left in the group.
+  }
+}
+
+/**
+ * Runs a shell script up to its first failure and returns its standard output. Processes that it leaves behind are killed.
+ *
+ * @throws Error with the end of the output, if the exit status is not `expected`
+ */
+export async function shell(cwd: string, script: string, expected = 0): Promise<string> {
+  const child = spawn('bash', ['-e', '-c', script], { cwd, env: ENVIRONMENT, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
+  await once(child, 'spawn')
+  groups.add(child.pid!)
+  const timer = setTimeout(killGroup, COMMAND_TIMEOUT_MS, child.pid!)
+  child.once('exit', () => killGroup(child.pid!))
+  let [stdout, both] = ['', '']
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      both += text
+      if (stream === child.stdout) stdout += text
+    })
+  const [code, signal] = await once(child, 'close')
+  clearTimeout(timer)
+  if (code !== expected) throw new Error(`${script}\nexited with ${signal ?? code}, not ${expected}:\n${both.slice(-6_000)}`)
+  return stdout
+}
+
+/** Packs every package into `folder`, which then also holds the projects. */
+export async function pack(folder: string): Promise<Workspace> {
+  const project = (name: string, files: Readonly<Record<string, string>> = {}): string => {
+    mkdirSync(join(folder, name), { recursive: true })
+    for (const [file, text] of Object.entries(files)) writeFileSync(join(folder, name, file), text)
+    return join(folder, name)
+  }
+  const archives = project('archives')
+  await shell(root, `npm pack -w packages --pack-destination '${archives}'`)
+  const packages = readdirSync(join(root, 'packages')).map((short): Package => {
+    const { name, version, exports } = JSON.parse(readFileSync(join(root, 'packages', short, 'package.json'), 'utf8'))
+    const entries = Object.keys(exports).flatMap((entry) => (entry.endsWith('.json') ? [] : name + entry.slice(1)))
+    return { name, folder: `packages/${short}`, archive: join(archives, `heddle-${short}-${version}.tgz`), entries }
+  })
+  return { packages, archives, project }
+}

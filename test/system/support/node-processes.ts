@@ -1,0 +1,117 @@
+import { appendFileSync } from 'node:fs'
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { freePorts } from '@heddle/testkit'
+import { Child, type NodeOptions } from '../../../packages/testkit/src/child.ts'
+
+const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
+const WAIT_TIMEOUT_MS = 120_000
+const POLL_INTERVAL_MS = 25
+
+/** Returns the sum of a metric over the series whose labels contain `label`. */
+export type Metrics = (metric: string, label?: string) => number
+
+/** Returns the first result that is not false. An error counts as false until the timeout. */
+export async function eventually<T>(what: string, attempt: () => Promise<T | false>): Promise<T> {
+  let cause: unknown
+  for (const end = performance.now() + WAIT_TIMEOUT_MS; performance.now() < end; await pause(POLL_INTERVAL_MS)) {
+    const result = await attempt().catch((error: unknown) => {
+      cause = error
+      return false as const
+    })
+    if (result !== false) return result
+  }
+  throw new Error(`timed out waiting until ${what}${cause === undefined ? '' : `: ${cause}`}`)
+}
+
+/** Creates a folder inside the repository, so that the plugins of a configuration in it resolve. */
+export async function createNetworkFolder(prefix: string): Promise<string> {
+  const cache = fileURLToPath(new URL('../../../.cache', import.meta.url))
+  await mkdir(cache, { recursive: true })
+  return mkdtemp(join(cache, `${prefix}-`))
+}
+
+/** The nodes of a network with one channel, each in a `heddle node start` process whose output goes to `NODE.log`. */
+export class NodeProcesses {
+  readonly folder: string
+  readonly orderers: readonly string[]
+  readonly peers: readonly string[]
+  protected readonly config: string
+  private readonly children = new Map<string, Child>()
+  private readonly operationsPorts = new Map<string, number>()
+
+  constructor(folder: string, orderers: readonly string[], peers: readonly string[]) {
+    this.folder = folder
+    this.orderers = orderers
+    this.peers = peers
+    this.config = join(folder, 'network.json')
+  }
+
+  async start(...names: readonly string[]): Promise<void> {
+    const starting = names.map(async (name) => {
+      const args = ['node', 'start', '--node', name, '--config', this.config, '--json']
+      const child = Child.node(name, HEDDLE, args, { ...this.optionsOf(name), stderr: 'lines' })
+      this.children.set(name, child)
+      child.onLine((line) => appendFileSync(join(this.folder, `${name}.log`), `${line}\n`))
+      await child.waitForLine((line) => line.includes('"event":"ready"'), WAIT_TIMEOUT_MS)
+    })
+    await Promise.all(starting)
+  }
+
+  /** Sends SIGKILL. */
+  async kill(...names: readonly string[]): Promise<void> {
+    await Promise.all(names.map((name) => this.children.get(name)?.kill()))
+    for (const name of names) this.children.delete(name)
+  }
+
+  /** Runs a `heddle` command with `--json`, and returns its result. */
+  async heddle(...args: readonly string[]): Promise<unknown> {
+    return JSON.parse(await Child.node('heddle', HEDDLE, [...args, '--json'], { cwd: this.folder }).output())
+  }
+
+  /** Reads all metrics of a node. A metric that is absent counts as 0. */
+  async scrape(name: string): Promise<Metrics> {
+    const lines = (await (await fetch(`http://127.0.0.1:${this.operationsPorts.get(name)}/metrics`)).text()).split('\n')
+    return (metric, label = '') =>
+      lines
+        .filter((line) => (line.startsWith(`${metric}{`) || line.startsWith(`${metric} `)) && line.includes(label))
+        .reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0)
+  }
+
+  async metric(name: string, metric: string, label?: string): Promise<number> {
+    return (await this.scrape(name))(metric, label)
+  }
+
+  /** Waits until the running peers have committed all blocks that were ordered, and returns their number. */
+  async settled(): Promise<number> {
+    const height = await eventually('the orderers report their height', async () => {
+      return Math.max(...(await Promise.all(this.orderers.map((name) => this.metric(name, 'heddle_order_height'))))) || false
+    })
+    for (const name of this.peers.filter((peer) => this.children.has(peer)))
+      await eventually(`${name} has ${height} blocks`, async () => (await this.metric(name, 'heddle_peer_height')) >= height)
+    return height
+  }
+
+  async close(keep: boolean): Promise<void> {
+    await this.kill(...this.children.keys())
+    if (!keep) await rm(this.folder, { recursive: true, force: true })
+  }
+
+  /** Chooses free ports, and returns the `nodes` and `services` of the configuration. */
+  protected async assignAddresses(): Promise<{ nodes: object; services: Record<string, string> }> {
+    const names = [...this.orderers, ...this.peers]
+    const ports = await freePorts(3 * names.length)
+    for (const name of names) this.operationsPorts.set(name, ports.pop()!)
+    const address = (): string => `127.0.0.1:${ports.pop()}`
+    return {
+      nodes: Object.fromEntries(names.map((name) => [name, { address: address(), operations: this.operationsPorts.get(name) }])),
+      services: Object.fromEntries(this.peers.map((name) => [name, address()])),
+    }
+  }
+
+  protected optionsOf(_name: string): NodeOptions {
+    return {}
+  }
+}
