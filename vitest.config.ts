@@ -10,11 +10,24 @@ const slowTests = ['{packages,examples}/*/{src,test}/**/*.slow.test.ts', 'test/*
 const chaincodeTests = ['packages/*/test/**/*.chaincode.test.ts']
 /** Files that drive Chromium. `npm run test:browser` runs these. */
 const browserTests = ['test/browser/*.browser.test.ts']
+/** Files that start processes or servers. `npm run test:system` runs these. */
+const systemTests = ['test/system/**/*.system.test.ts']
+/** `npm run soak` runs this alone, because it measures the capacity of the machine. */
+const soakTests = ['test/system/soak/*.soak.test.ts']
 /** Fabric's libraries register their messages in global variables, so two versions cannot share a process. */
 const withFabric = [
   'packages/core/src/model/**/{fabric-protos,validation-code}.test.ts',
   'packages/core/src/{shim,adapters/chaincode}/**/*.test.ts',
 ]
+
+/** System tests are loaded by Node itself, so they use the build, as the processes that they start do. */
+const onTheBuild = {
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  // These timeouts only catch hangs. A hook may have to install a server.
+  testTimeout: 600_000,
+  hookTimeout: 900_000,
+  expect: { poll: { timeout: 120_000, interval: 20 } },
+}
 
 export default defineConfig({
   // Tests import the sources, not the build, so that there is only one copy of each class.
@@ -49,12 +62,15 @@ export default defineConfig({
         test: {
           name: 'isolated',
           include: [...withFabric, 'packages/*/test/**/*.test.ts', 'examples/*/test/**/*.test.ts', 'test/**/*.test.ts'],
-          exclude: [...slowTests, ...chaincodeTests, ...browserTests],
+          exclude: [...slowTests, ...chaincodeTests, ...browserTests, ...systemTests, ...soakTests],
         },
       },
       { extends: true, test: { name: 'slow', include: slowTests } },
       { extends: true, test: { name: 'chaincode', include: chaincodeTests } },
       { extends: true, test: { name: 'browser', include: browserTests, globalSetup: 'test/browser/chromium.ts' } },
+      // Another file runs on each other core, so more concurrent tests would only make nodes miss their heartbeats.
+      { extends: true, test: { ...onTheBuild, name: 'system', include: systemTests, maxConcurrency: 2 } },
+      { extends: true, test: { ...onTheBuild, name: 'soak', include: soakTests } },
     ],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.
     maxWorkers: '100%',

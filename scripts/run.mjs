@@ -105,6 +105,10 @@ const tasks = {
     about: 'drive the explorer and the letter of credit in Chromium',
     steps: () => vitest('--project=browser'),
   },
+  'test:system': {
+    about: 'run the tests that start processes or servers: npm run test:system -- [FOLDER] [-t TITLE] [--full]',
+    steps: () => vitest('--project=system'),
+  },
   'test:packages': {
     about: 'pack, lint and install the packages; run their READMEs and generated plugins',
     steps: () => [['test/system/packages/main.ts', args]],
@@ -181,9 +185,10 @@ const node = chooseNode()
 if (tasks[task].build !== false) build()
 await runSteps(tasks[task].steps())
 
-/** `.ci/run --full` passes --full to every test:* script, but these tests have no long form. */
+/** Vitest rejects options that it does not know, so `--full` reaches the tests as a variable. */
 function vitest(project) {
-  return [['node_modules/vitest/vitest.mjs', ['run', project, ...args.filter((arg) => arg !== '--full')], { cwd: root }]]
+  const env = args.includes('--full') ? { HEDDLE_TEST_FULL: '1' } : {}
+  return [['node_modules/vitest/vitest.mjs', ['run', project, ...args.filter((arg) => arg !== '--full')], { cwd: root, env }]]
 }
 
 function or(list, ...otherwise) {
@@ -282,7 +287,7 @@ async function runSteps(steps) {
     const child = spawn(node, [...supportedOptions(options.nodeArgs ?? []), resolve(root, file), ...stepArgs], {
       cwd: options.cwd ?? (task === 'test' || task === 'lint' || task === 'format' ? root : userFolder),
       stdio: ['inherit', options.quiet ? 2 : 'inherit', 'inherit'],
-      env: { ...compiled, ...process.env, PATH: path, HEDDLE_ROOT: root },
+      env: { ...compiled, ...process.env, ...options.env, PATH: path, HEDDLE_ROOT: root },
     })
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => child.kill(signal))
     const status = await new Promise((done) => child.on('exit', (code, signal) => done(signal === null ? code : 128)))

@@ -17,7 +17,9 @@ async function filesRunBy(task: string): Promise<string[]> {
 it('runs every test file exactly once: in the test:* script that its suffix names, and otherwise in npm test', async () => {
   const files = filesBelow('.').filter((path) => path.endsWith('.test.ts'))
   const taskOf = (path: string): string =>
-    ['test', ...(/\.(slow|chaincode|browser)\.test\.ts$/.exec(path)?.slice(1) ?? [])].join(':')
+    path.endsWith('.soak.test.ts')
+      ? 'soak'
+      : ['test', ...(/\.(slow|chaincode|browser|system)\.test\.ts$/.exec(path)?.slice(1) ?? [])].join(':')
   await Promise.all(
     [...Map.groupBy(files, taskOf)].map(async ([task, expected]) => expect(await filesRunBy(task), task).toEqual(expected)),
   )

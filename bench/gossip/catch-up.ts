@@ -4,7 +4,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { loadConfigFile, prepareNetwork, startNetwork } from '@heddle/core'
 import { type BenchmarkRow, percentile, row } from '@heddle/testkit/benchmark'
-import { createNetworkFolder, eventually, NodeProcesses } from '../../test/system/support/node-processes.ts'
+import { eventually } from '../../test/system/support/eventually.ts'
+import { createNetworkFolder, NodeProcesses } from '../../test/system/support/node-processes.ts'
 
 const [ORDERER, NEIGHBOR, LATECOMER] = ['orderer0.orderer', 'peer0.org1', 'peer1.org1']
 /** The number of transactions in flight while the chain is built. */

@@ -8,7 +8,7 @@ import { connect, createServer, type Server } from 'node:net'
 import { dirname, join, resolve } from 'node:path'
 import process from 'node:process'
 import { Child } from '../../../packages/testkit/src/child.ts'
-import { eventually } from '../support/node-processes.ts'
+import { eventually } from '../support/eventually.ts'
 import { imageOf } from './compose-images.ts'
 
 /** A service as `docker-compose config --format json` prints it. */

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../../packages/testkit/src/child.ts'
-import { eventually } from '../support/node-processes.ts'
+import { eventually } from '../support/eventually.ts'
 import { readGuide, type Step } from './guide.ts'
 
 const GUIDE = new URL('../../../docs/guides/deploy-a-consortium.md', import.meta.url)

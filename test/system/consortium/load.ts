@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { connectTo, type NetworkClient } from '../../../packages/cli/dist/network/client.js'
-import { eventually } from '../support/node-processes.ts'
+import { eventually } from '../support/eventually.ts'
 
 /** The pause between two transactions of one client, which leaves a small machine time for the commands. */
 const PAUSE_MS = 400

@@ -8,7 +8,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import type { PrivateDataWrite } from '@heddle/core'
 import { Checks } from '../support/checks.ts'
-import { eventually } from '../support/node-processes.ts'
+import { eventually } from '../support/eventually.ts'
 import { ORDERER, PrivateNetwork } from './private-network.ts'
 
 const { values } = parseArgs({

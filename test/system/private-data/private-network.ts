@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Contract, loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/core'
 import type { NodeOptions } from '../../../packages/testkit/src/child.ts'
-import { createNetworkFolder, eventually, NodeProcesses } from '../support/node-processes.ts'
+import { eventually } from '../support/eventually.ts'
+import { createNetworkFolder, NodeProcesses } from '../support/node-processes.ts'
 
 export const ORDERER = 'orderer0.orderer'
 

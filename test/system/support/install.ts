@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 const DEBIAN_POSTGRES = '/usr/lib/postgresql'
+const LOCK_POLL_INTERVAL_MS = 200
 const CONDA_CLIENTS = ['micromamba', 'mamba', 'conda']
 
 /** Reports that a server can be neither found nor installed. Its message is shown to the user. */
@@ -48,9 +49,14 @@ export function installDebianPackages(...names: string[]): void {
 /** Installs a package from conda-forge unless it is cached, and returns its prefix. */
 function condaPackage(name: string, version: string, advice: string): string {
   const prefix = join(cacheFolder(), `${name}-${version}`)
+  exclusively(prefix, () => installFromConda(prefix, name, version, advice))
+  return prefix
+}
+
+function installFromConda(prefix: string, name: string, version: string, advice: string): void {
   // A prefix cannot be renamed, so a stamp tells a complete installation from an interrupted one.
   const stamp = join(prefix, '.complete')
-  if (existsSync(stamp)) return prefix
+  if (existsSync(stamp)) return
   const client = CONDA_CLIENTS.find((each) => spawnSync(each, ['--version']).status === 0)
   if (client === undefined) throw new ServerUnavailableError(`${name} comes from conda-forge: install micromamba, ${advice}`)
   process.stderr.write(`installing ${name} ${version} from conda-forge into ${prefix}\n`)
@@ -60,7 +66,34 @@ function condaPackage(name: string, version: string, advice: string): string {
   if (status !== 0)
     throw new ServerUnavailableError(`${client} could not install ${name}; fix that, ${advice}\n${stdout}${stderr}`)
   writeFileSync(stamp, '')
-  return prefix
+}
+
+/** Installs into a folder while no other process does, because test files that run in parallel may need the same server. */
+export function exclusively(folder: string, install: () => void): void {
+  const lock = `${folder}.lock`
+  while (!tryLock(lock)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOCK_POLL_INTERVAL_MS)
+  try {
+    install()
+  } finally {
+    rmSync(lock, { force: true })
+  }
+}
+
+/** The lock is a symbolic link to its owner's process ID, so it appears together with its content. */
+function tryLock(lock: string): boolean {
+  try {
+    symlinkSync(String(process.pid), lock)
+    return true
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
+  }
+  try {
+    process.kill(Number(readlinkSync(lock)), 0)
+  } catch (error) {
+    // The owner was killed.
+    if ((error as NodeJS.ErrnoException).code === 'ESRCH') rmSync(lock, { force: true })
+  }
+  return false
 }
 
 /** The cache is outside the clone because root runs PostgreSQL as another user, which may be unable to enter root's home. */

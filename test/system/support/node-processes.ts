@@ -1,30 +1,16 @@
 import { appendFileSync } from 'node:fs'
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@heddle/testkit'
 import { Child, type NodeOptions } from '../../../packages/testkit/src/child.ts'
+import { eventually } from './eventually.ts'
 
 const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
-const WAIT_TIMEOUT_MS = 120_000
-const POLL_INTERVAL_MS = 25
+const START_TIMEOUT_MS = 120_000
 
 /** Returns the sum of a metric over the series whose labels contain `label`. */
 export type Metrics = (metric: string, label?: string) => number
-
-/** Returns the first result that is not false. An error counts as false until the timeout. */
-export async function eventually<T>(what: string, attempt: () => Promise<T | false>): Promise<T> {
-  let cause: unknown
-  for (const end = performance.now() + WAIT_TIMEOUT_MS; performance.now() < end; await pause(POLL_INTERVAL_MS)) {
-    const result = await attempt().catch((error: unknown) => {
-      cause = error
-      return false as const
-    })
-    if (result !== false) return result
-  }
-  throw new Error(`timed out waiting until ${what}${cause === undefined ? '' : `: ${cause}`}`)
-}
 
 /** Creates a folder inside the repository, so that the plugins of a configuration in it resolve. */
 export async function createNetworkFolder(prefix: string): Promise<string> {
@@ -55,7 +41,7 @@ export class NodeProcesses {
       const child = Child.node(name, HEDDLE, args, { ...this.optionsOf(name), stderr: 'lines' })
       this.children.set(name, child)
       child.onLine((line) => appendFileSync(join(this.folder, `${name}.log`), `${line}\n`))
-      await child.waitForLine((line) => line.includes('"event":"ready"'), WAIT_TIMEOUT_MS)
+      await child.waitForLine((line) => line.includes('"event":"ready"'), START_TIMEOUT_MS)
     })
     await Promise.all(starting)
   }
