@@ -4,8 +4,8 @@ import type { BroadcastEndpoint } from '@heddle/core/host'
 import { EnvelopeView } from '@heddle/core/model'
 import { expect, it } from 'vitest'
 import { CommandError } from '../src/errors.ts'
-import { sendToAll } from '../src/network/broadcast.ts'
 import { callBroadcast } from '../src/network/broadcast-call.ts'
+import { sendToAll } from '../src/network/grpc-connection.ts'
 
 const consenters = { names: new Set(['0', '1', '2', '3']), faults: 1, quorum: 3 }
 const [REFUSED, DOWN] = ['COMMAND_REFUSED', 'COMMAND_UNREACHABLE'] as const

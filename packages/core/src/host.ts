@@ -7,11 +7,21 @@ export { createFileAtomic, writeFileAtomic } from './adapters/disk/write-file.ts
 export { type EventLoop, type FairScheduler, requestScheduler } from './adapters/environment/fair-scheduler.ts'
 export { countRefusal } from './adapters/environment/metrics.ts'
 export { supersedes as supersedesRevocationList } from './adapters/identity/revocation-list.ts'
+export {
+  describeChange,
+  type LedgerSettings,
+  type NamedSettings,
+  settingChange,
+  settingChanges,
+  upgradedSettings,
+} from './admin/chaincode/upgrade.ts'
+export { checkConfigEdit, previewConfigUpdate, readChannelConfig } from './admin/check-config-edit.ts'
 export { lastConfigOf } from './channel/block/block-metadata.ts'
 export { mspIdsIn } from './channel/config/msp-ids.ts'
 export { computeConfigUpdate } from './channel/update/compute-update.ts'
 export { configUpdateEnvelope, type HeaderSeed, signConfigUpdate, signedEnvelope } from './channel/update/sign-update.ts'
 export type { CommitOutcome, EventsCall, PreparedTransaction, ProposalCall, StatusCall, SubmitCall } from './client/connection.ts'
+export { QuorumBroadcaster, type QuorumTarget } from './client/orderers/quorum-broadcaster.ts'
 export { pluginSpecifiers, resolveModule } from './compose/plugins/find-plugin.ts'
 export { type LoadedService, loadPlugins, type NetworkPlugins } from './compose/plugins/network-plugins.ts'
 export { projectType } from './compose/plugins/project-type.ts'
@@ -60,18 +70,9 @@ export { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } fro
 export { type ErrorEntry, errorCatalog } from './model/errors.ts'
 export { applicationOrganizationOf, genesisNodesOf, ordererOrganizationOf } from './network/bundle-definitions.ts'
 export { channelAddresses, listedNodes } from './network/channel-definition.ts'
-export { checkConfigEdit, previewConfigUpdate, readChannelConfig } from './network/check-config-edit.ts'
 export { listMspMembers } from './network/consortium/adopt-msp-folder.ts'
 export { summarizeCertificate } from './network/consortium/config-block.ts'
 export { describeOrderers } from './network/consortium/describe-orderers.ts'
-export {
-  describeChange,
-  type LedgerSettings,
-  type NamedSettings,
-  settingChange,
-  settingChanges,
-  upgradedSettings,
-} from './network/deployment/upgrade.ts'
 export type { NetworkCertificates, RenewableCertificate } from './network/network-certificates.ts'
 export { blockSignerProblems, withOrderersAsBlockSigners } from './network/review-block-signers.ts'
 export { openStoredCas, readTlsRoot, type StoredCa } from './network/stored-ca.ts'
@@ -85,7 +86,6 @@ export type { EndorsementDescriptor, KnownPeer } from './node/peer/discovery/end
 export type { PeerAdministration } from './node/peer/endorser-options.ts'
 export type { PeerServices, ReadResource, SnapshotAdministration } from './node/peer/peer-services.ts'
 export type { PeerState, PublicEndpoint } from './node/peer-state.ts'
-export { QuorumBroadcaster, type QuorumTarget } from './node/quorum-broadcaster.ts'
 export { checkBundles } from './pki/bundle.ts'
 export type { AuthorityEnvironment, AuthorityOptions, AuthorityRecord } from './pki/ca/certification.ts'
 export type { MspDefinition, NodeOus } from './pki/ca/msp-definition.ts'

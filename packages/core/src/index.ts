@@ -13,6 +13,15 @@ export { seededRandom, systemRandom } from './adapters/environment/random.ts'
 export { silentLogger } from './adapters/environment/silent-logger.ts'
 export type { X509IdentityOptions } from './adapters/identity/x509-identity-provider.ts'
 export type { LevelStateOptions } from './adapters/state-db/level/level-state-db.ts'
+export type { SettingChange } from './admin/chaincode/upgrade.ts'
+export type {
+  MigrateOptions,
+  MigrationEnd,
+  MigrationPlan,
+  MigrationResult,
+  MigrationStep,
+  MigrationUpdate,
+} from './admin/migration/types.ts'
 export type {
   AnchorPeerAddress,
   ApplicationOrganization,
@@ -137,15 +146,6 @@ export {
   startNetwork,
 } from './network/create-network.ts'
 export type { DeployedChaincode } from './network/deployment/network-chaincodes.ts'
-export type { SettingChange } from './network/deployment/upgrade.ts'
-export type {
-  MigrateOptions,
-  MigrationEnd,
-  MigrationPlan,
-  MigrationResult,
-  MigrationStep,
-  MigrationUpdate,
-} from './network/migration/types.ts'
 export { Network, type NetworkSnapshot, type NetworkStatus } from './network/network.ts'
 export { type NodeStatus, Orderer, type OrdererStatus, Peer, type PeerStatus } from './network/node-handles.ts'
 export type { AddPeerOptions } from './network/node-launcher.ts'

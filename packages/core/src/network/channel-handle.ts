@@ -1,4 +1,8 @@
 import { supersedes } from '../adapters/identity/revocation-list.ts'
+import { parametersOf } from '../admin/chaincode/definition-parameters.ts'
+import { LifecycleClient } from '../admin/chaincode/lifecycle-client.ts'
+import type { SettingChange } from '../admin/chaincode/upgrade.ts'
+import type { MigrateOptions, MigrationResult } from '../admin/migration/types.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import type { BatchLimits, PolicyDefinition } from '../channel/genesis/definition.ts'
 import { checkEditedConfig, checkOrdererRemovable } from '../channel/update/check-lock-out.ts'
@@ -25,11 +29,7 @@ import type { PeerChannel } from '../node/peer/peer-channel.ts'
 import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { committedDefinition, mostAdvancedPeer, waitForHeight } from './channel-peers.ts'
-import { parametersOf } from './deployment/definition-parameters.ts'
-import { LifecycleClient } from './deployment/lifecycle-client.ts'
-import type { SettingChange } from './deployment/upgrade.ts'
 import { CONFIG_UPDATE_TIMEOUT_MS } from './limits.ts'
-import type { MigrateOptions, MigrationResult } from './migration/types.ts'
 import type { NetworkComponents } from './open-network.ts'
 
 export type NetworkChannelDeps = Pick<
@@ -178,7 +178,7 @@ export class NetworkChannel {
     const options = given as MigrateOptions
     const { deps, name } = this
     checkOptions(options, MIGRATE_OPTIONS)
-    const { Migration } = await import('./migration/migration.ts')
+    const { Migration } = await import('../admin/migration/migration.ts')
     const run = () => deps.channels.updateMutex.run(name, () => new Migration(deps, name, options).run())
     return deps.channels.migrationMutex.run(run)
   }

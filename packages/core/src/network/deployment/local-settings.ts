@@ -1,5 +1,6 @@
 // What an upgrade does to the settings that are not on the ledger. The peers record them, so that they also survive a restart.
 
+import { type SettingChange, settingChange } from '../../admin/chaincode/upgrade.ts'
 import type { NodeDisks } from '../../compose/nodes/node-disks.ts'
 import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
 import { storable } from '../../compose/plugins/ordering-record.ts'
@@ -13,7 +14,6 @@ import {
   readSettings,
   recordSettings,
 } from '../../node/peer/chaincode/recorded-settings.ts'
-import { type SettingChange, settingChange } from './upgrade.ts'
 
 type Defaults = Pick<NetworkConfig, 'chaincodeRuntime' | 'base'>
 

@@ -1,4 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
+import { checkSame, type Definition, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
+import { type DeploymentResult, deployChaincode, logChanges } from '../../admin/chaincode/deploy-chaincode.ts'
+import { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
+import { localPeers, readinessAt, remotePeers } from '../../admin/chaincode/remote-peers.ts'
+import type { SettingChange } from '../../admin/chaincode/upgrade.ts'
 import type { NodeDisks } from '../../compose/nodes/node-disks.ts'
 import { isSameCode } from '../../compose/plugins/chaincode-source.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
@@ -14,12 +19,7 @@ import type { Generation } from '../generation.ts'
 import type { NetworkGateways } from '../network-gateways.ts'
 import type { NodeRegistry } from '../node-registry.ts'
 import type { OrganizationRegistry } from '../organization-registry.ts'
-import { type DeploymentResult, deployChaincode, logChanges } from './chaincode-deployment.ts'
-import { checkSame, type Definition, parametersOf } from './definition-parameters.ts'
-import { localPeers, readinessAt, remotePeers } from './deployment-peers.ts'
-import { LifecycleClient } from './lifecycle-client.ts'
 import { keepLocalSettings, localSettingsOf, recordedSettings, recordLocalSettings } from './local-settings.ts'
-import type { SettingChange } from './upgrade.ts'
 
 export interface NetworkChaincodesDeps {
   readonly config: NetworkConfig

@@ -1,5 +1,7 @@
 // In a consortium no configuration lists all orderers, so a migration changes the plugin and keeps the nodes that the ledger names.
 
+import type { MigrationGoal } from '../../admin/migration/plan-steps.ts'
+import type { MigrateOptions } from '../../admin/migration/types.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { checkOrderers } from '../../compose/plugins/network-plugins.ts'
 import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
@@ -10,8 +12,6 @@ import { ConsensusType } from '../../model/messages/orderer-configuration.ts'
 import { type LedgerNode, nodesOf } from '../../node/channel-nodes.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import { consensusOf } from '../channel-definition.ts'
-import type { MigrationGoal } from './plan-steps.ts'
-import type { MigrateOptions } from './types.ts'
 
 /** Returns the setup that the options name, or else the one that the signed updates hand over to, or else the configured one. */
 export async function consortiumTarget(

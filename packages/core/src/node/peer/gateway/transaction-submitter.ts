@@ -1,12 +1,12 @@
 import type { SubmitCall } from '../../../client/connection.ts'
 import { type ErrorDetail, reasonOf, SubmitError } from '../../../client/errors.ts'
+import { isOutdated } from '../../../client/orderers/quorum-broadcaster.ts'
 import { firstResponse } from '../../../concurrency/first-response.ts'
 import { EnvelopeView } from '../../../model/envelope-view.ts'
 import { HeddleError, messageOf } from '../../../model/errors.ts'
 import { encodeEnvelope } from '../../../model/hot-encoder.ts'
 import type { Ordered } from '../../../ports/ordering-service.ts'
 import type { BroadcastEndpoint } from '../../directory.ts'
-import { isOutdated } from '../../quorum-broadcaster.ts'
 
 /**
  * Submits the transactions of one channel to its orderers. It picks the orderer with the fewest in-flight envelopes,

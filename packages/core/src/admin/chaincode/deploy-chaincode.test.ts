@@ -5,10 +5,10 @@ import { EvaluateError } from '../../client/errors.ts'
 import type { Gateway } from '../../client/gateway.ts'
 import { resolveChaincode } from '../../config/resolve-config.ts'
 import { QueryChaincodeDefinitionResult } from '../../model/messages/lifecycle.ts'
-import { deployChaincode } from './chaincode-deployment.ts'
 import { parametersOf } from './definition-parameters.ts'
-import { remotePeers } from './deployment-peers.ts'
+import { deployChaincode } from './deploy-chaincode.ts'
 import { LifecycleClient } from './lifecycle-client.ts'
+import { remotePeers } from './remote-peers.ts'
 
 it('accepts that another process has already passed an intermediate sequence', async () => {
   const chaincode = resolveChaincode('asset', { module: './asset.js', sequence: 3, channels: ['main'] }, [])

@@ -13,8 +13,8 @@ import {
   setNodes,
 } from '../../channel/update/edit-config.ts'
 import { type Config, type ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
+import type { ConsensusDefinition } from '../../network/channel-definition.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
-import type { ConsensusDefinition } from '../channel-definition.ts'
 import type { MigrationStep } from './types.ts'
 
 /** Where a migration should leave a channel. */

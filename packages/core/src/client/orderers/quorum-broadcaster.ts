@@ -1,11 +1,11 @@
-import { OrderError } from '../flow/order/errors.ts'
-import type { EnvelopeView } from '../model/envelope-view.ts'
-import { HeddleError, messageOf } from '../model/errors.ts'
-import type { Clock, Timer } from '../ports/clock.ts'
-import type { Ordered } from '../ports/ordering-service.ts'
-import type { ConsenterNodes } from './consenter-nodes.ts'
-import type { BroadcastEndpoint } from './directory.ts'
-import { LAST_ANSWERS_TIMEOUT_MS, MAX_UNANSWERED_BYTES, MIN_UNANSWERED_ENVELOPE_BYTES } from './limits.ts'
+import { OrderError } from '../../flow/order/errors.ts'
+import type { EnvelopeView } from '../../model/envelope-view.ts'
+import { HeddleError, messageOf } from '../../model/errors.ts'
+import type { ConsenterNodes } from '../../node/consenter-nodes.ts'
+import type { BroadcastEndpoint } from '../../node/directory.ts'
+import { LAST_ANSWERS_TIMEOUT_MS, MAX_UNANSWERED_BYTES, MIN_UNANSWERED_ENVELOPE_BYTES } from '../../node/limits.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Ordered } from '../../ports/ordering-service.ts'
 
 /** The orderers of a BFT channel under one channel config. */
 export interface QuorumTarget {

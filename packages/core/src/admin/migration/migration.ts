@@ -12,20 +12,20 @@ import { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeddleError, messageOf } from '../../model/errors.ts'
 import { SignatureHeader } from '../../model/messages/common.ts'
 import type { ConfigSignature } from '../../model/messages/configtx.ts'
-import { checkTakeover } from '../../node/orderer/takeover.ts'
-import type { Clock } from '../../ports/clock.ts'
-import { NetworkError } from '../../ports/network-errors.ts'
-import { consensusDefinition } from '../channel-definition.ts'
-import { waitForHeight } from '../channel-peers.ts'
+import { consensusDefinition } from '../../network/channel-definition.ts'
+import { waitForHeight } from '../../network/channel-peers.ts'
 import {
   MIGRATION_BROADCAST_TIMEOUT_MS,
   MIGRATION_MAX_LAG_BLOCKS,
   MIGRATION_RETRY_INTERVAL_MS,
   MIGRATION_STALL_TIMEOUT_MS,
-} from '../limits.ts'
-import type { NetworkComponents } from '../open-network.ts'
-import { ChannelOrderers, type ChannelOrderersDeps } from './channel-orderers.ts'
-import { consortiumGoal, consortiumTarget } from './consortium-target.ts'
+} from '../../network/limits.ts'
+import { ChannelOrderers, type ChannelOrderersDeps } from '../../network/migration/channel-orderers.ts'
+import { consortiumGoal, consortiumTarget } from '../../network/migration/consortium-target.ts'
+import type { NetworkComponents } from '../../network/open-network.ts'
+import { checkTakeover } from '../../node/orderer/takeover.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { NetworkError } from '../../ports/network-errors.ts'
 import { type MigrationGoal, type PlannedStep, planSteps } from './plan-steps.ts'
 import type { MigrateOptions, MigrationEnd, MigrationPlan, MigrationResult, MigrationUpdate } from './types.ts'
 
