@@ -25,6 +25,7 @@ const LAYERS: readonly string[] = [
   'client',
   'pki',
   'inspect',
+  'admin',
   'node',
   'node/peer',
   'node/orderer',

@@ -6,8 +6,8 @@ export const BROADCAST_TIMEOUT_MS = 15_000
 export const NODE_REQUEST_TIMEOUT_MS = 15_000
 /** The timeout of a query to the peer that `--peer` names. The peer applies its own invocation timeout first. */
 export const EVALUATE_TIMEOUT_MS = 3_600_000
-/** How long a node may take to deliver a config block that the orderers have accepted. */
-export const CONFIG_BLOCK_TIMEOUT_MS = 120_000
+/** How long a node may take to deliver one block that it has. */
+export const BLOCK_TIMEOUT_MS = 120_000
 /** The largest block that a command reads from an orderer. */
 export const MAX_BLOCK_BYTES = 1024 * 1024 * 1024
 /** The peer builds a package before it responds, and applies its own timeouts to that. */

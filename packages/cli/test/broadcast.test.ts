@@ -5,7 +5,7 @@ import { EnvelopeView } from '@heddle/core/model'
 import { expect, it } from 'vitest'
 import { CommandError } from '../src/errors.ts'
 import { callBroadcast } from '../src/network/broadcast-call.ts'
-import { sendToAll } from '../src/network/grpc-connection.ts'
+import { quorumOf, toCommandError } from '../src/network/grpc-connection.ts'
 
 const consenters = { names: new Set(['0', '1', '2', '3']), faults: 1, quorum: 3 }
 const [REFUSED, DOWN] = ['COMMAND_REFUSED', 'COMMAND_UNREACHABLE'] as const
@@ -26,10 +26,12 @@ it.each<[('ordered' | typeof REFUSED | typeof DOWN)[], string]>([
         answer === 'ordered' ? Promise.resolve({ blockNumber: 0 }) : Promise.reject(new CommandError(answer, 'no')),
     }),
   )
-  const outcome = await sendToAll(orderers, consenters, new EnvelopeView(new Uint8Array(0))).then(
-    () => 'ordered',
-    ({ code }: CommandError) => code,
-  )
+  const outcome = await quorumOf(orderers, consenters)
+    .broadcast(new EnvelopeView(new Uint8Array(0)))
+    .then(
+      () => 'ordered',
+      (error: unknown) => (toCommandError(error) as CommandError).code,
+    )
   expect(outcome).toBe(expected)
 })
 

@@ -7,6 +7,9 @@ export { createFileAtomic, writeFileAtomic } from './adapters/disk/write-file.ts
 export { type EventLoop, type FairScheduler, requestScheduler } from './adapters/environment/fair-scheduler.ts'
 export { countRefusal } from './adapters/environment/metrics.ts'
 export { supersedes as supersedesRevocationList } from './adapters/identity/revocation-list.ts'
+export { decodeError, encodeError } from './adapters/transport/wire-error.ts'
+export type { DefinitionParameters } from './admin/chaincode/definition-parameters.ts'
+export { type Approval, LifecycleClient } from './admin/chaincode/lifecycle-client.ts'
 export {
   describeChange,
   type LedgerSettings,
@@ -16,11 +19,15 @@ export {
   upgradedSettings,
 } from './admin/chaincode/upgrade.ts'
 export { checkConfigEdit, previewConfigUpdate, readChannelConfig } from './admin/check-config-edit.ts'
+export { findUpdate, type SignedUpdate, signUpdate, submitUpdate, updateEnvelope } from './admin/config-update.ts'
+export type { ChannelConnection, LifecycleCalls } from './admin/connection.ts'
 export { lastConfigOf } from './channel/block/block-metadata.ts'
+export { ConfigHistory } from './channel/config/config-history.ts'
 export { mspIdsIn } from './channel/config/msp-ids.ts'
 export { computeConfigUpdate } from './channel/update/compute-update.ts'
 export { configUpdateEnvelope, type HeaderSeed, signConfigUpdate, signedEnvelope } from './channel/update/sign-update.ts'
 export type { CommitOutcome, EventsCall, PreparedTransaction, ProposalCall, StatusCall, SubmitCall } from './client/connection.ts'
+export type { BroadcastEndpoint, ConsenterNodes } from './client/orderers/broadcast-endpoint.ts'
 export { QuorumBroadcaster, type QuorumTarget } from './client/orderers/quorum-broadcaster.ts'
 export { pluginSpecifiers, resolveModule } from './compose/plugins/find-plugin.ts'
 export { type LoadedService, loadPlugins, type NetworkPlugins } from './compose/plugins/network-plugins.ts'
@@ -47,6 +54,7 @@ export { readConfigFile } from './config/load-file.ts'
 export { resolveConfig } from './config/resolve-config.ts'
 export { variablesIn } from './config/variables.ts'
 export type { CollectionRecord } from './flow/commit/collection-history.ts'
+export { configuredPackageId } from './flow/lifecycle/packages/configured-package.ts'
 export {
   STATE_CHAINCODE,
   type StateRecord,
@@ -65,6 +73,7 @@ export { type RestoreReport, restoreNode } from './ledger-tools/backup/restore-n
 export { RebuildError } from './ledger-tools/rebuild/errors.ts'
 export type { RebuildProgress, RebuiltChannel } from './ledger-tools/rebuild/rebuild-channel.ts'
 export { type RebuildOptions, type RebuildReport, rebuildState } from './ledger-tools/rebuild/rebuild-state.ts'
+export { storedConfigBlock } from './ledger-tools/stored-config.ts'
 export { verifyPeer } from './ledger-tools/verify/verify-peer.ts'
 export { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from './model/address.ts'
 export { type ErrorEntry, errorCatalog } from './model/errors.ts'
@@ -77,10 +86,7 @@ export type { NetworkCertificates, RenewableCertificate } from './network/networ
 export { blockSignerProblems, withOrderersAsBlockSigners } from './network/review-block-signers.ts'
 export { openStoredCas, readTlsRoot, type StoredCa } from './network/stored-ca.ts'
 export { type LedgerNode, nodesOf } from './node/channel-nodes.ts'
-export type { ConsenterNodes } from './node/consenter-nodes.ts'
-export type { BroadcastEndpoint } from './node/directory.ts'
 export type { OrdererServices } from './node/orderer/orderer-services.ts'
-export { packageIdOf as configuredPackageId } from './node/peer/chaincode/chaincode-registry.ts'
 export type { DiscoveredOrganization, Discovery } from './node/peer/discovery/discovery.ts'
 export type { EndorsementDescriptor, KnownPeer } from './node/peer/discovery/endorsers.ts'
 export type { PeerAdministration } from './node/peer/endorser-options.ts'

@@ -14,13 +14,19 @@ type Service = Network['config']['services'][number]
  * Starts the services that the network config defines for the nodes of this process. If the network has a key folder,
  * they use TLS with certificates that are renewed before they expire, and mutual TLS where it is configured.
  *
+ * @param options `nodes` limits it to some nodes, such as the orderers that a migration has added
  * @throws ServiceError SERVICE_BAD_CERTIFICATE, SERVICE_LISTEN_FAILED
  */
-export async function serveConfigured(network: Network, options: Omit<ServeOptions, 'endpoint'> = {}): Promise<FabricServices> {
+export async function serveConfigured(
+  network: Network,
+  options: Omit<ServeOptions, 'endpoint'> & { readonly nodes?: readonly string[] } = {},
+): Promise<FabricServices> {
+  const serviceOf = (node: string): Service | undefined =>
+    options.nodes?.includes(node) === false ? undefined : network.config.services.find(({ name }) => name === node)
   const { certificates } = network
   const listeners = new Map<string, ServiceCertificate>()
   for (const { name, mspId } of [...network.peers, ...network.orderers]) {
-    const service = network.config.services.find((each) => each.name === name)
+    const service = serviceOf(name)
     if (service === undefined) continue
     if (certificates !== undefined)
       listeners.set(name, await ServiceCertificate.open(network, certificates, service, mspId, options.now))
@@ -32,7 +38,7 @@ export async function serveConfigured(network: Network, options: Omit<ServeOptio
   const services = await serveFabric(network, {
     ...options,
     endpoint: (node) => {
-      const service = network.config.services.find(({ name }) => name === node)
+      const service = serviceOf(node)
       if (service === undefined) return undefined
       const tls = listeners.get(node)?.tls
       return { ...service.listen, advertised: service.address, ...(tls === undefined ? {} : { tls }) }

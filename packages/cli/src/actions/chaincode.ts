@@ -1,34 +1,16 @@
 import { basename, join, resolve } from 'node:path'
 import type { SettingChange } from '@heddle/core'
-import {
-  collectionPackage,
-  configuredPackageId,
-  readCollectionsFile,
-  settingChange,
-  settingChanges,
-  upgradedSettings,
-} from '@heddle/core/host'
-import {
-  ApproveChaincodeDefinitionForMyOrgArgs,
-  CheckCommitReadinessArgs,
-  CheckCommitReadinessResult,
-  type CollectionConfigPackage,
-  CommitChaincodeDefinitionArgs,
-  InstallChaincodeArgs,
-  InstallChaincodeResult,
-  QueryApprovedChaincodeDefinitionsArgs,
-  QueryApprovedChaincodeDefinitionsResult,
-  QueryInstalledChaincodesArgs,
-  QueryInstalledChaincodesResult,
-} from '@heddle/core/model'
-import { committedDefinitions, definitionWithApprovals, evaluate, LIFECYCLE } from '../chaincode/committed.ts'
-import { printChanges, readable, settingsOf } from '../chaincode/definition.ts'
+import type { Approval, DefinitionParameters, LifecycleClient } from '@heddle/core/host'
+import { configuredPackageId, readCollectionsFile, settingChange, settingChanges, upgradedSettings } from '@heddle/core/host'
+import { printChanges, readable } from '../chaincode/definition.ts'
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
-import { INSTALL_TIMEOUT_MS } from '../limits.ts'
-import { type ClientOptions, connectAsAdministrator, type NetworkClient, withCommandErrors } from '../network/client.ts'
-import { type Output, table } from '../output.ts'
+import type { ClientOptions, NetworkClient } from '../network/client.ts'
+import { connectAsAdministrator, withCommandErrors } from '../network/client.ts'
+import { lifecycleOf } from '../network/grpc-connection.ts'
+import type { Output } from '../output.ts'
+import { table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 import { readInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
@@ -95,12 +77,9 @@ export function install(file: string, options: JsonClientOptions, output: Output
       throw new CommandError('COMMAND_BAD_PACKAGE', `${file} is not a gzip file`, { path: file })
     const progress = progressLine()
     progress.show(`${client.peer} is building and starting the package`)
-    const args = InstallChaincodeArgs.encode({ chaincodeInstallPackage: bytes })
-    // The gateway would give up after 30 seconds.
-    const result = await client
-      .readPeer('', LIFECYCLE, 'InstallChaincode', args, INSTALL_TIMEOUT_MS)
+    const { packageId, label } = await lifecycleOf(client)
+      .install(bytes)
       .finally(() => progress.clear())
-    const { packageId, label } = InstallChaincodeResult.decode(result)
     if (options.json === true) output.json({ event: 'installed', peer: client.peer, packageId, label })
     else output.print(`${packageId}\n`)
   })
@@ -112,10 +91,11 @@ export function install(file: string, options: JsonClientOptions, output: Output
  */
 export function approve(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
-    const next = await definitionOf(client, name, options)
+    const lifecycle = lifecycleOf(client)
+    const next = await definitionOf(lifecycle, name, options)
     const { current } = next
-    const own = await ownApprovals(client, name)
-    const isApproved = current !== undefined && (await definitionWithApprovals(client, name)).approvals.get(client.mspId) === true
+    const own = await ownApprovals(lifecycle, name)
+    const isApproved = current?.approvals.get(client.mspId) === true
     // An organization that approved without a package can add one now. Replacing a package requires the next definition.
     const running = isApproved ? own.find(({ sequence }) => sequence === current.sequence)?.packageId : undefined
     const replacesPackage = options.packageId !== undefined && running !== undefined
@@ -127,12 +107,7 @@ export function approve(name: string, options: DefinitionOptions, output: Output
     const packageChanges =
       running === undefined || packageId === undefined ? [] : settingChange('package', running, packageId, false)
     const definition = { ...proposed, changes: [...proposed.changes, ...packageChanges] }
-    const source =
-      packageId === undefined
-        ? { unavailable: {}, localPackage: undefined }
-        : { localPackage: { packageId }, unavailable: undefined }
-    const args = ApproveChaincodeDefinitionForMyOrgArgs.encode({ ...definition, source } as never)
-    await submit(client, 'ApproveChaincodeDefinitionForMyOrg', args, [client.mspId])
+    await withProgress(lifecycle.approve(definition, packageId))
     printDefinition(output, options, 'approved', definition, client)
   })
 }
@@ -140,15 +115,21 @@ export function approve(name: string, options: DefinitionOptions, output: Output
 /** Commits a definition to the channel. */
 export function commit(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
-    const definition = await definitionOf(client, name, options)
-    const approvals = await approvalsOf(client, definition)
+    const lifecycle = lifecycleOf(client)
+    const definition = await definitionOf(lifecycle, name, options)
+    const { current, sequence, changes } = definition
+    const isUnchanged = current !== undefined && changes.length === 0
+    if (isUnchanged && sequence === current.sequence) return printDefinition(output, options, 'committed', definition, client)
     // Only the peers of approving organizations endorse the commit. The others would reject it.
-    const approving = approvals.filter(({ approves }) => approves).map(({ organization }) => organization)
-    if (approving.length === 0)
-      throw new CommandError('COMMAND_REFUSED', `no organization has approved ${name} with sequence ${definition.sequence}`, {
-        name,
-      })
-    await submit(client, 'CommitChaincodeDefinition', CommitChaincodeDefinitionArgs.encode(definition as never), approving)
+    const approving = (await lifecycle.approvals(definition)).flatMap(({ mspId, approves }) => (approves ? mspId : []))
+    if (approving.length === 0) {
+      // The command is being repeated, unless the organization has approved something else for the next sequence.
+      const isRepeated =
+        isUnchanged && options.sequence === undefined && (await ownApprovals(lifecycle, name))[0]?.sequence === current.sequence
+      if (isRepeated) return printDefinition(output, options, 'committed', { ...definition, ...current }, client)
+      throw new CommandError('COMMAND_REFUSED', `no organization has approved ${name} with sequence ${sequence}`, { name })
+    }
+    await withProgress(lifecycle.commit(definition, approving))
     printDefinition(output, options, 'committed', definition, client)
   })
 }
@@ -156,8 +137,9 @@ export function commit(name: string, options: DefinitionOptions, output: Output)
 /** Shows which organizations have approved a definition. */
 export function readiness(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
-    const definition = await definitionOf(client, name, options)
-    const organizations = await approvalsOf(client, definition)
+    const lifecycle = lifecycleOf(client)
+    const definition = await definitionOf(lifecycle, name, options)
+    const organizations = (await lifecycle.approvals(definition)).map(({ mspId, ...rest }) => ({ organization: mspId, ...rest }))
     const { sequence, version } = definition
     if (options.json === true) return output.json({ name, sequence, version, organizations, ...changesOf(definition) })
     output.print(
@@ -176,7 +158,7 @@ export function readiness(name: string, options: DefinitionOptions, output: Outp
 /** Lists what is installed, approved or committed. */
 export function query(what: string, name: string | undefined, options: JsonClientOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
-    const found = await queried(client, what)
+    const found = await queried(lifecycleOf(client), what)
     const wanted = found.filter((each) => name === undefined || each.name === name || each.label === name)
     if (options.json === true) return output.json({ [what]: wanted })
     output.print(table(wanted.map((each) => Object.values(each).map(cell))))
@@ -191,10 +173,9 @@ function cell(value: unknown): string {
 
 type Row = { readonly name?: string; readonly label?: string }
 
-async function queried(client: NetworkClient, what: string): Promise<readonly Row[]> {
+async function queried(lifecycle: LifecycleClient, what: string): Promise<readonly Row[]> {
   if (what === 'installed') {
-    const bytes = await client.readPeer('', LIFECYCLE, 'QueryInstalledChaincodes', QueryInstalledChaincodesArgs.encode({}))
-    return QueryInstalledChaincodesResult.decode(bytes).installedChaincodes.map(({ packageId, label, references }) => ({
+    return (await lifecycle.installed()).map(({ packageId, label, references }) => ({
       packageId,
       label,
       runs: [...references].flatMap(([channel, { chaincodes }]) =>
@@ -202,65 +183,41 @@ async function queried(client: NetworkClient, what: string): Promise<readonly Ro
       ),
     }))
   }
-  if (what === 'approved') {
-    const args = QueryApprovedChaincodeDefinitionsArgs.encode({})
-    const bytes = await evaluate(client, 'QueryApprovedChaincodeDefinitions', args)
-    return QueryApprovedChaincodeDefinitionsResult.decode(bytes).approvedChaincodeDefinitions.map((each) => ({
-      ...readable(each.name, each),
-      packageId: each.source?.localPackage?.packageId ?? '',
-    }))
-  }
-  if (what === 'committed') return (await committedDefinitions(client)).map((each) => readable(each.name, each))
+  if (what === 'approved')
+    return (await lifecycle.ownApprovals()).map((each) => ({ ...readable(each), packageId: each.packageId ?? '' }))
+  if (what === 'committed') return (await lifecycle.definitions()).map(readable)
   throw new CommandError('COMMAND_BAD_ARGUMENT', `${what}: expected installed, approved or committed`)
 }
 
-interface Proposed {
-  readonly name: string
-  readonly sequence: number
-  readonly version: string
-  readonly endorsementPlugin: string
-  readonly validationPlugin: string
-  readonly validationParameter: Uint8Array
-  readonly initRequired: boolean
-  readonly collections: CollectionConfigPackage | undefined
+interface Proposed extends DefinitionParameters {
   /** How it differs from the committed definition. */
   readonly changes: readonly SettingChange[]
 }
 
 /** Returns the definition that the options describe, and the committed one, whose settings stay unless an option names them. */
-async function definitionOf(client: NetworkClient, name: string, options: DefinitionOptions) {
+async function definitionOf(lifecycle: LifecycleClient, name: string, options: DefinitionOptions) {
   const { sequence, chaincodeVersion: version, endorsement, initRequired, collectionsConfig } = options
   if (sequence !== undefined && !/^[1-9]\d{0,14}$/.test(sequence))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--sequence ${sequence}: expected a positive integer`)
   const collections = collectionsConfig === undefined ? undefined : readCollectionsFile(collectionsConfig)
-  const committed = (await committedDefinitions(client)).find((each) => each.name === name)
-  const current = committed && { ...committed, sequence: Number(committed.sequence) }
-  const before = current && settingsOf(current)
-  const after = upgradedSettings({ version, endorsement, initRequired, collections }, before)
+  const current = await lifecycle.definition(name)
+  const after = upgradedSettings({ version, endorsement, initRequired, collections }, current)
   return {
     ...after,
     name,
     sequence: sequence === undefined ? (current?.sequence ?? 0) + 1 : Number(sequence),
-    collections: after.collections.length === 0 ? undefined : collectionPackage(after.collections),
-    changes: before === undefined ? [] : settingChanges(before, after),
+    changes: current === undefined ? [] : settingChanges(current, after),
     current,
   }
 }
 
 /** Returns the organization's approvals of a chaincode, newest first. */
-async function ownApprovals(client: NetworkClient, name: string) {
-  const bytes = await evaluate(client, 'QueryApprovedChaincodeDefinitions', QueryApprovedChaincodeDefinitionsArgs.encode({}))
-  return QueryApprovedChaincodeDefinitionsResult.decode(bytes)
-    .approvedChaincodeDefinitions.filter((each) => each.name === name)
-    .map(({ sequence, version, source }) => ({ sequence: Number(sequence), version, packageId: source?.localPackage?.packageId }))
-    .sort((a, b) => b.sequence - a.sequence)
+async function ownApprovals(lifecycle: LifecycleClient, name: string): Promise<readonly Approval[]> {
+  return (await lifecycle.ownApprovals()).filter((each) => each.name === name).sort((a, b) => b.sequence - a.sequence)
 }
 
 /** Returns the package that the organization last approved, up to the proposed sequence. */
-function keptPackage(
-  approvals: Awaited<ReturnType<typeof ownApprovals>>,
-  { name, sequence, version }: Proposed,
-): string | undefined {
+function keptPackage(approvals: readonly Approval[], { name, sequence, version }: Proposed): string | undefined {
   const last = approvals.find((each) => each.sequence <= sequence)
   if (last === undefined) return undefined
   // Configured code belongs to one version, and the peers find that of another version by themselves.
@@ -268,30 +225,10 @@ function keptPackage(
   return isOutdated ? undefined : last.packageId
 }
 
-async function approvalsOf(client: NetworkClient, definition: Proposed) {
-  const bytes = await evaluate(client, 'CheckCommitReadiness', CheckCommitReadinessArgs.encode(definition as never))
-  const { approvals, mismatches } = CheckCommitReadinessResult.decode(bytes)
-  return [...approvals].map(([organization, approves]) => ({
-    organization,
-    approves,
-    differs: mismatches.get(organization)?.items ?? [],
-  }))
-}
-
-async function submit(
-  { gateway, channel }: NetworkClient,
-  name: string,
-  args: Uint8Array,
-  organizations: string[],
-): Promise<void> {
+async function withProgress(transaction: Promise<void>): Promise<void> {
   const progress = progressLine()
   progress.show('waiting for the block')
-  try {
-    const contract = gateway.getNetwork(channel).getContract(LIFECYCLE)
-    await contract.submit(name, { arguments: [args], endorsingOrganizations: organizations })
-  } finally {
-    progress.clear()
-  }
+  await transaction.finally(() => progress.clear())
 }
 
 /** Connects as the administrator unless another user is specified. */
@@ -311,7 +248,7 @@ function printDefinition(
 ): void {
   const { name, sequence, version } = definition
   if (options.json === true) {
-    output.json({ event, organization: client.mspId, ...readable(name, definition), ...changesOf(definition) })
+    output.json({ event, organization: client.mspId, ...readable(definition), ...changesOf(definition) })
     return
   }
   output.print(`${event} ${name} ${version}, sequence ${sequence}, by ${client.mspId}\n`)

@@ -1,28 +1,37 @@
-import { randomBytes } from 'node:crypto'
+import type { NetworkConfig } from '@heddle/core'
+import { loadConfigFile, systemRandom } from '@heddle/core'
+import type { SignedUpdate } from '@heddle/core/host'
 import {
   checkConfigEdit,
   computeConfigUpdate,
-  configUpdateEnvelope,
   describeMissing,
+  findUpdate,
   previewConfigUpdate,
   readChannelConfig,
+  signUpdate,
+  submitUpdate,
+  updateEnvelope,
 } from '@heddle/core/host'
 import { configDocument } from '@heddle/core/inspect'
-import { ConfigEnvelope, ConfigSignature, ConfigUpdate, Envelope, HeaderType } from '@heddle/core/model'
-import { ordererIdentities, signatures, signedText, withSignatures } from '../channel/administrators.ts'
+import { ConfigSignature, ConfigUpdate } from '@heddle/core/model'
+import type { SignatureSummary } from '../channel/administrators.ts'
+import { administrators, mspIdOf, ordererIdentities, signedText } from '../channel/administrators.ts'
 import { configDiff, exactYaml } from '../channel/config-diff.ts'
 import { confirm } from '../channel/confirm.ts'
-import { type Edits, editedConfig, type Inspected } from '../channel/edited-config.ts'
+import type { Edits, Inspected } from '../channel/edited-config.ts'
+import { countEdits, editedConfig, isInspected, readDocument } from '../channel/edited-config.ts'
+import type { KnownChannel } from '../channel/known-channel.ts'
+import { lastKnownChannel, liveChannel } from '../channel/known-channel.ts'
 import { joinNewMembers, newMembers } from '../channel/new-members.ts'
 import { nextSteps } from '../channel/next-steps.ts'
+import { reviewUpdate, writesOf } from '../channel/review.ts'
 import { CommandError } from '../errors.ts'
-import { CONFIG_BLOCK_TIMEOUT_MS } from '../limits.ts'
-import { type Chain, configAt, currentConfig } from '../network/chain.ts'
 import { withCommandErrors } from '../network/client.ts'
-import { broadcast } from '../network/grpc-connection.ts'
+import { grpcConnection, toCommandError } from '../network/grpc-connection.ts'
 import { printJoined } from '../network/join-running.ts'
-import { type ChainOptions, openChain } from '../network/open-chain.ts'
+import type { ChainOptions } from '../network/open-chain.ts'
 import type { Output } from '../output.ts'
+import { printable } from '../output.ts'
 import { progressLine } from '../progress.ts'
 import { writeOutput } from '../write-output.ts'
 
@@ -36,85 +45,131 @@ export interface UpdateOptions extends ChainOptions, Edits {
 
 /**
  * Computes and signs a config update, and then either writes it for the next organization or submits it and waits for its block. The
- * changes are always shown against the ledger of this organization's own node.
+ * changes are always derived from the bytes that are signed, and shown against what this organization itself knows of the ledger.
  */
-export function update(options: UpdateOptions, output: Output): Promise<void> {
+export function update(given: UpdateOptions, output: Output): Promise<void> {
   return withCommandErrors(async () => {
-    using chain = await openChain({ as: 'admin', ...options })
-    const { network, channel } = chain
-    const { config, block } = await currentConfig(chain)
-    const current = readChannelConfig(channel, config)
-    const edited = await editedConfig(channel, config, options, (number) => configAt(chain, number))
-    const channelUpdate = ConfigUpdate.encode(computeConfigUpdate(channel, edited.base, edited.config))
-    // A file may be older than the configuration. This fails only if something that its update reads has changed.
-    const { next: updated } = await previewConfigUpdate(current, channelUpdate, [])
-    const diff = configDiff(config, updated)
-    if (options.json !== true) output.print(`${diff.join('\n')}\n`)
-    checkConfigEdit(channel, config, updated, await ordererIdentities(network, current))
-    const signed = await signatures(network, config, options.signedBy, channelUpdate)
-    const all = withSignatures(edited.signatures, signed)
-    const { signedBy, missing } = await previewConfigUpdate(current, channelUpdate, all)
-    const summary = { channel, diff, signedBy, missing }
-    if (options.dryRun === true) {
-      if (options.json === true) return output.json({ event: 'compared', ...summary })
-      return output.print(signedText('the update would be', summary))
-    }
-    if (options.output !== undefined) {
-      const change: Inspected = {
-        channel,
-        block: edited.baseBlock ?? block,
-        sequence: Number(edited.base.sequence),
-        config: configDocument(edited.config),
-        signatures: all.map((each) => Buffer.from(ConfigSignature.encode(each)).toString('base64')),
-      }
-      await writeOutput(options.output, exactYaml(change), true)
-      if (options.json === true) return output.json({ event: 'signed', file: options.output, ...summary })
-      return output.print(signedText(`${options.output} is`, summary))
-    }
-    if (missing.length > 0)
-      throw new CommandError('COMMAND_SIGNATURES_MISSING', `nothing was sent: ${describeMissing(missing)}`, { signedBy, missing })
-    await confirm(options, `change channel ${channel}, signed by ${signedBy.join(', ')}?`)
-    const { height } = await chain.info()
-    const seed = { timestamp: Date.now(), nonce: randomBytes(24) }
-    const envelope = await configUpdateEnvelope(channelUpdate, all, signed[0]!.signer, seed)
-    const progress = progressLine()
-    progress.show('waiting for the config block')
-    try {
-      await broadcast(network, envelope, current)
-      const blockNumber = await configBlock(chain, height, envelope)
-      const added = newMembers(network, config, updated)
-      const joined = await joinNewMembers(chain, options.config, added)
-      progress.clear()
-      if (options.json === true) output.json({ event: 'updated', blockNumber, ...summary, joined })
-      else {
-        output.print(`channel ${channel} has a new configuration since block ${blockNumber}\n`)
-        printJoined(joined, output)
-      }
-      for (const step of await nextSteps(chain, options, current, readChannelConfig(channel, updated))) output.log(step)
-    } finally {
-      progress.clear()
-    }
+    const document = given.file === undefined ? undefined : await readDocument(given.file)
+    const file = isInspected(document) ? document : undefined
+    const channel = given.channel ?? file?.channel
+    const options = { ...given, document, ...(channel !== undefined && { channel: String(channel) }) }
+    const onlySigns = file !== undefined && (options.output !== undefined || options.dryRun === true)
+    using known = await (onlySigns ? lastKnownChannel({ ...options, channel: String(channel) }, output) : liveChannel(options))
+    const network = known.chain?.network ?? (await loadConfigFile(options.config))
+    if (known.chain === undefined && !(await hasBase(known, file!)))
+      return signWithoutBase(network, known, file!, options, output)
+    await editAndSign(network, known, options, output)
   })
 }
 
-/**
- * Returns the number of the block that contains a config update, searching from the height at which it was sent. Other
- * blocks may precede it.
- */
-async function configBlock(chain: Chain, from: number, update: Uint8Array): Promise<number> {
-  const { payload } = Envelope.decode(update)
-  let cause: unknown
-  try {
-    for await (const block of chain.blocks(from, Number.MAX_SAFE_INTEGER, AbortSignal.timeout(CONFIG_BLOCK_TIMEOUT_MS))) {
-      const envelope = block.envelope(0)
-      if (envelope.type !== HeaderType.CONFIG) continue
-      const { lastUpdate } = ConfigEnvelope.decode(envelope.data)
-      if (lastUpdate !== undefined && Buffer.compare(lastUpdate.payload, payload) === 0) return block.number
+async function hasBase({ newest, configAt }: KnownChannel, { block, sequence }: Inspected): Promise<boolean> {
+  return newest?.config.sequence === sequence || (await configAt(block))?.sequence === sequence
+}
+
+async function editAndSign(network: NetworkConfig, known: KnownChannel, options: UpdateOptions, output: Output): Promise<void> {
+  const { channel, chain, unverified } = known
+  const { config, block } = known.newest!
+  const current = readChannelConfig(channel, config)
+  const edited = await editedConfig(channel, config, options, known.configAt)
+  const update = ConfigUpdate.encode(computeConfigUpdate(channel, edited.base, edited.config))
+  using connection = chain && grpcConnection(chain)
+  if (connection !== undefined && edited.base !== config) {
+    const blockNumber = await findUpdate(connection, readChannelConfig(channel, edited.base), update)
+    if (blockNumber !== undefined) {
+      if (options.json === true) return output.json({ event: 'updated', channel, blockNumber, wasApplied: true })
+      return output.print(`channel ${channel} already has this update, since block ${blockNumber}\n`)
     }
-  } catch (error) {
-    cause = error
   }
-  const reason = cause === undefined ? '' : `: ${(cause as Error).message}`
-  const message = `the orderers accepted the update, but ${chain.node} has not delivered its block${reason}`
-  throw new CommandError('COMMAND_OUTCOME_UNKNOWN', message, {}, { cause })
+  // A file may be older than the configuration. This fails only if something that its update reads has changed.
+  const { next: updated } = await previewConfigUpdate(current, update, [])
+  const diff = configDiff(config, updated)
+  if (options.json !== true) output.print(`${diff.join('\n')}\n`)
+  checkConfigEdit(channel, config, updated, await ordererIdentities(network, current))
+  const signers = await administrators(network, config, options.signedBy)
+  const signed = await signUpdate({ update, signatures: edited.signatures }, signers, systemRandom())
+  const { signedBy, missing } = await previewConfigUpdate(current, update, signed.signatures)
+  const summary = { channel, diff, signedBy, ...(chain === undefined ? { missing: undefined, unverified } : { missing }) }
+  if (options.dryRun === true || options.output !== undefined) {
+    const base = { channel, block: edited.baseBlock ?? block, sequence: Number(edited.base.sequence) }
+    return report({ ...base, config: configDocument(edited.config) }, signed, summary, options, output)
+  }
+  if (missing.length > 0)
+    throw new CommandError('COMMAND_SIGNATURES_MISSING', `nothing was sent: ${describeMissing(missing)}`, { signedBy, missing })
+  await confirm(options, `change channel ${channel}, signed by ${signedBy.join(', ')}?`)
+  const envelope = await updateEnvelope(signed, signers[0]!, connection!)
+  const progress = progressLine()
+  progress.show('waiting for the config block')
+  const blockNumber = await submitUpdate(connection!, current, envelope)
+    .catch((error: unknown) => Promise.reject(toCommandError(error)))
+    .finally(() => progress.clear())
+  // The update is committed, so nothing that follows may fail the command.
+  const logFailure = (what: string) => (error: Error) => {
+    output.log(`${what}: ${error.message}`)
+    return []
+  }
+  const added = newMembers(network, config, updated)
+  const joined = await joinNewMembers(chain!, options.config, added).catch(logFailure('the new peers were not joined'))
+  if (options.json === true) output.json({ event: 'updated', blockNumber, ...summary, joined })
+  else {
+    output.print(`channel ${channel} has a new configuration since block ${blockNumber}\n`)
+    printJoined(joined, output)
+  }
+  const steps = nextSteps(chain!, options, current, readChannelConfig(channel, updated))
+  for (const step of await steps.catch(logFailure('the next steps are not known'))) output.log(step)
+}
+
+/** Signs the update in a file whose base this machine lacks. The file's `config` cannot be checked, so it is ignored. */
+async function signWithoutBase(
+  network: NetworkConfig,
+  { channel, newest, unverified }: KnownChannel,
+  file: Inspected,
+  options: UpdateOptions,
+  output: Output,
+): Promise<void> {
+  if (file.update === undefined || countEdits(options) > 0) {
+    const message = `${options.file} is based on configuration ${file.sequence}, which this machine lacks; start a node, or have a member with a running node sign the file first`
+    throw new CommandError('COMMAND_UNREACHABLE', message, { channel })
+  }
+  const collected = signedUpdateIn(file, channel)
+  const signed = await signUpdate(collected, await administrators(network, undefined, options.signedBy), systemRandom())
+  const { text } = await reviewUpdate('', signed, newest && readChannelConfig(channel, newest.config))
+  if (options.json !== true) output.print(text)
+  const signedBy = [...new Set(signed.signatures.map(mspIdOf))].map(printable)
+  const summary = { channel, diff: text.trimEnd().split('\n'), signedBy, missing: undefined, unverified }
+  await report(file, signed, summary, options, output)
+}
+
+/** @throws CommandError COMMAND_BAD_CHANNEL_CONFIG */
+function signedUpdateIn(file: Inspected, channel: string): SignedUpdate {
+  try {
+    const update = Buffer.from(file.update!, 'base64')
+    const signatures = (file.signatures ?? []).map((each) => ConfigSignature.decode(Buffer.from(each, 'base64')))
+    // Decoding everything now reports a damaged file as such.
+    writesOf(update)
+    signatures.forEach(mspIdOf)
+    if (ConfigUpdate.decode(update).channelId === channel) return { update, signatures }
+  } catch (cause) {
+    throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', "the file's update or signatures are damaged", {}, { cause })
+  }
+  throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `the file's update is not for channel ${channel}`, { channel })
+}
+
+/** Ends a dry run, or writes the file for the next organization. */
+async function report(
+  change: Inspected,
+  { update, signatures }: SignedUpdate,
+  summary: SignatureSummary,
+  { dryRun, output: file, json }: UpdateOptions,
+  output: Output,
+): Promise<void> {
+  const fields = { ...summary, missing: summary.missing ?? null }
+  if (dryRun === true)
+    return json === true
+      ? output.json({ event: 'compared', ...fields })
+      : output.print(signedText('the update would be', summary))
+  const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
+  const signed = { ...change, signatures: signatures.map((each) => base64(ConfigSignature.encode(each))), update: base64(update) }
+  await writeOutput(file!, exactYaml(signed), true)
+  if (json === true) output.json({ event: 'signed', file, ...fields })
+  else output.print(signedText(`${file} is`, summary))
 }

@@ -1,24 +1,18 @@
 import { existsSync } from 'node:fs'
-import {
-  type ChannelConfig,
-  type MigrateOptions,
-  type MigrationPlan,
-  type MissingSignatures,
-  type Network,
-  type NetworkConfig,
-  startNetwork,
-} from '@heddle/core'
-import { describeMissing, missingInAny, readChannelConfig } from '@heddle/core/host'
-import { signatures, signedText, withSignatures } from '../channel/administrators.ts'
+import { resolve } from 'node:path'
+import { type MigrateOptions, type MigrationPlan, type NetworkConfig, startNetwork, systemRandom } from '@heddle/core'
+import { describeMissing, missingInAny, readChannelConfig, signUpdate } from '@heddle/core/host'
+import type { SignatureSummary } from '../channel/administrators.ts'
+import { administrators, signedText } from '../channel/administrators.ts'
 import { confirm } from '../channel/confirm.ts'
+import { lastKnownChannel } from '../channel/known-channel.ts'
 import { type ChannelUpdates, readMigrationFile, signersOf, writeMigrationFile } from '../channel/migration-file.ts'
-import { type ReviewedStep, reviewSteps } from '../channel/migration-review.ts'
+import { type ReviewedStep, reviewSteps } from '../channel/review.ts'
 import { CommandError } from '../errors.ts'
-import { currentConfig } from '../network/chain.ts'
-import { withCommandErrors } from '../network/client.ts'
+import type { Migrate } from '../network/control-socket.ts'
+import { runningMigrations } from '../network/control-socket.ts'
 import { setUpEngine } from '../network/engine.ts'
 import { loadNetwork } from '../network/load-network.ts'
-import { openChain } from '../network/open-chain.ts'
 import type { Output } from '../output.ts'
 
 export interface MigrateCommandOptions {
@@ -57,14 +51,22 @@ export async function migrate(options: MigrateCommandOptions, output: Output): P
   if (options.file !== undefined && options.output !== undefined) return addSignatures(config, options, output)
   if (options.to !== undefined && !config.consortium)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--to is for a consortium; set \`ordering\` in ${options.config} instead`)
+  const channels = config.channels.map(({ name }) => name)
+  const running = await runningMigrations(config.folder, resolve(options.config))
+  if (running !== undefined) return migrateChannels(channels, running, options, output)
   setUpEngine()
   // Nodes with addresses may keep their ledgers on other machines, so they are never started here.
   await using network = await startNetwork(config, config.nodes.length > 0 ? { only: [] } : { allowMigration: true })
-  await migrateChannels(network, options, output)
+  await migrateChannels(network.channels, (channel, each) => network.channel(channel).migrate(each), options, output)
 }
 
 /** Plans the migration of each channel, and runs them one at a time. */
-export async function migrateChannels(network: Network, options: MigrateCommandOptions, output: Output): Promise<void> {
+export async function migrateChannels(
+  known: readonly string[],
+  migrate: Migrate,
+  options: MigrateCommandOptions,
+  output: Output,
+): Promise<void> {
   const collected = options.file === undefined ? [] : await readMigrationFile(options.file)
   const timeout = options.timeout === undefined ? undefined : Number(options.timeout) * 1000
   if (timeout !== undefined && !(timeout > 0))
@@ -78,15 +80,15 @@ export async function migrateChannels(network: Network, options: MigrateCommandO
     ...(timeout === undefined ? {} : { timeout }),
   })
   const plans: MigrationPlan[] = []
-  const channels = options.file === undefined ? network.channels : collected.map(({ channel }) => channel)
+  const channels = options.file === undefined ? known : collected.map(({ channel }) => channel)
   for (const name of options.channel === undefined ? channels : [options.channel]) {
-    const { plan } = await network.channel(name).migrate({ ...optionsFor(name), dryRun: true })
+    const { plan } = await migrate(name, { ...optionsFor(name), dryRun: true })
     plans.push(plan)
     if (options.json === true) output.json({ event: 'planned', ...plan, updates: undefined })
     else output.print(describe(plan))
   }
   if (options.dryRun === true) return
-  if (options.output !== undefined) return save(options.output, plans, missingInAny(plans), options, output)
+  if (options.output !== undefined) return save(options.output, plans, { missing: missingInAny(plans) }, options, output)
   const pending = plans.filter(({ steps }) => steps.length > 0)
   const missing = missingInAny(pending)
   if (missing.length > 0)
@@ -95,7 +97,7 @@ export async function migrateChannels(network: Network, options: MigrateCommandO
   // `migrate` refuses an unconfirmed weaker target, so asking would be pointless.
   if (pending.length > 0 && !weaker) await confirm(options, `change ${pending.map(({ channel }) => channel).join(', ')}?`)
   for (const { channel } of plans) {
-    const { plan, retired, ...result } = await network.channel(channel).migrate({
+    const { plan, retired, ...result } = await migrate(channel, {
       ...optionsFor(channel),
       onProgress: (step) => (options.json === true ? output.json({ event: 'step', channel, step }) : output.log(STEPS[step])),
     })
@@ -130,47 +132,35 @@ function describe({ channel, from, to, steps, isWeaker }: MigrationPlan): string
 async function addSignatures(config: NetworkConfig, options: MigrateCommandOptions, output: Output): Promise<void> {
   const signed: ChannelUpdates[] = []
   const steps: ReviewedStep[] = []
+  const unverified = new Set<string>()
+  const signers = await administrators(config, undefined, options.signedBy)
   for (const { channel, updates } of await readMigrationFile(options.file!)) {
-    const withOwn = updates.map(async (each) => ({
-      ...each,
-      signatures: withSignatures(each.signatures, await signatures(config, undefined, options.signedBy, each.update)),
-    }))
+    const withOwn = updates.map(async (each) => ({ ...each, ...(await signUpdate(each, signers, systemRandom())) }))
     signed.push({ channel, updates: await Promise.all(withOwn) })
-    steps.push(...(await reviewSteps(signed.at(-1)!.updates, await runningConfig(options, channel, output))))
+    using known = await lastKnownChannel({ config: options.config, channel }, output)
+    for (const each of known.unverified) unverified.add(each)
+    steps.push(...(await reviewSteps(signed.at(-1)!.updates, known.newest && readChannelConfig(channel, known.newest.config))))
   }
   if (options.json !== true) for (const { text } of steps) output.print(text)
   if (options.dryRun === true) return
-  await confirm(options, 'sign these updates?')
+  await confirm(
+    options,
+    unverified.size === 0 ? 'sign these updates?' : 'sign these updates, which no running node has verified?',
+  )
   const previews = steps.flatMap(({ preview }) => preview ?? [])
-  await save(options.output!, signed, previews.length === steps.length ? missingInAny(previews) : undefined, options, output)
+  const missing = previews.length === steps.length && unverified.size === 0 ? missingInAny(previews) : undefined
+  await save(options.output!, signed, { missing, ...(unverified.size > 0 && { unverified: [...unverified] }) }, options, output)
 }
 
-/** Returns a channel's config at one of the organization's own nodes, or undefined if none has it. */
-async function runningConfig(
-  { config }: MigrateCommandOptions,
-  channel: string,
-  output: Output,
-): Promise<ChannelConfig | undefined> {
-  try {
-    using chain = await openChain({ config, channel, as: 'admin' })
-    return readChannelConfig(channel, (await withCommandErrors(() => currentConfig(chain))).config)
-  } catch (error) {
-    if (!(error instanceof CommandError)) throw error
-    output.log(`the updates cannot be compared with the ledger: ${error.message}`)
-    return undefined
-  }
-}
-
-/** @param missing undefined if it is not known */
 async function save(
   file: string,
   channels: readonly ChannelUpdates[],
-  missing: readonly MissingSignatures[] | undefined,
+  summary: Omit<SignatureSummary, 'signedBy'>,
   { json }: MigrateCommandOptions,
   output: Output,
 ): Promise<void> {
   await writeMigrationFile(file, channels)
   const signedBy = signersOf(channels)
-  if (json === true) output.json({ event: 'signed', file, signedBy, missing: missing ?? null })
-  else output.print(signedText(`${file} is`, { signedBy, missing }))
+  if (json === true) output.json({ event: 'signed', file, signedBy, ...summary, missing: summary.missing ?? null })
+  else output.print(signedText(`${file} is`, { signedBy, ...summary }))
 }

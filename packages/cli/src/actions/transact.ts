@@ -1,4 +1,10 @@
 import { validationCodeName } from '@heddle/core'
+import {
+  ChaincodeInvocationSpec,
+  ChaincodeProposalPayload,
+  Proposal as ProposalMessage,
+  ProposedTransaction,
+} from '@heddle/core/model'
 import type { Proposal, ProposalOptions } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectTo, withCommandErrors } from '../network/client.ts'
@@ -8,6 +14,7 @@ import { progressLine } from '../progress.ts'
 export interface TransactOptions extends ClientOptions {
   readonly endorser?: readonly string[]
   readonly transient?: readonly string[]
+  readonly init?: true
   /** In seconds. */
   readonly timeout?: string
   readonly json?: true
@@ -70,12 +77,25 @@ function proposalOf(
   chaincode: string,
   name: string,
   args: readonly string[],
-  { transient = [], endorser }: TransactOptions,
+  { transient = [], endorser, init }: TransactOptions,
 ): Proposal {
   const options: ProposalOptions = { arguments: [...args] }
   if (endorser !== undefined) options.endorsingOrganizations = [...endorser]
   if (transient.length > 0) options.transientData = Object.fromEntries(transient.map(pair))
-  return client.gateway.getNetwork(client.channel).getContract(chaincode).newProposal(name, options)
+  const proposal = client.gateway.getNetwork(client.channel).getContract(chaincode).newProposal(name, options)
+  return init === true ? client.gateway.newProposal(asInit(proposal.getBytes())) : proposal
+}
+
+/** Sets `is_init` in a serialized ProposedTransaction. Fabric's gateway client has no option for it. */
+function asInit(bytes: Uint8Array): Uint8Array {
+  const transaction = ProposedTransaction.decode(bytes)
+  const proposal = ProposalMessage.decode(transaction.proposal!.proposalBytes)
+  const payload = ChaincodeProposalPayload.decode(proposal.payload)
+  const invocation = ChaincodeInvocationSpec.decode(payload.input)
+  invocation.chaincodeSpec!.input!.isInit = true
+  payload.input = ChaincodeInvocationSpec.encode(invocation)
+  const proposalBytes = ProposalMessage.encode({ ...proposal, payload: ChaincodeProposalPayload.encode(payload) })
+  return ProposedTransaction.encode({ ...transaction, proposal: { proposalBytes } })
 }
 
 function seconds(given = '60'): number {

@@ -6,6 +6,8 @@ import { DataFolder, formatAddress, openSnapshotFolder, organizationPath } from 
 import { serveConfigured } from '@heddle/fabric'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
+import type { Migrate } from '../network/control-socket.ts'
+import { serveMigrations } from '../network/control-socket.ts'
 import { setUpEngine } from '../network/engine.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type Output, signaled } from '../output.ts'
@@ -52,6 +54,8 @@ export async function up(options: UpOptions, selection: readonly string[] | 'loc
   }
   await using network = await starting
   await using services = await serveConfigured(network)
+  // The members of a consortium migrate together, through their nodes' addresses.
+  await using _control = only === undefined && !config.consortium ? await acceptMigrations(network, output) : undefined
   const milliseconds = Math.round(performance.now() - started)
   const served = [...network.peers, ...network.orderers].map(({ name, mspId }) => ({
     name,
@@ -74,12 +78,40 @@ export async function up(options: UpOptions, selection: readonly string[] | 'loc
       operationsPort: network.operationsPort ?? null,
     })
   else output.print(description(network, nodes, milliseconds))
-  if (options.migrate === true) await (await import('./migrate.ts')).migrateChannels(network, { ...options, yes: true }, output)
+  if (options.migrate === true) {
+    const migrate: Migrate = (channel, each) => network.channel(channel).migrate(each)
+    await (await import('./migrate.ts')).migrateChannels(network.channels, migrate, { ...options, yes: true }, output)
+  }
   // Nodes without addresses have no socket to keep the process alive.
   const keepAlive = setInterval(() => {}, 2 ** 30)
   await stopped
   clearInterval(keepAlive)
   output.log('stopping')
+}
+
+/** Lets `heddle channel migrate` move the channels to the ordering of an edited file, and serves the orderers that this adds. */
+async function acceptMigrations(network: Network, output: Output): Promise<AsyncDisposable | undefined> {
+  const { folder } = network.config
+  if (folder === undefined) return undefined
+  const known = new Set(network.orderers.map(({ name }) => name))
+  const added: AsyncDisposable[] = []
+  const serveNewOrderers = async (): Promise<void> => {
+    const nodes = network.orderers.map(({ name }) => name).filter((name) => !known.has(name))
+    for (const name of nodes) known.add(name)
+    if (nodes.length > 0) added.push(await serveConfigured(network, { nodes }))
+  }
+  const control = await serveMigrations(folder, async (file, channel, options) => {
+    try {
+      return await network.channel(channel).migrate({ ...options, configuration: await loadNetwork(file) })
+    } finally {
+      await serveNewOrderers().catch((error: Error) => output.log(`the new orderers serve no clients: ${error.message}`))
+    }
+  }).catch((error: Error) => void output.log(`\`heddle channel migrate\` cannot reach this process: ${error.message}`))
+  return {
+    async [Symbol.asyncDispose]() {
+      for (const each of [control, ...added]) await each?.[Symbol.asyncDispose]()
+    },
+  }
 }
 
 /** Returns the nodes and certificate authorities whose keys are in the data folder. */

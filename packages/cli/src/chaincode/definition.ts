@@ -1,6 +1,7 @@
 import { PolicyError, type SettingChange, signaturePolicyToString } from '@heddle/core'
-import { describeChange, type LedgerSettings } from '@heddle/core/host'
-import { ApplicationPolicy, type CollectionConfigPackage, DecodeError } from '@heddle/core/model'
+import type { DefinitionParameters } from '@heddle/core/host'
+import { describeChange } from '@heddle/core/host'
+import { ApplicationPolicy, DecodeError } from '@heddle/core/model'
 import type { Output } from '../output.ts'
 
 /** A chaincode definition in readable form. */
@@ -14,28 +15,13 @@ export interface ReadableDefinition {
   readonly collections?: readonly string[]
 }
 
-interface Definition {
-  readonly sequence: number | bigint
-  readonly version: string
-  readonly validationParameter: Uint8Array
-  readonly initRequired: boolean
-  readonly collections: CollectionConfigPackage | undefined
-}
-
-export function readable(name: string, definition: Definition): ReadableDefinition {
-  const { sequence, version, validationParameter, initRequired } = definition
-  const collections =
-    definition.collections?.config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig?.name ?? []) ?? []
+export function readable(definition: DefinitionParameters): ReadableDefinition {
+  const { name, sequence, version, validationParameter, initRequired } = definition
+  const collections = definition.collections.map((each) => each.name)
   return {
-    ...{ name, sequence: Number(sequence), version, endorsement: policyText(validationParameter), initRequired },
+    ...{ name, sequence, version, endorsement: policyText(validationParameter), initRequired },
     ...(collections.length === 0 ? {} : { collections }),
   }
-}
-
-/** Returns the settings of a definition that `_lifecycle` has returned. */
-export function settingsOf(definition: Omit<LedgerSettings, 'collections'> & Pick<Definition, 'collections'>): LedgerSettings {
-  const collections = definition.collections?.config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? []) ?? []
-  return { ...definition, collections }
 }
 
 /** Prints the changes of an upgrade, indented below the line that reports it. */

@@ -1,36 +1,26 @@
-import { randomBytes } from 'node:crypto'
 import { type ChannelConfig, type MissingSignatures, type NetworkConfig, type Signer, serializeIdentity } from '@heddle/core'
-import { describeMissing, mspIdsIn, signConfigUpdate } from '@heddle/core/host'
+import { describeMissing, mspIdsIn } from '@heddle/core/host'
 import { type Config, type ConfigSignature, SerializedIdentity, SignatureHeader } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import { certificateOf, signerOf } from '../network/client.ts'
 import { type LocalOrganization, organizationsOf, unknownChoice } from '../network/selection.ts'
 
-/** A signature on a config update, and its signer. */
-export interface Signed {
-  readonly signer: Signer
-  readonly signature: ConfigSignature
-}
-
 /**
- * Signs a config update as the administrators of the named organizations or, by default, of all channel members whose
- * keys are in the data folder.
+ * Returns the administrators of the named organizations or, by default, of all channel members whose keys are in the data folder.
  *
  * @param current the channel configuration, whose members may differ from those in the network file
  * @throws CommandError COMMAND_BAD_ARGUMENT, COMMAND_NO_IDENTITY
  */
-export async function signatures(
+export async function administrators(
   config: NetworkConfig,
   current: Config | undefined,
   given: string | undefined,
-  update: Uint8Array,
-): Promise<readonly Signed[]> {
-  const collected: Signed[] = []
+): Promise<readonly Signer[]> {
+  const collected: Signer[] = []
   let missing: unknown = new CommandError('COMMAND_NO_IDENTITY', 'no organization in network.yaml is a member of the channel')
   for (const organization of signersOf(config, current, given)) {
     try {
-      const signer = await signerOf(config.folder!, organization, 'admin')
-      collected.push({ signer, signature: await signConfigUpdate(update, signer, randomBytes(24)) })
+      collected.push(await signerOf(config.folder!, organization, 'admin'))
     } catch (error) {
       // A missing key is an error only for an organization that was named explicitly.
       if (given !== undefined || !(error instanceof CommandError)) throw error
@@ -56,20 +46,23 @@ function signersOf(config: NetworkConfig, current: Config | undefined, given: st
   })
 }
 
-/** Adds signatures to those collected so far, in place of earlier ones by the same administrators. */
-export function withSignatures(collected: readonly ConfigSignature[], added: readonly Signed[]): readonly ConfigSignature[] {
-  const isReplaced = ({ signatureHeader }: ConfigSignature): boolean =>
-    added.some(({ signer }) => Buffer.compare(signer.identity, SignatureHeader.decode(signatureHeader).creator) === 0)
-  return [...collected.filter((each) => !isReplaced(each)), ...added.map(({ signature }) => signature)]
+/** How far the signatures on a change go. */
+export interface SignatureSummary {
+  readonly signedBy: readonly string[]
+  /** Undefined if that is not known. */
+  readonly missing: readonly MissingSignatures[] | undefined
+  readonly unverified?: readonly string[]
 }
 
-/** Tells the user how far the signatures on a change go. `missing` is undefined if that is not known. */
-export function signedText(
-  subject: string,
-  { signedBy, missing }: { readonly signedBy: readonly string[]; readonly missing: readonly MissingSignatures[] | undefined },
-): string {
+/** Formats a summary for the user. */
+export function signedText(subject: string, { signedBy, missing, unverified = [] }: SignatureSummary): string {
   const rest = missing?.length === 0 ? ['no further signature is needed'] : (missing ?? []).map((each) => describeMissing([each]))
-  return [`${subject} signed by ${signedBy.join(', ')}; nothing was sent`, ...rest, ''].join('\n')
+  return [
+    `${subject} signed by ${signedBy.join(', ')}; nothing was sent`,
+    ...rest,
+    ...unverified.map((each) => `unverified: ${each}`),
+    '',
+  ].join('\n')
 }
 
 /** Returns the MSP ID of a signature's creator. */

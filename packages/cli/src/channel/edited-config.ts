@@ -40,6 +40,8 @@ export interface Inspected {
   readonly config: GroupDocument
   /** The signatures collected so far, as base64 ConfigSignature messages. */
   readonly signatures?: readonly string[]
+  /** What they sign, as a base64 ConfigUpdate. It is used only by a signer that lacks the configuration in `block`. */
+  readonly update?: string
 }
 
 /** The desired configuration. */
@@ -58,6 +60,8 @@ type ConfigAt = (block: number) => Promise<Config | undefined>
 export interface Edits {
   readonly config: string
   readonly file?: string
+  /** The content of `file`, if it has been read. */
+  readonly document?: unknown
   readonly set?: readonly string[]
   readonly crl?: readonly string[]
   readonly authority?: readonly string[]
@@ -83,8 +87,7 @@ export async function editedConfig(
   configAt: ConfigAt = async () => undefined,
 ): Promise<Edited> {
   const { file, set = [], crl = [], authority = [], addresses = [], add = [], remove = [], recertify = [] } = edits
-  const steps =
-    [...set, ...crl, ...authority, ...addresses, ...add, ...remove, ...recertify].length + (edits.blockSigners ? 1 : 0)
+  const steps = countEdits(edits)
   if (file === undefined && steps === 0)
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
@@ -95,7 +98,7 @@ export async function editedConfig(
   let base = current
   let baseBlock: number | undefined
   if (file !== undefined) {
-    document = await readDocument(file)
+    document = edits.document ?? (await readDocument(file))
     if (isInspected(document)) {
       base = await baseOf(document, channel, current, configAt)
       baseBlock = document.block
@@ -143,13 +146,19 @@ export async function editedConfig(
   }
 }
 
+/** Returns the number of changes that options other than `--file` make. */
+export function countEdits({ set, crl, authority, addresses, add, remove, recertify, blockSigners }: Edits): number {
+  return [set, crl, authority, addresses, add, remove, recertify].flatMap((each) => each ?? []).length + (blockSigners ? 1 : 0)
+}
+
 /** A name in network.yaml takes precedence over a file of that name. */
 function isBundlePath(given: string, network: NetworkConfig): boolean {
   const isName = organizationsOf(network).some(({ name, nodes }) => name === given || nodes.includes(given))
   return !isName && (given.endsWith('.json') || existsSync(given))
 }
 
-async function readDocument(file: string): Promise<unknown> {
+/** Reads a YAML file, or standard input for `-`. @throws CommandError */
+export async function readDocument(file: string): Promise<unknown> {
   const text = await (file === '-' ? readText(process.stdin) : readFile(file, 'utf8')).catch((cause: Error) => {
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--file ${file}: ${cause.message}`, { file }, { cause })
   })
@@ -164,7 +173,7 @@ async function readDocument(file: string): Promise<unknown> {
   }
 }
 
-function isInspected(document: unknown): document is Inspected {
+export function isInspected(document: unknown): document is Inspected {
   return typeof document === 'object' && document !== null && 'config' in document && 'sequence' in document
 }
 

@@ -6,7 +6,7 @@ import { readInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
 import { mspIdOf } from './administrators.ts'
 import { YAML } from './config-diff.ts'
-import { writesOf } from './migration-review.ts'
+import { writesOf } from './review.ts'
 
 /** The config updates that migrate one channel, as administrators pass them around for signing. */
 export type ChannelUpdates = Pick<MigrationPlan, 'channel' | 'updates'>

@@ -1,7 +1,8 @@
 import type { ChannelConfig } from '@heddle/core'
+import type { LifecycleClient } from '@heddle/core/host'
 import { blockSignerProblems } from '@heddle/core/host'
-import { notApprovedBy } from '../chaincode/committed.ts'
 import type { Chain } from '../network/chain.ts'
+import { lifecycleOf } from '../network/grpc-connection.ts'
 import { channelMembers } from './channel-members.ts'
 import type { Edits } from './edited-config.ts'
 import { outdatedOrdererAddresses } from './members.ts'
@@ -33,11 +34,19 @@ export async function nextSteps(
   const added = newMembers(network, before.config, after.config)
   // The update has succeeded, so an unreachable peer must not make the command fail.
   for (const { name, mspId } of network.organizations.filter((each) => added.includes(each.name)))
-    for (const chaincode of await notApprovedBy(peer, mspId).catch(() => []))
+    for (const chaincode of await notApprovedBy(lifecycleOf(peer), mspId).catch(() => []))
       steps.push(
         `the peers of ${name} cannot endorse ${chaincode} until it is approved: \`heddle chaincode approve ${chaincode} --channel ${channel} --organization ${name}\``,
       )
   return steps
+}
+
+/** Returns the committed chaincodes that an organization has not approved, which its peers do not run. */
+async function notApprovedBy(lifecycle: LifecycleClient, mspId: string): Promise<readonly string[]> {
+  const missing: string[] = []
+  for (const { name } of await lifecycle.definitions())
+    if ((await lifecycle.definition(name))?.approvals.get(mspId) !== true) missing.push(name)
+  return missing
 }
 
 /** Returns what organizations that were admitted from their bundles must do. */

@@ -105,8 +105,8 @@ export function channelCommand(program: Command, output: Output): void {
     .addHelpText(
       'after',
       `
-If the nodes have addresses, they must be running with the edited file. Otherwise the network must be stopped: this command
-starts it, migrates and stops it again. \`heddle up --migrate\` migrates such a network while it serves clients.
+A running \`heddle up\` does the migration while it serves clients. Nodes in separate processes must be running with the edited
+file. If a network without node addresses is stopped, this command starts it, migrates and stops it again.
 In a consortium, an organization with an orderer starts the file, others sign it, and one with an orderer runs it.
 ${example(
   'heddle channel migrate --dry-run',

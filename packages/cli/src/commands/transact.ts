@@ -12,6 +12,7 @@ export function transactCommands(program: Command, output: Output): void {
     .argument('[arguments...]', 'string arguments; put those that start with a dash after --')
     .option('--endorser <msp...>', 'organizations whose peers must endorse (default: enough for the policy)')
     .option('--transient <key=value...>', 'transient data, which is not written to the ledger')
+    .option('--init', "call the chaincode's Init, which a definition with init required needs once for each version")
     .option('--timeout <seconds>', 'how long to wait for the block (default: 60)')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle submit basic CreateAsset a1 blue', 'heddle submit basic Transfer --as bob -- a1 -5'))

@@ -2,6 +2,7 @@ import type { Block, NetworkConfig } from '@heddle/core'
 import { lastConfigOf } from '@heddle/core/host'
 import { Config, ConfigEnvelope, HeaderType } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
+import { BLOCK_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkClient } from './client.ts'
 
 /** How far a node is on a channel. */
@@ -29,7 +30,7 @@ export interface Chain extends Disposable {
 
 /** Returns a block that the node has. @throws CommandError */
 export async function blockAt(chain: Chain, number: number): Promise<Block> {
-  for await (const block of chain.blocks(number, number + 1)) return block
+  for await (const block of chain.blocks(number, number + 1, AbortSignal.timeout(BLOCK_TIMEOUT_MS))) return block
   throw new CommandError('COMMAND_UNREACHABLE', `${chain.node} closed the stream before block ${number}`, { block: number })
 }
 

@@ -150,7 +150,7 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
     )
   const resultOf = (response: ProposalResponse['response']): Uint8Array => {
     if (response !== undefined && response.status < FIRST_ERROR_STATUS) return response.payload
-    throw new CommandError('COMMAND_REFUSED', `${peer}: ${response?.message}`, { peer })
+    throw new CommandError('COMMAND_REFUSED', `${peer}: ${response?.message}`, { peer, response: response?.status })
   }
   return {
     network: config,

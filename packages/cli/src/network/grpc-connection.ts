@@ -1,25 +1,86 @@
-import { type ChannelConfig, HeddleError, type NetworkConfig, systemClock } from '@heddle/core'
-import { type BroadcastEndpoint, type ConsenterNodes, QuorumBroadcaster } from '@heddle/core/host'
-import { EnvelopeView } from '@heddle/core/model'
+import type { ChannelConfig, EnvelopeView, NetworkConfig } from '@heddle/core'
+import { HeddleError, systemClock, systemRandom } from '@heddle/core'
+import type { BroadcastEndpoint, ChannelConnection, ConsenterNodes, LifecycleCalls } from '@heddle/core/host'
+import { ConfigHistory, LifecycleClient, QuorumBroadcaster, readChannelConfig } from '@heddle/core/host'
 import { bftQuorum } from '@heddle/core/plugin'
 import { consentersOf } from '../channel/channel-members.ts'
 import { CommandError } from '../errors.ts'
+import { INSTALL_TIMEOUT_MS } from '../limits.ts'
 import { printable } from '../output.ts'
 import { callBroadcast } from './broadcast-call.ts'
+import type { Chain } from './chain.ts'
+import { blockAt, currentConfig } from './chain.ts'
+import type { NetworkClient } from './client.ts'
+import { withCommandErrors } from './client.ts'
 import { administratorTls } from './endpoint.ts'
-import { type ServedOrderer, servedOrderers } from './orderer-services.ts'
+import type { ServedOrderer } from './orderer-services.ts'
+import { servedOrderers } from './orderer-services.ts'
+import { peerChain } from './peer-chain.ts'
 
 const SUCCESS = 200
+const NOT_FOUND = 404
+const LIFECYCLE = '_lifecycle'
 
-/**
- * Submits an envelope to the orderers that serve clients: to each in turn until one accepts it, or on a BFT channel to all
- * consenters. Only the block that a peer commits proves where the envelope was ordered.
- *
- * @param current the channel's current config
- * @throws CommandError COMMAND_NO_SERVICE, COMMAND_UNREACHABLE, COMMAND_REFUSED, COMMAND_OUTCOME_UNKNOWN
- */
-export async function broadcast(network: NetworkConfig, envelope: Uint8Array, current: ChannelConfig): Promise<void> {
-  const view = new EnvelopeView(envelope)
+/** Connects to a channel over Fabric's gRPC services. It believes the node that `chain` reads, which is the organization's own. */
+export function grpcConnection(chain: Chain): ChannelConnection & Disposable {
+  const closed = new AbortController()
+  return {
+    // Some commands work before the organization is on any channel.
+    get channel() {
+      return chain.channel
+    },
+    clock: systemClock,
+    random: systemRandom(),
+    closed: closed.signal,
+    config: async () => readChannelConfig(chain.channel, (await currentConfig(chain)).config),
+    async *configBlocksAfter({ sequence }) {
+      const [{ config, block: last }, { stored }] = await Promise.all([currentConfig(chain), chain.info()])
+      const block = async (number: number) => (number < stored ? undefined : blockAt(chain, number))
+      const newest = { sequence: Number(config.sequence) }
+      yield* new ConfigHistory({ config: () => newest, height: () => last + 1, block }).after(sequence)
+    },
+    orderers: async (config) => orderersOf(chain.network, config, closed.signal),
+    lifecycle: () => lifecycleCalls(chain.peer!),
+    [Symbol.dispose]: () => closed.abort(),
+  }
+}
+
+/** Returns the lifecycle of the client's channel, for the client's user. */
+export function lifecycleOf(client: NetworkClient): LifecycleClient {
+  return new LifecycleClient(grpcConnection(peerChain(client)), client.mspId)
+}
+
+/** Gives an error of core that arose on the way to the orderers the code that commands report for it. */
+export function toCommandError(cause: unknown): unknown {
+  if (!(cause instanceof HeddleError) || cause instanceof CommandError) return cause
+  const code = cause.duty === 'ask-status' ? 'COMMAND_OUTCOME_UNKNOWN' : 'COMMAND_UNREACHABLE'
+  return new CommandError(code, cause.message, cause.data, { cause })
+}
+
+function lifecycleCalls(client: NetworkClient): LifecycleCalls {
+  const contract = () => client.gateway.getNetwork(client.channel).getContract(LIFECYCLE)
+  return {
+    async evaluate(name, args) {
+      const proposal = contract().newProposal(name, { arguments: [args], endorsingOrganizations: [client.mspId] })
+      return withCommandErrors(() => client.evaluate(proposal)).catch((error: unknown) => {
+        // A gateway has the chaincode's status only in its message.
+        const { data, message } = error as Partial<CommandError>
+        if (data?.response === NOT_FOUND || message?.includes(`chaincode response ${NOT_FOUND},`) === true) return undefined
+        throw error
+      })
+    },
+    // The gateway would give up on an installation after 30 seconds.
+    callPeer: (name, args) =>
+      client.readPeer('', LIFECYCLE, name, args, name === 'InstallChaincode' ? INSTALL_TIMEOUT_MS : undefined),
+    async submit(name, args, endorsers) {
+      const options = { arguments: [args], ...(endorsers && { endorsingOrganizations: [...endorsers] }) }
+      await withCommandErrors(() => contract().submit(name, options))
+    },
+  }
+}
+
+/** Returns the orderers that serve clients. @throws CommandError COMMAND_NO_SERVICE */
+function orderersOf(network: NetworkConfig, current: ChannelConfig, closed: AbortSignal): readonly BroadcastEndpoint[] {
   const isBft = current.ordering.quorum > 0
   const consenters = consentersOf(current)
   // An orderer that the channel knows only by its endpoint is named after its host.
@@ -36,51 +97,26 @@ export async function broadcast(network: NetworkConfig, envelope: Uint8Array, cu
     .filter(isEntitled)
   if (served.length === 0)
     throw new CommandError('COMMAND_NO_SERVICE', "no orderer serves clients: give one an address under 'services'")
-  const orderers = served.map((each) => endpointOf(network, each))
-  if (!isBft) return sendInTurn(orderers, view)
-  return sendToAll(orderers, { names: new Set(served.map(({ node }) => node)), ...bftQuorum(consenters.length) }, view)
+  const orderers = served.map((each) => endpointOf(network, each, closed))
+  return isBft
+    ? [quorumOf(orderers, { names: new Set(served.map(({ node }) => node)), ...bftQuorum(consenters.length) })]
+    : orderers
 }
 
-async function sendInTurn(orderers: readonly BroadcastEndpoint[], envelope: EnvelopeView): Promise<void> {
-  let last: unknown
-  for (const orderer of orderers) {
-    try {
-      await orderer.broadcast(envelope)
-      return
-    } catch (error) {
-      // Any other orderer would reject an invalid request too.
-      if (error instanceof CommandError && error.code === 'COMMAND_REFUSED') throw error
-      last = error
-    }
-  }
-  const message = `no orderer accepted the envelope: ${(last as Error).message}`
-  throw new CommandError('COMMAND_UNREACHABLE', message, {}, { cause: last })
-}
-
-/** Sends an envelope to the consenters of a BFT channel, and believes only what enough of them answer. */
-export async function sendToAll(
-  orderers: readonly BroadcastEndpoint[],
-  consenters: ConsenterNodes,
-  envelope: EnvelopeView,
-): Promise<void> {
+/** Returns an endpoint that sends an envelope to the consenters of a BFT channel, and believes only what enough of them answer. */
+export function quorumOf(orderers: readonly BroadcastEndpoint[], consenters: ConsenterNodes): BroadcastEndpoint {
   // If no more than f consenters serve clients, all of them must agree. The caller still waits for the block.
   const faults = Math.min(consenters.faults, orderers.length - 1)
-  const all = new QuorumBroadcaster(systemClock).endpoint({ orderers, consenters: { ...consenters, faults }, configSequence: 0 })
-  const done = new AbortController()
-  try {
-    await all.broadcast(envelope, done.signal)
-  } catch (cause) {
-    if (!(cause instanceof HeddleError) || cause instanceof CommandError) throw cause
-    const code = cause.duty === 'ask-status' ? 'COMMAND_OUTCOME_UNKNOWN' : 'COMMAND_UNREACHABLE'
-    throw new CommandError(code, cause.message, cause.data, { cause })
-  } finally {
-    done.abort()
-  }
+  return new QuorumBroadcaster(systemClock).endpoint({ orderers, consenters: { ...consenters, faults }, configSequence: 0 })
 }
 
-function endpointOf(network: NetworkConfig, { node, mspId, service }: ServedOrderer): BroadcastEndpoint {
-  const broadcast = async ({ bytes }: EnvelopeView, signal?: AbortSignal) => {
-    const { status, info } = await callBroadcast(await service(await administratorTls(network)), bytes, signal)
+function endpointOf(network: NetworkConfig, { node, mspId, service }: ServedOrderer, closed: AbortSignal): BroadcastEndpoint {
+  const broadcast = async ({ bytes }: EnvelopeView, signal = closed) => {
+    const { status, info } = await callBroadcast(
+      await service(await administratorTls(network)),
+      bytes,
+      AbortSignal.any([signal, closed]),
+    )
     // Fabric's response names no block.
     if (status === SUCCESS) return { blockNumber: 0 }
     const isUnknown = info.startsWith('ORDER_OUTCOME_UNKNOWN')

@@ -6,7 +6,7 @@ import { newTlsAuthority, openTlsAuthority } from '../pki/tls-authority.ts'
 import type { AuthorityEndpoint, AuthorityKeys, AuthorityServer, AuthorityService } from '../ports/certificate-authority.ts'
 import type { NetworkComponents } from './open-network.ts'
 
-export type AuthorityDeps = Pick<NetworkComponents, 'config' | 'only' | 'scope' | 'environment' | 'disks' | 'organizations'>
+export type AuthorityDeps = Pick<NetworkComponents, 'config' | 'topology' | 'scope' | 'environment' | 'disks' | 'organizations'>
 
 /** A CA service that runs in this process. */
 export interface ServedAuthority {
@@ -30,7 +30,7 @@ export async function serveAuthorities(
   service: AuthorityService,
 ): Promise<ReadonlyMap<string, ServedAuthority>> {
   const served = new Map<string, ServedAuthority>()
-  for (const authority of deps.config.authorities.filter(({ name }) => deps.only?.includes(name) ?? true)) {
+  for (const authority of deps.config.authorities.filter(({ name }) => deps.topology.runs(name))) {
     const { server, tlsRoot } = await serve(deps, service, authority)
     let failure: Error | undefined
     server.failed.catch((error: Error) => {

@@ -1,6 +1,6 @@
 import type { ListedNode } from '../channel/config/channel-config.ts'
 import { consenterMapping } from '../channel/config/consenters.ts'
-import type { ChannelDefinition } from '../channel/genesis/definition.ts'
+import type { ChannelDefinition, ConsensusDefinition } from '../channel/genesis/definition.ts'
 import type { LoadedPlugin } from '../compose/plugins/load-plugin.ts'
 import { effectiveOptions } from '../compose/plugins/plugin-options.ts'
 import { nodesOnChannel } from '../config/channel-nodes.ts'
@@ -13,12 +13,6 @@ import type { GenesisNode } from '../ports/plugin.ts'
 
 /** The port that a channel config lists for an orderer without an address, as in Fabric's tools. */
 const DEFAULT_ORDERER_PORT = 7050
-
-/** The part of a channel's definition that a migration replaces. */
-export type ConsensusDefinition = Pick<
-  ChannelDefinition['ordering'],
-  'type' | 'metadata' | 'consenters' | 'orderers' | 'organizations'
->
 
 /**
  * Returns the definition from which the genesis block of a configured channel is built.

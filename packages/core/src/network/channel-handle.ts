@@ -2,6 +2,7 @@ import { supersedes } from '../adapters/identity/revocation-list.ts'
 import { parametersOf } from '../admin/chaincode/definition-parameters.ts'
 import { LifecycleClient } from '../admin/chaincode/lifecycle-client.ts'
 import type { SettingChange } from '../admin/chaincode/upgrade.ts'
+import { signUpdate, submitUpdate, updateEnvelope } from '../admin/config-update.ts'
 import type { MigrateOptions, MigrationResult } from '../admin/migration/types.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import type { BatchLimits, PolicyDefinition } from '../channel/genesis/definition.ts'
@@ -15,27 +16,26 @@ import {
   setBatchTimeout,
   setPolicy,
 } from '../channel/update/edit-config.ts'
-import { configUpdateEnvelope, signConfigUpdate } from '../channel/update/sign-update.ts'
 import type { ChaincodeDefinition, OrganizationDefinition } from '../config/definition.ts'
 import { suggestion } from '../config/nearest.ts'
 import { resolveOrganization } from '../config/resolve-config.ts'
+import { configuredPackageId } from '../flow/lifecycle/packages/configured-package.ts'
 import type { Block } from '../model/block.ts'
-import { EnvelopeView } from '../model/envelope-view.ts'
 import { HeddleError } from '../model/errors.ts'
 import { Config, ConfigUpdate } from '../model/messages/configtx.ts'
 import { utf8Bytes } from '../model/utf8.ts'
-import { NodeError } from '../node/errors.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
 import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { committedDefinition, mostAdvancedPeer, waitForHeight } from './channel-peers.ts'
-import { CONFIG_UPDATE_TIMEOUT_MS } from './limits.ts'
+import { noneRunning } from './connections/network-connection.ts'
 import type { NetworkComponents } from './open-network.ts'
 
 export type NetworkChannelDeps = Pick<
   NetworkComponents,
   | 'config'
-  | 'only'
+  | 'topology'
+  | 'connect'
   | 'directory'
   | 'setups'
   | 'scope'
@@ -49,10 +49,10 @@ export type NetworkChannelDeps = Pick<
   | 'generation'
 >
 
-const NONCE_BYTES = 24
 const MIGRATE_OPTIONS = [
   'ordering',
   'orderers',
+  'configuration',
   'dryRun',
   'abort',
   'allowWeakerFaultModel',
@@ -97,8 +97,7 @@ function checkOptions(options: UpdateOptions, known: readonly string[] = ['signe
  * config, and deploys chaincode.
  *
  * Reads use the running peer of this process that has committed the most blocks, and throw NodeError NODE_STOPPED if
- * there is none. Each change is a Fabric config update that is signed, ordered and committed; see {@link
- * NetworkChannel.update}.
+ * there is none. Changes need only the administrators' keys, so they also work in a process without nodes (`only: []`).
  */
 export class NetworkChannel {
   readonly name: string
@@ -147,15 +146,16 @@ export class NetworkChannel {
    *
    * @param edit receives a copy of the current config and returns the new one, for example `(config) =>
    * setBatchTimeout(config, 500)`
-   * @throws ConfigUpdateError or OrderError if the update is invalid, lacks signatures or cannot be ordered
+   * @throws ConfigUpdateError or OrderError if the update is invalid, lacks signatures or cannot be ordered. Only after an error with
+   * the duty `ask-status` may it yet be committed.
    * @throws NetworkError NETWORK_BAD_ARGUMENT; NETWORK_PEERS_STUCK if the update was ordered but no peer commits it
    */
   async update(edit: (config: Config) => Config, options: UpdateOptions = {}): Promise<UpdateResult> {
     const generation = this.deps.generation.current
     checkOptions(options)
     return this.deps.channels.updateMutex.run(this.name, async () => {
-      const envelope = await this.signedUpdate(edit, options, generation)
-      return this.waitForPeers(await this.broadcast(envelope))
+      const submit = await this.prepareUpdate(edit, options, generation)
+      return this.waitForPeers(await submit())
     })
   }
 
@@ -178,55 +178,40 @@ export class NetworkChannel {
     const options = given as MigrateOptions
     const { deps, name } = this
     checkOptions(options, MIGRATE_OPTIONS)
-    const { Migration } = await import('../admin/migration/migration.ts')
-    const run = () => deps.channels.updateMutex.run(name, () => new Migration(deps, name, options).run())
+    const { migrateChannel } = await import('./migration/migrate-channel.ts')
+    const run = () => deps.channels.updateMutex.run(name, () => migrateChannel(deps, name, options))
     return deps.channels.migrationMutex.run(run)
   }
 
-  private async signedUpdate(
+  /** Computes, checks and signs an update. Returns the function that submits it and resolves with the number of its block. */
+  private async prepareUpdate(
     edit: (config: Config) => Config,
     { signedBy }: UpdateOptions,
     generation: number,
-  ): Promise<EnvelopeView> {
+  ): Promise<() => Promise<number>> {
     const { deps } = this
     deps.generation.assertStill(generation)
     const bad = (what: string) => new NetworkError('NETWORK_BAD_ARGUMENT', `update requires a function that ${what}`)
     if (typeof edit !== 'function') throw bad(`edits the configuration, not ${typeof edit}`)
-    const { config: committed } = this
-    // After an update with an unknown outcome, the orderers may have a config that no peer has committed yet.
-    const current = deps.nodes.latestConfig(this.name) ?? committed
-    const { config, organizations } = current
+    const connection = deps.connect(this.name)
+    const current = await connection.config()
     // The edit gets a copy, because the nodes use the original.
-    const edited = edit(Config.decode(Config.encode(config)))
+    const edited = edit(Config.decode(Config.encode(current.config)))
     if (typeof edited !== 'object' || edited === null) throw bad('returns the edited configuration, but it returned nothing')
     if ('then' in edited) throw bad('returns the edited configuration, but it returned a promise')
-    const update = ConfigUpdate.encode(computeConfigUpdate(this.name, config, edited))
+    const update = ConfigUpdate.encode(computeConfigUpdate(this.name, current.config, edited))
     checkEditedConfig(current, edited, deps.organizations.provider, this.orderers)
-    const members = new Set([...organizations.application, ...organizations.orderer].map(({ mspId }) => mspId))
-    const own = [...deps.organizations.byName.values()].filter(({ hasAdminKey }) => hasAdminKey)
-    if (own.length === 0)
-      throw new NetworkError(
-        'NETWORK_NOT_HERE',
-        "this process has no administrator's key; run `heddle channel update` where the keys are",
-        { channel: this.name },
-      )
-    const names = signedBy ?? own.filter(({ mspId }) => members.has(mspId)).map(({ name }) => name)
-    const { random, clock } = deps.environment
-    const admins = names.map((name) => deps.organizations.signer(deps.organizations.get(name).member('admin', { role: 'admin' })))
-    const signatures = await Promise.all(admins.map((admin) => signConfigUpdate(update, admin, random.bytes(NONCE_BYTES))))
-    const submitter = admins[0]
-    if (submitter === undefined)
+    const signers = deps.organizations.updateSigners(current, signedBy)
+    if (signers[0] === undefined)
       throw new NetworkError('NETWORK_UNKNOWN_NAME', 'no organization is available to sign the config update', {})
-    const envelope = await configUpdateEnvelope(update, signatures, submitter, {
-      timestamp: clock.now(),
-      nonce: random.bytes(NONCE_BYTES),
-    })
+    const signed = await signUpdate({ update, signatures: [] }, signers, connection.random)
+    const envelope = await updateEnvelope(signed, signers[0], connection)
     deps.generation.assertStill(generation)
-    return new EnvelopeView(envelope)
+    return () => submitUpdate(connection, current, envelope)
   }
 
   private async waitForPeers(blockNumber: number): Promise<UpdateResult> {
-    return { blockNumber, behind: await waitForHeight(this.deps.nodes.channelPeers(this.name), blockNumber + 1) }
+    return { blockNumber, behind: await this.deps.connect(this.name).waitForPeers(blockNumber) }
   }
 
   /** Changes the limits at which the orderers cut a block. Limits that are omitted keep their values. */
@@ -284,18 +269,18 @@ export class NetworkChannel {
     const { deps } = this
     deps.generation.assertStill(generation)
     // This check precedes the CA's record, or every later list would revoke the orderer too.
-    checkOrdererRemovable(member.identity, this.orderers, this.config)
+    checkOrdererRemovable(member.identity, this.orderers, await deps.connect(this.name).config())
     // The revocation is saved first: a channel must not know of one that the CA could lose in a crash.
     const revocation = await identities.revoke(member.name, () => deps.organizations.store.save())
     const list = utf8Bytes(revocation.list)
     const edit = (config: Config): Config =>
       revokeCertificates(config, identities.mspId, list, (older) => supersedes(list, older))
-    let envelope: EnvelopeView | undefined
+    let submit: (() => Promise<number>) | undefined
     try {
-      envelope = await this.signedUpdate(edit, options, generation)
-      return await this.broadcast(envelope)
+      submit = await this.prepareUpdate(edit, options, generation)
+      return await submit()
     } catch (error) {
-      const isRejected = envelope === undefined || (error instanceof HeddleError && error.duty === 'fix-input')
+      const isRejected = submit === undefined || (error instanceof HeddleError && error.duty === 'fix-input')
       if (isRejected && deps.generation.current === generation) {
         revocation.undo()
         await deps.organizations.store.save()
@@ -306,7 +291,7 @@ export class NetworkChannel {
 
   /**
    * Adds an organization to the channel. This creates its identities if it is new to the network, updates the channel
-   * config, starts and joins its peers, and approves the channel's chaincodes on its behalf. Throws as {@link
+   * config, starts and joins those of its peers that belong to this process, and through them approves the channel's chaincodes. Throws as {@link
    * NetworkChannel.update}.
    *
    * @param definition for an organization that the network already has, its name
@@ -324,18 +309,19 @@ export class NetworkChannel {
     await this.update((config) => addOrganization(config, { name: organization.group, mspConfig }), options)
     deps.generation.assertStill(generation)
     await deps.launcher.joinOrganization(name, organization)
+    // Without peers here its approvals cannot be endorsed. It has to approve where its peers run.
+    if (!organization.peers.some((peer) => deps.nodes.peers.has(peer))) return
     const { height } = this
     const isOwn = ({ mspId }: PeerChannel): boolean => mspId === identities.mspId
     await Promise.all(deps.nodes.channelPeers(name).map((peer) => (isOwn(peer) ? peer.committer.reach(height) : undefined)))
-    // Without peers here its approvals cannot be endorsed. It has to approve where its peers run.
-    if (organization.peers.length === 0) return
-    const approver = new LifecycleClient(identities.mspId, deps.gateways.admin(organization.name), name)
+    const approver = new LifecycleClient(deps.connect(name), identities.mspId)
     for (const chaincode of deps.chaincodes.of(name)) {
       if (chaincode.organizations?.includes(organization.name) === false) continue
       const committed = await committedDefinition(() => deps.nodes.channelPeers(name), chaincode.name)
       if (committed === undefined) continue
       const parameters = parametersOf(chaincode, committed.sequence, committed)
-      if (!(await approver.hasApproved(parameters))) await approver.approve(parameters)
+      if (!(await approver.hasApproved(parameters)))
+        await approver.approve(parameters, configuredPackageId(chaincode.name, chaincode.version))
     }
     await waitForHeight(deps.nodes.channelPeers(name), this.height)
   }
@@ -348,14 +334,18 @@ export class NetworkChannel {
    * Transactions continue during an upgrade. Those that are endorsed before the definition commits and ordered after it
    * fail with an MVCC conflict and can be proposed again.
    *
-   * @returns the settings that the upgrade has changed, each marked if it weakens a protection
+   * @returns the settings that the upgrade has changed, each marked if it weakens a protection. In a consortium, `awaiting` names the
+   * members whose approvals the definition still needs.
    * @throws ConfigError if the definition is invalid or conflicts with the committed one
    * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED if it is rejected; NETWORK_DEPLOY_UNAVAILABLE if required nodes
    * are down
    */
-  async deploy(name: string, definition: ChaincodeDefinition): Promise<{ readonly changes: readonly SettingChange[] }> {
-    const { changes = [] } = await this.deps.chaincodes.deploy(this.name, name, definition)
-    return { changes }
+  async deploy(
+    name: string,
+    definition: ChaincodeDefinition,
+  ): Promise<{ readonly changes: readonly SettingChange[]; readonly awaiting?: readonly string[] }> {
+    const { changes = [], awaiting } = await this.deps.chaincodes.deploy(this.name, name, definition)
+    return { changes, ...(awaiting && { awaiting }) }
   }
 
   /** The serialized identities of the orderers that this process knows. */
@@ -366,47 +356,10 @@ export class NetworkChannel {
     )
   }
 
-  private async broadcast(envelope: EnvelopeView): Promise<number> {
-    let lastError: unknown
-    let uncertainError: unknown
-    for (const orderer of this.deps.gateways.orderers(this.name)) {
-      try {
-        return (await this.withTimeout(CONFIG_UPDATE_TIMEOUT_MS, (signal) => orderer.broadcast(envelope, signal))).blockNumber
-      } catch (error) {
-        const duty = error instanceof HeddleError ? error.duty : 'ask-status'
-        if (duty === 'ask-status') uncertainError ??= error
-        // If an earlier orderer may have accepted the update, this rejection may only mean that it is already applied.
-        else if (duty === 'fix-input' && uncertainError === undefined) throw error
-        lastError = error
-      }
-    }
-    throw uncertainError ?? lastError ?? this.noneRunning('orderer')
-  }
-
-  /** An unresponsive orderer must not block all later updates of the channel. */
-  private async withTimeout<T>(limit: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const abort = new AbortController()
-    const timer = this.deps.environment.clock.setTimer(limit, () => abort.abort(), true)
-    try {
-      return await work(abort.signal)
-    } finally {
-      timer.cancel()
-    }
-  }
-
-  /**
-   * Returns a retryable error, because stopped nodes can restart. @throws NetworkError NETWORK_STOPPED if the whole
-   * network is stopped
-   */
-  private noneRunning(role: 'peer' | 'orderer'): NodeError {
-    this.deps.scope.assertOpen()
-    return new NodeError('NODE_STOPPED', `no ${role} of channel ${this.name} is running`, { channel: this.name })
-  }
-
   /** The most advanced running peer. */
   private peer(): PeerChannel {
     const best = mostAdvancedPeer(this.deps.nodes.channelPeers(this.name))
-    if (best === undefined) throw this.noneRunning('peer')
+    if (best === undefined) throw noneRunning(this.deps.scope, 'peer', this.name)
     return best
   }
 }

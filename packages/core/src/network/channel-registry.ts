@@ -20,6 +20,7 @@ import type { Logger } from '../ports/logger.ts'
 import { channelDefinition } from './channel-definition.ts'
 import { openDirectory } from './open-directory.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
+import type { Topology } from './topology.ts'
 
 const CONSENSUS_TYPE = '/Channel/Orderer/ConsensusType'
 
@@ -38,13 +39,14 @@ export class ChannelRegistry {
     private readonly config: NetworkConfig,
     /** The configuration as it was given, without the orderers that a pending migration retires. */
     private readonly configured: NetworkConfig,
+    private readonly topology: Topology,
     private readonly ordering: LoadedPlugin<'ordering'>,
     private readonly organizations: OrganizationRegistry,
     private readonly clock: Clock,
     logger: Logger,
   ) {
     this.members = [...config.channels]
-    this.directory = openDirectory(config, organizations.byName, this.records, logger)
+    this.directory = openDirectory(config, topology, organizations.byName, this.records, logger)
   }
 
   /** Reads the genesis block of each configured channel, or creates it. */
@@ -54,7 +56,7 @@ export class ChannelRegistry {
     const retiring = ordererNames(config).filter((name) => !ordererNames(this.configured).includes(name))
     for (const channel of config.channels) {
       const { name, organizations } = channel
-      if (config.consortium) {
+      if (this.topology.isConsortium) {
         this.records.set(name, await this.readJoined(channel))
         continue
       }
@@ -67,7 +69,7 @@ export class ChannelRegistry {
         peers: new Set(peers),
         orderers: new Set([...ordererNames(chosen), ...retiring]),
       })
-      if (config.nodes.length > 0) this.directory.follow(channelConfigFromBlock(genesis, this.organizations.provider))
+      if (this.topology.isDistributed) this.directory.follow(channelConfigFromBlock(genesis, this.organizations.provider))
     }
   }
 
@@ -87,7 +89,7 @@ export class ChannelRegistry {
    */
   compareWithLedger(channel: ChannelMembers, ledger: ChannelConfig, isMigrating: boolean): ConfigError | undefined {
     // The configuration of a consortium member says nothing about its channels.
-    if (this.config.consortium) return undefined
+    if (this.topology.isConsortium) return undefined
     const definition = channelDefinition(
       this.configured,
       channel,

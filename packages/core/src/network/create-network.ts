@@ -18,6 +18,7 @@ import type { Random } from '../ports/random.ts'
 import { Network, type NetworkServices } from './network.ts'
 import type { NodeRenewals } from './node-renewal.ts'
 import { type NetworkComponents, openNetwork, startNodes } from './open-network.ts'
+import { Topology } from './topology.ts'
 
 /** The options of a network that cannot be written in a configuration file. */
 export interface CodeOptions {
@@ -133,10 +134,10 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
 
 /** Starts what runs beside the nodes: certificate authorities, certificate renewal, health checks and the operations endpoint. */
 async function startServices(components: NetworkComponents): Promise<Network> {
-  const { config, only, scope, environment, nodes, launcher } = components
+  const { config, topology, scope, environment, nodes, launcher } = components
   const services: NetworkServices = { authorities: new Map() }
   const network = new Network(components, services)
-  if (config.authorities.some(({ name }) => only?.includes(name) ?? true)) {
+  if (config.authorities.some(({ name }) => topology.runs(name))) {
     const { authorityService, serveAuthorities } = await import('./authority-services.ts')
     services.authorities = await serveAuthorities(components, await authorityService(components))
   }
@@ -148,7 +149,7 @@ async function startServices(components: NetworkComponents): Promise<Network> {
     launcher.onNodesStarted = (started) => renewals!.manageNodes(started)
     services.renewals = renewals
   }
-  const operations = operationsOf(config, only)
+  const { operations } = topology
   // A network in memory without an operations endpoint is a test, which stops its nodes on purpose.
   if (config.folder === undefined && operations === undefined) return network
   const health = new (await import('./health/health-monitor.ts')).HealthMonitor({
@@ -213,19 +214,6 @@ function checkCodeOptions(options: CodeOptions): void {
 }
 
 /**
- * A process of single nodes uses the operations port of one of them, because all processes on a machine would compete
- * for the network's port.
- */
-function operationsOf(
-  { operations, nodes, authorities, consortium }: NetworkConfig,
-  only: readonly string[] | undefined,
-): NetworkConfig['operations'] {
-  if (only === undefined) return operations
-  if (consortium && operations !== undefined && nodes.every(({ name }) => only.includes(name))) return operations
-  return [...nodes, ...authorities].find(({ name, operations: own }) => only.includes(name) && own !== undefined)?.operations
-}
-
-/**
  * Prepares the data folder of a network whose nodes run in separate processes. Call it once; existing files are
  * preserved. It creates:
  *
@@ -240,7 +228,7 @@ export async function prepareNetwork(
   options: Omit<CodeOptions, 'only' | 'allowMigration'> = {},
 ): Promise<void> {
   checkRuntime()
-  if (config.folder === undefined || (config.nodes.length === 0 && !config.consortium)) {
+  if (config.folder === undefined || !new Topology(config, undefined).isPrepared) {
     const message = "a network of several processes needs a data folder (storage) and addresses of its nodes ('nodes')"
     throw new NetworkError('NETWORK_NOT_PREPARED', message, {})
   }

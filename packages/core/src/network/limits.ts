@@ -6,21 +6,14 @@ export const FAILED_START_GRACE_MS = 10_000
 /** At startup, orderers that are behind the peers and gain no block for this long are considered to have lost blocks. */
 export const ORDERER_RECOVERY_TIMEOUT_MS = 5_000
 
-/** How long one orderer has to order a config update. It exceeds the time that Raft may need to elect a leader. */
-export const CONFIG_UPDATE_TIMEOUT_MS = 30_000
-
 /** How long the remaining peers are waited for once one peer has committed a block. */
 export const LAGGING_PEER_TIMEOUT_MS = 3_000
 
+/** How long a node has to send its next config block to a client process. */
+export const CONFIG_REQUEST_TIMEOUT_MS = 5_000
+
 /** A wait for peers fails if none commits a block for this long. It exceeds the time that they need to fail over to another orderer. */
 export const COMMIT_STALL_TIMEOUT_MS = 30_000
-
-/** How long each step of a remote deployment is retried. Nodes may need this time to start, elect a leader and catch up. */
-export const DEPLOY_TIMEOUT_MS = 30_000
-export const DEPLOY_RETRY_INTERVAL_MS = 200
-
-/** How long a remote deployment waits for an organization whose approval is not required. */
-export const DEPLOY_GRACE_MS = 5_000
 
 /** How often the nodes of a process are checked for problems, and how long an orderer has to respond to a peer's probe. */
 export const HEALTH_CHECK_INTERVAL_MS = 5_000
@@ -35,12 +28,5 @@ export const OPERATIONS_MAX_BODY_CHARS = 8 * 1024
 export const OPERATIONS_MAX_CONNECTIONS = 256
 export const OPERATIONS_REQUEST_TIMEOUT_MS = 10_000
 
-/** How long a migration waits for new orderers that fetch no blocks, and retries a step that no orderer accepts. */
-export const MIGRATION_STALL_TIMEOUT_MS = 30_000
-/** How long one orderer has for a step of a migration before the next is tried. */
-export const MIGRATION_BROADCAST_TIMEOUT_MS = 12_000
-export const MIGRATION_RETRY_INTERVAL_MS = 20
 /** The time allowed for an orderer to report its chain. */
 export const MIGRATION_STATUS_TIMEOUT_MS = 2_000
-/** A new orderer has caught up when it lacks at most this many blocks. It fetches those during the pause. */
-export const MIGRATION_MAX_LAG_BLOCKS = 32

@@ -1,7 +1,9 @@
+import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import type { GatewayConnection } from '../client/connection.ts'
 import { connectWithLimits, type Gateway } from '../client/gateway.ts'
 import type { UserIdentity } from '../client/options.ts'
 import { type ClientIdentity, checkGateway, type GatewayOptions } from '../client/options.ts'
+import type { BroadcastEndpoint } from '../client/orderers/broadcast-endpoint.ts'
 import { QuorumBroadcaster } from '../client/orderers/quorum-broadcaster.ts'
 import { createStepSemaphores, type StepSemaphores } from '../client/semaphore.ts'
 import type { Overrides } from '../compose/container.ts'
@@ -10,9 +12,8 @@ import { GATEWAY_PROVIDERS } from '../compose/peer.ts'
 import { openSync, Scope } from '../compose/scope.ts'
 import { Tokens } from '../compose/tokens.ts'
 import type { NetworkConfig } from '../config/definition.ts'
-import { addressOf } from '../config/node-address.ts'
 import type { ConsenterLookup } from '../node/consenter-nodes.ts'
-import type { BroadcastEndpoint, ChannelDirectory, EndorserEndpoint } from '../node/directory.ts'
+import type { ChannelDirectory, EndorserEndpoint } from '../node/directory.ts'
 import { NodeError } from '../node/errors.ts'
 import type { NetworkDirectory } from '../node/network-directory.ts'
 import { ChannelDirectoryToken, GatewayPeersToken } from '../node/peer/gateway/gateway-service.ts'
@@ -29,11 +30,11 @@ import type { ChannelRegistry } from './channel-registry.ts'
 import type { Generation } from './generation.ts'
 import type { NodeRegistry } from './node-registry.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
+import type { Topology } from './topology.ts'
 
 export interface NetworkGatewaysDeps {
   readonly config: NetworkConfig
-  /** The names of the nodes that this process runs; undefined for all. */
-  readonly only: readonly string[] | undefined
+  readonly topology: Topology
   readonly scope: Scope
   readonly override: Overrides['gateway']
   readonly environment: Environment
@@ -74,10 +75,10 @@ export class NetworkGateways {
   /** Returns a client's gateway, which prefers the peers of the client's organization. */
   connect(identity: ClientIdentity, options: GatewayOptions): Gateway {
     checkGateway(identity, options)
-    const { nodes, environment, only } = this.deps
+    const { nodes, environment, topology } = this.deps
     const { clock = environment.clock, random = environment.random } = options
     const connection =
-      only !== undefined && nodes.peers.size === 0 ? this.remoteGateway(identity) : this.ofOrganization(identity.mspId)
+      !topology.hasAllNodes && nodes.peers.size === 0 ? this.remoteGateway(identity) : this.ofOrganization(identity.mspId)
     const settings = { ...options, clock, random, ended: this.stopped.signal }
     return connectWithLimits(this.retrying(connection, options.timeouts?.submit), identity, settings, this.semaphores)
   }
@@ -122,14 +123,38 @@ export class NetworkGateways {
 
   /** Returns the nodes of other processes; undefined if the network has only one. */
   remoteNodes(via: () => Transport): RemoteNodes | undefined {
-    const { wire, directory, environment } = this.deps
-    return wire && new RemoteNodes({ directory, isLocal: (name) => this.isLocal(name), clock: environment.clock }, via)
+    const { wire, directory, environment, topology } = this.deps
+    return wire && new RemoteNodes({ directory, isLocal: (name) => topology.isLocal(name), clock: environment.clock }, via)
   }
 
-  /** Returns whether a node belongs to this process. */
-  isLocal(node: string): boolean {
-    const { only, config } = this.deps
-    return only?.includes(node) ?? addressOf(config, node) !== undefined
+  /** Like `orderers`, for a client that reaches them over its own transport. */
+  remoteOrderers(config: ChannelConfig, transport: Transport): readonly BroadcastEndpoint[] {
+    return this.believable(config, this.remoteNodes(() => transport)?.preferredOrderers(config.channel) ?? [])
+  }
+
+  /** Returns the transport over which a member of an organization calls the nodes of other processes. */
+  transportOf(member: Member): Promise<Transport> {
+    return this.clients.of({ ...member, ...this.deps.organizations.clientIdentity(member) })
+  }
+
+  /** Makes a call as each member in turn until a node accepts one. Which it accepts depends on how much of the chain it has. */
+  async asAnyOf<T>(members: readonly Member[], call: (transport: Transport) => Promise<T>): Promise<T> {
+    let failure: unknown
+    for (const member of members) {
+      try {
+        return await call(await this.transportOf(member))
+      } catch (error) {
+        failure = error
+        const { code = '' } = error as { code?: string }
+        if (code === 'TRANSPORT_ABORTED' || (code !== 'ORDER_FORBIDDEN' && !code.startsWith('TRANSPORT_'))) break
+      }
+    }
+    throw failure
+  }
+
+  /** Aborts when the network stops. */
+  get closed(): AbortSignal {
+    return this.stopped.signal
   }
 
   /** Fails the calls that are waiting, and all later ones. */
@@ -182,25 +207,22 @@ export class NetworkGateways {
     return {
       endorsers: (channel) => [...nodes.endorsers(channel), ...(remote?.endorsers(channel) ?? [])],
       stoppedPeers: (channel) => nodes.stoppedPeers(channel, channels.records.get(channel)?.peers ?? []),
-      orderers: (channel) => {
-        const consenters = this.quorumEndpoint(channel, remote)
-        return consenters === undefined ? this.broadcasters(channel, remote) : [consenters]
-      },
+      orderers: (channel) =>
+        this.believable(nodes.latestConfig(channel) ?? nodes.haltedPeers(channel)[0]?.config, [
+          ...nodes.broadcasters(channel),
+          ...(remote?.preferredOrderers(channel) ?? []),
+        ]),
     }
   }
 
-  private broadcasters(channel: string, remote: RemoteNodes | undefined): readonly BroadcastEndpoint[] {
-    return [...this.deps.nodes.broadcasters(channel), ...(remote?.preferredOrderers(channel) ?? [])]
-  }
-
-  private quorumEndpoint(channel: string, remote: RemoteNodes | undefined): BroadcastEndpoint | undefined {
-    const { nodes, consentersOf, environment } = this.deps
-    const config = nodes.latestConfig(channel) ?? nodes.haltedPeers(channel)[0]?.config
-    const consenters = config && consentersOf(channel, config.ordering)
-    if (config === undefined || consenters === undefined) return undefined
-    const quorum = this.quorums.get(channel) ?? new QuorumBroadcaster(environment.clock)
-    this.quorums.set(channel, quorum)
-    return quorum.endpoint({ orderers: this.broadcasters(channel, remote), consenters, configSequence: config.sequence })
+  /** Combines the orderers of a BFT channel into one endpoint. */
+  private believable(config: ChannelConfig | undefined, orderers: readonly BroadcastEndpoint[]): readonly BroadcastEndpoint[] {
+    const { consentersOf, environment } = this.deps
+    const consenters = config && consentersOf(config.channel, config.ordering)
+    if (config === undefined || consenters === undefined) return orderers
+    const quorum = this.quorums.get(config.channel) ?? new QuorumBroadcaster(environment.clock)
+    this.quorums.set(config.channel, quorum)
+    return [quorum.endpoint({ orderers, consenters, configSequence: config.sequence })]
   }
 
   /** A gateway service reaches other processes under the identity of one of this process's nodes. */

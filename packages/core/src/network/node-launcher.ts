@@ -2,7 +2,7 @@ import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { RunningOrderer } from '../compose/nodes/running-orderer.ts'
 import { type PeerDeps, RunningPeer } from '../compose/nodes/running-peer.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
-import { type OrderingSetups } from '../compose/plugins/ordering-setups.ts'
+import type { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
 import type { NetworkConfig, OrganizationConfig } from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
 import { SnapshotError } from '../flow/snapshot/errors.ts'
@@ -14,11 +14,11 @@ import type { Generation } from './generation.ts'
 import type { NodeRegistry } from './node-registry.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
 import { startAll, stopAll } from './start-nodes.ts'
+import type { Topology } from './topology.ts'
 
 export interface NodeLauncherDeps {
   readonly config: NetworkConfig
-  /** The names of the nodes that this process runs; undefined for all. */
-  readonly only: readonly string[] | undefined
+  readonly topology: Topology
   readonly setups: OrderingSetups
   readonly clock: Clock
   readonly nodeDeps: PeerDeps
@@ -145,9 +145,10 @@ export class NodeLauncher {
   async joinOrganization(channel: string, organization: OrganizationConfig): Promise<void> {
     const { nodes, channels, chaincodes, generation } = this.deps
     const started = generation.current
-    const peers = () => organization.peers.map((name) => nodes.peers.get(name)!)
+    const own = this.inThisProcess(organization.peers)
+    const peers = () => own.map((name) => nodes.peers.get(name)!)
     channels.addMember(channel, organization.name, organization.peers)
-    if (organization.peers.some((name) => !nodes.peers.has(name))) await this.startPeers(organization)
+    if (own.some((name) => !nodes.peers.has(name))) await this.startPeers(organization)
     else await Promise.all(peers().map((peer) => peer.join(channel)))
     generation.assertStill(started)
     const joined = peers()
@@ -158,6 +159,6 @@ export class NodeLauncher {
   }
 
   private inThisProcess(names: readonly string[]): readonly string[] {
-    return names.filter((name) => this.deps.only?.includes(name) ?? true)
+    return names.filter((name) => this.deps.topology.runs(name))
   }
 }

@@ -5,15 +5,16 @@ import type { ChannelRecord } from '../node/channel-record.ts'
 import { type ConfiguredNode, type DirectoryNode, NetworkDirectory } from '../node/network-directory.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
 import type { Logger } from '../ports/logger.ts'
+import type { Topology } from './topology.ts'
 
 /** Returns the directory of a process, which starts with the nodes in its configuration and its data folder. */
 export function openDirectory(
   config: NetworkConfig,
+  { isDistributed }: Topology,
   organizations: ReadonlyMap<string, OrganizationIdentities>,
   records: ReadonlyMap<string, ChannelRecord>,
   logger: Logger,
 ): NetworkDirectory {
-  const isDistributed = config.nodes.length > 0
   const nodesIn = ({ orderers, organizations: members }: NetworkConfig): DirectoryNode[] => [
     ...orderers.flatMap(({ mspId, nodes }) => nodes.map((name) => ({ name, mspId, role: 'orderer' as const }))),
     ...members.flatMap(({ mspId, peers }) => peers.map((name) => ({ name, mspId, role: 'peer' as const }))),

@@ -16,11 +16,11 @@ import { ConfigError } from '../config/errors.ts'
 import { consenterLookup } from '../node/consenter-nodes.ts'
 import { LocalDirectory } from '../node/rpc/local-directory.ts'
 import { hasKey } from '../pki/identities.ts'
-import { openIdentities } from '../pki/local-identity-store.ts'
-import { openPreparedIdentities } from '../pki/prepared-identity-store.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { ChannelRegistry } from './channel-registry.ts'
-import { checkOnly } from './check-only.ts'
+import { localConnection } from './connections/local-connection.ts'
+import type { NetworkConnection } from './connections/network-connection.ts'
+import { transportConnection } from './connections/transport-connection.ts'
 import { keepLocalSettings, recordedSettings } from './deployment/local-settings.ts'
 import { NetworkChaincodes } from './deployment/network-chaincodes.ts'
 import { Generation } from './generation.ts'
@@ -29,9 +29,10 @@ import { NodeLauncher } from './node-launcher.ts'
 import { NodeRegistry } from './node-registry.ts'
 import { OrganizationRegistry } from './organization-registry.ts'
 import { peerHost } from './peer-host.ts'
-import { readServiceRegistry } from './service-registry.ts'
+import { publishIdentities } from './publish-identities.ts'
 import { Snapshots } from './snapshots.ts'
 import { stopAll } from './start-nodes.ts'
+import { Topology } from './topology.ts'
 
 /** The components of a network in this process. Only the `Network` handle holds all of them; the others declare what they use. */
 export type NetworkComponents = Awaited<ReturnType<typeof assemble>>
@@ -66,16 +67,13 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const plugins = scope.get(Context.Plugins)
   const setups = await OrderingSetups.open(configured, plugins.ordering)
   const disks = new NodeDisks(configured.folder)
-  const config = { ...setups.withAllOrderers(), chaincodes: await keptChaincodes(scope, disks, selected) }
+  const topology = new Topology(setups.withAllOrderers(), selected)
+  const config = setups.withAllOrderers({ chaincodes: await keptChaincodes(scope, disks, topology) })
   scope.set(Context.Setups, setups).set(Context.Config, config)
-  if (selected !== undefined) checkOnly(config, selected)
-  // A process that was not limited to some nodes creates and stores identities. In a consortium it still runs only part of the network.
-  const ownsFolder = selected === undefined
-  const only = selected ?? (config.consortium ? [...config.nodes, ...config.authorities].map(({ name }) => name) : undefined)
   const provider = scope.get(Tokens.IdentityProvider)
   const environment = scope.get(NetworkEnvironmentToken)
   const { clock } = environment
-  if (config.folder !== undefined && ownsFolder) {
+  if (config.folder !== undefined && topology.ownsFolder) {
     // Two processes would overwrite each other's identities.
     const { fileDisk } = await import('../adapters/disk/file-disk.ts')
     const lock = await fileDisk(config.folder).lock('')
@@ -83,16 +81,13 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   }
   // An override may replace the Signer of a node.
   const externalKeys = provider.signWith !== undefined || overrides.node !== undefined ? provider : undefined
-  const store = await (ownsFolder
-    ? openIdentities(config, { ...environment, externalKeys }, readServiceRegistry)
-    : openPreparedIdentities(config, { ...environment, externalKeys }, selected, readServiceRegistry))
+  const store = await topology.openIdentities({ ...environment, externalKeys })
   const organizations = new OrganizationRegistry(config, store, provider, environment)
-  const channels = new ChannelRegistry(config, configured, plugins.ordering, organizations, clock, environment.logger)
+  const channels = new ChannelRegistry(config, configured, topology, plugins.ordering, organizations, clock, environment.logger)
   const { directory } = channels
-  const wire =
-    config.nodes.length === 0
-      ? undefined
-      : new (await import('../node/rpc/tcp-wire.ts')).TcpWire(config, provider, store.organizations, directory)
+  const wire = !topology.isDistributed
+    ? undefined
+    : new (await import('../node/rpc/tcp-wire.ts')).TcpWire(config, provider, store.organizations, directory)
   const nodes = new NodeRegistry()
   const generation = new Generation()
   const local = localNodes(
@@ -101,17 +96,21 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   )
   scope.set(Context.Resources, { disks, wire, local })
 
-  const shared = { config, setups, only, scope, environment, clock, organizations, channels, directory, nodes, generation }
+  const shared = { config, setups, topology, scope, environment, clock, organizations, channels, directory, nodes, generation }
   const consentersOf = consenterLookup(directory)
   const gateways = new NetworkGateways({ ...shared, wire, consentersOf, override: overrides.gateway })
-  const chaincodes = new NetworkChaincodes({ ...shared, disks, gateways })
+  const connect = (channel: string): NetworkConnection =>
+    topology.isClient
+      ? transportConnection({ ...shared, gateways }, channel)
+      : localConnection({ ...shared, gateways }, channel, topology.hasAllNodes)
+  const chaincodes = new NetworkChaincodes({ ...shared, disks, connect })
   const nodeDeps: PeerDeps = {
     scope,
     overrides,
     organizations: organizations.byName,
     channels: channels.records,
     directory,
-    isLocal: (node) => gateways.isLocal(node),
+    isLocal: (node) => topology.isLocal(node),
     listeners: new LocalDirectory(),
     localOrderers: (channel) => nodes.deliverers(channel),
     consentersOf,
@@ -120,18 +119,14 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   }
   const launcher = new NodeLauncher({ ...shared, nodeDeps, chaincodes })
   const snapshots = new Snapshots({ ...shared, disks, chaincodes })
-  return { ...shared, ownsFolder, plugins, disks, gateways, chaincodes, launcher, snapshots }
+  return { ...shared, plugins, disks, gateways, connect, chaincodes, launcher, snapshots }
 }
 
 /** Returns the configured chaincodes, with the local settings that they do not name as the peers of this process last had them. */
-async function keptChaincodes(
-  scope: Scope,
-  disks: NodeDisks,
-  selected: readonly string[] | undefined,
-): Promise<ChaincodeConfig[]> {
+async function keptChaincodes(scope: Scope, disks: NodeDisks, topology: Topology): Promise<ChaincodeConfig[]> {
   const config = scope.get(Context.Config)
   if (config.folder === undefined || config.chaincodes.length === 0) return [...config.chaincodes]
-  const peers = config.organizations.flatMap(({ peers }) => peers).filter((peer) => selected?.includes(peer) ?? true)
+  const peers = config.organizations.flatMap(({ peers }) => peers).filter((peer) => topology.runs(peer))
   const recorded = await recordedSettings(disks, peers)
   return Promise.all(
     config.chaincodes.map(async (named) => {
@@ -144,30 +139,20 @@ async function keptChaincodes(
 
 /** Stores identities and genesis blocks, and with a data folder also what the processes of single nodes need. */
 async function prepare(network: NetworkComponents): Promise<void> {
-  const { config, setups, only, ownsFolder, organizations, channels, environment } = network
-  const { store, byName } = organizations
+  const { config, setups, topology, organizations, channels, environment } = network
   // Identities first: a genesis block is worthless if the keys of its authorities are lost.
-  if (ownsFolder) await store.save()
+  if (topology.ownsFolder) await organizations.store.save()
   await channels.open()
-  if (only === undefined) await setups.save()
-  else if (ordererNames(config).some((name) => only.includes(name)))
+  if (topology.hasAllNodes) await setups.save()
+  else if (ordererNames(config).some((name) => topology.runs(name)))
     await setups.saveOptions().catch((err: unknown) => environment.logger.warn({ err }, 'failed to record the ordering options'))
-  if (!ownsFolder || config.folder === undefined) return
-  for (const identities of byName.values())
-    if (!identities.hasCaKey)
-      await (await import('../pki/adopted-nodes.ts')).installAdoptedNodes(config.folder, identities, config.services)
-  if (config.services.length > 0)
-    await (await import('../pki/client-tls.ts')).writeAdministratorTls(config.folder, config, environment)
-  if (config.nodes.length === 0 && !config.consortium) return
-  const { writePrepared } = await import('../pki/prepared-folder.ts')
-  const founded = [...channels.records.values()].flatMap(({ name, genesis }) => (genesis === undefined ? [] : { name, genesis }))
-  await writePrepared(config.folder, config, byName.values(), founded, environment, () => store.save())
+  await publishIdentities(network)
 }
 
 /** Starts the orderers, then the peers, and deploys the configured chaincodes. */
 export async function startNodes(network: NetworkComponents, allowMigration: boolean): Promise<void> {
-  const { config, only, scope, clock, nodes, launcher, gateways, chaincodes } = network
-  const missed = config.consortium && joinedChannelNames(config.folder).find((name) => !network.channels.records.has(name))
+  const { config, topology, scope, clock, nodes, launcher, gateways, chaincodes } = network
+  const missed = topology.isConsortium && joinedChannelNames(config.folder).find((name) => !network.channels.records.has(name))
   if (missed)
     throw new ConfigError('CONFIG_INVALID', `channel ${missed} was joined after the configuration was loaded; load it again`)
   checkKeys(network)
@@ -181,7 +166,7 @@ export async function startNodes(network: NetworkComponents, allowMigration: boo
   for (const chaincode of config.chaincodes) await chaincodes.install(chaincode)
   await chaincodes.recordSettings()
   // With several processes, `Network.deploy` commits the definitions once all nodes run.
-  if (only !== undefined) return
+  if (!topology.hasAllNodes) return
   // A peer that was behind at the last stop would answer from stale state, and its organization would approve a definition twice.
   await Promise.all(config.channels.map(({ name }) => nodes.waitForCatchUp(name, clock)))
   await Promise.all(
@@ -190,8 +175,8 @@ export async function startNodes(network: NetworkComponents, allowMigration: boo
 }
 
 /** Fails before any node starts if the process should run a node of an organization that it has only public files of. */
-function checkKeys({ config, ownsFolder, organizations }: NetworkComponents): void {
-  if (!ownsFolder) return
+function checkKeys({ config, topology, organizations }: NetworkComponents): void {
+  if (!topology.ownsFolder) return
   for (const { name, nodes } of [
     ...config.orderers,
     ...config.organizations.map(({ name, peers }) => ({ name, nodes: peers })),
@@ -214,7 +199,7 @@ function checkKeys({ config, ownsFolder, organizations }: NetworkComponents): vo
  * @throws ConfigError CONFIG_DIFFERS_FROM_LEDGER
  */
 async function checkLedgers(network: NetworkComponents, allowMigration: boolean): Promise<void> {
-  const { config, only, setups, nodes, channels, launcher } = network
+  const { config, topology, setups, nodes, channels, launcher } = network
   const { logger } = network.environment
   const ledgers = [...channels.records.keys()].flatMap((name) => nodes.latestConfig(name) ?? [])
   // An interrupted migration must be able to resume under either configuration.
@@ -231,9 +216,9 @@ async function checkLedgers(network: NetworkComponents, allowMigration: boolean)
       logger.error({ channel: channel.name, mspId, reason }, 'an organization has no members in a channel')
     const err = channels.compareWithLedger(channel, ledger, isMigrating)
     if (err === undefined) continue
-    if (only === undefined) throw err
+    if (topology.hasAllNodes) throw err
     logger.warn({ err, channel: channel.name }, 'the ledger governs, not the configuration')
   }
   // The configuration was edited and then reverted, or the process ended just after a migration.
-  if (only === undefined && !isMigrating && setups.all.length > 1) await launcher.retireOrderers(ledgers)
+  if (topology.hasAllNodes && !isMigrating && setups.all.length > 1) await launcher.retireOrderers(ledgers)
 }

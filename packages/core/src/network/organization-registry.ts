@@ -1,3 +1,4 @@
+import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import type { ClientIdentity } from '../client/options.ts'
 import { KeyedMutex } from '../concurrency/keyed-mutex.ts'
 import type { NetworkConfig, OrganizationConfig } from '../config/definition.ts'
@@ -7,6 +8,7 @@ import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import type { IdentityStore } from '../pki/identity-store.ts'
 import type { Environment } from '../ports/environment.ts'
 import type { IdentityProvider, Signer } from '../ports/identity.ts'
+import { NetworkError } from '../ports/network-errors.ts'
 import { unknownName } from './unknown-name.ts'
 
 /** The organizations of a network, with the keys and certificates that this process has of them. */
@@ -59,6 +61,26 @@ export class OrganizationRegistry {
       this.signers.set(member, signer)
     }
     return signer
+  }
+
+  /** Returns the administrators whose keys this process has. @throws NetworkError NETWORK_NOT_HERE if there is none */
+  administrators(channel: string): Member[] {
+    const own = [...this.byName.values()].flatMap((each) => (each.hasAdminKey ? each.member('admin', { role: 'admin' }) : []))
+    if (own.length > 0) return own
+    const message =
+      "this process has no administrator's key; use one that runs no node (`only: []`) where the keys are, or `heddle channel`"
+    throw new NetworkError('NETWORK_NOT_HERE', message, { channel })
+  }
+
+  /**
+   * Returns the administrators who sign a config update: those of the named organizations, or else those of all members of the channel
+   * whose keys this process has.
+   *
+   * @throws NetworkError NETWORK_UNKNOWN_NAME, NETWORK_NOT_HERE
+   */
+  updateSigners({ channel, membership }: ChannelConfig, names: readonly string[] | undefined): Signer[] {
+    const own = this.administrators(channel).filter(({ mspId }) => membership.mspIds.includes(mspId))
+    return (names?.map((name) => this.get(name).member('admin', { role: 'admin' })) ?? own).map((each) => this.signer(each))
   }
 
   clientIdentity(member: Member): ClientIdentity & { readonly signer: Signer } {

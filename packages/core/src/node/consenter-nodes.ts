@@ -1,15 +1,7 @@
 import { bftQuorum, consenterNode } from '../channel/config/consenters.ts'
+import type { ConsenterNodes } from '../client/orderers/broadcast-endpoint.ts'
 import type { OrderingConfig } from '../ports/ordering-service.ts'
 import type { NetworkDirectory } from './network-directory.ts'
-
-/** The orderers whose answers count on a BFT channel. Followers and retired orderers are not covered by its fault bound. */
-export interface ConsenterNodes {
-  /** Node names, at most one for each consenter. A consenter that is not in the directory is missing. */
-  readonly names: ReadonlySet<string>
-  /** How many consenters may lie. */
-  readonly faults: number
-  readonly quorum: number
-}
 
 /** Returns the consenters of a channel config, or undefined if the channel does not use BFT ordering. */
 export type ConsenterLookup = (channel: string, ordering: OrderingConfig) => ConsenterNodes | undefined

@@ -1,7 +1,6 @@
+import type { BroadcastEndpoint } from '../client/orderers/broadcast-endpoint.ts'
 import type { ParsedProposal } from '../flow/endorse/proposal.ts'
-import type { EnvelopeView } from '../model/envelope-view.ts'
 import type { ProposalResponse } from '../model/messages/proposal-response.ts'
-import type { Ordered } from '../ports/ordering-service.ts'
 import type { PeerState } from './peer-state.ts'
 
 /** A peer that endorses on a channel, in this process or in another. */
@@ -39,22 +38,6 @@ export interface EndorserEndpoint {
 
 /** The identity of a peer, whether or not it is running. */
 export type KnownPeer = Pick<EndorserEndpoint, 'node' | 'mspId' | 'identity'>
-
-/** An orderer that accepts envelopes for a channel. */
-export interface BroadcastEndpoint {
-  readonly node: string
-  readonly mspId: string
-  readonly alive: boolean
-  /** Whether the orderer recently missed a heartbeat. Other orderers are then preferred. */
-  readonly isUnresponsive?: boolean
-  /**
-   * Submits an envelope. The `duty` of an error indicates whether to try again (`retry`, `ask-status`) or not
-   * (`fix-input`).
-   *
-   * @param onUnresponsive called when the orderer misses a heartbeat; it may still respond
-   */
-  broadcast(envelope: EnvelopeView, signal?: AbortSignal, onUnresponsive?: () => void): Promise<Ordered>
-}
 
 /** The nodes that serve each channel. A gateway queries it on every call, because nodes start and stop. */
 export interface ChannelDirectory {

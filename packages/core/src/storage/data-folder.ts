@@ -30,6 +30,11 @@ export class DataFolder {
     return join(this.root, 'ordering-options.json')
   }
 
+  /** Has the path of the socket at which a running `heddle up` accepts migrations. */
+  get control(): string {
+    return join(this.root, 'control')
+  }
+
   /** What every machine of the network gets a copy of. */
   get public(): string {
     return join(this.root, 'public')

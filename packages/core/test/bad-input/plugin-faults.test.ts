@@ -115,6 +115,7 @@ it('does not turn a bug in an identity plugin into an invalid signature, which w
   const made = {
     createMembership: () => ({
       mspIds: ['Org1MSP'],
+      satisfies: () => true,
       identity() {
         throw bug
       },

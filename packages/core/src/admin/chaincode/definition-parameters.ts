@@ -9,13 +9,17 @@ import { CollectionConfigPackage } from '../../model/messages/collection.ts'
 import { type LedgerSettings, upgradedSettings } from './upgrade.ts'
 
 /** The fields of a chaincode definition that organizations approve. */
-export type DefinitionParameters = ReturnType<typeof parametersOf>
+export type DefinitionParameters = Definition & { readonly name: string }
 
 /** The fields by which a committed definition is compared with a configured one. */
 export type Definition = LedgerSettings & { readonly sequence: number }
 
 /** @param current the committed definition, whose settings stay unless the chaincode's configuration names them */
-export function parametersOf(chaincode: ChaincodeConfig, sequence: number, current: LedgerSettings | undefined) {
+export function parametersOf(
+  chaincode: ChaincodeConfig,
+  sequence: number,
+  current: LedgerSettings | undefined,
+): DefinitionParameters {
   const { name, version, collections, unnamed = [] } = chaincode
   const endorsement = unnamed.includes('endorsement') ? undefined : chaincode.endorsement
   const initRequired = unnamed.includes('initRequired') ? undefined : chaincode.initRequired

@@ -7,6 +7,7 @@ import { resolveChaincode } from '../../config/resolve-config.ts'
 import { QueryChaincodeDefinitionResult } from '../../model/messages/lifecycle.ts'
 import { parametersOf } from './definition-parameters.ts'
 import { deployChaincode } from './deploy-chaincode.ts'
+import { gatewayCalls } from './gateway-calls.ts'
 import { LifecycleClient } from './lifecycle-client.ts'
 import { remotePeers } from './remote-peers.ts'
 
@@ -21,8 +22,11 @@ it('accepts that another process has already passed an intermediate sequence', a
       approvals: new Map([['Org1MSP', true]]),
     })
   }
-  const gateway = { channel: () => ({ contract: () => ({ evaluate }) }) } as unknown as Gateway
-  const approvers = [new LifecycleClient('Org1MSP', gateway, 'main', true)]
+  const gateway = { identity: { mspId: 'Org1MSP' }, channel: () => ({ contract: () => ({ evaluate }) }) } as unknown as Gateway
+  const lifecycle = () => gatewayCalls(gateway, 'main', false)
+  const approvers = [
+    new LifecycleClient({ clock: new ManualClock(), closed: new AbortController().signal, lifecycle }, 'Org1MSP'),
+  ]
   const peers = remotePeers('main', chaincode, approvers, ['Org1MSP'], { clock: new ManualClock(), logger: silentLogger })
   expect(await deployChaincode('main', chaincode, peers, silentLogger)).toEqual({ isNew: true })
 })

@@ -2,6 +2,7 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { handled } from '../../concurrency/handled.ts'
 import type { ChaincodeConfig } from '../../config/definition.ts'
 import { ConfigError } from '../../config/errors.ts'
+import { configuredPackageId } from '../../flow/lifecycle/packages/configured-package.ts'
 import { HeddleError } from '../../model/errors.ts'
 import type { Logger } from '../../ports/logger.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
@@ -93,6 +94,7 @@ export async function deployChaincode(
   const isNew = !isCommitted(previous)
   const changes = isNew && previous !== undefined ? settingChanges(previous, parameters, peers.config) : []
   const result = { isNew, ...(changes.length > 0 && { changes }) }
+  const configured = configuredPackageId(name, version)
   let needsApprovals = isNew
   let awaiting: readonly string[] = []
   const approvals = new Map<string, Promise<LifecycleClient>>()
@@ -105,11 +107,18 @@ export async function deployChaincode(
       isOptional: () => !needsApprovals && peers.readiness === undefined,
       async run() {
         // Otherwise the channel could end up with a definition that no peer can run.
-        if (peers.mustHaveCode?.(approver) === true && !(await approver.hasInstalled(parameters))) {
+        if (
+          peers.mustHaveCode?.(approver) === true &&
+          !(await approver.installed()).some(({ packageId }) => packageId === configured)
+        ) {
           const remedy = `restart them with a configuration that names it, or install ${name} as a package, which needs no restart: heddle chaincode install, approve, commit`
           throw notDeployed(channel, name, `the peers of ${approver.mspId} do not have version ${version}; ${remedy}`, undefined)
         }
-        await approver.approve(parameters, chaincode.unnamed?.includes('code') === true ? previous : undefined)
+        const keepsCode = previous !== undefined && chaincode.unnamed?.includes('code') === true
+        await approver.approve(
+          parameters,
+          (keepsCode ? await installedPackage(approver, name, previous) : undefined) ?? configured,
+        )
       },
     })
     return approver
@@ -164,6 +173,13 @@ export async function deployChaincode(
     logger.warn({ err, channel, chaincode: name }, 'chaincode deployed without the approval of an organization')
   }
   return result
+}
+
+/** Returns the package in an organization's approval of the committed definition, unless that is configured code. */
+async function installedPackage(approver: LifecycleClient, name: string, committed: Definition): Promise<string | undefined> {
+  if ((await approver.definition(name))?.approvals.get(approver.mspId) !== true) return undefined
+  const approval = (await approver.ownApprovals()).find((each) => each.name === name && each.sequence === committed.sequence)
+  return approval?.packageId === configuredPackageId(name, committed.version) ? undefined : approval?.packageId
 }
 
 /** Logs the changes of an upgrade, as a warning if one weakens a protection. */

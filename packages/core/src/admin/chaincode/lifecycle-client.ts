@@ -1,60 +1,85 @@
-import type { Gateway } from '../../client/gateway.ts'
-import type { CallOptions } from '../../client/options.ts'
 import { collectionPackage } from '../../config/collections.ts'
 import { HeddleError } from '../../model/errors.ts'
-import { Config } from '../../model/messages/configtx.ts'
 import {
   ApproveChaincodeDefinitionForMyOrgArgs,
   CheckCommitReadinessArgs,
   CheckCommitReadinessResult,
   CommitChaincodeDefinitionArgs,
-  QueryApprovedChaincodeDefinitionArgs,
-  QueryApprovedChaincodeDefinitionResult,
+  InstallChaincodeArgs,
+  InstallChaincodeResult,
+  QueryApprovedChaincodeDefinitionsArgs,
+  QueryApprovedChaincodeDefinitionsResult,
   QueryChaincodeDefinitionArgs,
   QueryChaincodeDefinitionResult,
+  QueryChaincodeDefinitionsArgs,
+  QueryChaincodeDefinitionsResult,
   QueryInstalledChaincodesArgs,
   QueryInstalledChaincodesResult,
 } from '../../model/messages/lifecycle.ts'
-import { LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
-import { packageIdOf } from '../../node/peer/chaincode/chaincode-registry.ts'
+import { sha256Hex } from '../../model/sha256.ts'
+import type { ChannelConnection, LifecycleCalls } from '../connection.ts'
+import { LOST_RESPONSE_TIMEOUT_MS } from '../limits.ts'
+import { poll } from '../poll.ts'
 import type { Definition, DefinitionParameters } from './definition-parameters.ts'
+import { differences } from './definition-parameters.ts'
 
-/** The status with which `_lifecycle` responds to a name that has no definition. */
-const NOT_FOUND = 404
+/** A committed definition, with the approvals by MSP ID. */
+export type CommittedDefinition = Definition & { readonly approvals: ReadonlyMap<string, boolean> }
 
-function argumentsOf({ collections, ...parameters }: DefinitionParameters) {
-  return { ...parameters, collections: collections.length === 0 ? undefined : collectionPackage(collections) }
+/** An organization's own approval of a definition, with the package that its peers run for it. */
+export type Approval = DefinitionParameters & { readonly packageId: string | undefined }
+
+/** Whether one organization has approved a definition. */
+export interface ApprovalStatus {
+  readonly mspId: string
+  readonly approves: boolean
+  /** The parts in which its approval differs, by Fabric's names. */
+  readonly differs: readonly string[]
 }
 
-/** Calls `_lifecycle` on one channel as the administrator of one organization. */
-export class LifecycleClient {
-  private readonly ownPeers: CallOptions
-  private readonly queryOptions: CallOptions
+/** A package on a peer, with the chaincodes that use it by channel. */
+export type InstalledPackage = QueryInstalledChaincodesResult['installedChaincodes'][number]
 
-  /** @param queriesOwnPeers whether only the organization's own peers may answer queries about definitions */
+/**
+ * Fabric's chaincode lifecycle on one channel, for the administrator of one organization. `install`, `approve` and `commit` succeed
+ * whenever their effect is there, even if their response was lost or an earlier call caused it.
+ */
+export class LifecycleClient {
   constructor(
+    private readonly connection: Pick<ChannelConnection, 'clock' | 'closed' | 'lifecycle'>,
     readonly mspId: string,
-    private readonly gateway: Gateway,
-    private readonly channel: string,
-    queriesOwnPeers = false,
-  ) {
-    this.ownPeers = { endorsingOrganizations: [mspId] }
-    this.queryOptions = queriesOwnPeers ? this.ownPeers : {}
+  ) {}
+
+  /** Returns all committed definitions. */
+  async definitions(): Promise<readonly DefinitionParameters[]> {
+    const result = await this.evaluate('QueryChaincodeDefinitions', QueryChaincodeDefinitionsArgs.encode({}))
+    return QueryChaincodeDefinitionsResult.decode(result).chaincodeDefinitions.map(fromMessage)
   }
 
-  /** Returns the committed definition with its approvals by MSP ID; undefined if there is none. */
-  async definition(name: string): Promise<(Definition & { readonly approvals: ReadonlyMap<string, boolean> }) | undefined> {
-    try {
-      const args = QueryChaincodeDefinitionArgs.encode({ name })
-      const found = QueryChaincodeDefinitionResult.decode(
-        await this.contract.evaluate('QueryChaincodeDefinition', args, this.queryOptions),
-      )
-      const collections = found.collections?.config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? []) ?? []
-      return { ...found, sequence: Number(found.sequence), collections }
-    } catch (error) {
-      if (error instanceof HeddleError && error.code === 'EVALUATE_REFUSED' && error.data.status === NOT_FOUND) return undefined
-      throw error
-    }
+  /** Returns a chaincode's committed definition; undefined if there is none. */
+  async definition(name: string): Promise<CommittedDefinition | undefined> {
+    const result = await this.calls.evaluate('QueryChaincodeDefinition', QueryChaincodeDefinitionArgs.encode({ name }), false)
+    return result && fromMessage(QueryChaincodeDefinitionResult.decode(result))
+  }
+
+  /** Returns the organization's approvals of all chaincodes. */
+  async ownApprovals(): Promise<readonly Approval[]> {
+    const result = await this.evaluate(
+      'QueryApprovedChaincodeDefinitions',
+      QueryApprovedChaincodeDefinitionsArgs.encode({}),
+      true,
+    )
+    return QueryApprovedChaincodeDefinitionsResult.decode(result).approvedChaincodeDefinitions.map(({ source, ...rest }) => ({
+      ...fromMessage(rest),
+      packageId: source?.localPackage?.packageId,
+    }))
+  }
+
+  /** Returns whether each member of the channel has approved a definition that is not committed yet. */
+  async approvals(parameters: DefinitionParameters): Promise<readonly ApprovalStatus[]> {
+    const result = await this.evaluate('CheckCommitReadiness', CheckCommitReadinessArgs.encode(toMessage(parameters)))
+    const { approvals, mismatches } = CheckCommitReadinessResult.decode(result)
+    return [...approvals].map(([mspId, approves]) => ({ mspId, approves, differs: mismatches.get(mspId)?.items ?? [] }))
   }
 
   /** Returns whether the organization has approved a definition, or a later definition has made that unnecessary. */
@@ -62,62 +87,76 @@ export class LifecycleClient {
     const committed = await this.definition(parameters.name)
     if (committed !== undefined && committed.sequence >= parameters.sequence)
       return committed.sequence > parameters.sequence || committed.approvals.get(this.mspId) === true
-    return (await this.approvals(parameters)).get(this.mspId) === true
+    return (await this.approvals(parameters)).some(({ mspId, approves }) => approves && mspId === this.mspId)
   }
 
-  /** Returns, by MSP ID, whether each member of the channel has approved a definition that is not committed yet. */
-  async approvals(parameters: DefinitionParameters): Promise<ReadonlyMap<string, boolean>> {
-    const args = CheckCommitReadinessArgs.encode(argumentsOf(parameters))
-    return CheckCommitReadinessResult.decode(await this.contract.evaluate('CheckCommitReadiness', args, this.queryOptions))
-      .approvals
+  /** Returns whether exactly this definition is the committed one. */
+  async isCommitted(parameters: DefinitionParameters): Promise<boolean> {
+    const committed = await this.definition(parameters.name)
+    return committed !== undefined && isSame(committed, parameters)
   }
 
-  /** Returns whether a peer of the organization has the code of a configured chaincode. */
-  async hasInstalled({ name, version }: DefinitionParameters): Promise<boolean> {
-    const result = await this.contract.evaluate(
-      'QueryInstalledChaincodes',
-      QueryInstalledChaincodesArgs.encode({}),
-      this.ownPeers,
-    )
-    const { installedChaincodes } = QueryInstalledChaincodesResult.decode(result)
-    return installedChaincodes.some(({ packageId }) => packageId === packageIdOf(name, version))
+  /** Returns the packages of one of the organization's peers, including configured code. */
+  async installed(): Promise<readonly InstalledPackage[]> {
+    const result = await this.calls.callPeer('QueryInstalledChaincodes', QueryInstalledChaincodesArgs.encode({}))
+    return QueryInstalledChaincodesResult.decode(result).installedChaincodes
   }
 
-  /** @param current the committed definition, if a package that was installed and approved for it is to stay */
-  async approve(parameters: DefinitionParameters, current?: Definition): Promise<void> {
-    const { name, version } = parameters
-    const kept = current && (await this.installedPackage(name, current))
-    const source = { localPackage: { packageId: kept ?? packageIdOf(name, version) } }
-    const args = ApproveChaincodeDefinitionForMyOrgArgs.encode({ ...argumentsOf(parameters), source })
-    await this.contract.submit('ApproveChaincodeDefinitionForMyOrg', args, this.ownPeers)
+  /** Installs a package in Fabric's format on one of the organization's peers. */
+  async install(bytes: Uint8Array): Promise<Pick<InstalledPackage, 'packageId' | 'label'>> {
+    const args = InstallChaincodeArgs.encode({ chaincodeInstallPackage: bytes })
+    try {
+      return InstallChaincodeResult.decode(await this.calls.callPeer('InstallChaincode', args))
+    } catch (error) {
+      const hash = `:${sha256Hex(bytes)}`
+      return this.confirm(error, async () => (await this.installed()).find(({ packageId }) => packageId.endsWith(hash)))
+    }
+  }
+
+  /** @param packageId the package that the organization's peers run; undefined for none, or for configured code */
+  async approve(parameters: DefinitionParameters, packageId: string | undefined): Promise<void> {
+    const source = packageId === undefined ? { unavailable: {} } : { localPackage: { packageId } }
+    const args = ApproveChaincodeDefinitionForMyOrgArgs.encode({ ...toMessage(parameters), source })
+    const isThis = (each: Approval): boolean =>
+      each.name === parameters.name && each.packageId === packageId && isSame(each, parameters)
+    await this.calls
+      .submit('ApproveChaincodeDefinitionForMyOrg', args, [this.mspId])
+      .catch((error: unknown) => this.confirm(error, async () => (await this.ownApprovals()).find(isThis)))
   }
 
   /** @param approving the MSP IDs that endorse; by default the gateway chooses, and may choose one that has not approved */
   async commit(parameters: DefinitionParameters, approving?: readonly string[]): Promise<void> {
-    const args = CommitChaincodeDefinitionArgs.encode(argumentsOf(parameters))
-    await this.contract.submit(
-      'CommitChaincodeDefinition',
-      args,
-      approving === undefined ? {} : { endorsingOrganizations: approving },
-    )
+    await this.calls
+      .submit('CommitChaincodeDefinition', CommitChaincodeDefinitionArgs.encode(toMessage(parameters)), approving)
+      .catch((error: unknown) => this.confirm(error, async () => (await this.isCommitted(parameters)) || undefined))
   }
 
-  /** Returns the channel config at one of the organization's peers. */
-  async channelConfig(): Promise<Config> {
-    const { gateway, channel, ownPeers } = this
-    return Config.decode(await gateway.channel(channel).contract('cscc').evaluate('GetChannelConfig', channel, ownPeers))
+  /** Returns the effect of a call that has failed, and otherwise throws its error. */
+  private async confirm<T>(error: unknown, effect: () => Promise<T | undefined>): Promise<T> {
+    const isUnknown = error instanceof HeddleError && error.duty === 'ask-status'
+    const found = await poll(this.connection, isUnknown ? LOST_RESPONSE_TIMEOUT_MS : 0, effect)
+    if (found === undefined) throw error
+    return found
   }
 
-  /** Returns the package in the organization's approval of the committed definition, unless that is configured code. */
-  private async installedPackage(name: string, { sequence, version }: Definition): Promise<string | undefined> {
-    if ((await this.definition(name))?.approvals.get(this.mspId) !== true) return undefined
-    const args = QueryApprovedChaincodeDefinitionArgs.encode({ name, sequence })
-    const result = await this.contract.evaluate('QueryApprovedChaincodeDefinition', args, this.ownPeers)
-    const packageId = QueryApprovedChaincodeDefinitionResult.decode(result).source?.localPackage?.packageId
-    return packageId === packageIdOf(name, version) ? undefined : packageId
+  private async evaluate(name: string, args: Uint8Array, isPrivate = false): Promise<Uint8Array> {
+    return (await this.calls.evaluate(name, args, isPrivate)) ?? new Uint8Array(0)
   }
 
-  private get contract() {
-    return this.gateway.channel(this.channel).contract(LIFECYCLE_NAMESPACE)
+  private get calls(): LifecycleCalls {
+    return this.connection.lifecycle(this.mspId)
   }
+}
+
+function isSame(one: Definition, other: Definition): boolean {
+  return one.sequence === other.sequence && differences(one, other).length === 0
+}
+
+function toMessage({ collections, ...parameters }: DefinitionParameters) {
+  return { ...parameters, collections: collections.length === 0 ? undefined : collectionPackage(collections) }
+}
+
+function fromMessage<M extends Pick<QueryChaincodeDefinitionResult, 'sequence' | 'collections'>>(message: M) {
+  const collections = message.collections?.config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? []) ?? []
+  return { ...message, sequence: Number(message.sequence), collections }
 }

@@ -1,63 +1,15 @@
-import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { isSatisfiable } from '../../channel/policy/satisfiability.ts'
 import type { ChaincodeConfig } from '../../config/definition.ts'
 import { ConfigError } from '../../config/errors.ts'
 import { EndorsementPolicies } from '../../flow/validate/chaincode-policies.ts'
 import { HeddleError } from '../../model/errors.ts'
-import { committedDefinition, mostAdvancedPeer, waitForHeight } from '../../network/channel-peers.ts'
-import { DEPLOY_GRACE_MS, DEPLOY_RETRY_INTERVAL_MS, DEPLOY_TIMEOUT_MS } from '../../network/limits.ts'
-import type { PeerChannel } from '../../node/peer/peer-channel.ts'
 import type { Environment } from '../../ports/environment.ts'
-import type { IdentityProvider } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
+import type { ChannelConnection } from '../connection.ts'
+import { DEPLOY_GRACE_MS, DEPLOY_RETRY_INTERVAL_MS, DEPLOY_TIMEOUT_MS } from '../limits.ts'
 import type { DefinitionParameters } from './definition-parameters.ts'
 import { type DeploymentPeers, notDeployed, type Readiness } from './deploy-chaincode.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
-
-/**
- * Deploys through the peers of this process. Their heights are known, so it waits for commits instead of retrying: it fails fast and
- * works on a manual clock.
- */
-export function localPeers(
-  channel: string,
-  { name }: ChaincodeConfig,
-  peers: () => readonly PeerChannel[],
-  approvers: () => readonly LifecycleClient[],
-): DeploymentPeers {
-  const noPeers = () => new NetworkError('NETWORK_DEPLOY_UNAVAILABLE', `no peer of channel ${channel} is running`, { channel })
-  const synchronize = async (): Promise<void> => {
-    await waitForHeight(peers(), mostAdvancedPeer(peers())?.committed ?? 0)
-  }
-  return {
-    get config() {
-      return mostAdvancedPeer(peers())?.config
-    },
-    approvers,
-    async definition() {
-      if (peers().length === 0) throw noPeers()
-      return committedDefinition(peers, name)
-    },
-    definitionAfterFailure: () => synchronize().then(() => committedDefinition(peers, name)),
-    async complete(step) {
-      if (step.isOptional() && (await step.isDone())) return
-      // A peer that has just restarted would simulate the step on old state, and the transaction would be invalid.
-      await synchronize()
-      await step.run().catch(async (error: unknown) => {
-        // The same transaction from before a crash may be in a block that the peers are only now committing.
-        await synchronize()
-        if (!(await step.isDone().catch(() => false))) throw error
-      })
-    },
-    async waitForApprovals(approvals) {
-      await Promise.all(approvals)
-      await synchronize()
-      const [first] = approvers()
-      if (first === undefined) throw noPeers()
-      return first
-    },
-    waitForDefinition: synchronize,
-  }
-}
 
 /**
  * Deploys through peers in other processes, retrying each step. Other processes may approve too. An organization that is unreachable or
@@ -68,7 +20,7 @@ export function localPeers(
  */
 export function remotePeers(
   channel: string,
-  { name }: ChaincodeConfig,
+  { name }: Pick<ChaincodeConfig, 'name'>,
   approvers: readonly LifecycleClient[],
   runners: readonly string[],
   { clock, logger }: Pick<Environment, 'clock' | 'logger'>,
@@ -135,15 +87,14 @@ export function remotePeers(
   }
 }
 
-/** Compares the approvals of a definition with the channel's lifecycle policy, as one organization's peer has them. */
+/** Compares the approvals of a definition, as one organization's peer has them, with the channel's lifecycle policy. */
 export async function readinessAt(
-  channel: string,
+  connection: Pick<ChannelConnection, 'config'>,
   member: LifecycleClient,
   parameters: DefinitionParameters,
-  provider: IdentityProvider,
 ): Promise<Readiness> {
-  const [config, approvals] = await Promise.all([member.channelConfig(), member.approvals(parameters)])
-  const policy = new EndorsementPolicies(channelConfigFrom(channel, config, provider)).ofLifecycle().chaincode
-  const those = (approves: boolean) => [...approvals.keys()].filter((mspId) => approvals.get(mspId) === approves).sort()
+  const [config, approvals] = await Promise.all([connection.config(), member.approvals(parameters)])
+  const policy = new EndorsementPolicies(config).ofLifecycle().chaincode
+  const those = (approves: boolean) => approvals.flatMap((each) => (each.approves === approves ? each.mspId : [])).sort()
   return { approving: those(true), awaiting: isSatisfiable(policy.shape, new Set(those(true))) ? [] : those(false) }
 }

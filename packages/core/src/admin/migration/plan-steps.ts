@@ -1,6 +1,7 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelGroupOf, nextVersion } from '../../channel/config/config-map.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
+import type { ConsensusDefinition } from '../../channel/genesis/definition.ts'
 import { computeConfigUpdate } from '../../channel/update/compute-update.ts'
 import { listedBlockSigners, setBlockSigners } from '../../channel/update/edit-block-signers.ts'
 import {
@@ -13,7 +14,6 @@ import {
   setNodes,
 } from '../../channel/update/edit-config.ts'
 import { type Config, type ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
-import type { ConsensusDefinition } from '../../network/channel-definition.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { MigrationStep } from './types.ts'
 

@@ -1,4 +1,4 @@
-import type { OrderingDefinition } from '../../config/definition.ts'
+import type { NetworkConfig, OrderingDefinition } from '../../config/definition.ts'
 import type { MissingSignatures } from '../../inspect/update-preview.ts'
 import type { ConfigSignature } from '../../model/messages/configtx.ts'
 import type { OrderingCapabilities } from '../../ports/ordering-service.ts'
@@ -56,6 +56,11 @@ export interface MigrationResult {
  * the channel keeps its consenters, so `orderers` is not allowed, and `ordering` defaults to the target of `signatures`.
  */
 export interface MigrateOptions<O = never> extends Partial<OrderingDefinition<O>> {
+  /**
+   * A resolved configuration, as from `loadConfigFile`, in place of `ordering` and `orderers`. It also gives new orderers their addresses.
+   * Its other settings are ignored.
+   */
+  readonly configuration?: Pick<NetworkConfig, 'ordering' | 'orderers' | 'nodes' | 'services'>
   /** Returns the plan and changes no channel. It may issue the identities of new orderers, which the plan contains. */
   readonly dryRun?: boolean
   /** Leaves maintenance mode under the current plugin. It is possible only before the handover. */

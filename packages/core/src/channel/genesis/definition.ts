@@ -102,3 +102,9 @@ export const DEFAULT_CAPABILITIES = Object.freeze({
   orderer: Object.freeze(['V2_0']),
   application: Object.freeze(['V2_5']),
 })
+
+/** The part of a channel's definition that a migration replaces. */
+export type ConsensusDefinition = Pick<
+  ChannelDefinition['ordering'],
+  'type' | 'metadata' | 'consenters' | 'orderers' | 'organizations'
+>

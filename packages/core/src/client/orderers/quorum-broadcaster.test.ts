@@ -5,8 +5,8 @@ import { bftQuorum } from '../../channel/config/consenters.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import type { HeddleError } from '../../model/errors.ts'
-import type { BroadcastEndpoint } from '../../node/directory.ts'
-import { LAST_ANSWERS_TIMEOUT_MS, MAX_UNANSWERED_BYTES } from '../../node/limits.ts'
+import type { BroadcastEndpoint } from './broadcast-endpoint.ts'
+import { LAST_ANSWERS_TIMEOUT_MS, MAX_UNANSWERED_BYTES } from './limits.ts'
 import { QuorumBroadcaster } from './quorum-broadcaster.ts'
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

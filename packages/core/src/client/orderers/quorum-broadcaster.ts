@@ -1,11 +1,11 @@
 import { OrderError } from '../../flow/order/errors.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeddleError, messageOf } from '../../model/errors.ts'
-import type { ConsenterNodes } from '../../node/consenter-nodes.ts'
-import type { BroadcastEndpoint } from '../../node/directory.ts'
-import { LAST_ANSWERS_TIMEOUT_MS, MAX_UNANSWERED_BYTES, MIN_UNANSWERED_ENVELOPE_BYTES } from '../../node/limits.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Ordered } from '../../ports/ordering-service.ts'
+import type { BroadcastEndpoint, ConsenterNodes } from './broadcast-endpoint.ts'
+import { isOutdated } from './broadcast-endpoint.ts'
+import { LAST_ANSWERS_TIMEOUT_MS, MAX_UNANSWERED_BYTES, MIN_UNANSWERED_ENVELOPE_BYTES } from './limits.ts'
 
 /** The orderers of a BFT channel under one channel config. */
 export interface QuorumTarget {
@@ -139,11 +139,6 @@ class Answers {
     const code = this.inMaintenance > faults ? 'ORDER_MAINTENANCE' : 'ORDER_UNAVAILABLE'
     return new OrderError(code, `no consenter accepted the envelope (${summary})`, { answers })
   }
-}
-
-/** Returns whether a refusal comes from an orderer whose channel config is older than `configSequence`. */
-export function isOutdated({ data }: HeddleError, configSequence: number): boolean {
-  return typeof data.configSequence === 'number' && data.configSequence < configSequence
 }
 
 /** Prefers the reason that most consenters give, since a liar may have made up its own. */

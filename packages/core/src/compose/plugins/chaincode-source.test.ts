@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { ChaincodeServerDefinition } from '../../config/definition.ts'
 import { resolveConfig } from '../../config/resolve-config.ts'
-import { packageIdOf } from '../../node/peer/chaincode/chaincode-registry.ts'
+import { configuredPackageId } from '../../flow/lifecycle/packages/configured-package.ts'
 import { isSameCode, mainModuleOf, sourceOf } from './chaincode-source.ts'
 
 let folder: string
@@ -22,7 +22,7 @@ const configOf = (server: string | ChaincodeServerDefinition) =>
 const of = (server: string | ChaincodeServerDefinition, node = 'peer0.org1') => sourceOf(configOf(server), node, base)
 
 describe('a chaincode server', () => {
-  const ids = [packageIdOf('asset', '1.0'), 'asset', 'asset:1.0']
+  const ids = [configuredPackageId('asset', '1.0'), 'asset', 'asset:1.0']
   const tls = { rootCertificate: 'ca.pem', key: './key.pem', certificate: 'certificate.pem' }
 
   it('resolves to its address and the IDs under which it may register', async () => {

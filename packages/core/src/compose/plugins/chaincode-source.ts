@@ -3,7 +3,7 @@ import { resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ChaincodeConfig, ChaincodeServerConfig } from '../../config/definition.ts'
 import { ConfigError } from '../../config/errors.ts'
-import { packageIdOf } from '../../node/peer/chaincode/chaincode-registry.ts'
+import { configuredPackageId } from '../../flow/lifecycle/packages/configured-package.ts'
 import type { ChaincodeConnection, ChaincodeListener, ChaincodeSource } from '../../ports/chaincode.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import { resolveModule } from './find-plugin.ts'
@@ -36,7 +36,7 @@ export async function sourceOf(chaincode: ChaincodeConfig, node: string, base: s
     return { kind: 'project', type, folder: project, version }
   }
   if (server !== undefined) {
-    const ids = server.id === undefined ? [packageIdOf(name, version), name, `${name}:${version}`] : [server.id]
+    const ids = server.id === undefined ? [configuredPackageId(name, version), name, `${name}:${version}`] : [server.id]
     return { kind: 'server', connection: await connectionOf(name, server, node, base), ids }
   }
   if (module === undefined) return { kind: 'object', value: chaincode.chaincode, ...(base === undefined ? {} : { base }) }

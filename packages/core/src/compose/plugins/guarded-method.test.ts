@@ -66,7 +66,9 @@ it('rejects too few verification results, which would invalidate valid transacti
 })
 
 it('rejects a promise from a synchronous method, which would count as true', () => {
-  const provider = guard('IdentityProvider', { createMembership: () => ({ satisfies: () => Promise.reject(unavailable) }) })
+  const provider = guard('IdentityProvider', {
+    createMembership: () => ({ identity() {}, satisfies: () => Promise.reject(unavailable) }),
+  })
   expect(() => provider.createMembership().satisfies()).toThrow('it returned a promise (rule: return synchronously)')
 })
 

@@ -5,6 +5,8 @@ import { type LoadedPlugin, loadPlugin } from './load-plugin.ts'
 import { checkOrderers } from './network-plugins.ts'
 import { type OrderingSetup, ordererNames } from './ordering-setup.ts'
 
+type Addresses = Pick<NetworkConfig, 'nodes' | 'services'>
+
 /**
  * The ordering plugins that the channels of a network may use, by consensus type. Outside a migration there is only the configured one.
  * During a migration there are also the plugins that channels have not left yet, or the one that they are moving to.
@@ -14,6 +16,7 @@ export class OrderingSetups {
   preferred: OrderingSetup
   private readonly byType = new Map<string, OrderingSetup>()
   private readonly plugins = new WeakMap<OrderingSetup, LoadedPlugin<'ordering'>>()
+  private cachedAddresses: Addresses | undefined
 
   private constructor(
     private readonly configured: NetworkConfig,
@@ -56,33 +59,44 @@ export class OrderingSetups {
     return [...byName.values()]
   }
 
-  /** Returns the configuration with the orderers of all setups, because those that it retires must run until the handover. */
-  withAllOrderers(): NetworkConfig {
+  /**
+   * Returns the configuration with the orderers of all setups, because those that it retires must run until the handover. It follows a
+   * migration of the running network, which adds and retires orderers.
+   */
+  withAllOrderers(changes: Partial<NetworkConfig> = {}): NetworkConfig {
     const setups = this
-    const { configured, all } = this
-    const merge = <T extends { readonly name: string }>(own: readonly T[], recorded: readonly T[]): readonly T[] => {
-      const isRetired = (name: string): boolean => !ordererNames(configured).includes(name)
-      const merged = [...own, ...recorded.filter(({ name }) => isRetired(name))]
-      return merged.filter(({ name }, index) => merged.findIndex((each) => each.name === name) === index)
-    }
     return Object.freeze({
-      ...configured,
-      // A migration of the running network adds and retires orderers.
+      ...this.configured,
+      ...changes,
       get orderers() {
         return setups.orderers
       },
-      nodes:
-        configured.nodes.length === 0
-          ? []
-          : merge(
-              configured.nodes,
-              all.flatMap(({ nodes }) => nodes),
-            ),
-      services: merge(
-        configured.services,
-        all.flatMap(({ services }) => services),
-      ),
+      get nodes() {
+        return setups.addresses.nodes
+      },
+      get services() {
+        return setups.addresses.services
+      },
     })
+  }
+
+  /** The configured addresses, and those of the orderers that only other setups have. Gateways ask for them on every call. */
+  private get addresses(): Addresses {
+    this.cachedAddresses ??= this.mergeAddresses()
+    return this.cachedAddresses
+  }
+
+  private mergeAddresses(): Addresses {
+    const { configured, all } = this
+    const merge = <T extends { readonly name: string }>(own: readonly T[], recorded: readonly T[]): readonly T[] => {
+      const merged = [...own, ...recorded.filter(({ name }) => !ordererNames(configured).includes(name))]
+      return merged.filter(({ name }, index) => merged.findIndex((each) => each.name === name) === index)
+    }
+    const [nodes, services] = [all.flatMap((each) => each.nodes), all.flatMap((each) => each.services)]
+    return {
+      nodes: configured.nodes.length === 0 ? [] : merge(configured.nodes, nodes),
+      services: merge(configured.services, services),
+    }
   }
 
   get(consensusType: string): OrderingSetup | undefined {
@@ -96,6 +110,7 @@ export class OrderingSetups {
 
   add(setup: OrderingSetup): void {
     this.byType.set(setup.consensusType, setup)
+    this.cachedAddresses = undefined
   }
 
   /** Forgets the setups that no channel uses. If the preferred one is among them, one that is in use takes its place. */
@@ -108,10 +123,10 @@ export class OrderingSetups {
   }
 
   /** Loads a plugin and checks that it can run on the given orderers. It does not add the setup. @throws PluginError */
-  async resolve(choice: OrderingChoice): Promise<OrderingSetup> {
+  async resolve(choice: OrderingChoice, addresses?: Addresses): Promise<OrderingSetup> {
     const plugin = await loadPlugin('ordering', choice.ordering, this.configured.base)
     if (!this.configured.consortium) checkOrderers(choice, plugin)
-    return this.describe(choice, plugin)
+    return this.describe(choice, plugin, addresses)
   }
 
   /** Returns the plugin of a setup. A recorded one is loaded only where it is needed. @throws PluginError */
@@ -136,7 +151,11 @@ export class OrderingSetups {
     if (folder !== undefined) await (await import('./ordering-record.ts')).writeOptions(folder, this.all)
   }
 
-  private describe({ ordering, orderers }: OrderingChoice, plugin: LoadedPlugin<'ordering'>): OrderingSetup {
+  private describe(
+    { ordering, orderers }: OrderingChoice,
+    plugin: LoadedPlugin<'ordering'>,
+    addresses: Addresses = this.configured,
+  ): OrderingSetup {
     const { name, capabilities } = plugin
     const isOrderer = (node: { readonly name: string }): boolean => ordererNames({ orderers }).includes(node.name)
     const setup = {
@@ -145,8 +164,8 @@ export class OrderingSetups {
       faultModel: capabilities.faultModel,
       reference: ordering,
       orderers,
-      nodes: this.configured.nodes.filter(isOrderer),
-      services: this.configured.services.filter(isOrderer),
+      nodes: addresses.nodes.filter(isOrderer),
+      services: addresses.services.filter(isOrderer),
     }
     this.plugins.set(setup, plugin)
     return setup

@@ -3,6 +3,7 @@ import type { NetworkConfig } from '../../config/definition.ts'
 import type { ChannelNode } from '../../node/peer/service-plugins/peer-host.ts'
 import { nodeDescriber } from '../describe-node.ts'
 import { ChannelOrderers } from '../migration/channel-orderers.ts'
+import { schemeOf } from '../migration/migrate-channel.ts'
 import { openNetwork } from '../open-network.ts'
 
 /**
@@ -16,10 +17,10 @@ export function describeOrderers(
   channel: string,
 ): Promise<{ readonly nodes: readonly ChannelNode[]; readonly config: ChannelConfig }> {
   return openNetwork(config, {}, [], async (network) => {
-    const orderers = new ChannelOrderers(network, channel, network.clock)
+    const orderers = new ChannelOrderers(network, channel, schemeOf(network, channel, {}))
     const current = (await orderers.latest()).config
     network.directory.follow(current)
-    const transport = await orderers.connect(orderers.administrators(current)[0]!)
+    const transport = await network.gateways.transportOf(orderers.administrators(current)[0]!)
     // This connects to the orderers, which may take longer than a node has to respond.
     await orderers.statuses()
     const describe = nodeDescriber(network.clock, () => current.membership)

@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { checkSame, type Definition, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
+import type { DeploymentPeers } from '../../admin/chaincode/deploy-chaincode.ts'
 import { type DeploymentResult, deployChaincode, logChanges } from '../../admin/chaincode/deploy-chaincode.ts'
 import { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
-import { localPeers, readinessAt, remotePeers } from '../../admin/chaincode/remote-peers.ts'
+import { readinessAt, remotePeers } from '../../admin/chaincode/remote-peers.ts'
 import type { SettingChange } from '../../admin/chaincode/upgrade.ts'
+import type { ChannelConnection } from '../../admin/connection.ts'
 import type { NodeDisks } from '../../compose/nodes/node-disks.ts'
 import { isSameCode } from '../../compose/plugins/chaincode-source.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
@@ -16,21 +18,21 @@ import { NetworkError } from '../../ports/network-errors.ts'
 import { committedDefinition, mostAdvancedPeer } from '../channel-peers.ts'
 import type { ChannelRegistry } from '../channel-registry.ts'
 import type { Generation } from '../generation.ts'
-import type { NetworkGateways } from '../network-gateways.ts'
 import type { NodeRegistry } from '../node-registry.ts'
 import type { OrganizationRegistry } from '../organization-registry.ts'
+import type { Topology } from '../topology.ts'
+import { localPeers } from './local-peers.ts'
 import { keepLocalSettings, localSettingsOf, recordedSettings, recordLocalSettings } from './local-settings.ts'
 
 export interface NetworkChaincodesDeps {
   readonly config: NetworkConfig
-  /** The names of the nodes that this process runs; undefined for all. */
-  readonly only: readonly string[] | undefined
+  readonly topology: Topology
   readonly environment: Environment
   readonly nodes: NodeRegistry
   readonly disks: NodeDisks
   readonly channels: ChannelRegistry
   readonly organizations: OrganizationRegistry
-  readonly gateways: Pick<NetworkGateways, 'admin'>
+  readonly connect: (channel: string) => ChannelConnection
   readonly generation: Generation
 }
 
@@ -92,11 +94,11 @@ export class NetworkChaincodes {
 
   /** Deploys the definitions of all configured chaincodes, whether their peers run in this process or in others. */
   async deployConfigured(): Promise<readonly DeployedChaincode[]> {
-    const { only, config } = this.deps
+    const { config } = this.deps
     const deployed: DeployedChaincode[] = []
     for (const chaincode of config.chaincodes)
       for (const channel of chaincode.channels) {
-        const result = only === undefined ? await this.define(channel, chaincode) : await this.defineRemotely(channel, chaincode)
+        const result = await this.define(channel, chaincode)
         deployed.push({ channel, name: chaincode.name, version: chaincode.version, ...result })
       }
     return deployed
@@ -108,24 +110,14 @@ export class NetworkChaincodes {
     return this.deployments.run(`${channel}/${name}`, () => this.installAndDefine(channel, name, definition, generation))
   }
 
-  /** Deploys the definition of an installed chaincode through the peers of this process, and logs what that changes. */
+  /** Deploys the definition of an installed chaincode, and logs what that changes. */
   async define(
     channel: string,
     chaincode: ChaincodeConfig,
     localChanges: readonly SettingChange[] = [],
   ): Promise<DeploymentResult> {
-    const { nodes, environment } = this.deps
-    // Skips organizations that have left the channel or have no running peer. The channel's policy decides whether the
-    // rest suffice.
-    const approvers = (): LifecycleClient[] => {
-      const peers = nodes.channelPeers(channel)
-      const members = mostAdvancedPeer(peers)?.config.organizations.application ?? []
-      return [...this.deps.organizations.byName.values()]
-        .filter(({ mspId }) => members.some((each) => each.mspId === mspId) && peers.some((peer) => peer.mspId === mspId))
-        .map(({ name, mspId }) => new LifecycleClient(mspId, this.deps.gateways.admin(name), channel))
-    }
-    const peers = localPeers(channel, chaincode, () => nodes.channelPeers(channel), approvers)
-    const result = await deployChaincode(channel, chaincode, peers, environment.logger)
+    const { environment } = this.deps
+    const result = await deployChaincode(channel, chaincode, this.peersOf(channel, chaincode), environment.logger)
     const changes = [...(result.changes ?? []), ...localChanges]
     logChanges(environment.logger, { channel, chaincode: chaincode.name }, changes)
     return changes.length === 0 ? result : { ...result, changes }
@@ -227,8 +219,10 @@ export class NetworkChaincodes {
     return keepLocalSettings({ ...named, unnamed }, loaded ? await localSettingsOf(loaded, config) : await recorded(), config)
   }
 
-  private committed(channel: string, chaincode: string) {
-    return committedDefinition(() => this.deps.nodes.channelPeers(channel), chaincode)
+  private committed(channel: string, name: string): Promise<Definition | undefined> {
+    const { nodes } = this.deps
+    if (this.deps.topology.hasAllNodes) return committedDefinition(() => nodes.channelPeers(channel), name)
+    return this.peersOf(channel, { name }).definition()
   }
 
   /** Returns whether exactly this definition is committed. */
@@ -251,22 +245,29 @@ export class NetworkChaincodes {
   }
 
   /**
-   * Deploys a definition through peers in other processes, for the organizations whose administrator keys this process has. An
-   * organization without peers on the channel approves on its own.
+   * Returns how a deployment reaches the peers, and who approves: the organizations whose administrator keys this process has. One without
+   * peers on the channel approves on its own, and the channel's policy decides whether the rest suffice.
    */
-  private defineRemotely(channel: string, chaincode: ChaincodeConfig): Promise<DeploymentResult> {
-    const { channels, organizations, gateways, environment } = this.deps
+  private peersOf(channel: string, chaincode: Pick<ChaincodeConfig, 'name'> & Partial<ChaincodeConfig>): DeploymentPeers {
+    const { topology, nodes, channels, organizations, environment } = this.deps
+    const connection = this.deps.connect(channel)
+    const clientOf = ({ mspId }: { readonly mspId: string }) => new LifecycleClient(connection, mspId)
+    if (topology.hasAllNodes) {
+      const peers = () => nodes.channelPeers(channel)
+      const canApprove = ({ mspId }: { readonly mspId: string }): boolean =>
+        peers().some((peer) => peer.mspId === mspId) &&
+        mostAdvancedPeer(peers())!.config.organizations.application.some((each) => each.mspId === mspId)
+      return localPeers(channel, chaincode, peers, () => [...organizations.byName.values()].filter(canApprove).map(clientOf))
+    }
     const names = channels.members.find(({ name }) => name === channel)!.organizations
     const hasPeers = (mspId: string): boolean => channels.directory.peers(channel).some((peer) => peer.mspId === mspId)
     const own = organizations.configs.filter(
       ({ name, mspId }) => names.includes(name) && hasPeers(mspId) && organizations.get(name).hasAdminKey,
     )
-    const approvers = own.map(({ name, mspId }) => new LifecycleClient(mspId, gateways.admin(name), channel, true))
     const runners = own.filter(({ name }) => chaincode.organizations?.includes(name) ?? true).map(({ mspId }) => mspId)
-    const peers = remotePeers(channel, chaincode, approvers, runners, environment)
-    if (this.deps.config.consortium)
-      peers.readiness = (committer, parameters) => readinessAt(channel, committer, parameters, organizations.provider)
-    return deployChaincode(channel, chaincode, peers, environment.logger)
+    const peers = remotePeers(channel, chaincode, own.map(clientOf), runners, environment)
+    if (topology.isConsortium) peers.readiness = (committer, parameters) => readinessAt(connection, committer, parameters)
+    return peers
   }
 }
 

@@ -1,3 +1,4 @@
+import type { BroadcastEndpoint } from '../../client/orderers/broadcast-endpoint.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { inject, injectable } from '../../injection.ts'
@@ -6,7 +7,6 @@ import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import type { Signer } from '../../ports/identity.ts'
 import type { Consenter, Ordered } from '../../ports/ordering-service.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
-import type { BroadcastEndpoint } from '../directory.ts'
 import { type NodeError, notRunning, unknownChannel } from '../errors.ts'
 
 export const OrdererNodeToken = coreToken<OrdererNode>('OrdererNode')

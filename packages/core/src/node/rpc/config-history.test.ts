@@ -3,12 +3,13 @@ import { admin1, updateTo } from '../../../test/support/channel/plain-channel.fi
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { envelope, type TestOrderer, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
 import { silentLogger } from '../../adapters/environment/silent-logger.ts'
+import { ConfigHistory } from '../../channel/config/config-history.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { setNodes } from '../../channel/update/edit-config.ts'
 import { Block } from '../../model/block.ts'
 import type { Transport } from '../../ports/transport.ts'
 import { NetworkDirectory } from '../network-directory.ts'
-import { ConfigHistory, DirectoryRequest, pullConfigs } from './config-history.ts'
+import { DirectoryRequest, pullConfigs } from './config-history.ts'
 
 /** Orders three moves of one peer in blocks 2, 4 and 6, with transactions around them. */
 async function orderMoves({ host, consensus }: TestOrderer): Promise<void> {

@@ -2,9 +2,7 @@
 // it, so any node can supply them.
 
 import { checkBlockSignatures, isConfigBlock } from '../../channel/block/block-acceptance.ts'
-import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { readConfigBlock } from '../../channel/config/load-config.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import type { Address } from '../../model/address.ts'
 import { Block } from '../../model/block.ts'
@@ -24,41 +22,6 @@ export const DIRECTORY = 'directory'
  * is none.
  */
 export const DirectoryRequest = message('heddle.DirectoryRequest', { sequence: uint64(1), address: embed(2, AnchorPeer) })
-
-/** The durable blocks of a channel on a peer or orderer. */
-export interface ConfigChain {
-  config(): ChannelConfig
-  height(): number
-  /** Returns undefined for a block that was pruned. */
-  block(number: number): Promise<Block | undefined>
-}
-
-/** Finds the config blocks of a chain by their sequence. */
-export class ConfigHistory {
-  /** Block numbers by config sequence. */
-  private readonly numbers = new Map<number, number>()
-
-  constructor(private readonly chain: ConfigChain) {}
-
-  async find(sequence: number): Promise<Block | undefined> {
-    const { chain, numbers } = this
-    if (sequence > chain.config().sequence) return undefined
-    // Every block names the last config block, so the block before a config block leads to the previous one.
-    let above = sequence
-    while (above <= chain.config().sequence && !numbers.has(above)) above++
-    if (above === sequence) return chain.block(numbers.get(sequence)!)
-    for (let end = numbers.get(above) ?? chain.height(); end > 0 && !numbers.has(sequence); ) {
-      const last = await chain.block(end - 1)
-      const block = last && (await chain.block(lastConfigOf(last)))
-      if (block === undefined || block.number >= end) return undefined
-      const found = Number(readConfigBlock(block).config.sequence)
-      numbers.set(found, block.number)
-      if (found < sequence) return undefined
-      end = block.number
-    }
-    return numbers.has(sequence) ? chain.block(numbers.get(sequence)!) : undefined
-  }
-}
 
 export interface ConfigPullDeps {
   readonly transport: Transport
@@ -80,15 +43,59 @@ export async function pullConfigs(
 ): Promise<void> {
   const { to, channel } = route
   for (let current = directory.config(channel); current !== undefined; current = directory.config(channel)) {
-    const request = DirectoryRequest.encode({ sequence: current.sequence, address })
-    const response = await transport.request({ ...route, service: DIRECTORY }, request, signal)
-    if (response.length === 0) return
-    if (directory.config(channel) !== current) continue
-    const block = Block.decode(response, requestDecodeLimits)
-    if (!block.hasDataHash() || !isConfigBlock(block))
-      throw new NodeError('NODE_BAD_CALL', `${to} sent a block that is not a config block`, { node: to, channel })
-    await checkBlockSignatures(block, current, provider)
-    const next = await validateConfigTransaction(current, block.envelope(0), provider)
-    if (directory.config(channel) === current) directory.follow(next)
+    const isNeeded = (): boolean => directory.config(channel) === current
+    const next = await fetchNextConfig({ transport, provider, address, isNeeded }, to, current, signal)
+    if (!isNeeded()) continue
+    if (next === undefined) return
+    directory.follow(next.config)
   }
+}
+
+/** A config block that was verified against the config before it. */
+export interface FetchedConfig {
+  readonly block: Block
+  readonly config: ChannelConfig
+}
+
+export interface ConfigFetchDeps extends Omit<ConfigPullDeps, 'directory'> {
+  /** The caller's own, if it is a node. */
+  readonly address?: Address | undefined
+  /** Returns false if the response has become unnecessary, so that it is not verified. */
+  readonly isNeeded?: () => boolean
+}
+
+/**
+ * Asks a node for the config block after `current`. Returns undefined if it has none.
+ *
+ * @throws TransportError; the error of a block that fails verification
+ */
+export async function fetchNextConfig(
+  { transport, provider, address, isNeeded }: ConfigFetchDeps,
+  to: string,
+  current: ChannelConfig,
+  signal: AbortSignal,
+): Promise<FetchedConfig | undefined> {
+  const { channel, sequence } = current
+  const response = await transport.request(
+    { to, channel, service: DIRECTORY },
+    DirectoryRequest.encode({ sequence, address }),
+    signal,
+  )
+  if (response.length === 0 || isNeeded?.() === false) return undefined
+  const block = Block.decode(response, requestDecodeLimits)
+  if (!block.hasDataHash() || !isConfigBlock(block))
+    throw new NodeError('NODE_BAD_CALL', `${to} sent a block that is not a config block`, { node: to, channel })
+  await checkBlockSignatures(block, current, provider)
+  return { block, config: await validateConfigTransaction(current, block.envelope(0), provider) }
+}
+
+/** Returns whether a node says that it has the config block of a sequence above 0. @throws TransportError */
+export async function hasConfig(
+  transport: Transport,
+  route: { readonly to: string; readonly channel: string },
+  sequence: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const request = DirectoryRequest.encode({ sequence: Math.max(0, sequence - 1) })
+  return (await transport.request({ ...route, service: DIRECTORY }, request, signal)).length > 0
 }

@@ -1,3 +1,5 @@
+import type { ConfigChain } from '../../channel/config/config-history.ts'
+import { ConfigHistory } from '../../channel/config/config-history.ts'
 import { isAddress } from '../../channel/config/listed-nodes.ts'
 import { backoffDelay, withJitter } from '../../concurrency/backoff.ts'
 import { sleep } from '../../concurrency/sleep.ts'
@@ -9,7 +11,7 @@ import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { RemoteNode } from '../../ports/transport.ts'
 import type { DirectoryNode, NetworkDirectory } from '../network-directory.ts'
-import { type ConfigChain, ConfigHistory, DIRECTORY, DirectoryRequest, pullConfigs } from './config-history.ts'
+import { DIRECTORY, DirectoryRequest, pullConfigs } from './config-history.ts'
 import {
   DIRECTORY_INITIAL_BACKOFF_MS,
   DIRECTORY_REFRESH_MS,

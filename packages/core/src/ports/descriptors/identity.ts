@@ -15,7 +15,7 @@ export const SIGNER = describePort<Signer>({
 
 const MEMBERSHIP = describePort<Membership>({
   name: 'Membership',
-  methods: [],
+  methods: ['identity', 'satisfies'],
   contracts: {
     identity: { ...VERDICT, result: ['return an Identity', objectWith({ mspId: isString, id: isString, bytes: isBytes })] },
     satisfies: { ...VERDICT, result: BOOLEAN },

@@ -1,7 +1,8 @@
 import { expect, it, vi } from 'vitest'
 import type { RunningDefinition } from '../../../flow/endorse/endorser-channel.ts'
+import { configuredPackageId } from '../../../flow/lifecycle/packages/configured-package.ts'
 import type { ChaincodeInstance } from '../../../ports/chaincode.ts'
-import { ChaincodeRegistry, packageIdOf } from './chaincode-registry.ts'
+import { ChaincodeRegistry } from './chaincode-registry.ts'
 
 const instance = (): ChaincodeInstance => ({ invoke: vi.fn(), close: async () => {} })
 
@@ -17,5 +18,5 @@ it("gives an installed package the timeout and the indexes of the chaincode whos
   expect(registry.find(upgraded)).toBe(limited)
   expect(registry.indexesOf(upgraded)).toBe(indexes)
   expect(registry.find({ ...upgraded, name: 'other' })).toBe(installed)
-  expect(registry.find({ name: 'cc', version: '1', packageId: packageIdOf('cc', '1') })).toBe(configured)
+  expect(registry.find({ name: 'cc', version: '1', packageId: configuredPackageId('cc', '1') })).toBe(configured)
 })

@@ -1,21 +1,10 @@
 import type { ChaincodeIndex, ChaincodeMode } from '../../../config/definition.ts'
 import type { RunningDefinition } from '../../../flow/endorse/endorser-channel.ts'
+import { configuredPackageId, packageLabel } from '../../../flow/lifecycle/packages/configured-package.ts'
 import { PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
 import type { PackageStore } from '../../../flow/lifecycle/packages/package-store.ts'
-import { sha256Hex } from '../../../model/sha256.ts'
-import { utf8Bytes } from '../../../model/utf8.ts'
 import type { ChaincodeInstance } from '../../../ports/chaincode.ts'
 import { coreToken } from '../../../ports/tokens.ts'
-
-/** Returns the package ID of a configured chaincode. It has Fabric's `label:hash` form, but hashes the name and version. */
-export function packageIdOf(name: string, version: string): string {
-  const label = packageLabel(name, version)
-  return `${label}:${sha256Hex(utf8Bytes(`heddle\u0000${name}\u0000${version}`))}`
-}
-
-export function packageLabel(name: string, version: string): string {
-  return `${name}_${version}`
-}
 
 /** What a configured chaincode keeps when an installed package replaces its code. */
 export interface KeptSettings {
@@ -37,7 +26,7 @@ export class ChaincodeRegistry {
   }
 
   add(name: string, version: string, instance: ChaincodeInstance, indexes: readonly ChaincodeIndex[] = []): void {
-    const packageId = packageIdOf(name, version)
+    const packageId = configuredPackageId(name, version)
     this.loaded.set(`${name}\u0000${version}`, instance)
     this.byPackage.set(packageId, instance)
     this.packages.add(packageId, packageLabel(name, version), indexes)
@@ -48,7 +37,7 @@ export class ChaincodeRegistry {
     const key = `${name}\u0000${version}`
     const old = this.loaded.get(key)!
     this.loaded.set(key, instance)
-    this.byPackage.set(packageIdOf(name, version), instance)
+    this.byPackage.set(configuredPackageId(name, version), instance)
     return old
   }
 
@@ -80,7 +69,7 @@ export class ChaincodeRegistry {
 
   /** Returns the indexes of the code that {@link find} returns. */
   indexesOf({ name, version, packageId }: RunningDefinition): readonly ChaincodeIndex[] | undefined {
-    const own = this.packages.indexesOf(packageId ?? '') ?? this.packages.indexesOf(packageIdOf(name, version))
+    const own = this.packages.indexesOf(packageId ?? '') ?? this.packages.indexesOf(configuredPackageId(name, version))
     return own?.length === 0 ? (this.keptFor(name, packageId)?.indexes ?? own) : own
   }
 

@@ -1,10 +1,11 @@
 import type { ChaincodeIndex, PluginReference } from '../../../config/definition.ts'
+import { configuredPackageId } from '../../../flow/lifecycle/packages/configured-package.ts'
 import { LifecycleRefusal } from '../../../flow/lifecycle/system-chaincode/refusal.ts'
 import type { Disk } from '../../../ports/disk.ts'
 import { NetworkError } from '../../../ports/network-errors.ts'
 import { readFile } from '../../../storage/read-file.ts'
 import { writeAtomic } from '../../../storage/write-atomic.ts'
-import { type ChaincodeRegistry, packageIdOf } from './chaincode-registry.ts'
+import type { ChaincodeRegistry } from './chaincode-registry.ts'
 
 export const CHAINCODE_SETTINGS_FILE = 'chaincode-settings.json'
 const FORMAT = 1
@@ -60,7 +61,7 @@ export async function checkStaysInSandbox(
   registry: ChaincodeRegistry,
   { name, version, packageId }: { name: string; version: string; packageId: string },
 ): Promise<void> {
-  if (packageId === '' || packageId === packageIdOf(name, version) || registry.modeOf(packageId) === 'sandbox') return
+  if (packageId === '' || packageId === configuredPackageId(name, version) || registry.modeOf(packageId) === 'sandbox') return
   const settings = (await readSettings(disk)).get(name)
   if (settings?.confinement !== 'sandbox') return
   const remedy =

@@ -1,12 +1,13 @@
 import type { SubmitCall } from '../../../client/connection.ts'
 import { type ErrorDetail, reasonOf, SubmitError } from '../../../client/errors.ts'
-import { isOutdated } from '../../../client/orderers/quorum-broadcaster.ts'
-import { firstResponse } from '../../../concurrency/first-response.ts'
+import type { BroadcastEndpoint } from '../../../client/orderers/broadcast-endpoint.ts'
+import { isOutdated } from '../../../client/orderers/broadcast-endpoint.ts'
+import type { BroadcastFailure } from '../../../client/orderers/broadcast-in-turn.ts'
+import { broadcastInTurn } from '../../../client/orderers/broadcast-in-turn.ts'
 import { EnvelopeView } from '../../../model/envelope-view.ts'
 import { HeddleError, messageOf } from '../../../model/errors.ts'
 import { encodeEnvelope } from '../../../model/hot-encoder.ts'
 import type { Ordered } from '../../../ports/ordering-service.ts'
-import type { BroadcastEndpoint } from '../../directory.ts'
 
 /**
  * Submits the transactions of one channel to its orderers. It picks the orderer with the fewest in-flight envelopes,
@@ -24,8 +25,7 @@ export class TransactionSubmitter {
   }
 
   /**
-   * Resolves when the envelope is durably ordered. If an orderer is unresponsive, or fails after it may have accepted
-   * the envelope, the same bytes go to the next one. This is safe because the ledger applies a transaction only once.
+   * Resolves when the envelope is durably ordered; see `broadcastInTurn`.
    *
    * @param isCommitted called at the end if the outcome is unknown
    * @param configSequence the config sequence of the gateway's peer; a rejection by an orderer with an older config is
@@ -41,53 +41,32 @@ export class TransactionSubmitter {
   ): Promise<Ordered | undefined> {
     const { transactionId } = call
     const envelope = new EnvelopeView(encodeEnvelope(call.payload, call.signature))
-    const details: ErrorDetail[] = []
-    let unknown: unknown
-    let rejection: SubmitError | undefined
-    const ordered = await firstResponse<BroadcastEndpoint, Ordered>({
-      nodes: this.byPreference(),
-      request: async (orderer, onUnresponsive) => {
-        this.addInFlight(orderer, 1)
-        try {
-          return await orderer.broadcast(envelope, signal, onUnresponsive)
-        } finally {
-          this.addInFlight(orderer, -1)
-        }
-      },
-      failed: (error, orderer, isOpen) => {
-        const duty = error instanceof HeddleError ? error.duty : 'ask-status'
-        details.push({
-          node: orderer.node,
-          mspId: orderer.mspId,
-          message: messageOf(error),
-          ...(error instanceof HeddleError ? { code: error.code } : {}),
-        })
-        if (duty === 'ask-status') unknown = error
-        else if (duty === 'fix-input' && unknown === undefined && !isOutdated(error as HeddleError, configSequence)) {
-          const message = `${orderer.node}: ${messageOf(error)}`
-          rejection ??= new SubmitError('SUBMIT_REFUSED', message, { transactionId, details }, { cause: error })
-          // The rejection is not final while an unresponsive orderer may still have accepted the envelope.
-          if (!isOpen) throw rejection
-        }
-      },
-    })
-    if (ordered !== undefined) return ordered
-    if (unknown === undefined && rejection !== undefined) throw rejection
-    if (unknown === undefined)
-      throw new SubmitError(
-        'SUBMIT_UNAVAILABLE',
-        `no orderer of ${call.channel} accepted transaction ${transactionId}${reasonOf(details)}`,
-        {
-          transactionId,
-          details,
-        },
-      )
+    const send = async (orderer: BroadcastEndpoint, onUnresponsive: () => void): Promise<Ordered> => {
+      this.addInFlight(orderer, 1)
+      try {
+        return await orderer.broadcast(envelope, signal, onUnresponsive)
+      } finally {
+        this.addInFlight(orderer, -1)
+      }
+    }
+    const outcome = await broadcastInTurn(this.byPreference(), send, (refusal) => !isOutdated(refusal, configSequence))
+    if (outcome.status === 'ordered') return outcome.ordered
+    const { status, decisive, failures } = outcome
+    const details = failures.map(detailOf)
+    if (status === 'refused') {
+      const message = `${decisive!.orderer.node}: ${messageOf(decisive!.error)}`
+      throw new SubmitError('SUBMIT_REFUSED', message, { transactionId, details }, { cause: decisive!.error })
+    }
+    if (status === 'unavailable') {
+      const message = `no orderer of ${call.channel} accepted transaction ${transactionId}${reasonOf(details)}`
+      throw new SubmitError('SUBMIT_UNAVAILABLE', message, { transactionId, details })
+    }
     if (await isCommitted()) return undefined
     throw new SubmitError(
       'OUTCOME_UNKNOWN',
       `it is not known whether transaction ${transactionId} was ordered`,
       { transactionId, details },
-      { cause: unknown },
+      { cause: decisive!.error },
     )
   }
 
@@ -112,6 +91,10 @@ export class TransactionSubmitter {
   private addInFlight(orderer: BroadcastEndpoint, change: number): void {
     this.inFlight.set(orderer.node, this.inFlightAt(orderer) + change)
   }
+}
+
+function detailOf({ orderer: { node, mspId }, error }: BroadcastFailure): ErrorDetail {
+  return { node, mspId, message: messageOf(error), ...(error instanceof HeddleError ? { code: error.code } : {}) }
 }
 
 function availabilityRank({ alive, isUnresponsive: isMute }: BroadcastEndpoint): number {

@@ -1,21 +1,42 @@
-// What an administrator sees before signing a migration. It comes from the bytes that are signed, because anyone could have edited the rest
+// What an administrator sees before signing a file. It comes from the bytes that are signed, because anyone could have edited the rest
 // of the file.
 
 import { type ChannelConfig, ConfigUpdateError, type MigrationUpdate } from '@heddle/core'
+import type { SignedUpdate } from '@heddle/core/host'
 import { previewConfigUpdate, readChannelConfig, type UpdatePreview } from '@heddle/core/host'
 import { configDocument } from '@heddle/core/inspect'
 import { type ConfigGroup, ConfigUpdate } from '@heddle/core/model'
 import { printable } from '../output.ts'
 import { configDiff, readableText } from './config-diff.ts'
 
-/** One update of a migration, applied to the result of those before it. */
+/** One update. In a migration, it is applied to the result of those before it. */
 export interface ReviewedStep {
   readonly text: string
   /** Undefined if the configuration that it applies to is not known here. */
   readonly preview: UpdatePreview | undefined
 }
 
-/** @param current the channel at a node of the reviewer's own organization, if one responds */
+/** Describes an update by its difference from `before`, or by what it writes if it does not apply to that. */
+export async function reviewUpdate(
+  label: string,
+  { update, signatures }: SignedUpdate,
+  before: ChannelConfig | undefined,
+): Promise<ReviewedStep> {
+  const preview =
+    before &&
+    (await previewConfigUpdate(before, update, signatures).catch((error: unknown) =>
+      error instanceof ConfigUpdateError ? undefined : Promise.reject(error),
+    ))
+  const heading = printable(`channel ${ConfigUpdate.decode(update).channelId}${label}`)
+  if (before === undefined || preview === undefined)
+    return {
+      text: `${heading} was not compared with the ledger, so its effect is unverified. It writes:\n${writesOf(update)}`,
+      preview,
+    }
+  return { text: `${heading}:\n${configDiff(before.config, preview.next).join('\n')}\n`, preview }
+}
+
+/** @param current the newest configuration that the reviewer's own organization knows, if any */
 export async function reviewSteps(
   updates: readonly MigrationUpdate[],
   current: ChannelConfig | undefined,
@@ -26,17 +47,10 @@ export async function reviewSteps(
   for (const { step, update, signatures } of updates) {
     if (step === 'hand-over') aborting = forward
     const before = step === 'abort' ? aborting : forward
-    const preview =
-      before &&
-      (await previewConfigUpdate(before, update, signatures).catch((error: unknown) =>
-        error instanceof ConfigUpdateError ? undefined : Promise.reject(error),
-      ))
-    const heading = printable(`channel ${ConfigUpdate.decode(update).channelId}, step ${step}`)
-    if (before === undefined || preview === undefined) {
-      reviewed.push({ text: `${heading} was not compared with the ledger. It writes:\n${writesOf(update)}`, preview })
-      continue
-    }
-    reviewed.push({ text: `${heading}:\n${configDiff(before.config, preview.next).join('\n')}\n`, preview })
+    const review = await reviewUpdate(`, step ${step}`, { update, signatures }, before)
+    reviewed.push(review)
+    const { preview } = review
+    if (before === undefined || preview === undefined) continue
     const after = readChannelConfig(before.channel, preview.next)
     if (step === 'abort') aborting = after
     else forward = after

@@ -1,0 +1,122 @@
+// A migration adds orderers to the process that runs the network, so `heddle channel migrate` asks a running `heddle up` to do it. The
+// socket is in a private temporary folder, because the path of a socket is limited to about 100 bytes, and the data folder names it. Only
+// the user who runs the network, and so has all of its keys, can connect. Each connection carries one request, as lines of JSON.
+
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdtemp, readFile, rm, stat } from 'node:fs/promises'
+import { connect, createServer, type Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import process from 'node:process'
+import { createInterface } from 'node:readline'
+import type { MigrateOptions, MigrationResult } from '@heddle/core'
+import { DataFolder, decodeError, encodeError, writeFileAtomic } from '@heddle/core/host'
+import { CommandError } from '../errors.ts'
+
+/** Runs the migration of one channel. */
+export type Migrate = (channel: string, options: MigrateOptions) => Promise<MigrationResult>
+
+interface Request {
+  /** The absolute path of the network file that describes the target. */
+  readonly file: string
+  readonly channel: string
+  readonly options: MigrateOptions
+}
+
+type Step = Parameters<NonNullable<MigrateOptions['onProgress']>>[0]
+type Reply = { readonly step: Step } | { readonly result: MigrationResult } | { readonly error: Uint8Array }
+
+const IS_WINDOWS = process.platform === 'win32'
+
+/** Accepts migrations for the network in a data folder, until the result is disposed of. */
+export async function serveMigrations(
+  folder: string,
+  migrateTo: (file: string, ...call: Parameters<Migrate>) => Promise<MigrationResult>,
+): Promise<AsyncDisposable> {
+  const sockets = new Set<Socket>()
+  const answer = async (socket: Socket): Promise<void> => {
+    const reply = (message: Reply): void => void socket.write(encode(message))
+    // The migration goes on if the command is interrupted, since stopping could leave the channel in maintenance mode.
+    for await (const { file, channel, options } of messagesOf<Request>(socket)) {
+      await migrateTo(file, channel, { ...options, onProgress: (step) => reply({ step }) }).then(
+        (result) => reply({ result }),
+        (error: unknown) => reply({ error: encodeError(error) }),
+      )
+      socket.end()
+      return
+    }
+  }
+  const server = createServer((socket) => {
+    sockets.add(socket.on('error', () => {}).on('close', () => sockets.delete(socket)))
+    answer(socket).catch(() => socket.destroy())
+  })
+  const { control } = new DataFolder(folder)
+  const parent = await mkdtemp(join(tmpdir(), 'heddle-'))
+  const close = async (): Promise<void> => {
+    server.close()
+    for (const socket of sockets) socket.destroy()
+    await Promise.all([control, parent].map((path) => rm(path, { recursive: true, force: true })))
+  }
+  try {
+    const path = IS_WINDOWS ? `\\\\.\\pipe\\heddle-${randomUUID()}` : join(parent, 'control')
+    await once(server.listen(path), 'listening')
+    await writeFileAtomic(control, `${path}\n`, 0o600)
+  } catch (error) {
+    await close()
+    throw error
+  }
+  return { [Symbol.asyncDispose]: close }
+}
+
+/** Returns the migrations of the `heddle up` that runs on a data folder; undefined if there is none. */
+export async function runningMigrations(folder: string, file: string): Promise<Migrate | undefined> {
+  const { control } = new DataFolder(folder)
+  const open = async (): Promise<Socket> => {
+    const path = (await readFile(control, 'utf8')).trimEnd()
+    // After a crash, another user could put a socket at the abandoned path.
+    if (!IS_WINDOWS && (await stat(path)).uid !== (await stat(control)).uid) throw new Error(`${path} belongs to another user`)
+    const socket = connect(path)
+    await once(socket, 'connect')
+    return socket.on('error', () => {})
+  }
+  const probe = await open().catch(() => undefined)
+  if (probe === undefined) return undefined
+  probe.destroy()
+  return async (channel, { onProgress, ...options }) => {
+    const socket = await open().catch((cause: Error) => {
+      throw new CommandError('COMMAND_UNREACHABLE', `\`heddle up\` has stopped: ${cause.message}`, {}, { cause })
+    })
+    try {
+      socket.write(encode({ file, channel, options } satisfies Request))
+      for await (const reply of messagesOf<Reply>(socket)) {
+        if ('result' in reply) return reply.result
+        if ('error' in reply) throw decodeError(reply.error, { to: '`heddle up`', service: 'the migration', channel })
+        await onProgress?.(reply.step)
+      }
+    } finally {
+      socket.destroy()
+    }
+    const message = `\`heddle up\` stopped during the migration of channel ${channel}; run this command again to finish it`
+    throw new CommandError('COMMAND_OUTCOME_UNKNOWN', message, { channel })
+  }
+}
+
+function encode(message: Request | Reply): string {
+  const replacer = function (this: Record<string, unknown>, key: string, value: unknown): unknown {
+    const original = this[key]
+    return original instanceof Uint8Array ? { base64: Buffer.from(original).toString('base64') } : value
+  }
+  return `${JSON.stringify(message, replacer)}\n`
+}
+
+/** Ends when the connection does, for whatever reason. */
+async function* messagesOf<T>(socket: Socket): AsyncGenerator<T, void, undefined> {
+  const reviver = (_: string, value: { readonly base64?: unknown } | null): unknown =>
+    typeof value?.base64 === 'string' ? Buffer.from(value.base64, 'base64') : value
+  try {
+    for await (const line of createInterface({ input: socket })) yield JSON.parse(line, reviver) as T
+  } catch {
+    // A reset, or a line that the other process did not finish.
+  }
+}

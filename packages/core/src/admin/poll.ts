@@ -1,0 +1,29 @@
+import { systemClock } from '../adapters/environment/clock.ts'
+import { backoffDelay } from '../concurrency/backoff.ts'
+import { sleep } from '../concurrency/sleep.ts'
+import type { Clock } from '../ports/clock.ts'
+import type { ChannelConnection } from './connection.ts'
+import { INITIAL_POLL_BACKOFF_MS, MAX_POLL_BACKOFF_MS } from './limits.ts'
+
+/** Returns the clock on which to wait for other nodes. A wait on a manual one would never end. */
+export function realClock(clock: Clock): Clock {
+  return clock.manual === true ? systemClock : clock
+}
+
+/**
+ * Reads from the network until the result is not undefined, at least once and for about `waitMs`. A failed read counts as undefined:
+ * the caller wants to learn what became of its own request, and has an error of that to report.
+ */
+export async function poll<T>(
+  connection: Pick<ChannelConnection, 'clock' | 'closed'>,
+  waitMs: number,
+  read: () => Promise<T | undefined>,
+): Promise<T | undefined> {
+  const clock = realClock(connection.clock)
+  const deadline = clock.monotonic() + waitMs
+  for (let retry = 0; ; retry++) {
+    const found = await read().catch(() => undefined)
+    if (found !== undefined || connection.closed.aborted || clock.monotonic() >= deadline) return found
+    await sleep(clock, backoffDelay(retry, INITIAL_POLL_BACKOFF_MS, MAX_POLL_BACKOFF_MS), connection.closed, true)
+  }
+}

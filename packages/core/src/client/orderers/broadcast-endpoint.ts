@@ -1,0 +1,33 @@
+import type { EnvelopeView } from '../../model/envelope-view.ts'
+import type { HeddleError } from '../../model/errors.ts'
+import type { Ordered } from '../../ports/ordering-service.ts'
+
+/** An orderer that accepts envelopes for a channel. */
+export interface BroadcastEndpoint {
+  readonly node: string
+  readonly mspId: string
+  readonly alive: boolean
+  /** Whether the orderer recently missed a heartbeat. Other orderers are then preferred. */
+  readonly isUnresponsive?: boolean
+  /**
+   * Submits an envelope. The `duty` of an error indicates whether to try again (`retry`, `ask-status`) or not
+   * (`fix-input`).
+   *
+   * @param onUnresponsive called when the orderer misses a heartbeat; it may still respond
+   */
+  broadcast(envelope: EnvelopeView, signal?: AbortSignal, onUnresponsive?: () => void): Promise<Ordered>
+}
+
+/** The orderers whose answers count on a BFT channel. Followers and retired orderers are not covered by its fault bound. */
+export interface ConsenterNodes {
+  /** Node names, at most one for each consenter. A consenter that is not in the directory is missing. */
+  readonly names: ReadonlySet<string>
+  /** How many consenters may lie. */
+  readonly faults: number
+  readonly quorum: number
+}
+
+/** Returns whether a refusal comes from an orderer whose channel config is older than `configSequence`. */
+export function isOutdated({ data }: HeddleError, configSequence: number): boolean {
+  return typeof data.configSequence === 'number' && data.configSequence < configSequence
+}
