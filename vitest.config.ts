@@ -35,6 +35,7 @@ export default defineConfig({
     alias: [
       { find: /^@heddle\/core$/, replacement: source('core/src/index.ts') },
       { find: /^@heddle\/core\/plugin$/, replacement: source('core/src/plugin.ts') },
+      { find: /^@heddle\/core\/transport$/, replacement: source('core/src/transport.ts') },
       { find: /^@heddle\/core\/host$/, replacement: source('core/src/host.ts') },
       { find: /^@heddle\/core\/inspect$/, replacement: source('core/src/inspect.ts') },
       { find: /^@heddle\/(rest|explorer)$/, replacement: source('$1/src/index.ts') },
@@ -43,7 +44,7 @@ export default defineConfig({
       { find: /^@heddle\/core\/chaincode$/, replacement: source('core/src/chaincode.ts') },
       { find: /^@heddle\/core\/worker$/, replacement: source('core/src/worker.ts') },
       {
-        find: /^@heddle\/((?:consensus|statedb)-[a-z]+|chaincode-sandbox|gossip|fabric|ca|pkcs11)$/,
+        find: /^@heddle\/((?:consensus|statedb|transport)-[a-z]+|chaincode-sandbox|gossip|fabric|ca|pkcs11)$/,
         replacement: source('$1/src/index.ts'),
       },
       { find: /^@heddle\/fabric\/(chaincode|processes)$/, replacement: source('fabric/src/$1/plugin.ts') },

@@ -14,6 +14,7 @@ const PAGES: Readonly<Record<PluginKind | 'network', string>> = {
   identity: 'plugins/identity',
   chaincodeRuntime: 'plugins/chaincode-runtime',
   dissemination: 'plugins/dissemination',
+  transport: 'plugins/transport',
   certificateAuthority: 'plugins/certificate-authority',
   service: 'plugins/service',
   network: 'test-a-plugin',

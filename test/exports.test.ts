@@ -14,7 +14,10 @@ function exportsOf(file: string): string[] {
 }
 
 // A change to these lists changes the public API. After reviewing it, update them with `npx vitest run test/exports -u`.
-it.each(['index', 'plugin', 'host', 'chaincode'])('the exports of core/src/%s.ts are those in test/exports', async (entry) => {
-  const names = exportsOf(join(root, `packages/core/src/${entry}.ts`))
-  await expect(`${names.join('\n')}\n`).toMatchFileSnapshot(`exports/${entry}.txt`)
-})
+it.each(['index', 'plugin', 'transport', 'host', 'chaincode'])(
+  'the exports of core/src/%s.ts are those in test/exports',
+  async (entry) => {
+    const names = exportsOf(join(root, `packages/core/src/${entry}.ts`))
+    await expect(`${names.join('\n')}\n`).toMatchFileSnapshot(`exports/${entry}.txt`)
+  },
+)

@@ -34,6 +34,7 @@ const LAYERS: readonly string[] = [
   'network',
   'ledger-tools',
   'plugin.ts',
+  'transport.ts',
   'host.ts',
   'inspect.ts',
   'testing.ts',
@@ -235,7 +236,8 @@ describe('style', () => {
   })
 
   it('no file is a chain of re-exports, apart from the entry points', () => {
-    const entries = /^packages\/[a-z-]+\/src\/(index|plugin|host|inspect|testing|worker|benchmark|simulator|model\/index)\.ts$/
+    const entries =
+      /^packages\/[a-z-]+\/src\/(index|plugin|transport|host|inspect|testing|worker|benchmark|simulator|model\/index)\.ts$/
     const wrong = shipped
       .filter((file) => !entries.test(file.path) && /^export \* from/m.test(file.text))
       .map((file) => file.path)
@@ -255,7 +257,7 @@ describe('style', () => {
     }
     for (const file of packages)
       if (
-        /\/src\/(index|plugin|host|inspect|testing|worker|benchmark|simulator|model\/index|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
+        /\/src\/(index|plugin|transport|host|inspect|testing|worker|benchmark|simulator|model\/index|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
           file.path,
         )
       )

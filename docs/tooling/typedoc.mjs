@@ -15,6 +15,7 @@ const app = await Application.bootstrap({
   entryPoints: [
     'core/src/index.ts',
     'core/src/plugin.ts',
+    'core/src/transport.ts',
     'core/src/host.ts',
     'core/src/inspect.ts',
     'testkit/src/index.ts',
@@ -49,7 +50,7 @@ if (isCheck) {
   }
   const checked = ['core/src/index.ts', 'core/src/plugin.ts', 'core/src/host.ts', 'testkit/src/index.ts'].map(packageFile)
   const tsconfig = resolve(root, 'docs/tooling/tsconfig.json')
-  const entryPoints = [...checked, packageFile('core/src/model/index.ts')]
+  const entryPoints = [...checked, packageFile('core/src/transport.ts'), packageFile('core/src/model/index.ts')]
   const unpublished = unpublishedTypes({ root, tsconfig, entryPoints, checked })
   for (const line of unpublished) console.error(line)
   process.exitCode = undocumented.length + unpublished.length === 0 ? 0 : 1

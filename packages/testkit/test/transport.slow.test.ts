@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'vitest'
 import { inProcessHub } from '../../core/src/adapters/environment/in-process-transport.ts'
 import { MemoryMetrics } from '../../core/src/adapters/environment/metrics.ts'
-import { TestNetwork } from '../../core/test/support/transport/tcp.fixture.ts'
+import { TestNetwork } from '../../transport-tcp/test/support/tcp.fixture.ts'
 import { transportConformance } from '../src/transport-conformance/suite.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

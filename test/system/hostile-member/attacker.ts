@@ -4,8 +4,9 @@ import { type AddressInfo, createServer } from 'node:net'
 import { noMetrics, type Signer, serializeIdentity, silentLogger, systemClock, type UserIdentity } from '@heddle/core'
 import { signedEnvelope } from '@heddle/core/host'
 import { ProposedTransaction, SignedProposal } from '@heddle/core/model'
-import { MspAdmission, TcpTransport } from '@heddle/core/testing'
+import { MspAdmission } from '@heddle/core/testing'
 import type { Rng } from '@heddle/testkit/simulator'
+import { TcpTransport } from '@heddle/transport-tcp'
 import type { Consortium, Member } from './consortium.ts'
 
 export const ROLES = ['admin', 'client', 'peer', 'orderer'] as const

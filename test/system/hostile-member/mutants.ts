@@ -12,7 +12,7 @@ const after =
 export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: "identity: a caller's MSP is guessed from the lists of nodes",
-    file: `${core}/adapters/transport/msp-admission.ts`,
+    file: `${core}/adapters/admission/msp-admission.ts`,
     find: 'claim.node === undefined ? claim.mspId : nodes[0]?.mspId',
     replace: 'nodes[0]?.mspId ?? claim.mspId',
     isExposedBy: after('claimIdentities'),
@@ -61,7 +61,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: "budgets: the transport's open requests are not counted",
-    file: `${core}/adapters/transport/caller-budgets.ts`,
+    file: 'packages/transport-tcp/src/caller-budgets.ts',
     find: 'bytes + OPEN_REQUEST_BYTES',
     replace: '0',
     isExposedBy: after('transportRequests'),

@@ -12,7 +12,7 @@ import {
   SignedProposal,
 } from '@heddle/core/model'
 import { encodeGatewayMessage, GatewayCall } from '../../../packages/core/src/node/rpc/gateway-codec.ts'
-import { RawClient } from '../../../packages/core/test/support/transport/raw-client.fixture.ts'
+import { RawClient } from '../../../packages/transport-tcp/test/support/raw-client.fixture.ts'
 import { type Arena, type Attack, ROLES } from './attacker.ts'
 import { broadcast } from './config-updates.ts'
 import { CHAINCODE, SHARED } from './consortium.ts'

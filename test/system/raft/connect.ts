@@ -1,5 +1,6 @@
 import { mspConfig, noMetrics, serializeIdentity, silentLogger, systemClock, systemRandom } from '@heddle/core'
-import { createSignaturePool, MspAdmission, TcpTransport, X509IdentityProvider } from '@heddle/core/testing'
+import { createSignaturePool, MspAdmission, X509IdentityProvider } from '@heddle/core/testing'
+import { TcpTransport } from '@heddle/transport-tcp'
 import type { ClusterPlan, Credentials } from './cluster-plan.ts'
 
 /** Creates a transport with mutual TLS on MSP certificates. Without a port it only makes outgoing calls. */

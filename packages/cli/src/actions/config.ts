@@ -11,15 +11,18 @@ const SLOTS = [
   'chaincodeRuntime',
   'dissemination',
   'blockStore',
+  'transport',
   'certificateAuthority',
 ] as const satisfies readonly PluginKind[]
 
 const SECRET = /^(password|passphrase|secret|token|pin|seed)$/i
 const URL_PASSWORD = /^([a-z]+:\/\/[^:/]*:).*@/
 
-/** Returns the plugin slots in use. The CA plugin need not be installed if no CA service is configured. */
-function slotsOf({ authorities }: NetworkConfig): readonly (typeof SLOTS)[number][] {
-  return SLOTS.filter((slot) => slot !== 'certificateAuthority' || authorities.length > 0)
+/** Returns the plugin slots in use. Those of the transport and the CA need not be installed if nothing is configured for them. */
+function slotsOf({ authorities, nodes }: NetworkConfig): readonly (typeof SLOTS)[number][] {
+  return SLOTS.filter(
+    (slot) => (slot !== 'certificateAuthority' || authorities.length > 0) && (slot !== 'transport' || nodes.length > 0),
+  )
 }
 
 /** Returns the table of defaults as text or JSON. */

@@ -71,6 +71,7 @@ export function addInputs(project: Project, config: NetworkConfig, deployers: re
   addPlugin(orderers, config.ordering, 'ordering')
   addPlugin(orderers, config.previousOrdering?.ordering, 'ordering')
   addPlugin(all, config.identity, 'identity')
+  addPlugin(all, config.transport, 'transport')
   addPlugin([...orderers, ...peers], config.blockStore, 'blockStore')
   addPlugin(peers, config.dissemination, 'dissemination')
   addPlugin(authorities, config.certificateAuthority, 'certificateAuthority')

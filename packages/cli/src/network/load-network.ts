@@ -11,13 +11,14 @@ const PROVIDED: Readonly<Record<string, () => Promise<{ readonly default: unknow
   '@heddle/chaincode-sandbox': () => import('@heddle/chaincode-sandbox'),
   '@heddle/explorer': () => import('@heddle/explorer'),
   '@heddle/rest': () => import('@heddle/rest'),
+  '@heddle/transport-tcp': () => import('@heddle/transport-tcp'),
   '@heddle/gossip': () => import('@heddle/gossip'),
   '@heddle/ca': () => import('@heddle/ca'),
   '@heddle/statedb-couchdb': () => import('@heddle/statedb-couchdb'),
   '@heddle/statedb-postgres': () => import('@heddle/statedb-postgres'),
 }
 
-const SLOTS = ['ordering', 'stateDb', 'dissemination', 'chaincodeRuntime', 'certificateAuthority'] as const
+const SLOTS = ['ordering', 'stateDb', 'dissemination', 'chaincodeRuntime', 'transport', 'certificateAuthority'] as const
 
 /**
  * Loads a network file. A plugin that the project has installed takes precedence over the bundled one.
@@ -31,6 +32,7 @@ export async function loadNetwork(file: string, { withCaPlugin = false } = {}): 
   const found: Partial<Record<(typeof SLOTS)[number], PluginReference>> = {}
   for (const slot of SLOTS) {
     if (slot === 'certificateAuthority' && config.authorities.length === 0 && !withCaPlugin) continue
+    if (slot === 'transport' && config.nodes.length === 0) continue
     found[slot] = await orBundled(slot, config[slot], config.base)
   }
   const stateDbByPeer: Record<string, PluginReference> = {}

@@ -25,6 +25,12 @@ export const TEMPLATES: Readonly<Record<PluginKind, Template>> = {
   chaincodeRuntime: { file: 'chaincode-runtime.ts', does: "runs chaincode on the peer's thread and logs slow invocations" },
   dissemination: { file: 'dissemination.ts', does: 'pulls blocks from the orderers' },
   service: { file: 'service.ts', does: 'counts the valid and invalid transactions of each channel' },
+  transport: {
+    file: 'transport.ts',
+    does: 'extends @heddle/transport-tcp and logs each connection attempt',
+    imports: ['@heddle/transport-tcp'],
+    requires: "nodes: { orderer0.orderer: '127.0.0.1:7050', peer0.org1: '127.0.0.1:7051' } # the plugin needs node addresses",
+  },
   certificateAuthority: {
     file: 'certificate-authority.ts',
     does: 'extends @heddle/ca and logs each certificate renewal',

@@ -1,7 +1,7 @@
 import type { InProcessHub } from '../adapters/environment/in-process-transport.ts'
 import type { NetworkConfig } from '../config/definition.ts'
 import type { Block } from '../model/block.ts'
-import type { TcpWire } from '../node/rpc/tcp-wire.ts'
+import type { Wire } from '../node/rpc/wire.ts'
 import type { Member } from '../pki/identities.ts'
 import type { LocalNodes, PluginContext } from '../ports/plugin.ts'
 import { coreToken } from '../ports/tokens.ts'
@@ -13,8 +13,8 @@ import type { OrderingSetups } from './plugins/ordering-setups.ts'
 /** What the default `Disk` and `Transport` of a node are made from. All nodes of a process share it. */
 export interface ProcessResources {
   readonly disks: NodeDisks
-  /** Connects nodes over TCP. Undefined if the configuration gives them no addresses; then the in-process hub connects them. */
-  readonly wire: TcpWire | undefined
+  /** Connects nodes through the transport plugin. Undefined if the configuration gives them no addresses; then the in-process hub connects them. */
+  readonly wire: Wire | undefined
   readonly local: LocalNodes
 }
 

@@ -1,6 +1,6 @@
 import { withLabels } from '../adapters/environment/metrics.ts'
 import { Retrier, RetrierToken } from '../concurrency/retrier.ts'
-import type { WireEnvironment } from '../node/rpc/tcp-wire.ts'
+import type { WireEnvironment } from '../node/rpc/wire.ts'
 import { lockNodeFolder } from '../node/staged-restore.ts'
 import { signerOf } from '../pki/external-key.ts'
 import { RotatingSigner } from '../pki/rotating-signer.ts'

@@ -52,6 +52,10 @@ export const DEFAULTS = {
     value: '@heddle/ca',
     reason: "Implements the Fabric CA REST API, which Fabric's tools and SDKs use.",
   },
+  'transport.use': {
+    value: '@heddle/transport-tcp',
+    reason: "Mutual TLS with the nodes' own certificates. It is loaded only if the nodes have addresses.",
+  },
   'ordering.use': {
     value: '@heddle/consensus-solo',
     reason: 'One orderer without consensus is the simplest durable setup.',

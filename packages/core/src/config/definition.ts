@@ -244,6 +244,8 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   readonly services?: Readonly<Record<string, ServiceDefinition>>
   /** The service plugins that run on peers, such as indexers, by name. The name identifies a service's checkpoints. */
   readonly peerServices?: Readonly<Record<string, PeerServiceDefinition>>
+  /** The plugin that connects nodes that have addresses under `nodes`. */
+  readonly transport?: PluginChoice<'transport', never>
   /** The plugin that serves certificate authorities and that nodes use to renew their certificates. */
   readonly certificateAuthority?: PluginChoice<'certificateAuthority', T['certificateAuthority']>
   readonly certificates?: {
@@ -433,6 +435,7 @@ export interface NetworkConfig {
   readonly peerServices: readonly PeerServiceConfig[]
   /** The certificate authorities that are served. */
   readonly authorities: readonly AuthorityConfig[]
+  readonly transport: PluginReference<'transport'>
   readonly certificateAuthority: PluginReference<'certificateAuthority'>
   readonly certificates: { readonly renewBeforeFraction: number }
   readonly seed: string | undefined

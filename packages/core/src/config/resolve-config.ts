@@ -120,6 +120,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       given === undefined ? [] : { name, ...reference(given, ''), peers: (given as { peers?: readonly string[] }).peers },
     ),
     authorities: authorities(definition, operations),
+    transport: reference(definition.transport, DEFAULTS['transport.use'].value),
     certificateAuthority: reference(definition.certificateAuthority, DEFAULTS['certificateAuthority.use'].value),
     certificates: {
       renewBeforeFraction: renewBeforeFraction ?? renewShare ?? DEFAULTS['certificates.renewBeforeFraction'].value,

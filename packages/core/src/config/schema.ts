@@ -249,6 +249,7 @@ export const NETWORK_SCHEMA: Schema = {
         peers: { ...NAMES, items: { type: 'string' }, description: 'The peers that run it. Default: all.' },
       }),
     },
+    transport: plugin('transport.use', 'Connects nodes that have addresses.'),
     certificateAuthority: plugin('certificateAuthority.use', 'Serves certificate authorities and renews node certificates.'),
     certificates: {
       type: 'object',

@@ -22,7 +22,7 @@ import { ClientDirectory } from '../node/rpc/client-directory.ts'
 import { ClientTransports } from '../node/rpc/client-transports.ts'
 import { RemoteGateway } from '../node/rpc/remote-gateway.ts'
 import { RemoteNodes } from '../node/rpc/remote-nodes.ts'
-import type { TcpWire } from '../node/rpc/tcp-wire.ts'
+import type { Wire } from '../node/rpc/wire.ts'
 import type { Member } from '../pki/identities.ts'
 import type { Environment } from '../ports/environment.ts'
 import type { Transport } from '../ports/transport.ts'
@@ -38,7 +38,7 @@ export interface NetworkGatewaysDeps {
   readonly scope: Scope
   readonly override: Overrides['gateway']
   readonly environment: Environment
-  readonly wire: TcpWire | undefined
+  readonly wire: Wire | undefined
   readonly nodes: NodeRegistry
   readonly channels: ChannelRegistry
   readonly directory: NetworkDirectory
@@ -47,7 +47,7 @@ export interface NetworkGatewaysDeps {
   readonly consentersOf: ConsenterLookup
 }
 
-/** Connects clients to a network: through the peers of this process if it has any, otherwise over TCP. */
+/** Connects clients to a network: through the peers of this process if it has any, otherwise through the transport plugin. */
 export class NetworkGateways {
   /** The connections of this process's clients to nodes in other processes. */
   readonly clients: ClientTransports

@@ -85,9 +85,9 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const organizations = new OrganizationRegistry(config, store, provider, environment)
   const channels = new ChannelRegistry(config, configured, topology, plugins.ordering, organizations, clock, environment.logger)
   const { directory } = channels
-  const wire = !topology.isDistributed
-    ? undefined
-    : new (await import('../node/rpc/tcp-wire.ts')).TcpWire(config, provider, store.organizations, directory)
+  const transports = await plugins.transport?.create(scope.get(Context.PluginContext))
+  const wire =
+    transports && new (await import('../node/rpc/wire.ts')).Wire(transports, config, provider, store.organizations, directory)
   const nodes = new NodeRegistry()
   const generation = new Generation()
   const local = localNodes(

@@ -1,22 +1,31 @@
 import { expect, it } from 'vitest'
-import { TestNetwork } from '../../test/support/transport/tcp.fixture.ts'
+import { systemClock } from '../adapters/environment/clock.ts'
+import { systemRandom } from '../adapters/environment/random.ts'
+import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
+import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
 import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { genesisConfig } from '../channel/genesis/genesis-block.ts'
 import { setPolicy } from '../channel/update/edit-config.ts'
 import { EtcdRaftConfigMetadata } from '../model/messages/etcdraft.ts'
+import { serializeIdentity } from '../model/messages/identities.ts'
 import { withOrderersAsBlockSigners } from '../network/review-block-signers.ts'
+import { CertificateAuthority } from '../pki/ca/certificate-authority.ts'
 import { mspConfig } from '../pki/ca/msp-definition.ts'
 import { nodesOf } from './channel-nodes.ts'
 
 it.each(['lists its signers', 'accepts any writer', 'accepts any writer and the owner has changed its MSP'])(
   "an orderer organization cannot claim another's Raft consenter where BlockValidation %s",
   (form) => {
-    const network = new TestNetwork(['OwnerMSP', 'MalloryMSP', 'PeerMSP'])
-    const { certificate, identity } = network.enroll('OwnerMSP', 'orderer.example.com', 'orderer')
+    const environment = { clock: systemClock, random: systemRandom() }
+    const authorities = new Map(
+      ['Owner', 'Mallory', 'Peer'].map((name) => [name, CertificateAuthority.createRoot({ commonName: name }, environment)]),
+    )
+    const { certificate } = authorities.get('Owner')!.issue({ enrollmentId: 'orderer.example.com', role: 'orderer' })
+    const identity = serializeIdentity('OwnerMSP', certificate)
     const address = { host: 'example.com', port: 7050 }
     const organization = (name: string, ...issuers: string[]) => ({
       name,
-      mspConfig: mspConfig({ mspId: `${name}MSP`, roots: issuers.map((each) => network.authority(`${each}MSP`).certificate) }),
+      mspConfig: mspConfig({ mspId: `${name}MSP`, roots: issuers.map((each) => authorities.get(each)!.certificate) }),
     })
     const nodes = [{ name: 'orderer.example.com', address, certificate }]
     const pem = Buffer.from(certificate)
@@ -39,7 +48,7 @@ it.each(['lists its signers', 'accepts any writer', 'accepts any writer and the 
       const { values } = config.channelGroup!.groups.get('Orderer')!.groups.get(name)!
       values.set('MSP', { ...values.get('MSP')!, version: 1 })
     }
-    const channel = channelConfigFrom('main', config, network.provider)
+    const channel = channelConfigFrom('main', config, new X509IdentityProvider(new InlineSignaturePool()))
     const found = nodesOf(channel).map(({ mspId, isConsenter, isDisputed = false }) => [mspId, isConsenter, isDisputed])
     if (changed.length < 2) return expect(found).toEqual([['OwnerMSP', true, false]])
     expect(found).toEqual(['MalloryMSP', 'OwnerMSP'].map((mspId) => [mspId, true, true]))

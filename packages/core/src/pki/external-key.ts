@@ -1,9 +1,9 @@
 // Signing with keys that are held outside the process, through the identity plugin.
 
+import { DELEGATED_NAME, delegationStatement } from '../adapters/admission/delegation.ts'
 import { encodePem } from '../adapters/crypto/pem.ts'
 import { cryptoProvider } from '../adapters/crypto/providers.ts'
-import type { Credentials } from '../adapters/transport/admission.ts'
-import { DELEGATED_NAME, delegationStatement } from '../adapters/transport/delegation.ts'
+import type { Credentials } from '../ports/admission.ts'
 import type { IdentityProvider, Signer } from '../ports/identity.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { keyReference } from './ca/authority-key.ts'

@@ -9,6 +9,7 @@ import type { IdentityProvider } from './identity.ts'
 import type { Awaitable } from './lifecycle.ts'
 import type { Consenter, OrderingCapabilities } from './ordering-service.ts'
 import type { StateDBProvider } from './state-db.ts'
+import type { TransportProvider } from './transport-provider.ts'
 
 /** The version of the plugin API. A plugin with a different version is rejected before it runs. */
 export const PLUGIN_API = 1
@@ -87,6 +88,7 @@ export interface PluginKinds {
   }
   dissemination: { product: Dissemination; capabilities: Record<never, never> }
   blockStore: { product: BlockStoreProvider; capabilities: { readonly durable: boolean } }
+  transport: { product: TransportProvider; capabilities: Record<never, never> }
   certificateAuthority: { product: AuthorityService; capabilities: Record<never, never> }
 }
 

@@ -14,6 +14,7 @@ import { NotTested, type Rules, registerSuite, type TestApi } from '../test-api.
 import { certificateAuthority } from './authority-suite.ts'
 import { checked, type Fixture, subjectOn, type Target } from './fixture.ts'
 import { service } from './service-suite.ts'
+import { transport } from './transport-suite.ts'
 
 const PEERS = ['peer0.org1', 'peer1.org1']
 /** Names that a backend could confuse if it replaced punctuation or matched by prefix. */
@@ -195,6 +196,7 @@ export const PORT_SUITES: { readonly [K in PluginKind]: (api: TestApi, target: T
   identity,
   chaincodeRuntime,
   dissemination,
+  transport,
   certificateAuthority,
   service,
 }

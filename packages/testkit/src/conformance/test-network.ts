@@ -56,7 +56,11 @@ export class TestNetwork {
     const kind: string = plugin.provides
     // A network loads a CA plugin only if it serves a CA.
     const ports = kind === 'certificateAuthority' ? await freePorts(ORGANIZATIONS.length) : []
+    const addressed =
+      kind === 'transport' ? ['orderer0.orderer', ...ORGANIZATIONS.map((name) => `peer0.${name.toLowerCase()}`)] : []
+    const addresses = (await freePorts(addressed.length)).map((port, i) => [addressed[i], `127.0.0.1:${port}`])
     const network = new TestNetwork(fixture, {
+      ...(addressed.length > 0 && { nodes: Object.fromEntries(addresses) }),
       organizations: ORGANIZATIONS.map((name, i) => ({
         name,
         clients: ['alice', 'eve'],

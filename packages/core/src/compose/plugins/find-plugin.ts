@@ -9,12 +9,16 @@ import { BUILTIN_PLUGINS } from './builtin-plugins.ts'
 const SHORT_NAME = /^[a-z][a-z0-9-]*$/
 /** The package in a specifier such as `@scope/name/subpath`. */
 const PACKAGE_NAME = /^(@[\w.-]+\/)?[\w.-]+(?=\/|$)/
-const OWN_PREFIXES: Partial<Record<PluginKind, string>> = { chaincodeRuntime: 'chaincode-', stateDb: 'statedb-' }
+const OWN_PREFIXES: Partial<Record<PluginKind, string>> = {
+  chaincodeRuntime: 'chaincode-',
+  stateDb: 'statedb-',
+  transport: 'transport-',
+}
 
 /**
  * Returns the modules that a plugin name may refer to, in the order in which they are tried. A short name stands for
  * `@heddle/NAME` or `heddle-NAME`, where the NAME of an ordering plugin has the prefix `consensus-`. Heddle's own
- * chaincode runtimes and state databases have a prefix too. The name as written comes last, because a package such as `redis`
+ * chaincode runtimes, state databases and transports have a prefix too. The name as written comes last, because a package such as `redis`
  * is more likely a plugin's dependency than the plugin.
  */
 export function pluginSpecifiers(kind: PluginKind, use: string): readonly string[] {

@@ -151,7 +151,7 @@ export class GuardedMethod {
       throw wrongResult(site, result, rule, `it returned ${String(result)} instead of a ${returns.name}`)
     const missing = missingMethod(returns, result)
     if (missing !== undefined) throw wrongResult(site, result, rule, `its ${returns.name} has no function '${missing}'`)
-    return guard(result, returns)
+    return returns.contracts === undefined ? result : guard(result, returns)
   }
 
   private get label(): string {

@@ -16,6 +16,8 @@ export interface NetworkPlugins {
   readonly chaincodeRuntime: LoadedPlugin<'chaincodeRuntime'>
   readonly dissemination: LoadedPlugin<'dissemination'>
   readonly blockStore: LoadedPlugin<'blockStore'>
+  /** Undefined if the nodes have no addresses. */
+  readonly transport: LoadedPlugin<'transport'> | undefined
   readonly services: readonly LoadedService[]
 }
 
@@ -41,13 +43,14 @@ export async function loadPlugins(
       ? loading
       : warnIfSlow(environment, `plugin ${typeof use === 'string' ? use : use.name}`, loading)
   }
-  const [ordering, stateDb, identity, chaincodeRuntime, dissemination, blockStore] = await Promise.all([
+  const [ordering, stateDb, identity, chaincodeRuntime, dissemination, blockStore, transport] = await Promise.all([
     load('ordering', config.ordering),
     load('stateDb', config.stateDb),
     load('identity', config.identity),
     load('chaincodeRuntime', config.chaincodeRuntime),
     load('dissemination', config.dissemination),
     load('blockStore', config.blockStore),
+    config.nodes.length > 0 ? load('transport', config.transport) : undefined,
   ])
   // The other orderers of a consortium belong to other organizations.
   for (const { name, orderers } of config.consortium ? [] : config.channels)
@@ -59,7 +62,7 @@ export async function loadPlugins(
   const byPeer = new Map<string, LoadedPlugin<'stateDb'>>()
   for (const [peer, reference] of Object.entries(config.stateDbByPeer)) byPeer.set(peer, await load('stateDb', reference))
   const stateDbOf = (peer: string) => byPeer.get(peer) ?? stateDb
-  return { ordering, stateDb, stateDbOf, identity, chaincodeRuntime, dissemination, blockStore, services }
+  return { ordering, stateDb, stateDbOf, identity, chaincodeRuntime, dissemination, blockStore, transport, services }
 }
 
 /** @throws PluginError PLUGIN_NOT_SUITED if the plugin cannot run on this number of orderers */

@@ -1,7 +1,14 @@
 import type { Schema } from '../../config/schema-parts.ts'
 import type { PortDescriptor } from '../../ports/descriptors/descriptor.ts'
 import { IDENTITY_PROVIDER } from '../../ports/descriptors/identity.ts'
-import { AUTHORITY_SERVICE, CHAINCODE_RUNTIME, CONSENTER, DISSEMINATION, SERVICE } from '../../ports/descriptors/services.ts'
+import {
+  AUTHORITY_SERVICE,
+  CHAINCODE_RUNTIME,
+  CONSENTER,
+  DISSEMINATION,
+  SERVICE,
+  TRANSPORT_PROVIDER,
+} from '../../ports/descriptors/services.ts'
 import { BLOCK_STORE_PROVIDER, STATE_DB_PROVIDER } from '../../ports/descriptors/stores.ts'
 import type { PluginKind } from '../../ports/plugin.ts'
 
@@ -30,6 +37,7 @@ export const PLUGIN_KINDS: { readonly [K in PluginKind]: KindRules } = {
   chaincodeRuntime: { product: CHAINCODE_RUNTIME, capabilities: { isolated: FLAG } },
   dissemination: { product: DISSEMINATION, capabilities: {} },
   blockStore: { product: BLOCK_STORE_PROVIDER, capabilities: { durable: FLAG } },
+  transport: { product: TRANSPORT_PROVIDER, capabilities: {} },
   certificateAuthority: { product: AUTHORITY_SERVICE, capabilities: {} },
   service: { product: SERVICE, capabilities: {} },
 }

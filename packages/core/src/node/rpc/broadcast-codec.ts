@@ -1,4 +1,4 @@
-import { decodeError, encodeError } from '../../adapters/transport/wire-error.ts'
+import { decodeError, encodeError } from '../../adapters/environment/wire-error.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import type { Ordered } from '../../ports/ordering-service.ts'
 import { MAX_BATCH_ENVELOPES } from './limits.ts'

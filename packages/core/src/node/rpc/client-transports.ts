@@ -1,7 +1,7 @@
 import type { UserIdentity } from '../../client/options.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import type { Transport } from '../../ports/transport.ts'
-import type { TcpWire, WireEnvironment } from './tcp-wire.ts'
+import type { Wire, WireEnvironment } from './wire.ts'
 
 /** Stops the transports when the network stops. */
 interface Owner {
@@ -13,12 +13,12 @@ interface Owner {
  * authenticates the caller.
  */
 export class ClientTransports {
-  private readonly wire: TcpWire | undefined
+  private readonly wire: Wire | undefined
   private readonly owner: Owner
   private readonly environment: WireEnvironment
   private readonly byCertificate = new Map<string, Promise<Transport>>()
 
-  constructor(wire: TcpWire | undefined, owner: Owner, environment: WireEnvironment) {
+  constructor(wire: Wire | undefined, owner: Owner, environment: WireEnvironment) {
     this.wire = wire
     this.owner = owner
     this.environment = environment
@@ -45,7 +45,7 @@ export class ClientTransports {
     return transport
   }
 
-  private async start(wire: TcpWire, identity: UserIdentity): Promise<Transport> {
+  private async start(wire: Wire, identity: UserIdentity): Promise<Transport> {
     const transport = wire.client({ ...identity, role: 'client' }, this.environment)
     this.owner.own(`transport of ${identity.name}`, () => transport.stop())
     await transport.start()

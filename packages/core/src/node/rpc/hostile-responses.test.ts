@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { decodeError, encodeError } from '../../adapters/transport/wire-error.ts'
+import { decodeError, encodeError } from '../../adapters/environment/wire-error.ts'
 import { NodeError } from '../errors.ts'
 import { decodeOutcomes } from './broadcast-codec.ts'
 

@@ -3,7 +3,9 @@ import type { ChaincodeInstance, ChaincodeRuntime } from '../chaincode.ts'
 import type { Dissemination } from '../dissemination.ts'
 import type { Lifecycle } from '../lifecycle.ts'
 import type { ChannelHost, Consenter, OrderingService } from '../ordering-service.ts'
+import type { TransportProvider } from '../transport-provider.ts'
 import { CLOSE, describePort, LIFECYCLE, OPEN, SYNC } from './descriptor.ts'
+import { TRANSPORT } from './environment.ts'
 import { BOOLEAN, isCount, objectWith } from './result-tests.ts'
 
 const STATUS = { ...SYNC, result: ['return an object', objectWith({})] } as const
@@ -66,3 +68,9 @@ export const AUTHORITY_SERVICE = describePort<AuthorityService>({
 })
 
 export const SERVICE = describePort<Lifecycle>({ name: 'Service', methods: ['start', 'stop'], contracts: {} })
+
+export const TRANSPORT_PROVIDER = describePort<TransportProvider>({
+  name: 'TransportProvider',
+  methods: ['open'],
+  contracts: { open: { ...SYNC, returns: { ...TRANSPORT, methods: [...TRANSPORT.methods, 'rotate'] } } },
+})

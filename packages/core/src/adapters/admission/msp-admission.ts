@@ -1,0 +1,192 @@
+import { HeddleError } from '../../model/errors.ts'
+import { serializeIdentity } from '../../model/messages/identities.ts'
+import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
+import type { Admission, Admitted, Claim } from '../../ports/admission.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { Identity, Membership } from '../../ports/identity.ts'
+import { encodePem } from '../crypto/pem.ts'
+import { TransportError } from '../environment/transport-errors.ts'
+import { type Certificate, parseCertificate } from '../identity/certificate.ts'
+import { memberCertificate } from './delegation.ts'
+
+/** A node that a certificate may identify. */
+export interface KnownNode {
+  readonly name: string
+  readonly mspId: string
+  readonly role: 'peer' | 'orderer'
+}
+
+export interface MspAdmissionDeps {
+  readonly clock: Clock
+  /** Returns the nodes whose certificates have a common name, in order of precedence on a channel. */
+  readonly nodes: (commonName: string, channel: string | undefined) => readonly KnownNode[]
+  /** The membership used before any channel is known, and for organizations that are in none of this node's channels. */
+  readonly base: Membership
+  /** Returns a membership that defines an MSP as it was when the channel admitted it, if that is known. */
+  readonly admittedAs?: (mspId: string, channel: string) => Membership | undefined
+}
+
+/** An MSP as one channel defines it or, without a channel, as the base membership does. */
+interface Candidate {
+  readonly mspId: string
+  readonly membership: Membership
+  readonly channel?: string
+}
+
+interface Match extends Candidate {
+  readonly identity: Identity
+  readonly node: KnownNode | undefined
+}
+
+const ROLES = { peer: MSPRoleType.PEER, orderer: MSPRoleType.ORDERER, client: MSPRoleType.CLIENT, admin: MSPRoleType.ADMIN }
+
+/**
+ * Admits members of the network's organizations. The remote side is a member of the MSP that it states, and each channel judges that
+ * claim by its own config alone. What one organization writes into its MSP therefore never changes who another's members are.
+ *
+ * A certificate identifies a node if it has the node's MSP, common name and role, so it can be renewed without notifying other nodes.
+ * Any other member connects as a client, under a name that no node can have.
+ */
+export class MspAdmission implements Admission {
+  readonly #deps: MspAdmissionDeps
+  readonly #channels = new Map<string, Membership>()
+  readonly #listeners = new Set<() => void>()
+
+  constructor(deps: MspAdmissionDeps) {
+    this.#deps = deps
+  }
+
+  /** Adds a channel, updates its membership, or without one removes it. All connections are checked again. */
+  setChannel(channel: string, membership: Membership | undefined): void {
+    if (membership === undefined) this.#channels.delete(channel)
+    else this.#channels.set(channel, membership)
+    for (const listener of [...this.#listeners]) listener()
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  authenticate(der: Uint8Array, claim: Claim = {}): Admitted {
+    const certificate = parse(der)
+    const { commonName } = certificate.subject
+    const subject = commonName.slice(0, 100)
+    const nodes = this.#deps.nodes(commonName, claim.channel).filter(({ name }) => name === (claim.node ?? name))
+    const candidates = this.#candidates(claim.node === undefined ? claim.mspId : nodes[0]?.mspId, claim.channel)
+    const matches = matchesOf(certificate, candidates, nodes)
+    const { mspId, identity, node } = this.#best(matches, nodes)
+    if (identity.expiresAt <= this.#deps.clock.now())
+      throw refused('EXPIRED', `the certificate of ${subject} (${mspId}) has expired`, { mspId })
+    if (claim.node !== undefined && node === undefined)
+      throw refused('WRONG_NAME', `dialed ${claim.node}, but ${subject} (${mspId}) responded`, { node: claim.node })
+    return {
+      name: node?.name ?? `${mspId}/${commonName}`,
+      mspId,
+      isNode: node !== undefined,
+      isOrderer: node?.role === 'orderer',
+      identity: identity.bytes,
+      expiresAt: identity.expiresAt,
+      certificate: certificate.raw,
+      claim,
+      channels: matches.flatMap((each) => (each.mspId === mspId ? (each.channel ?? []) : [])),
+    }
+  }
+
+  onChannel(peer: Admitted, channel: string): Admitted | undefined {
+    if (!this.#channels.has(channel)) return peer
+    try {
+      return this.authenticate(peer.certificate, { ...peer.claim, channel })
+    } catch (error) {
+      if (error instanceof TransportError) return undefined
+      throw error
+    }
+  }
+
+  mayCall(peer: Admitted, channel: string): boolean {
+    // An organization that this node does not know on the channel yet may have the blocks that add it.
+    return this.#channels.get(channel)?.mspIds.includes(peer.mspId) !== true || this.onChannel(peer, channel) !== undefined
+  }
+
+  #candidates(stated: string | undefined, only: string | undefined): Candidate[] {
+    const mspsOf = (membership: Membership): Candidate[] =>
+      membership.mspIds.filter((mspId) => mspId === (stated ?? mspId)).map((mspId) => ({ mspId, membership }))
+    const isOneChannel = only !== undefined && this.#channels.has(only)
+    const defined = [...this.#channels]
+      .filter(([channel]) => !isOneChannel || channel === only)
+      .flatMap(([channel, membership]) => mspsOf(membership).map((each) => ({ ...each, channel })))
+    if (isOneChannel) return defined
+    return [...defined, ...mspsOf(this.#deps.base).filter(({ mspId }) => !defined.some((each) => each.mspId === mspId))]
+  }
+
+  /**
+   * Chooses among the MSPs that accept a certificate. There are several only for a caller of release 0.2, which states no MSP. Any member
+   * can add another's CA to its own MSP and list any node, so those come first that accept the certificate under a definition that they
+   * did not write alone: the one in the data folder, or the one that the channel admitted. Among organizations that share a CA, the
+   * lists of nodes decide.
+   */
+  #best(matches: readonly Match[], nodes: readonly KnownNode[]): Match {
+    if (matches.length === 1) return matches[0]!
+    const { base, admittedAs } = this.#deps
+    const vouched = matches.filter(({ mspId, channel, identity }) =>
+      [base, channel === undefined ? undefined : admittedAs?.(mspId, channel)].some(
+        (membership) => membership !== undefined && !(identityIn(membership, identity.bytes) instanceof HeddleError),
+      ),
+    )
+    const precedence = ({ node }: Match): number => (node === undefined ? nodes.length : nodes.indexOf(node))
+    return (vouched.length > 0 ? vouched : matches).toSorted((a, b) => precedence(a) - precedence(b))[0]!
+  }
+}
+
+/** Returns the candidates that accept a certificate, at least one. @throws TransportError TRANSPORT_PEER_REFUSED */
+function matchesOf(certificate: Certificate, candidates: readonly Candidate[], nodes: readonly KnownNode[]): Match[] {
+  const pem = encodePem('CERTIFICATE', certificate.raw)
+  const matches: Match[] = []
+  let failure: HeddleError | undefined
+  for (const candidate of candidates) {
+    const { mspId, membership } = candidate
+    const identity = identityIn(membership, serializeIdentity(mspId, pem))
+    if (!(identity instanceof HeddleError)) {
+      const node = nodes.find((each) => each.mspId === mspId && mayHaveRole(membership, identity, each.role))
+      matches.push({ ...candidate, identity, node })
+    }
+    // Prefer the error from an MSP that recognized the certificate, because it is the most informative.
+    else if (failure === undefined || identity.code === 'IDENTITY_REVOKED' || identity.code === 'IDENTITY_BAD_ROLE')
+      failure = identity
+  }
+  if (matches.length > 0) return matches
+  const subject = certificate.subject.commonName.slice(0, 100)
+  throw refused(
+    failure?.code ?? 'IDENTITY_UNKNOWN_MSP',
+    `the certificate of ${subject} is not accepted: ${failure?.message ?? 'its MSP is not known'}`,
+    { subject },
+    failure,
+  )
+}
+
+/** In an MSP without node OUs, the certificates of nodes have no role. */
+function mayHaveRole(membership: Membership, identity: Identity, role: KnownNode['role']): boolean {
+  const has = (type: number): boolean => membership.satisfies(identity, rolePrincipal(identity.mspId, type))
+  return has(ROLES[role]) || !Object.values(ROLES).some(has)
+}
+
+function identityIn(membership: Membership, serialized: Uint8Array): Identity | HeddleError {
+  try {
+    return membership.identity(serialized)
+  } catch (error) {
+    if (error instanceof HeddleError) return error
+    throw error
+  }
+}
+
+function parse(der: Uint8Array): Certificate {
+  try {
+    return memberCertificate(parseCertificate(der))
+  } catch (cause) {
+    throw refused('IDENTITY_MALFORMED', `malformed certificate: ${(cause as Error).message}`, {}, cause)
+  }
+}
+
+function refused(reason: string, message: string, data: object, cause?: unknown): TransportError {
+  return new TransportError('TRANSPORT_PEER_REFUSED', message, { reason, ...data }, { cause })
+}

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict'
+import { CertificateAuthority, HeddleError, mspConfig, serializeIdentity, systemRandom } from '@heddle/core'
+import { MspAdmission, systemClock, X509IdentityProvider } from '@heddle/core/testing'
+import type { RemoteTransport } from '@heddle/core/transport'
+import { freePorts } from '../free-ports.ts'
+import { type Rules, registerSuite, type TestApi } from '../test-api.ts'
+import { transportConformance } from '../transport-conformance/suite.ts'
+import { type Fixture, subjectOn, type Target } from './fixture.ts'
+
+const MSP_ID = 'Org1MSP'
+const NODES = ['a', 'b']
+const ROUTE = { to: 'b', service: 'echo', channel: 'c' }
+const EMPTY = new Uint8Array(0)
+
+/** Starts node `b`, and returns how to start `a`. */
+async function connect(fixture: Fixture, plugin: Target<'transport'>['plugin']) {
+  const context = fixture.contexts('peer', ['network'])[0]!
+  const provider = await fixture.create(plugin, context)
+  const newAuthority = () => CertificateAuthority.createRoot({ commonName: 'ca' }, { clock: systemClock, random: systemRandom() })
+  const authority = newAuthority()
+  const identities = new X509IdentityProvider(context.signatures)
+  const membership = () =>
+    identities.createMembership([
+      mspConfig({ mspId: MSP_ID, roots: [authority.certificate], revocationLists: [authority.revocationList()] }),
+    ])
+  const ports = await freePorts(NODES.length)
+  const addressOf = (node: string) => ({ host: '127.0.0.1', port: ports[NODES.indexOf(node)]! })
+
+  async function start(self: string, issuer = authority) {
+    const { certificate, privateKey } = issuer.issue({ enrollmentId: self, role: 'peer' })
+    const admission = new MspAdmission({
+      clock: systemClock,
+      base: membership(),
+      nodes: (name) => (NODES.includes(name) ? [{ name, mspId: MSP_ID, role: 'peer' }] : []),
+    })
+    admission.setChannel(ROUTE.channel, membership())
+    const identity = serializeIdentity(MSP_ID, certificate)
+    const transport: RemoteTransport = provider.open({
+      ...context.environment,
+      self,
+      identity,
+      credentials: { certificates: certificate, privateKey: privateKey! },
+      listen: addressOf(self),
+      addressesOf: (node) => (NODES.includes(node) ? [addressOf(node)] : []),
+      admission,
+    })
+    fixture.defer(() => transport.stop())
+    await transport.start()
+    return { transport, identity, certificate, admission }
+  }
+
+  const b = await start('b')
+  const revoke = (certificate: string): void => {
+    authority.revoke(certificate)
+    b.admission.setChannel(ROUTE.channel, membership())
+  }
+  return { b: b.transport, start, newAuthority, revoke }
+}
+
+type Subject = Awaited<ReturnType<typeof connect>>
+
+/** Makes `b` answer, and returns the callers that its handler has seen. */
+function serve({ b }: Subject): string[] {
+  const callers: string[] = []
+  b.onRequest(ROUTE.service, ROUTE.channel, async ({ name }) => {
+    callers.push(name)
+    return EMPTY
+  })
+  return callers
+}
+
+const admissionRules: Rules<Subject> = {
+  'refuses a caller whose certificate is from another authority': async (subject) => {
+    const callers = serve(subject)
+    const { transport } = await subject.start('a', subject.newAuthority())
+    await assert.rejects(transport.request(ROUTE, EMPTY), HeddleError)
+    assert.deepEqual(callers, [])
+  },
+
+  'refuses a connected caller once its certificate is revoked': async (subject) => {
+    const callers = serve(subject)
+    const { transport, certificate } = await subject.start('a')
+    await transport.request(ROUTE, EMPTY)
+    subject.revoke(certificate)
+    await assert.rejects(transport.request(ROUTE, EMPTY), HeddleError)
+    assert.deepEqual(callers, ['a'])
+  },
+}
+
+/** Registers the rules of the Transport port, and those of admission. */
+export function transport(api: TestApi, { plugin, open, suite }: Target<'transport'>): void {
+  const pair = async (fixture: Fixture) => {
+    const { b, start } = await connect(fixture, plugin)
+    const { transport: a, identity } = await start('a')
+    return { a, b, identity }
+  }
+  transportConformance(api, { ...suite, create: () => subjectOn(open, pair) })
+  registerSuite<Subject & { dispose(): Promise<void> }>(
+    api,
+    {
+      name: `admission: ${suite.name}`,
+      rules: admissionRules,
+      create: () => subjectOn(open, (fixture) => connect(fixture, plugin)),
+      dispose: (subject) => subject.dispose(),
+    },
+    suite,
+  )
+}

@@ -1,0 +1,72 @@
+import type { Lease, Metrics, Tenant } from '@heddle/core/plugin'
+import { FairPool } from '@heddle/core/plugin'
+import type { Admitted } from '@heddle/core/transport'
+import { countRefusal, nodeTenant } from '@heddle/core/transport'
+import type { Budget } from './inbox.ts'
+import { OPEN_REQUEST_BYTES, type TcpLimits } from './limits.ts'
+
+/** Returns the tenant to which a connection's work is charged. */
+export function tenantOf({ mspId, name, isNode }: Admitted): Tenant {
+  return isNode ? nodeTenant(mspId, name) : { mspId, id: name }
+}
+
+/** The memory that the connections of one transport share. */
+export class CallerBudgets {
+  readonly #partial: Readonly<Record<'maxClientPartialBytes' | 'maxNodePartialBytes', FairPool>>
+  readonly #requests: FairPool
+  readonly #responses: FairPool
+  readonly #metrics: Metrics
+
+  constructor(limits: TcpLimits, metrics: Metrics) {
+    this.#partial = {
+      maxClientPartialBytes: new FairPool(limits.maxClientPartialBytes),
+      maxNodePartialBytes: new FairPool(limits.maxNodePartialBytes),
+    }
+    this.#requests = new FairPool(limits.maxOpenRequestBytes)
+    this.#responses = new FairPool(limits.maxUnreadResponseBytes)
+    this.#metrics = metrics
+  }
+
+  /** Returns one connection's budget for incomplete messages. */
+  partialMessages(peer: Admitted): Budget {
+    const limit = peer.isNode ? 'maxNodePartialBytes' : 'maxClientPartialBytes'
+    const pool = this.#partial[limit]
+    const tenant = tenantOf(peer)
+    let lease: Lease | undefined
+    return {
+      take: (bytes) => {
+        if (!pool.admits(tenant, bytes)) {
+          this.refused(limit)
+          return false
+        }
+        lease ??= pool.add(tenant, 0)
+        lease.resize(lease.weight + bytes)
+        return true
+      },
+      release: (bytes) => {
+        lease?.resize(lease.weight - bytes)
+        if (lease?.weight !== 0) return
+        lease.release()
+        lease = undefined
+      },
+    }
+  }
+
+  /** Returns the memory for a request or a stream, or undefined if the caller has used its share. */
+  request(tenant: Tenant, bytes: number): Lease | undefined {
+    const lease = this.#requests.take(tenant, bytes + OPEN_REQUEST_BYTES)
+    if (lease === undefined) this.refused('maxOpenRequestBytes')
+    return lease
+  }
+
+  /** Returns the memory for a response, or undefined if the caller has used its share. */
+  response(tenant: Tenant, bytes: number): Lease | undefined {
+    const lease = this.#responses.take(tenant, bytes)
+    if (lease === undefined) this.refused('maxUnreadResponseBytes')
+    return lease
+  }
+
+  refused(limit: keyof TcpLimits): void {
+    countRefusal(this.#metrics, `transport.${limit}`)
+  }
+}

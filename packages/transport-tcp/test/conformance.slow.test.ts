@@ -1,0 +1,5 @@
+import { conformance } from '@heddle/testkit'
+import { describe, it } from 'vitest'
+import tcp from '../src/index.ts'
+
+conformance(tcp, { describe, it })
