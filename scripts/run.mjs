@@ -157,19 +157,6 @@ const tasks = {
     about: 'execute the deployment guide: five organizations that keep their own keys, under load',
     steps: () => [['test/system/consortium/main.ts', args]],
   },
-  'test:histories': {
-    about: 'check random histories of networks against a simple model',
-    steps: () => [['test/system/histories/main.ts', args]],
-  },
-  'test:hostile': {
-    about: 'let one organization attack the others with all of its keys',
-    steps: () =>
-      (args.includes('--full') ? [['--mutations'], ['--seeds', '0..200']] : [['--seeds', '0..8']]).map((mode) => [
-        'packages/testkit/sim/main.ts',
-        ['--scenario', 'hostile-member', ...mode],
-      ]),
-  },
-  'test:crash': { about: 'kill a node under load, at least 50 times', steps: () => [['test/system/crash/main.ts', args]] },
 }
 
 if (task === undefined || !(task in tasks)) {

@@ -8,7 +8,7 @@ import { ledgerFolder, type OlderCopy, removeDatabases, restoreCopy, takeCopy } 
 import type { ProcessOptions, ReportLine } from './report-line.ts'
 import { type KillPlan, type RunResult, runProcess } from './run-process.ts'
 
-const PEERS = ['peer0.org1', 'peer0.org2']
+export const PEERS = ['peer0.org1', 'peer0.org2']
 const ORDERER = 'orderer0.orderer'
 
 /** The range of time after the first acknowledgment within which a process under load is killed. */
@@ -18,8 +18,6 @@ const MAX_KILL_DELAY_MS = 800
 const STARTUP_KILL_SHARE = 0.35
 /** After this many kills, older databases are restored and the ledger is examined from block 0. */
 const RESTORE_PERIOD_KILLS = 10
-/** The number of networks that are killed during their creation. */
-const FIRST_STARTS = 6
 /** The number of transactions with an unknown outcome that are resent after a kill. */
 const MAX_RESENT = 16
 
@@ -31,9 +29,11 @@ export interface CampaignOptions {
   readonly log: (text: string) => void
 }
 
-export interface Check {
-  readonly name: string
-  readonly passed: boolean
+/** One examination of the ledgers. */
+export interface Examination {
+  /** What came before it. `verified PEER` is the run of the verifier on that peer's files. */
+  readonly occasion: 'first start' | 'kill' | 'older databases' | 'last kill' | `verified ${string}`
+  readonly detail: string
   readonly complaints: readonly string[]
 }
 
@@ -51,7 +51,7 @@ export interface CampaignReport {
   readonly killsDuringStart: number
   readonly acknowledged: Acknowledged
   readonly blocks: number
-  readonly checks: readonly Check[]
+  readonly examinations: readonly Examination[]
   /** The first problem that was found. */
   readonly loss: Loss | undefined
   /** The counts of client calls that failed before a kill, by error code. */
@@ -69,34 +69,24 @@ export async function campaign(options: CampaignOptions): Promise<CampaignReport
 }
 
 /**
- * Kills networks during their first start, while identities, the genesis block and files are being created. A second
- * start must succeed from whatever is left.
+ * Kills a network during its first start, while identities, the genesis block and files are being created. A second
+ * start must succeed from whatever is left. Returns what is wrong with it.
  */
-export async function firstStarts({ seed, log }: Pick<CampaignOptions, 'seed' | 'log'>): Promise<Check[]> {
-  const random = seededRandom(`first starts ${seed}`)
-  const checks: Check[] = []
-  for (let i = 0; i < FIRST_STARTS; i++) {
-    const path = await mkdtemp(join(tmpdir(), 'heddle-crash-'))
-    try {
-      const model = new LedgerModel()
-      const onLine = (line: ReportLine): void => model.record(line)
-      const processOptions: ProcessOptions = { folder: path, ignoreSync: false, seed, from: 0, examineOnly: true, resend: [] }
-      // Composing and deploying takes from a third of a second to two seconds, depending on the machine. The delay
-      // covers both.
-      const delay = Math.round(250 + random.float() ** 2 * 1250)
-      const first = await runProcess(processOptions, { after: 'spawn', delay }, onLine)
-      model.startProcess()
-      const second = await runProcess(processOptions, { after: 'never' }, onLine)
-      const complaints = second.examined ? model.check(PEERS) : []
-      if (second.fault !== undefined) complaints.unshift(`${second.fault.code}: ${second.fault.message}`)
-      const name = `a network starts after being killed ${delay} ms into its first start (${first.examined ? 'created' : 'not yet created'})`
-      log(name)
-      checks.push({ name, passed: complaints.length === 0, complaints })
-    } finally {
-      await rm(path, { recursive: true, force: true })
-    }
+export async function killDuringFirstStart(seed: string, delay: number): Promise<string[]> {
+  const folder = await mkdtemp(join(tmpdir(), 'heddle-crash-'))
+  try {
+    const model = new LedgerModel()
+    const onLine = (line: ReportLine): void => model.record(line)
+    const options: ProcessOptions = { folder, ignoreSync: false, seed, from: 0, examineOnly: true, resend: [] }
+    await runProcess(options, { after: 'spawn', delay }, onLine)
+    model.startProcess()
+    const second = await runProcess(options, { after: 'never' }, onLine)
+    const complaints = second.examined ? model.check(PEERS) : []
+    if (second.fault !== undefined) complaints.unshift(`${second.fault.code}: ${second.fault.message}`)
+    return complaints
+  } finally {
+    await rm(folder, { recursive: true, force: true })
   }
-  return checks
 }
 
 class Campaign {
@@ -104,7 +94,7 @@ class Campaign {
   private readonly folder: string
   private readonly copies: string
   private readonly model = new LedgerModel()
-  private readonly checks: Check[] = []
+  private readonly examinations: Examination[] = []
   private readonly refused = new Map<string, number>()
   private readonly random: ReturnType<typeof seededRandom>
   private older: OlderCopy | undefined
@@ -127,10 +117,10 @@ class Campaign {
     const period = Math.min(RESTORE_PERIOD_KILLS, Math.max(2, kills))
     while (this.kills < kills && this.loss === undefined) {
       const { kills: before } = this
-      const usual = before === 0 ? 'a new network starts' : `after kill ${before} every acknowledged transaction is on every peer`
-      const name = this.prepare(period)
-      const result = await this.round(this.killPlan(name !== undefined), before % period === 0)
-      this.recordCheck(name ?? usual, result)
+      const restored = this.prepare(period)
+      const result = await this.round(this.killPlan(restored !== undefined), before % period === 0)
+      if (restored !== undefined) this.record('older databases', restored, result)
+      else this.record(before === 0 ? 'first start' : 'kill', `after kill ${before}`, result)
     }
     if (this.loss === undefined) await this.finish()
     else if (this.options.withoutFsync) await this.count()
@@ -139,13 +129,13 @@ class Campaign {
       killsDuringStart: this.killsDuringStart,
       acknowledged: this.model.acknowledged,
       blocks: this.model.height,
-      checks: this.checks,
+      examinations: this.examinations,
       loss: this.loss,
       refused: Object.fromEntries(this.refused),
     }
   }
 
-  /** Alternates between backing up databases and restoring the backups. Returns the check's name after a restore. */
+  /** Alternates between backing up databases and restoring the backups. Returns a description of what it restored. */
   private prepare(period: number): string | undefined {
     const { kills, model } = this
     if (kills === 0) return undefined
@@ -154,7 +144,7 @@ class Campaign {
     if (kills % period !== 0 || this.older === undefined) return undefined
     const { node, databases, height } = this.older
     restoreCopy(this.folder, this.older)
-    return `older ${databases.join(' and ')} of ${node} (at block ${height}, now ${model.height}) caught up`
+    return `older ${databases.join(' and ')} of ${node} (at block ${height}, now ${model.height})`
   }
 
   /** Chooses when to kill. A process that must be examined is not killed before it has reported. */
@@ -206,12 +196,12 @@ class Campaign {
     })
   }
 
-  private recordCheck(name: string, result: RunResult): boolean {
+  private record(occasion: Examination['occasion'], detail: string, result: RunResult): boolean {
     // A process that was killed before it finished reporting is not checked. The next one is.
     const complaints = [...this.found]
     if (result.fault !== undefined) complaints.unshift(`${result.fault.code}: ${result.fault.message}`)
     const passed = complaints.length === 0
-    if (result.examined || !passed) this.checks.push({ name, passed, complaints })
+    if (result.examined || !passed) this.examinations.push({ occasion, detail, complaints })
     if (!passed) this.loss = { kill: this.kills, what: complaints[0]!, lostTransactions: 0 }
     return passed
   }
@@ -227,7 +217,7 @@ class Campaign {
   /** Examines the whole ledger once more, and then runs the verifier on the files of each peer. */
   private async finish(): Promise<void> {
     const result = await this.runProcess({ after: 'never' }, 0, true)
-    if (!this.recordCheck('after the last kill the ledger is complete from block 0', result)) return
+    if (!this.record('last kill', `after kill ${this.kills}`, result)) return
     for (const peer of PEERS) {
       this.options.log(`verifying the ledger of ${peer} from its genesis block`)
       const report = await verifyFolder(ledgerFolder(this.folder, peer))
@@ -237,11 +227,7 @@ class Campaign {
       if (report.blocks !== state?.height) complaints.push(`${report.blocks} blocks verified, the peer had ${state?.height}`)
       if (report.commitHash !== state?.commitHash) complaints.push("the commit hash differs from the peer's")
       if (report.contentHash !== state?.contentHash) complaints.push("the replayed state differs from the peer's")
-      this.checks.push({
-        name: `the ledger of ${peer} verifies and replays to its state`,
-        passed: complaints.length === 0,
-        complaints,
-      })
+      this.examinations.push({ occasion: `verified ${peer}`, detail: `${report.blocks} blocks`, complaints })
     }
   }
 }

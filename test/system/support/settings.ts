@@ -23,3 +23,11 @@ export function suiteSeed(): string {
   })
   return seed
 }
+
+/** Returns the seeds of a suite that has one test per seed: by default, the first `count`. */
+export function seedRange(count: number): number[] {
+  const range = process.env.HEDDLE_TEST_SEEDS ?? `0..${count}`
+  const [from = 0, to = 0] = /^(\d+)\.\.(\d+)$/.exec(range)?.slice(1).map(Number) ?? []
+  if (to <= from) throw new RangeError(`HEDDLE_TEST_SEEDS must be A..B with A < B, not ${range}`)
+  return Array.from({ length: to - from }, (_, i) => from + i)
+}
