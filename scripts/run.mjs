@@ -137,14 +137,6 @@ const tasks = {
     about: 'validate generated Compose projects, and run their containers in Linux namespaces',
     steps: () => [['test/system/compose/compose.ts', args]],
   },
-  'test:hsm': {
-    about: 'run nodes and CAs with their keys in SoftHSM',
-    steps: () => [['test/system/hsm/main.ts', args]],
-  },
-  'test:gossip': {
-    about: 'run ten gossip peers; kill leaders, restart peers and add one',
-    steps: () => [['test/system/gossip/main.ts', args]],
-  },
   'test:processes': {
     about: 'run a network as processes, and kill each of them',
     steps: () => [['test/system/network/main.ts', args]],

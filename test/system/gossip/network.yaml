@@ -1,4 +1,4 @@
-# The network of `npm run test:gossip`: ten peers in three organizations. They share one thread, so on a busy machine a starting peer
+# The network of ten-peers.system.test.ts: ten peers in three organizations. They share one thread, so on a busy machine a starting peer
 # needs several seconds to find the others.
 name: gossip
 

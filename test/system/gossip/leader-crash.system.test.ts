@@ -1,10 +1,9 @@
 import { createNetwork, defineChaincode, type Network, Tokens } from '@heddle/core'
 import type { Dissemination } from '@heddle/core/plugin'
+import { expect, it } from 'vitest'
 import { GossipDissemination } from '../../../packages/gossip/src/gossip-dissemination.ts'
 import { Libp2pNetwork } from '../../../packages/gossip/src/libp2p/libp2p-network.ts'
 import { resolveOptions } from '../../../packages/gossip/src/options.ts'
-import type { Checks } from '../support/checks.ts'
-import { eventually } from './eventually.ts'
 
 const CHANNEL = 'main'
 
@@ -50,10 +49,10 @@ const isLeader = (network: Network, peer: string): boolean =>
   network.peer(peer).running &&
   (network.peer(peer).status().channels[0]!.dissemination as { isLeader?: boolean }).isLeader === true
 
-/** A killed leader cannot resign, so its followers must detect the missing claims. */
-export async function leaderCrash(checks: Checks): Promise<void> {
+// A killed leader cannot resign, so its followers must detect the missing claims.
+it('replaces a killed leader, and the organization continues', async () => {
   const killables = new Map<string, Killable>()
-  const network = await createNetwork({
+  await using network = await createNetwork({
     organizations: [{ name: 'Org1', peers: 4 }],
     base: import.meta.url,
     chaincodes: {
@@ -76,27 +75,16 @@ export async function leaderCrash(checks: Checks): Promise<void> {
       },
     },
   })
-  try {
-    await checks.check('replaces a killed leader, and the organization continues', async () => {
-      const names = network.peers.map(({ name }) => name)
-      await eventually('one leader', () => {
-        const leaders = names.filter((name) => isLeader(network, name))
-        return leaders.length === 1 ? undefined : leaders.join(', ')
-      })
-      const dead = names.find((name) => isLeader(network, name))!
-      const started = performance.now()
-      await killables.get(dead)!.kill()
-      await network.peer(dead).stop()
-      const rest = names.filter((name) => name !== dead)
-      await eventually('another leader', () => (rest.some((name) => isLeader(network, name)) ? undefined : 'none'))
-      const seconds = ((performance.now() - started) / 1000).toFixed(1)
-      const contract = network.gateway('Org1').contract('counter')
-      for (let i = 0; i < 5; i++) await contract.submit('put', `key${i}`)
-      const height = Math.max(...rest.map((name) => network.peer(name).height(CHANNEL)))
-      await Promise.all(rest.map((name) => network.peer(name).reach(CHANNEL, height)))
-      return `${dead} replaced by ${rest.find((name) => isLeader(network, name))} after ${seconds} s`
-    })
-  } finally {
-    await network.stop()
-  }
-}
+  const names = network.peers.map(({ name }) => name)
+  const leaders = () => names.filter((name) => isLeader(network, name))
+  await expect.poll(leaders).toHaveLength(1)
+  const dead = leaders()[0]!
+  await killables.get(dead)!.kill()
+  await network.peer(dead).stop()
+  await expect.poll(leaders).not.toEqual([])
+  const contract = network.gateway('Org1').contract('counter')
+  for (let i = 0; i < 5; i++) await contract.submit('put', `key${i}`)
+  const rest = names.filter((name) => name !== dead)
+  const height = Math.max(...rest.map((name) => network.peer(name).height(CHANNEL)))
+  await Promise.all(rest.map((name) => network.peer(name).reach(CHANNEL, height)))
+})
