@@ -117,14 +117,6 @@ const tasks = {
     about: 'kill orderer processes under load, at least 30 times',
     steps: () => [['test/system/raft/main.ts', args]],
   },
-  'test:bft': {
-    about: 'run a network of four BFT orderers as processes, and kill the leader and then all of them',
-    steps: () => {
-      const short = ['--skip', '(peer0.*|orderer[1-3].*) is (killed|suspended)|letter of credit|other clients|another network']
-      const network = ['--ordering', '@heddle/consensus-bft', '--orderers', '4']
-      return [['test/system/network/main.ts', [...network, ...(args.includes('--full') ? [] : short), ...args]]]
-    },
-  },
   'test:kafka': {
     about: 'order through a real Apache Kafka while killing brokers and orderers',
     steps: () => [['test/system/kafka/main.ts', args]],
@@ -136,18 +128,6 @@ const tasks = {
   'test:compose': {
     about: 'validate generated Compose projects, and run their containers in Linux namespaces',
     steps: () => [['test/system/compose/compose.ts', args]],
-  },
-  'test:processes': {
-    about: 'run a network as processes, and kill each of them',
-    steps: () => [['test/system/network/main.ts', args]],
-  },
-  'test:private-data': {
-    about: 'share private data among three organizations as processes, and search the others for it',
-    steps: () => [['test/system/private-data/private-data.ts', args]],
-  },
-  'test:consortium': {
-    about: 'execute the deployment guide: five organizations that keep their own keys, under load',
-    steps: () => [['test/system/consortium/main.ts', args]],
   },
 }
 

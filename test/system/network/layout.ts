@@ -22,6 +22,8 @@ export default {
 }
 `
 
+export const ordererNames = (count: number): string[] => Array.from({ length: count }, (_, i) => `orderer${i}.orderer`)
+
 /** Writes a config for processes on loopback: two organizations with one peer each, and the given number of orderers. */
 export async function layOut(ordering: string, ordererCount: number): Promise<Layout> {
   const layout = await createLayout(['Org1', 'Org2'], ordererCount, {
@@ -50,7 +52,7 @@ export function layOutLetters(ordering: string, ordererCount: number, chaincode:
 /** Creates a folder with a config that has one peer per organization, the orderers, and a loopback address for each node. */
 async function createLayout(organizations: readonly string[], ordererCount: number, definition: object): Promise<Layout> {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-processes-'))
-  const orderers = Array.from({ length: ordererCount }, (_, i) => `orderer${i}.orderer`)
+  const orderers = ordererNames(ordererCount)
   const peers = organizations.map((name) => `peer0.${name.toLowerCase()}`)
   const nodes = [...orderers, ...peers]
   const ports = await freePorts(nodes.length)

@@ -1,46 +1,31 @@
-/**
- * `npm run test:private-data -- [--dissemination deliver|gossip] [--full] [--keep]`: runs three organizations as processes, once with
- * direct deliver and once with gossip. Org1 and Org2 share collections, and Org3 becomes a member at the end. Every value is a random
- * marker, which is searched for in each node's files, log and decrypted messages.
- */
+// Runs three organizations as processes, once with direct deliver and once with gossip. Org1 and Org2 share collections, and Org3 becomes
+// a member at the end. Every value is a random marker, which is searched for in each node's files, log and decrypted messages.
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import { parseArgs } from 'node:util'
 import type { PrivateDataWrite } from '@heddle/core'
-import { Checks } from '../support/checks.ts'
+import { beforeAll, describe } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { sequence } from '../support/sequence.ts'
+import { isFull, keepsFolders } from '../support/settings.ts'
 import { ORDERER, PrivateNetwork } from './private-network.ts'
 
-const { values } = parseArgs({
-  options: {
-    dissemination: { type: 'string' },
-    /** Kills each member under load five times instead of once. */
-    full: { type: 'boolean', default: false },
-    /** Keeps the data folders, in .cache. */
-    keep: { type: 'boolean', default: false },
-  },
-})
-const checks = new Checks()
 const newMarker = (): string => randomBytes(24).toString('base64url')
 
-for (const dissemination of values.dissemination === undefined ? ['deliver', 'gossip'] : [values.dissemination]) {
-  const net = await PrivateNetwork.create(dissemination === 'gossip')
-  try {
-    await run(net, dissemination)
-  } finally {
-    await net.close(values.keep)
-  }
-}
-checks.end()
-
-async function run(net: PrivateNetwork, dissemination: string): Promise<void> {
-  const [org1, org2, org3] = [net.of('Org1'), net.of('Org2'), net.of('Org3')]
-  const members = [...org1, ...org2]
-  const failedBefore = checks.failed
-  // Each check builds on the state that the earlier ones left.
-  const check = async (name: string, body: () => Promise<string> | Promise<void>): Promise<void> => {
-    if (checks.failed === failedBefore) await checks.check(`${dissemination}: ${name}`, body, 600_000)
-  }
+describe.for(['deliver', 'gossip'])('private data among three organizations', (dissemination) => {
+  let net: PrivateNetwork
+  let org1: string[]
+  let org2: string[]
+  let org3: string[]
+  let members: string[]
+  beforeAll(async () => {
+    net = await PrivateNetwork.create(dissemination === 'gossip')
+    org1 = net.of('Org1')
+    org2 = net.of('Org2')
+    org3 = net.of('Org3')
+    members = [...org1, ...org2]
+    return () => net.close(keepsFolders)
+  })
+  const step = sequence()
   /** The values that members must have, by `collection/key`. */
   const live = new Map<string, string>()
   const erased: string[] = []
@@ -83,9 +68,9 @@ async function run(net: PrivateNetwork, dissemination: string): Promise<void> {
       await eventually(`the files of ${peer} have the value`, async () => (await net.search(peer, marker)).includes('files'))
   }
 
-  await check('the nodes start, and a chaincode with three collections is deployed', () => net.open())
+  step(`${dissemination}: the nodes start, and a chaincode with three collections is deployed`, () => net.open())
 
-  await check('a member gets values by push and by pull; the non-member has only the hash', async () => {
+  step(`${dissemination}: a member gets values by push and by pull; the non-member has only the hash`, async () => {
     const { value } = await put('pushed', 'first')
     await put('pulled', 'first')
     await hasAll('Org2')
@@ -94,7 +79,7 @@ async function run(net: PrivateNetwork, dissemination: string): Promise<void> {
     await assert.rejects(ask('Org3', 'get', 'pushed/first'), /does not have read access/)
   })
 
-  await check("the block stream has the private data for a member's client only", async () => {
+  step(`${dissemination}: the block stream has the private data for a member's client only`, async () => {
     const { value, block } = await put('pushed', 'streamed')
     const streamed = async (organization: string): Promise<readonly PrivateDataWrite[]> => {
       const channel = net.network.gateway(organization).channel('main')
@@ -112,40 +97,46 @@ async function run(net: PrivateNetwork, dissemination: string): Promise<void> {
     assert.deepEqual(await streamed('Org3'), [])
   })
 
-  await check('with the other member down, requiredPeerCount refuses the endorsement', async () => {
+  step(`${dissemination}: with the other member down, requiredPeerCount refuses the endorsement`, async () => {
     await net.kill(...org2)
     await assert.rejects(endorse('pushed', 'refused', newMarker()), /failed to distribute private collection/)
   })
 
-  await check('a member that returns while no holder runs commits on, reports the gap, and reconciles later', async () => {
-    const { block } = await put('pulled', 'while down')
-    await net.kill(...org1)
-    await net.start(...org2)
-    await net.settled()
-    await eventually(
-      'the metric shows the gap',
-      async () => (await net.metric(org2[0]!, 'heddle_private_data_missing', '"pulled"')) === 1,
-    )
-    const missing = [{ chaincode: 'vault', collection: 'pulled', transactions: 1, blocks: [block] }]
-    const report = await net.heddle('private-data', 'missing', '--config', 'network.json', '--organization', 'Org2')
-    assert.deepEqual(report, { peer: org2[0], channel: 'main', missing })
-    await net.start(...org1)
-    await hasAll('Org2')
-  })
+  step(
+    `${dissemination}: a member that returns while no holder runs commits on, reports the gap, and reconciles later`,
+    async () => {
+      const { block } = await put('pulled', 'while down')
+      await net.kill(...org1)
+      await net.start(...org2)
+      await net.settled()
+      await eventually(
+        'the metric shows the gap',
+        async () => (await net.metric(org2[0]!, 'heddle_private_data_missing', '"pulled"')) === 1,
+      )
+      const missing = [{ chaincode: 'vault', collection: 'pulled', transactions: 1, blocks: [block] }]
+      const report = await net.heddle('private-data', 'missing', '--config', 'network.json', '--organization', 'Org2')
+      assert.deepEqual(report, { peer: org2[0], channel: 'main', missing })
+      await net.start(...org1)
+      await hasAll('Org2')
+    },
+  )
 
-  await check('an acknowledged push survives kill -9 of all holders, and commits while the endorser is down', async () => {
-    const value = newMarker()
-    const transaction = await eventually('it is endorsed', () => endorse('pushed', 'endorsed', value))
-    await net.kill(...members)
-    await net.start(...org2)
-    await commit(transaction)
-    live.set('pushed/endorsed', value)
-    await hasAll('Org2')
-    await net.start(...org1)
-    await hasAll('Org1')
-  })
+  step(
+    `${dissemination}: an acknowledged push survives kill -9 of all holders, and commits while the endorser is down`,
+    async () => {
+      const value = newMarker()
+      const transaction = await eventually('it is endorsed', () => endorse('pushed', 'endorsed', value))
+      await net.kill(...members)
+      await net.start(...org2)
+      await commit(transaction)
+      live.set('pushed/endorsed', value)
+      await hasAll('Org2')
+      await net.start(...org1)
+      await hasAll('Org1')
+    },
+  )
 
-  await check('members are killed under load, and end with every acknowledged value', async () => {
+  step(`${dissemination}: members are killed under load, and end with every acknowledged value`, async () => {
     let written = 0
     let isRunning = true
     const writer = async (collection: string, index: number): Promise<void> => {
@@ -154,7 +145,7 @@ async function run(net: PrivateNetwork, dissemination: string): Promise<void> {
     const load = Promise.all(['pushed', 'pushed', 'pulled', 'pulled'].map(writer))
     const more = (goal = written + 20) => Promise.race([load, eventually('the load advances', async () => written >= goal)])
     try {
-      for (let round = values.full ? 5 : 1; round > 0; round--)
+      for (let round = isFull ? 5 : 1; round > 0; round--)
         for (const victim of [org2[0]!, org1[0]!]) {
           await more()
           await net.kill(victim)
@@ -169,22 +160,25 @@ async function run(net: PrivateNetwork, dissemination: string): Promise<void> {
     return `${written} transactions`
   })
 
-  await check("expired and purged values leave the members' files, although one member is killed after the purge", async () => {
-    const [purged, kept] = [await put('pushed', 'purged'), await put('pushed', 'kept')]
-    const brief = await put('brief', 'expiring')
-    for (const { value } of [purged, brief]) await isStored(value)
-    for (const name of ['pushed/purged', 'brief/expiring']) live.delete(name)
-    for (let tick = 0; tick < 3; tick++) await net.contract('Org1').submit('tick')
-    await net.contract('Org1').submit('purge', 'pushed', 'purged', { endorsingOrganizations: ['Org1MSP'] })
-    await net.kill(...org1)
-    await net.start(...org1)
-    for (const { value } of [purged, brief]) await vanishes(value)
-    await isStored(kept.value)
-    for (const name of ['pushed/purged', 'brief/expiring']) assert.equal((await ask('Org2', 'get', name)).length, 0)
-  })
+  step(
+    `${dissemination}: expired and purged values leave the members' files, although one member is killed after the purge`,
+    async () => {
+      const [purged, kept] = [await put('pushed', 'purged'), await put('pushed', 'kept')]
+      const brief = await put('brief', 'expiring')
+      for (const { value } of [purged, brief]) await isStored(value)
+      for (const name of ['pushed/purged', 'brief/expiring']) live.delete(name)
+      for (let tick = 0; tick < 3; tick++) await net.contract('Org1').submit('tick')
+      await net.contract('Org1').submit('purge', 'pushed', 'purged', { endorsingOrganizations: ['Org1MSP'] })
+      await net.kill(...org1)
+      await net.start(...org1)
+      for (const { value } of [purged, brief]) await vanishes(value)
+      await isStored(kept.value)
+      for (const name of ['pushed/purged', 'brief/expiring']) assert.equal((await ask('Org2', 'get', name)).length, 0)
+    },
+  )
 
-  await check(
-    "no value is in the non-member's or the orderer's files, log or messages; the same search finds them at a member",
+  step(
+    `${dissemination}: no value is in the non-member's or the orderer's files, log or messages; the same search finds them at a member`,
     async () => {
       // The first and last values of the load stand for the rest.
       const markers = [...live.values()]
@@ -202,7 +196,7 @@ async function run(net: PrivateNetwork, dissemination: string): Promise<void> {
     },
   )
 
-  await check('a late member gets the old values, except the expired and the purged one', async () => {
+  step(`${dissemination}: a late member gets the old values, except the expired and the purged one`, async () => {
     await net.deploy(['Org1', 'Org2', 'Org3'], 2)
     await hasAll('Org3')
     assert.deepEqual(await net.search(org3[0]!, live.get('pushed/first')!), ['files', 'messages'])
@@ -210,11 +204,11 @@ async function run(net: PrivateNetwork, dissemination: string): Promise<void> {
     return `${live.size} values`
   })
 
-  await check('the ledgers verify and have the same commit hash, whatever values each peer had', async () => {
+  step(`${dissemination}: the ledgers verify and have the same commit hash, whatever values each peer had`, async () => {
     await net.kill(...net.peers)
     const hashes = new Set<unknown>()
     for (const peer of [org1[0], org2[0], org3[0]])
       hashes.add(((await net.heddle('verify', `data/nodes/${peer}`)) as { commitHash: string }).commitHash)
     assert.equal(hashes.size, 1)
   })
-}
+})

@@ -1,0 +1,171 @@
+// Executes the commands of docs/guides/deploy-a-consortium.md, each in the folder of one organization, while clients submit transactions.
+// Between the sections of the guide it checks their effects and tries bad input.
+import assert from 'node:assert/strict'
+import { createNetworkFromFile, type MigrationStep } from '@heddle/core'
+import { beforeAll } from 'vitest'
+import { readMigrationFile } from '../../../packages/cli/dist/channel/migration-file.js'
+import { connectTo } from '../../../packages/cli/dist/network/client.js'
+import { eventually } from '../support/eventually.ts'
+import { type StepBody, sequence } from '../support/sequence.ts'
+import { isFull, keepsFolders } from '../support/settings.ts'
+import { refuses, refusesBadFiles, refusesBadRestores, refusesMinority } from './bad-input.ts'
+import { Consortium, ORGANIZATIONS } from './consortium.ts'
+import { Load } from './load.ts'
+import { assertKeysStayHome } from './private-keys.ts'
+
+let consortium: Consortium
+const load = new Load()
+const configOf = (organization: string): string => consortium.path(organization, 'network.yaml')
+
+beforeAll(async () => {
+  consortium = await Consortium.create()
+  return async () => {
+    await consortium.close(keepsFolders)
+    await load.stop()
+  }
+})
+
+const step = sequence()
+
+/** Registers a step after which the clients must still commit. */
+function stepUnderLoad(title: string, body: StepBody): void {
+  step(title, async () => {
+    const figures = await body()
+    await load.progress()
+    return figures ?? undefined
+  })
+}
+
+/** Returns the type, the state and the BFT consenters in the channel config at an organization's own node. */
+async function orderingAt(organization: string) {
+  type Values = {
+    ConsensusType: { value: { type: string; state: number } }
+    Orderers?: { value: { consenterMapping: { mspId: string }[] } }
+  }
+  const [inspected] = await consortium.json<{ config: { groups: { Orderer: { values: Values } } } }>(
+    organization,
+    'channel inspect',
+  )
+  const { ConsensusType, Orderers } = inspected!.config.groups.Orderer.values
+  const { type, state } = ConsensusType.value
+  return { type, isPaused: state !== 0, consenters: Orderers?.value.consenterMapping.map(({ mspId }) => mspId).sort() ?? [] }
+}
+
+/** Runs a signed migration at Notary, and ends it before a step as a crash would. */
+async function interruptMigration(file: string, at: MigrationStep): Promise<void> {
+  const [{ updates } = assert.fail()] = await readMigrationFile(consortium.path('exchange', file))
+  await using network = await createNetworkFromFile(configOf('notary'), { only: [] })
+  const onProgress = (next: string): void => assert.notEqual(next, at, 'interrupted')
+  await assert.rejects(network.channel('main').migrate({ signatures: updates, onProgress }), /interrupted/)
+  assert.equal((await orderingAt('notary')).isPaused, true)
+}
+
+stepUnderLoad('four organizations found a Raft channel from their bundles', async () => {
+  for (const section of ['Create the organizations', 'Found the channel', 'Start the nodes']) await consortium.run(section)
+  assert.equal((await orderingAt('notary')).type, 'etcdraft')
+})
+
+stepUnderLoad('each organization approves the chaincode, and the second commits it', async () => {
+  const output = await consortium.run('Deploy the chaincode')
+  assert.match(output, /approved orders.*BankMSP, SellerMSP.*\ndeployed orders.*\n.*already deployed/)
+  for (const organization of ['buyer', 'seller']) await load.start(configOf(organization))
+})
+
+stepUnderLoad('a private key, a duplicate MSP ID, a changed root and a foreign genesis block are refused', () =>
+  refusesBadFiles(consortium),
+)
+stepUnderLoad('a change without a majority is refused', () => refusesMinority(consortium))
+
+stepUnderLoad('another organization aborts an interrupted migration', async () => {
+  const migrate = (options: string) => `heddle channel migrate ${options} ../exchange/aborted.yaml --yes`
+  await consortium.shell('bank', migrate('--to bft --output'))
+  await refuses(consortium, 'notary', migrate('--file'), /COMMAND_SIGNATURES_MISSING/)
+  for (const signer of ['seller', 'buyer']) await consortium.shell(signer, migrate('--file ../exchange/aborted.yaml --output'))
+  await interruptMigration('aborted.yaml', 'hand-over')
+  await consortium.shell('buyer', migrate('--abort --file'))
+  assert.deepEqual(await orderingAt('buyer'), { type: 'etcdraft', isPaused: false, consenters: [] })
+})
+
+stepUnderLoad('the channel migrates to BFT with the signatures of a majority', async () => {
+  const signed = await consortium.run('Sign a migration to BFT')
+  assert.match(signed, /still needs.*\+ +type: BFT.*still needs.*no further signature is needed/s)
+  // The guide's command must then resume the migration.
+  if (isFull) await interruptMigration('migration.yaml', 'leave-maintenance')
+  const output = await consortium.run('Run the migration')
+  const consenters = ['BankMSP', 'BuyerMSP', 'NotaryMSP', 'SellerMSP']
+  assert.deepEqual(await orderingAt('notary'), { type: 'BFT', isPaused: false, consenters })
+  return /writes paused.*/.exec(output)?.[0]
+})
+
+stepUnderLoad('a fifth organization is admitted, and its orderer becomes a consenter', async () => {
+  assert.match(await consortium.run('Admit an organization'), /^placed$/m)
+  await consortium.run('Add a consenter')
+  assert.ok((await orderingAt('notary')).consenters.includes('CarrierMSP'))
+})
+
+stepUnderLoad('a peer is added and moved, and no other node restarts', async () => {
+  assert.match(await consortium.run('Add a peer'), /^placed$/m)
+  assert.match(await consortium.run('Move a peer'), /as seen by peer0.seller.*^peer1.buyer .* ok$/ms)
+})
+
+stepUnderLoad('the orderers reject a revoked key', async () => {
+  await consortium.run('Revoke a key')
+  using bob = await connectTo({ config: configOf('seller'), as: 'bob' })
+  const contract = bob.gateway.getNetwork('main').getContract('orders')
+  const endorsed = await contract.newProposal('put', { arguments: ['stolen', 'yes'] }).endorse()
+  await consortium.run('Publish the revocation')
+  await assert.rejects(endorsed.submit(), (error: object) => /revoked/i.test(JSON.stringify({ ...error, text: String(error) })))
+  await refuses(consortium, 'seller', 'heddle submit orders put stolen yes --as bob', /COMMAND_REFUSED/)
+})
+
+stepUnderLoad('a damaged backup and a restore over live data are refused', async () => {
+  await consortium.run('Back up the nodes')
+  await refusesBadRestores(consortium)
+})
+
+stepUnderLoad('a peer and an orderer are restored from their backups', async () => {
+  assert.match(await consortium.run('Restore the nodes'), /^placed$/m)
+})
+
+stepUnderLoad('an organization is removed with its consenter', async () => {
+  await consortium.run('Remove an organization')
+  assert.equal((await orderingAt('bank')).consenters.length, 4)
+  assert.deepEqual([...consortium.remaining.keys()], [])
+})
+
+step('every peer has every acknowledged transaction, and all nodes have the same chain', async () => {
+  await load.stop()
+  return assertNothingLost()
+})
+
+step("no private key is outside its owner's folder", async () => {
+  await consortium.stopAll()
+  return `${await assertKeysStayHome(consortium.root, ORGANIZATIONS, ['exchange', 'logs'])} keys`
+})
+
+async function assertNothingLost(): Promise<string> {
+  const ownerOf = (node: string): string => node.split('.')[1]!
+  const peers = ['peer0.buyer', 'peer1.buyer', 'peer0.seller', 'peer0.bank']
+  const orderers = ['orderer0.buyer', 'orderer0.seller', 'orderer0.bank', 'orderer0.notary']
+  await eventually('all nodes have the same last block', async () => {
+    const lists = [...peers.map((name) => [name, 'peer']), ...orderers.map((name) => [name, 'orderer'])].map(([name, role]) =>
+      consortium.json<{ channels: unknown }>(ownerOf(name!), `channel list --${role} ${name}`),
+    )
+    const [first, ...others] = (await Promise.all(lists)).map(([list]) => list!.channels)
+    for (const other of others) assert.deepEqual(other, first)
+  })
+  for (const peer of peers) {
+    const records = await consortium.json<{ key: string; value: string }>(
+      ownerOf(peer),
+      `state list orders --limit all --peer ${peer}`,
+    )
+    const state = new Map(records.map(({ key, value }) => [key, value]))
+    assert.deepEqual(
+      load.acknowledged.filter((key) => state.get(key) !== key),
+      [],
+      `lost at ${peer}`,
+    )
+    assert.equal(state.has('stolen'), false)
+  }
+  return `${load.acknowledged.length} acknowledged, ${load.failures} failed`
+}
