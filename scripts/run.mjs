@@ -113,18 +113,6 @@ const tasks = {
     about: 'pack, lint and install the packages; run their READMEs and generated plugins',
     steps: () => [['test/system/packages/main.ts', args]],
   },
-  'test:raft': {
-    about: 'kill orderer processes under load, at least 30 times',
-    steps: () => [['test/system/raft/main.ts', args]],
-  },
-  'test:kafka': {
-    about: 'order through a real Apache Kafka while killing brokers and orderers',
-    steps: () => [['test/system/kafka/main.ts', args]],
-  },
-  'test:state': {
-    about: 'keep the state in a real CouchDB and a real PostgreSQL while killing servers and peers',
-    steps: () => [['test/system/state/main.ts', args]],
-  },
   'test:compose': {
     about: 'validate generated Compose projects, and run their containers in Linux namespaces',
     steps: () => [['test/system/compose/compose.ts', args]],

@@ -5,6 +5,7 @@ import { delimiter, dirname, join } from 'node:path'
 import process from 'node:process'
 import { freePorts } from '@heddle/testkit'
 import { Child } from '../../../packages/testkit/src/child.ts'
+import { atExit } from '../support/at-exit.ts'
 
 const START_TIMEOUT_MS = 60_000
 /** The time for a broker to shut down cleanly and write its class archive. */
@@ -30,10 +31,6 @@ interface Broker {
   child: Child | undefined
 }
 
-/** The folders of all clusters of this process, which are removed when it exits. */
-const folders = new Set<string>()
-let cleanupInstalled = false
-
 /**
  * Apache Kafka on loopback ports, in KRaft mode, each broker a controller as well. The brokers never outlive this process.
  */
@@ -52,13 +49,18 @@ export class KafkaCluster {
     this.options = options
     this.folder = mkdtempSync(join(tmpdir(), 'heddle-kafka-'))
     this.archive = join(dirname(options.classPath.split(delimiter)[0]!), 'classes.jsa')
-    folders.add(this.folder)
-    installCleanup()
+    atExit(() => {
+      for (const { child } of this.brokers) child?.signal('SIGKILL')
+      rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 })
+    })
   }
 
   static async start(options: ClusterOptions): Promise<KafkaCluster> {
     const cluster = new KafkaCluster(options)
     try {
+      // Only a single broker writes the class archive, and several brokers are started in order to be killed.
+      if (options.brokers > 1 && !existsSync(cluster.archive))
+        await (await KafkaCluster.start({ brokers: 1, classPath: options.classPath })).stop()
       const ports = await freePorts(2 * options.brokers)
       cluster.brokers = Array.from({ length: options.brokers }, (_, i) => ({
         id: i + 1,
@@ -114,7 +116,6 @@ export class KafkaCluster {
     await this.saveClassArchive()
     await Promise.all(this.brokers.map(({ id }) => this.kill(id)))
     rmSync(this.folder, { recursive: true, force: true })
-    folders.delete(this.folder)
   }
 
   /** Returns a broker's last log lines, for a failed test. */
@@ -214,21 +215,5 @@ export class KafkaCluster {
       this.options.classPath,
       ...args,
     ]).output()
-  }
-}
-
-/** Removes the folders when this process exits, also on a signal. */
-function installCleanup(): void {
-  if (cleanupInstalled) return
-  cleanupInstalled = true
-  process.on('exit', () => {
-    for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
-  })
-  for (const [signal, status] of [
-    ['SIGINT', 130],
-    ['SIGTERM', 143],
-    ['SIGHUP', 129],
-  ] as const) {
-    process.on(signal, () => process.exit(status))
   }
 }

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { installOnce } from '../support/install.ts'
 
 const POM = fileURLToPath(new URL('./pom.xml', import.meta.url))
 const CACHE = fileURLToPath(new URL('../../../.cache/kafka', import.meta.url))
@@ -25,8 +26,9 @@ export function kafkaClassPath(log: (line: string) => void): string {
   }
   const jars = join(CACHE, 'jars')
   const pom = readFileSync(POM, 'utf8')
-  const isCurrent = existsSync(join(jars, STAMP)) && readFileSync(join(jars, STAMP), 'utf8') === pom
-  if (!isCurrent) download(jars, pom, log)
+  mkdirSync(CACHE, { recursive: true })
+  const isCurrent = () => existsSync(join(jars, STAMP)) && readFileSync(join(jars, STAMP), 'utf8') === pom
+  installOnce(jars, isCurrent, () => download(jars, pom, log))
   return readdirSync(jars)
     .filter((name) => name.endsWith('.jar'))
     .map((name) => join(jars, name))

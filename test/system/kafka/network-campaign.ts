@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createNetworkFromFile, type Network, seededRandom } from '@heddle/core'
-import type { CheckResult } from '../support/checks.ts'
 import { chainsOnDisk, checkOrderers, checkPeers } from '../support/killing/check-ledgers.ts'
 import { Load } from '../support/killing/load.ts'
 import { CHANNEL, ORDERERS, ORGANIZATIONS, PEERS, prepareKillNetwork } from '../support/killing/network.ts'
@@ -69,8 +69,8 @@ export async function networkCampaign({ cluster, admin, kills, log }: NetworkCam
       log(`${round + 1} of ${kills} rounds on a complete network, ${load.acknowledged.size} acknowledged`)
     }
     assert.ok(await load.end(STALL_TIMEOUT_MS), 'some transactions were never acknowledged')
-    const checks = await verdict(dirname(file), { orderers, peers, load })
-    const broken = checks.filter(({ complaints }) => complaints.length > 0)
+    const violations = await verdict(dirname(file), { orderers, peers, load })
+    const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
     assert.deepEqual(broken, [])
     return `${load.acknowledged.size} acknowledged; client errors: ${JSON.stringify(Object.fromEntries(load.refused))}`
   } finally {
@@ -97,7 +97,7 @@ async function victim(admin: ClusterAdmin, cluster: KafkaCluster, topic: string,
 async function verdict(
   folder: string,
   { orderers, peers, load }: { readonly orderers: OrdererChildren; readonly peers: Network; readonly load: Load },
-): Promise<CheckResult[]> {
+): Promise<Record<string, readonly string[]>> {
   const height = (await load.last()) + 1
   for (const peer of peers.peers) await peer.reach(CHANNEL, height)
   // Each orderer reads the topic independently, so the one that started last needs time to catch up.
@@ -108,19 +108,15 @@ async function verdict(
     await sleep(1_000)
     chains = await chainsAt(folder, orderers)
   }
-  return [
-    { name: 'no orderer exited unexpectedly', complaints: [...orderers.faults] },
+  return {
+    unexpectedExits: [...orderers.faults],
     ...checkOrderers(chains, height, load.acknowledged),
     ...(await checkPeers(peers.peers, [...chains.values()][0]!, height, load.acknowledged)),
-  ]
+  }
 }
 
 /** Stops the orderers and reads the chains from their disks. */
 async function chainsAt(folder: string, orderers: OrdererChildren) {
   await orderers.stop()
   return chainsOnDisk(folder)
-}
-
-function sleep(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, milliseconds))
 }

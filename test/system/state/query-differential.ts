@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { Json, StateDB } from '@heddle/core/plugin'
-import type { Checks } from '../support/checks.ts'
 import { RANDOM_INDEXES, type RandomQuery, randomDocuments, randomQueries } from './random-queries.ts'
 
 /*
@@ -16,42 +15,13 @@ const VERSION = { blockNumber: 1, txNumber: 0 }
 type Pages = readonly (readonly string[])[]
 type ReadPage = (bookmark: string) => Promise<{ readonly keys: readonly string[]; readonly bookmark: string } | undefined>
 
-/** @param stores factories of empty stores, which this function closes */
-export async function queryDifferential(
-  checks: Checks,
-  couchUrl: string,
-  stores: Record<string, () => Promise<StateDB>>,
-  full: boolean,
-): Promise<void> {
-  const seeds = Array.from({ length: full ? 10 : 1 }, (_, i) => i + 1)
-  const references = new Map<number, Promise<Reference>>()
-  for (const [name, open] of Object.entries(stores)) {
-    await checks.check(
-      `${name}: rich queries give CouchDB's results, order and pages`,
-      async () => {
-        let [compared, indexed] = [0, 0]
-        for (const seed of seeds) {
-          if (!references.has(seed)) references.set(seed, askCouchDb(couchUrl, seed, full ? 400 : 120))
-          const reference = await references.get(seed)!
-          const db = await open()
-          indexed += await compare(db, reference).finally(() => db.close())
-          compared += reference.answers.length
-        }
-        assert.ok(indexed > compared / 4, `only ${indexed} of ${compared} queries used an index`)
-        return `${compared} queries, ${indexed} of them on an index`
-      },
-      full ? 1_800_000 : undefined,
-    )
-  }
-}
-
-interface Reference {
+export interface Reference {
   readonly seed: number
   readonly documents: ReadonlyMap<string, Json>
   readonly answers: readonly (RandomQuery & { readonly pages: Pages })[]
 }
 
-async function askCouchDb(serverUrl: string, seed: number, count: number): Promise<Reference> {
+export async function askCouchDb(serverUrl: string, seed: number, count: number): Promise<Reference> {
   const { origin, username, password } = new URL(serverUrl)
   const database = `${origin}/differential_${randomUUID()}`
   const authorization = `Basic ${btoa(decodeURIComponent(`${username}:${password}`))}`
@@ -87,8 +57,8 @@ async function askCouchDb(serverUrl: string, seed: number, count: number): Promi
   }
 }
 
-/** Returns the number of queries that used an index. */
-async function compare(db: StateDB, { seed, documents, answers }: Reference): Promise<number> {
+/** Requires CouchDB's answers of an empty store, and returns the number of queries that used an index. */
+export async function compareAnswers(db: StateDB, { seed, documents, answers }: Reference): Promise<number> {
   const writes = [...documents].map(([key, content]) => ({
     namespace: NAMESPACE,
     key,

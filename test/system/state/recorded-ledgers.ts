@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { Block, BlockMetadataIndex } from '@heddle/core/model'
 import type { StateDB } from '@heddle/core/plugin'
 import { BlockFileStore, MemoryHistory, openPeerChannel, X509IdentityProvider } from '@heddle/core/testing'
-import { keyedHashSigner } from '../../../packages/testkit/src/ordering-conformance/keyed-hash-identity.ts'
+import { keyedHashSigner } from '@heddle/testkit'
 import { peerContext } from './stores.ts'
 
 const VECTORS = new URL('../../../packages/core/test/vectors/', import.meta.url)
@@ -13,7 +13,7 @@ const { TRANSACTIONS_FILTER, COMMIT_HASH } = BlockMetadataIndex
 export const RECORDED_LEDGERS = ['fabric-ledger', 'fabric-ledger-2', 'fabric-bft-ledger', 'fabric-ledger-1.4']
 
 /** Lets a peer validate and commit a recorded ledger on a store, and requires Fabric's flags and commit hash in every block. */
-export async function replayRecorded(name: string, state: StateDB): Promise<string> {
+export async function replayRecorded(name: string, state: StateDB): Promise<void> {
   const files = readdirSync(new URL(name, VECTORS)).filter((file) => file.endsWith('.block'))
   const [genesis, ...blocks] = files.sort().map((file) => Block.decode(readFileSync(new URL(`${name}/${file}`, VECTORS))))
   const { environment, signatures } = peerContext()
@@ -41,7 +41,6 @@ export async function replayRecorded(name: string, state: StateDB): Promise<stri
       [TRANSACTIONS_FILTER, COMMIT_HASH].map((index) => Buffer.from(block.metadataAt(index)).toString('hex'))
     for (const block of blocks)
       assert.deepEqual(results((await store.get(block.number))!), results(block), `block ${block.number}`)
-    return `${files.length} blocks`
   } finally {
     await channel.stop()
     await signatures.close()

@@ -2,8 +2,10 @@ import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { CertificateAuthority, seededRandom, systemClock } from '@heddle/core/plugin'
+import { freePorts } from '@heddle/testkit'
 import { Child } from '../../../packages/testkit/src/child.ts'
-import { freePorts } from '../../../packages/testkit/src/free-ports.ts'
+import { atExit } from '../support/at-exit.ts'
 import { couchDbRelease, postgresPrograms } from '../support/install.ts'
 
 const START_TIMEOUT_MS = 180_000
@@ -31,6 +33,11 @@ export interface ServerCertificate {
   readonly certificate: string
   readonly key: string
 }
+
+const authority = CertificateAuthority.createRoot({ commonName: 'test' }, { clock: systemClock, random: seededRandom('test') })
+const issued = authority.issueTls('database', ['127.0.0.1', 'database.example'])
+/** A certificate for the servers, with that of the authority that issued it. */
+export const SERVER_TLS = { certificate: issued.certificate, key: issued.privateKey!, ca: authority.chain[0]! }
 
 /** A server on a loopback port, with its data in a temporary folder. It never outlives this process. */
 export class ServerProcess {
@@ -162,7 +169,7 @@ async function run(server: ServerProcess, folder: string, url: string, tlsUrl: s
 /** Creates a folder that is removed at exit. `write` adds a file that only the owner can read, and returns its path. */
 function dataFolder(name: string, owner?: typeof NOBODY): { folder: string; write(file: string, text: string): string } {
   const folder = mkdtempSync(join(tmpdir(), `heddle-${name}-`))
-  process.once('exit', () => remove(folder))
+  atExit(() => remove(folder))
   if (owner !== undefined) chownSync(folder, owner.uid, owner.gid)
   const write = (file: string, text: string): string => {
     const path = join(folder, file)

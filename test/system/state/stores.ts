@@ -194,3 +194,24 @@ export class Relay {
     }
   }
 }
+
+/** Commits the next block. A value of undefined deletes its key, and one that is not a string is written as JSON. */
+export async function put(db: StateDB, values: Iterable<readonly [string, unknown]>, namespace = 'cc'): Promise<void> {
+  const version = { blockNumber: ((await db.savePoint())?.blockNumber ?? 0) + 1, txNumber: 0 }
+  const bytes = (value: unknown) =>
+    value === undefined ? undefined : Buffer.from(typeof value === 'string' ? value : JSON.stringify(value))
+  await db.commit(
+    [...values].map(([key, value]) => ({ namespace, key, value: bytes(value), metadata: undefined, version })),
+    version,
+  )
+}
+
+/** Runs a task on a store, and closes the store. */
+export async function withStore<T>(opening: Promise<StateDB>, task: (db: StateDB) => Promise<T>): Promise<T> {
+  const db = await opening
+  try {
+    return await task(db)
+  } finally {
+    await db.close()
+  }
+}

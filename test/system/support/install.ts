@@ -49,14 +49,18 @@ export function installDebianPackages(...names: string[]): void {
 /** Installs a package from conda-forge unless it is cached, and returns its prefix. */
 function condaPackage(name: string, version: string, advice: string): string {
   const prefix = join(cacheFolder(), `${name}-${version}`)
-  exclusively(prefix, () => installFromConda(prefix, name, version, advice))
+  installOnce(
+    prefix,
+    () => existsSync(stampOf(prefix)),
+    () => installFromConda(prefix, name, version, advice),
+  )
   return prefix
 }
 
+/** A prefix cannot be renamed, so a stamp tells a complete installation from an interrupted one. */
+const stampOf = (prefix: string): string => join(prefix, '.complete')
+
 function installFromConda(prefix: string, name: string, version: string, advice: string): void {
-  // A prefix cannot be renamed, so a stamp tells a complete installation from an interrupted one.
-  const stamp = join(prefix, '.complete')
-  if (existsSync(stamp)) return
   const client = CONDA_CLIENTS.find((each) => spawnSync(each, ['--version']).status === 0)
   if (client === undefined) throw new ServerUnavailableError(`${name} comes from conda-forge: install micromamba, ${advice}`)
   process.stderr.write(`installing ${name} ${version} from conda-forge into ${prefix}\n`)
@@ -65,15 +69,16 @@ function installFromConda(prefix: string, name: string, version: string, advice:
   const { status, stdout, stderr } = spawnSync(client, args, { encoding: 'utf8' })
   if (status !== 0)
     throw new ServerUnavailableError(`${client} could not install ${name}; fix that, ${advice}\n${stdout}${stderr}`)
-  writeFileSync(stamp, '')
+  writeFileSync(stampOf(prefix), '')
 }
 
-/** Installs into a folder while no other process does, because test files that run in parallel may need the same server. */
-export function exclusively(folder: string, install: () => void): void {
+/** Installs into a folder unless that is done. It holds a lock, because test files that run in parallel may need the same server. */
+export function installOnce(folder: string, isInstalled: () => boolean, install: () => void): void {
+  if (isInstalled()) return
   const lock = `${folder}.lock`
   while (!tryLock(lock)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOCK_POLL_INTERVAL_MS)
   try {
-    install()
+    if (!isInstalled()) install()
   } finally {
     rmSync(lock, { force: true })
   }

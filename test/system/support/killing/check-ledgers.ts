@@ -3,11 +3,29 @@ import { join } from 'node:path'
 import { type Peer, seededRandom, silentLogger } from '@heddle/core'
 import { type Block, BlockMetadataIndex, Metadata } from '@heddle/core/model'
 import { BlockFileStore, fileDisk } from '@heddle/core/testing'
-import type { CheckResult } from '../checks.ts'
 import { CHANNEL, nodeFolder, ORDERERS } from './network.ts'
 
 const VALID = 0
 const MAX_COMPLAINTS = 5
+
+/** What is wrong with the orderers' chains. Each list must be empty. */
+export interface OrdererViolations {
+  /** Acknowledged transactions that an orderer lacks. */
+  readonly missing: readonly string[]
+  /** Blocks whose header, data or OrdererBlockMetadata differ between orderers. */
+  readonly different: readonly string[]
+}
+
+/** What is wrong with the peers' chains. Each list must be empty. */
+export interface PeerViolations {
+  /** Acknowledged transactions that are not VALID on a peer. */
+  readonly notValid: readonly string[]
+  readonly validTwice: readonly string[]
+  /** Blocks that a peer lacks, or that differ from the orderers' blocks. */
+  readonly forked: readonly string[]
+  /** The commit hashes, unless all peers have the same one. */
+  readonly unequalHashes: readonly string[]
+}
 
 /** Reads the chain of a stopped orderer from its disk. */
 export async function chainOnDisk(folder: string, name: string): Promise<Block[]> {
@@ -40,7 +58,7 @@ export function checkOrderers(
   chains: ReadonlyMap<string, readonly Block[]>,
   height: number,
   acknowledged: ReadonlySet<string>,
-): CheckResult[] {
+): OrdererViolations {
   const missing: string[] = []
   const different: string[] = []
   const [first, reference] = [...chains][0]!
@@ -55,13 +73,7 @@ export function checkOrderers(
       if (what !== undefined) different.push(`block ${i}: ${name} and ${first} differ in ${what}`)
     }
   }
-  return [
-    { name: `every acknowledged transaction (${acknowledged.size}) is in the ledger of every orderer`, complaints: missing },
-    {
-      name: `header, data and OrdererBlockMetadata of ${height} blocks are equal on all orderers`,
-      complaints: different,
-    },
-  ]
+  return { missing, different }
 }
 
 function difference(a: Block, b: Block): string | undefined {
@@ -77,7 +89,7 @@ export async function checkPeers(
   orderer: readonly Block[],
   height: number,
   acknowledged: ReadonlySet<string>,
-): Promise<CheckResult[]> {
+): Promise<PeerViolations> {
   const absent: string[] = []
   const twice: string[] = []
   const hashes: string[] = []
@@ -102,13 +114,10 @@ export async function checkPeers(
     if (chain.length < height) forked.push(`${peer.name} has ${chain.length} blocks of ${height}`)
     hashes.push(Buffer.from(chain.at(-1)?.metadataAt(BlockMetadataIndex.COMMIT_HASH) ?? []).toString('hex'))
   }
-  return [
-    { name: 'every acknowledged transaction is VALID on every peer', complaints: absent.slice(0, MAX_COMPLAINTS) },
-    { name: 'no transaction is VALID twice', complaints: twice.slice(0, MAX_COMPLAINTS) },
-    { name: 'the peers have the blocks of the orderers', complaints: forked.slice(0, MAX_COMPLAINTS) },
-    {
-      name: `all ${peers.length} peers have the same commit hash`,
-      complaints: new Set(hashes).size === 1 && hashes[0] !== '' ? [] : hashes,
-    },
-  ]
+  return {
+    notValid: absent.slice(0, MAX_COMPLAINTS),
+    validTwice: twice.slice(0, MAX_COMPLAINTS),
+    forked: forked.slice(0, MAX_COMPLAINTS),
+    unequalHashes: new Set(hashes).size === 1 && hashes[0] !== '' ? [] : hashes,
+  }
 }

@@ -6,44 +6,16 @@ import { join } from 'node:path'
 import type { StateDB, StateServerOptions } from '@heddle/core/plugin'
 import { retrying } from '../../../packages/testkit/src/backend.ts'
 import { drain } from '../../../packages/testkit/src/state-db-conformance/subject.ts'
-import type { Checks } from '../support/checks.ts'
-import { CouchStore, type PostgresStore, peerContext, Relay, type ServerStore } from './stores.ts'
-
-type Store = CouchStore | PostgresStore
-
-/** Only detects hangs. The largest batch takes CouchDB two minutes on a busy machine. */
-const TIMEOUT_MS = 600_000
-
-/** Commits the next block. A value of undefined deletes its key, and one that is not a string is written as JSON. */
-export async function put(db: StateDB, values: Iterable<readonly [string, unknown]>, namespace = 'cc'): Promise<void> {
-  const version = { blockNumber: ((await db.savePoint())?.blockNumber ?? 0) + 1, txNumber: 0 }
-  const bytes = (value: unknown) =>
-    value === undefined ? undefined : Buffer.from(typeof value === 'string' ? value : JSON.stringify(value))
-  await db.commit(
-    [...values].map(([key, value]) => ({ namespace, key, value: bytes(value), metadata: undefined, version })),
-    version,
-  )
-}
-
-/** Runs a task on a store, and closes the store. */
-export async function withStore<T>(opening: Promise<StateDB>, task: (db: StateDB) => Promise<T>): Promise<T> {
-  const db = await opening
-  try {
-    return await task(db)
-  } finally {
-    await db.close()
-  }
-}
+import { SERVER_TLS } from './servers.ts'
+import type { StoreTest } from './store-suite.ts'
+import { CouchStore, peerContext, put, Relay, type ServerStore, withStore } from './stores.ts'
 
 const text = async (db: StateDB, key: string) => Buffer.from((await db.get('cc', key))?.value ?? []).toString()
 const nameOf = ({ prefix }: StateServerOptions): string => `${prefix}_peer0_org1_main`
 const opens = (store: ServerStore, options: StateServerOptions) => withStore(store.open(options), (db) => put(db, [['k', 'v']]))
 
-/** @param ca the PEM certificate of the authority that issued the server's certificate */
-export async function serverChecks(checks: Checks, store: Store, ca: string): Promise<void> {
-  const check = (name: string, body: () => Promise<void>) => checks.check(`${store.name}: ${name}`, body, TIMEOUT_MS)
-
-  await check('the password comes from a file or the environment, and no error shows it', async () => {
+export function serverTests(test: StoreTest): void {
+  test('the password comes from a file or the environment, and no error shows it', async (store) => {
     using folder = mkdtempDisposableSync(join(tmpdir(), 'heddle-secret-'))
     const url = new URL(store.server.url)
     const [username, password] = [url.username, url.password].map(decodeURIComponent) as [string, string]
@@ -63,18 +35,17 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     })
   })
 
-  const { tlsUrl } = store.server
-  if (tlsUrl === undefined)
-    process.stdout.write(`     ${store.name}: TLS and crashes are not tested on a server from the environment\n`)
-  else
-    await check("TLS verifies the server's certificate and name", async () => {
-      await opens(store, { ...store.options(tlsUrl), tls: { ca } })
-      await opens(store, { ...store.options(tlsUrl), tls: { ca, serverName: 'database.example' } })
-      for (const tls of [true, { ca, serverName: 'other.example' }])
-        await assert.rejects(opens(store, { ...store.options(tlsUrl), tls }), { code: 'STATE_DB_ACCESS_DENIED' })
-    })
+  test("TLS verifies the server's certificate and name", async (store, { skip }) => {
+    const { tlsUrl } = store.server
+    if (tlsUrl === undefined) return skip('a server from the environment has no known certificate')
+    const { ca } = SERVER_TLS
+    await opens(store, { ...store.options(tlsUrl), tls: { ca } })
+    await opens(store, { ...store.options(tlsUrl), tls: { ca, serverName: 'database.example' } })
+    for (const tls of [true, { ca, serverName: 'other.example' }])
+      await assert.rejects(opens(store, { ...store.options(tlsUrl), tls }), { code: 'STATE_DB_ACCESS_DENIED' })
+  })
 
-  await check("another peer's database is refused and left unchanged, even if the peers have the same name", async () => {
+  test("another peer's database is refused and left unchanged, even if the peers have the same name", async (store) => {
     const [options, context] = [store.options(), peerContext()]
     await withStore(store.open(options, context), (db) => put(db, [['k', 'mine']]))
     const other = await store.provider(options)
@@ -84,7 +55,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     assert.equal(await withStore(store.open(options, context), (db) => text(db, 'k')), 'mine')
   })
 
-  await check("another application's database is refused", async () => {
+  test("another application's database is refused", async (store) => {
     const options = store.options()
     const name = nameOf(options)
     if (store instanceof CouchStore) for (const path of [name, `${name}/theirs`]) await store.request('PUT', path, {})
@@ -93,30 +64,27 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
   })
 
   for (const reopens of [false, true]) {
-    await check(
-      `a commit that is cut off halfway is all or nothing ${reopens ? 'after a restart' : 'for the running peer'}`,
-      async () => {
-        using relay = await Relay.to(store.server.url)
-        const [options, context] = [store.options(relay.url), peerContext()]
-        let db = await store.open(options, context)
-        await put(db, [['deleted', 'old']])
-        // Each store sends a batch of this size in several requests.
-        const values = Array.from({ length: 80 }, (_, i) => [`k${i}`, 'v'.repeat(60_000)] as const)
-        let requests = 0
-        relay.failsAt = (data) => /_bulk_docs|INSERT INTO/.test(data.toString('latin1')) && ++requests === 2
-        await assert.rejects(put(db, [...values, ['deleted', undefined]]), { code: 'STATE_DB_OUTCOME_UNKNOWN' })
-        relay.reconnect()
-        if (reopens) db = await db.close().then(() => store.open(options, context))
-        const entries = await retrying(() => drain(db.range('cc', '', '')))
-        // CouchDB has recorded the batch and finishes it. PostgreSQL has rolled it back.
-        assert.deepEqual([(await db.savePoint())?.blockNumber, entries.length], store instanceof CouchStore ? [2, 80] : [1, 1])
-        await put(db, [['k0', 'next']])
-        await db.close()
-      },
-    )
+    test(`a commit that is cut off halfway is all or nothing ${reopens ? 'after a restart' : 'for the running peer'}`, async (store) => {
+      using relay = await Relay.to(store.server.url)
+      const [options, context] = [store.options(relay.url), peerContext()]
+      let db = await store.open(options, context)
+      await put(db, [['deleted', 'old']])
+      // Each store sends a batch of this size in several requests.
+      const values = Array.from({ length: 80 }, (_, i) => [`k${i}`, 'v'.repeat(60_000)] as const)
+      let requests = 0
+      relay.failsAt = (data) => /_bulk_docs|INSERT INTO/.test(data.toString('latin1')) && ++requests === 2
+      await assert.rejects(put(db, [...values, ['deleted', undefined]]), { code: 'STATE_DB_OUTCOME_UNKNOWN' })
+      relay.reconnect()
+      if (reopens) db = await db.close().then(() => store.open(options, context))
+      const entries = await retrying(() => drain(db.range('cc', '', '')))
+      // CouchDB has recorded the batch and finishes it. PostgreSQL has rolled it back.
+      assert.deepEqual([(await db.savePoint())?.blockNumber, entries.length], store instanceof CouchStore ? [2, 80] : [1, 1])
+      await put(db, [['k0', 'next']])
+      await db.close()
+    })
   }
 
-  await check('a batch that is longer than a string in base64 or hex is committed, and found after a restart', async () => {
+  test('a batch that is longer than a string in base64 or hex is committed, and found after a restart', async (store) => {
     const [options, context] = [store.options(), peerContext()]
     const version = { blockNumber: 1, txNumber: 0 }
     const [value, metadata] = [Uint8Array.of(1), Buffer.alloc(9 << 20, 1)]
@@ -127,7 +95,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     )
   })
 
-  await check('a page of large values ends early, and no result is lost', async () => {
+  test('a page of large values ends early, and no result is lost', async (store) => {
     using relay = await Relay.to(store.server.url)
     await withStore(store.open(store.options(relay.url)), async (db) => {
       const keys = Array.from({ length: 40 }, (_, i) => `k${i + 10}`)
@@ -151,7 +119,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     })
   })
 
-  await check('a query that meets an outage continues where it was', async () => {
+  test('a query that meets an outage continues where it was', async (store) => {
     using relay = await Relay.to(store.server.url)
     await withStore(store.open(store.options(relay.url)), async (db) => {
       await put(
@@ -167,7 +135,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     })
   })
 
-  await check('a server that has lost a block is noticed before anything is read from it', async () => {
+  test('a server that has lost a block is noticed before anything is read from it', async (store) => {
     using relay = await Relay.to(store.server.url)
     const options = store.options(relay.url)
     await withStore(store.open(options), async (db) => {
@@ -188,7 +156,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     })
   })
 
-  await check('a copy of a peer cannot overwrite what the other has committed', async () => {
+  test('a copy of a peer cannot overwrite what the other has committed', async (store) => {
     const [options, context] = [store.options(), peerContext()]
     await withStore(store.open(options, context), (first) =>
       withStore(store.open(options, context), async (copy) => {
@@ -203,7 +171,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     )
   })
 
-  await check("the server's own tools read JSON values, and a value that they change is not served", async () => {
+  test("the server's own tools read JSON values, and a value that they change is not served", async (store) => {
     const options = store.options()
     await withStore(store.open(options), async (db) => {
       await put(db, [['alice', { balance: 1357 }]])
@@ -223,7 +191,7 @@ export async function serverChecks(checks: Checks, store: Store, ca: string): Pr
     })
   })
 
-  await check('a staging store replaces the current one only when it is promoted', async () => {
+  test('a staging store replaces the current one only when it is promoted', async (store) => {
     const options = store.options()
     const provider = await store.provider(options)
     await withStore(provider.open('main'), (db) => put(db, [['k', 'first']]))

@@ -1,138 +1,25 @@
+// The ordered log and the ordering plugin on a real broker.
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
-import { type Environment, HeddleError, type LogChannel, type LogRecord, type OrderedLogProvider } from '@heddle/core/plugin'
-import { memoryDisk, noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
+import { setTimeout as sleep } from 'node:timers/promises'
+import kafka, { type KafkaOptions } from '@heddle/consensus-kafka'
+import type { HeddleError, OrderedLogProvider } from '@heddle/core/plugin'
 import { orderedLogConformance, orderingConformance } from '@heddle/testkit'
+import { beforeAll, describe, it } from 'vitest'
 import { kafkaLogs } from '../../../packages/consensus-kafka/src/cluster/kafka-logs.ts'
 import { requiredSettings } from '../../../packages/consensus-kafka/src/cluster/topic-settings.ts'
-import kafka, { type KafkaOptions } from '../../../packages/consensus-kafka/src/index.ts'
-import type { Checks } from '../support/checks.ts'
-import type { ClusterAdmin } from './cluster-admin.ts'
+import { GIVEN_BROKERS, startTestCluster, type TestCluster } from './test-cluster.ts'
+import { channelInfo, environment, errorOf, MAX_RECORD_BYTES, provider, START, some, take, uniquePrefix } from './test-logs.ts'
 
-export interface TestCluster {
-  readonly brokers: readonly string[]
-  readonly admin: ClusterAdmin
-  /** The options that the cluster requires, such as allowSingleBroker or TLS. */
-  readonly options: KafkaOptions
-}
+const NAME = GIVEN_BROKERS.length > 0 ? 'the given cluster' : 'one broker'
+const replicas = GIVEN_BROKERS.length > 0 ? 3 : 1
 
-export const environment: Environment = {
-  clock: systemClock,
-  random: seededRandom('kafka'),
-  disk: memoryDisk(),
-  logger: silentLogger,
-  metrics: noMetrics,
-  transport: undefined as never,
-}
+let cluster: TestCluster
+beforeAll(async () => {
+  cluster = await startTestCluster()
+  return () => cluster.stop()
+})
 
-const MAX_RECORD_BYTES = 1024 * 1024
-const START = new Uint8Array(0)
-export const channelInfo: LogChannel = {
-  genesisHash: new Uint8Array(32),
-  members: ['conformance'],
-  largestRecord: MAX_RECORD_BYTES,
-}
-const some = (texts: readonly string[]): Uint8Array[] => texts.map((text) => Buffer.from(text))
-
-/** Returns a topic prefix that no other test uses. */
-export function uniquePrefix(): string {
-  return `test-${randomBytes(5).toString('hex')}.`
-}
-
-function provider({ brokers, options }: TestCluster, more: KafkaOptions = {}): OrderedLogProvider {
-  return kafkaLogs({ node: 'conformance', environment }, { topicPrefix: uniquePrefix(), ...options, ...more, brokers })
-}
-
-/** Reads at least `count` records. */
-export async function take(
-  log: { read(after: Uint8Array, signal: AbortSignal): AsyncIterable<readonly LogRecord[]> },
-  after: Uint8Array,
-  count: number,
-): Promise<LogRecord[]> {
-  const abort = new AbortController()
-  const taken: LogRecord[] = []
-  for await (const records of log.read(after, abort.signal)) if (taken.push(...records) >= count) break
-  abort.abort()
-  return taken
-}
-
-export async function errorOf(work: Promise<unknown>): Promise<HeddleError> {
-  const error = await work.then(
-    () => undefined,
-    (thrown: unknown) => thrown,
-  )
-  assert.ok(error instanceof HeddleError, `expected a typed error, got ${String(error)}`)
-  return error
-}
-
-/** Runs the log and ordering conformance suites on a real broker. */
-export async function conformance(checks: Checks, cluster: TestCluster, name: string, nodes: readonly number[]): Promise<void> {
-  await checks.suite((api) =>
-    orderedLogConformance(api, {
-      name,
-      largest: MAX_RECORD_BYTES,
-      create: async () => {
-        const providers: OrderedLogProvider[] = []
-        const topicPrefix = uniquePrefix()
-        const another = async (): Promise<OrderedLogProvider> => {
-          const created = provider(cluster, { topicPrefix })
-          providers.push(created)
-          return created
-        }
-        const stop = async (): Promise<void> => {
-          for (const each of providers.splice(0)) await each.stop()
-        }
-        return {
-          provider: await another(),
-          another,
-          reopen: async () => {
-            await stop()
-            return another()
-          },
-          dispose: stop,
-        }
-      },
-    }),
-  )()
-  for (const count of nodes) {
-    await checks.suite((api) =>
-      orderingConformance(api, {
-        name: `${name}, ${count} orderer${count === 1 ? '' : 's'}`,
-        plugin: kafka,
-        nodes: count,
-        prepare: async () => ({ options: { ...cluster.options, brokers: cluster.brokers, topicPrefix: uniquePrefix() } }),
-      }),
-    )()
-  }
-}
-
-/** Checks that compressed records round-trip. */
-export async function compressions(checks: Checks, cluster: TestCluster): Promise<void> {
-  for (const compression of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
-    await checks.check(`records compressed with ${compression} round-trip`, async () => {
-      const logs = provider(cluster, { compression })
-      const log = await logs.open('channel', channelInfo)
-      await log.start()
-      const records = Array.from({ length: 50 }, (_, i) => Buffer.from(`record ${i} `.repeat(i + 1)))
-      await log.append(records)
-      const read = await take(log, START, 50)
-      assert.deepEqual(
-        read.map(({ data }) => Buffer.from(data).toString()),
-        records.map(String),
-      )
-      const after = await take(log, read[20]!.position, 29)
-      assert.deepEqual(
-        after.map(({ data }) => Buffer.from(data).toString()),
-        records.slice(21).map(String),
-      )
-      await log.stop()
-      await logs.stop()
-    })
-  }
-}
-
-/** Checks that each wrong topic setting is reported with its current and required value. */
-export async function topicChecks(checks: Checks, cluster: TestCluster, replicas: number): Promise<void> {
+describe('topic settings', () => {
   const good = requiredSettings(MAX_RECORD_BYTES, replicas === 1 ? 1 : 2)
   const wrong: readonly { setting: string; value: string; partitions?: number }[] = [
     { setting: 'partitions', value: '2', partitions: 2 },
@@ -143,7 +30,7 @@ export async function topicChecks(checks: Checks, cluster: TestCluster, replicas
     { setting: 'max.message.bytes', value: '1000000' },
   ]
   for (const { setting, value, partitions = 1 } of wrong) {
-    await checks.check(`a topic with ${setting}=${value} is rejected`, async () => {
+    it(`a topic with ${setting}=${value} is rejected`, async () => {
       const topic = `${uniquePrefix()}wrong`
       const configs = setting === 'partitions' ? good : { ...good, [setting]: value }
       await cluster.admin.createTopic(topic, partitions, replicas, configs)
@@ -158,10 +45,9 @@ export async function topicChecks(checks: Checks, cluster: TestCluster, replicas
       )
       assert.ok(error.message.includes(setting) && error.message.includes(value) && named[0]!.needed.length > 0)
       await logs.stop()
-      return error.message.slice(error.message.indexOf(':') + 2)
     })
   }
-  await checks.check('all wrong settings are reported together', async () => {
+  it('all wrong settings are reported together', async () => {
     const topic = `${uniquePrefix()}wrong`
     await cluster.admin.createTopic(topic, 1, replicas, { 'retention.ms': '1000000', 'unclean.leader.election.enable': 'true' })
     const logs = provider(cluster, { topics: { channel: topic } })
@@ -171,7 +57,7 @@ export async function topicChecks(checks: Checks, cluster: TestCluster, replicas
       assert.ok(named.includes(setting))
     await logs.stop()
   })
-  await checks.check('a missing topic is an error when createTopics is off', async () => {
+  it('a missing topic is an error when createTopics is off', async () => {
     const logs = provider(cluster, { createTopics: false })
     const error = await errorOf((await logs.open('channel', channelInfo)).start())
     assert.equal(error.code, 'KAFKA_TOPIC_MISSING')
@@ -179,7 +65,7 @@ export async function topicChecks(checks: Checks, cluster: TestCluster, replicas
       assert.ok(error.message.includes(`${setting}=${value}`), `${setting} is not named`)
     await logs.stop()
   })
-  await checks.check('a correctly configured topic that an operator created is accepted', async () => {
+  it('a correctly configured topic that an operator created is accepted', async () => {
     const topic = `${uniquePrefix()}right`
     await cluster.admin.createTopic(topic, 1, replicas, good)
     const logs = provider(cluster, { createTopics: false, topics: { channel: topic } })
@@ -189,7 +75,7 @@ export async function topicChecks(checks: Checks, cluster: TestCluster, replicas
     await log.stop()
     await logs.stop()
   })
-  await checks.check('a topic with one replica is rejected without allowSingleBroker', async () => {
+  it('a topic with one replica is rejected without allowSingleBroker', async () => {
     const topic = `${uniquePrefix()}single`
     await cluster.admin.createTopic(topic, 1, 1, requiredSettings(MAX_RECORD_BYTES, 1))
     const strict = provider(cluster, { allowSingleBroker: false, topics: { channel: topic } })
@@ -202,9 +88,8 @@ export async function topicChecks(checks: Checks, cluster: TestCluster, replicas
     const lax = provider(cluster, { allowSingleBroker: true, topics: { channel: topic } })
     await (await lax.open('channel', channelInfo)).start()
     await lax.stop()
-    return error.message.slice(error.message.indexOf(':') + 2)
   })
-  await checks.check('unreachable brokers are named in the error', async () => {
+  it('unreachable brokers are named in the error', async () => {
     const logs = kafkaLogs(
       { node: 'conformance', environment },
       { brokers: ['127.0.0.1:1'], timeouts: { start: 300, connect: 200 } },
@@ -214,49 +99,9 @@ export async function topicChecks(checks: Checks, cluster: TestCluster, replicas
     assert.match(error.message, /127\.0\.0\.1:1/)
     await logs.stop()
   })
-}
+})
 
-/** The checks that need several brokers. */
-export async function replicaChecks(checks: Checks, cluster: TestCluster): Promise<void> {
-  for (const value of ['1', '3']) {
-    await checks.check(`a topic with min.insync.replicas=${value} of 3 replicas is rejected`, async () => {
-      const topic = `${uniquePrefix()}wrong`
-      await cluster.admin.createTopic(topic, 1, 3, { ...requiredSettings(MAX_RECORD_BYTES, 2), 'min.insync.replicas': value })
-      const logs = provider(cluster, { topics: { channel: topic } })
-      const error = await errorOf((await logs.open('channel', channelInfo)).start())
-      const named = error.data.settings as { setting: string; value: string }[]
-      assert.deepEqual(
-        named.map((each) => [each.setting, each.value]),
-        [['min.insync.replicas', value]],
-      )
-      await logs.stop()
-      return error.message.slice(error.message.indexOf(':') + 2)
-    })
-  }
-  await checks.check('a topic with replication.factor=2 is rejected', async () => {
-    const topic = `${uniquePrefix()}wrong`
-    await cluster.admin.createTopic(topic, 1, 2, requiredSettings(MAX_RECORD_BYTES, 1))
-    const logs = provider(cluster, { topics: { channel: topic } })
-    const error = await errorOf((await logs.open('channel', channelInfo)).start())
-    assert.deepEqual(
-      (error.data.settings as { setting: string }[]).map(({ setting }) => setting),
-      ['replication.factor'],
-    )
-    await logs.stop()
-  })
-  await checks.check('a created topic has three replicas and all required settings', async () => {
-    const logs = provider(cluster)
-    const log = await logs.open('channel', channelInfo)
-    // Startup validates a topic that it created like any other.
-    await log.start()
-    await log.append(some(['a']))
-    await log.stop()
-    await logs.stop()
-  })
-}
-
-/** Checks that a reader stops with an error after retention, deletion or a lost tail. */
-export async function truncationChecks(checks: Checks, cluster: TestCluster): Promise<void> {
+describe('retention, deletion and a lost tail', () => {
   const opened = async (more: KafkaOptions = {}) => {
     const topic = `${uniquePrefix()}channel`
     const logs = provider(cluster, { topics: { channel: topic }, ...more })
@@ -271,7 +116,7 @@ export async function truncationChecks(checks: Checks, cluster: TestCluster): Pr
   const numbered = (from: number, to: number): Uint8Array[] =>
     some(Array.from({ length: to - from }, (_, i) => `record ${from + i}`))
 
-  await checks.check('records that retention deleted stop the reader with LOG_TRUNCATED', async () => {
+  it('records that retention deleted stop the reader with LOG_TRUNCATED', async () => {
     const { topic, log, stop } = await opened()
     const position = await log.append(numbered(0, 5))
     await log.append(numbered(5, 10))
@@ -281,10 +126,9 @@ export async function truncationChecks(checks: Checks, cluster: TestCluster): Pr
     const fromStart = await errorOf(take(log, START, 1))
     assert.equal(fromStart.code, 'LOG_TRUNCATED')
     await stop()
-    return error.message
   })
 
-  await checks.check('a reader continues when only consumed records were deleted', async () => {
+  it('a reader continues when only consumed records were deleted', async () => {
     const { topic, log, stop } = await opened()
     const position = await log.append(numbered(0, 5))
     await log.append(numbered(5, 8))
@@ -297,7 +141,7 @@ export async function truncationChecks(checks: Checks, cluster: TestCluster): Pr
     await stop()
   })
 
-  await checks.check('a lagging reader stops instead of skipping deleted records', async () => {
+  it('a lagging reader stops instead of skipping deleted records', async () => {
     const { topic, log, stop } = await opened({ requests: { fetchBytes: 1024 } })
     for (let i = 0; i < 40; i++) await log.append([Buffer.alloc(900, i + 1)])
     const seen: number[] = []
@@ -318,10 +162,9 @@ export async function truncationChecks(checks: Checks, cluster: TestCluster): Pr
     )
     assert.ok(seen.length < 30)
     await stop()
-    return `read ${seen.length} of 40, then ${error.message}`
   })
 
-  await checks.check('records that compaction removed stop a later reader, even after compaction is disabled', async () => {
+  it('records that compaction removed stop a later reader, even after compaction is disabled', async () => {
     const { topic, log, stop } = await opened()
     const small = { 'segment.bytes': '1048576', 'min.cleanable.dirty.ratio': '0' }
     await cluster.admin.configure(topic, small)
@@ -335,34 +178,30 @@ export async function truncationChecks(checks: Checks, cluster: TestCluster): Pr
       )
     let error = await read()
     for (let left = 60; error === undefined && left > 0; left--) {
-      await new Promise((resolve) => setTimeout(resolve, 1_000))
+      await sleep(1_000)
       error = await read()
     }
     await cluster.admin.configure(topic, { 'cleanup.policy': 'delete' })
     assert.deepEqual([error?.code, (await read())?.code], ['LOG_TRUNCATED', 'LOG_TRUNCATED'])
     await stop()
-    return error?.message
   })
 
-  await checks.check('a deleted and recreated topic stops the reader', async () => {
+  it('a deleted and recreated topic stops the reader', async () => {
     const { topic, log, stop } = await opened()
     const position = await log.append(numbered(0, 5))
     const reading = errorOf(take(log, position, 1))
     await cluster.admin.deleteTopic(topic)
-    const replicas = cluster.options.allowSingleBroker === true ? 1 : 3
     await retry(() => cluster.admin.createTopic(topic, 1, replicas, requiredSettings(MAX_RECORD_BYTES, Math.min(2, replicas))))
     const error = await reading
     assert.equal(error.code, 'LOG_TRUNCATED')
     await stop()
-    return error.message
   })
 
-  await checks.check('a lost and overwritten tail is detected after a restart', async () => {
+  it('a lost and overwritten tail is detected after a restart', async () => {
     const { topic, log, stop } = await opened()
     const position = await log.append(numbered(0, 5))
     await stop()
     await cluster.admin.deleteTopic(topic)
-    const replicas = cluster.options.allowSingleBroker === true ? 1 : 3
     await retry(() => cluster.admin.createTopic(topic, 1, replicas, requiredSettings(MAX_RECORD_BYTES, Math.min(2, replicas))))
     const logs = provider(cluster, { topics: { channel: topic } })
     const other = await logs.open('channel', channelInfo)
@@ -379,10 +218,9 @@ export async function truncationChecks(checks: Checks, cluster: TestCluster): Pr
     assert.equal(error.code, 'LOG_TRUNCATED')
     await other.stop()
     await logs.stop()
-    return error.message
   })
 
-  await checks.check('an oversized record is rejected, and the log continues', async () => {
+  it('an oversized record is rejected, and the log continues', async () => {
     const { log, stop } = await opened()
     const error = await errorOf(log.append([new Uint8Array(MAX_RECORD_BYTES + 1000).fill(7)]))
     assert.deepEqual([error.code, error.duty], ['LOG_RECORD_TOO_LARGE', 'fix-input'])
@@ -393,7 +231,69 @@ export async function truncationChecks(checks: Checks, cluster: TestCluster): Pr
     )
     await stop()
   })
+})
+
+for (const compression of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
+  it(`records compressed with ${compression} round-trip`, async () => {
+    const logs = provider(cluster, { compression })
+    const log = await logs.open('channel', channelInfo)
+    await log.start()
+    const records = Array.from({ length: 50 }, (_, i) => Buffer.from(`record ${i} `.repeat(i + 1)))
+    await log.append(records)
+    const read = await take(log, START, 50)
+    assert.deepEqual(
+      read.map(({ data }) => Buffer.from(data).toString()),
+      records.map(String),
+    )
+    const after = await take(log, read[20]!.position, 29)
+    assert.deepEqual(
+      after.map(({ data }) => Buffer.from(data).toString()),
+      records.slice(21).map(String),
+    )
+    await log.stop()
+    await logs.stop()
+  })
 }
+
+orderedLogConformance(
+  { describe, it },
+  {
+    name: NAME,
+    largest: MAX_RECORD_BYTES,
+    create: async () => {
+      const providers: OrderedLogProvider[] = []
+      const topicPrefix = uniquePrefix()
+      const another = async (): Promise<OrderedLogProvider> => {
+        const created = provider(cluster, { topicPrefix })
+        providers.push(created)
+        return created
+      }
+      const stop = async (): Promise<void> => {
+        for (const each of providers.splice(0)) await each.stop()
+      }
+      return {
+        provider: await another(),
+        another,
+        reopen: async () => {
+          await stop()
+          return another()
+        },
+        dispose: stop,
+      }
+    },
+  },
+)
+
+for (const nodes of [1, 3])
+  orderingConformance(
+    { describe, it },
+    {
+      name: `${NAME}, ${nodes} orderer${nodes === 1 ? '' : 's'}`,
+      plugin: kafka,
+      nodes,
+      prepare: async () => ({ options: { ...cluster.options, brokers: cluster.brokers, topicPrefix: uniquePrefix() } }),
+    },
+  )
 
 /** Retries, because a deleted topic's name stays in use for a moment. */
 async function retry(work: () => Promise<void>): Promise<void> {
@@ -403,7 +303,7 @@ async function retry(work: () => Promise<void>): Promise<void> {
       return
     } catch (error) {
       if (left === 0) throw error
-      await new Promise((resolve) => setTimeout(resolve, 100))
+      await sleep(100)
     }
   }
 }

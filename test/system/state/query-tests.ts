@@ -3,9 +3,8 @@ import assert from 'node:assert/strict'
 import type { StateDB } from '@heddle/core/plugin'
 import pg from 'pg'
 import { drain } from '../../../packages/testkit/src/state-db-conformance/subject.ts'
-import type { Checks } from '../support/checks.ts'
-import { put, withStore } from './server-checks.ts'
-import { CouchStore, type PostgresStore, peerContext } from './stores.ts'
+import type { StoreTest } from './store-suite.ts'
+import { CouchStore, type PostgresStore, peerContext, put, withStore } from './stores.ts'
 
 const RECORDS = 1000
 const INDEXES = [
@@ -28,10 +27,8 @@ async function run(db: StateDB, namespace: string, query: object, size = 2 * REC
   return outcome
 }
 
-export async function queryChecks(checks: Checks, store: CouchStore | PostgresStore): Promise<void> {
-  const check = (name: string, body: () => Promise<void>) => checks.check(`${store.name}: ${name}`, body)
-
-  await check('the last document of a page is found again if it has moved behind the bookmark', () =>
+export function queryTests(test: StoreTest): void {
+  test('the last document of a page is found again if it has moved behind the bookmark', (store) =>
     withStore(store.open(), async (db) => {
       await db.setIndexes!('cc', [{ name: 'bySize', fields: ['size'] }])
       await put(db, [
@@ -44,10 +41,9 @@ export async function queryChecks(checks: Checks, store: CouchStore | PostgresSt
       assert.deepEqual((await run(db, 'cc', query, 5, bookmark)).keys, ['b', 'c'])
       await put(db, [['a', { size: 3 }]])
       assert.deepEqual((await run(db, 'cc', query, 5, bookmark)).keys, ['b', 'a', 'c'])
-    }),
-  )
+    }))
 
-  await check("queries on a collection use the server's indexes, which follow commits and survive a restart", async () => {
+  test("queries on a collection use the server's indexes, which follow commits and survive a restart", async (store) => {
     const namespace = 'cc$$pprices'
     const [options, context] = [store.options(), peerContext()]
     const name = `${options.prefix}_peer0_org1_main`
@@ -92,16 +88,15 @@ export async function queryChecks(checks: Checks, store: CouchStore | PostgresSt
     })
   })
 
-  await check('without an index, the server filters the values', () =>
+  test('without an index, the server filters the values', (store) =>
     withStore(store.open(), async (db) => {
       await put(db, records.slice(0, 400))
       const few = await run(db, 'cc', { selector: { owner: 'o7', plain: { $gt: 100 } } })
       assert.deepEqual([few.keys, few.examined], [[keyOf(257)], 1])
       assert.equal((await drain(db.query!('cc', '{"selector":{"plain":{"$gte":100}}}'))).length, 300)
-    }),
-  )
+    }))
 
-  await check('queries find values that the server cannot parse or finds too large', () =>
+  test('queries find values that the server cannot parse or finds too large', (store) =>
     withStore(store.open(), async (db) => {
       const large = { owner: 'a', text: 'x'.repeat(1_100_000) }
       await put(
@@ -120,10 +115,9 @@ export async function queryChecks(checks: Checks, store: CouchStore | PostgresSt
       await put(db, [['large', { owner: 'a' }]])
       await db.erase!(['cc'])
       assert.deepEqual((await run(db, 'cc', { selector: { owner: 'a' } })).keys, ['large', 'nul', 'number'])
-    }),
-  )
+    }))
 
-  await check('keys, namespaces, selectors and index definitions cannot inject SQL or reach another namespace', () =>
+  test('keys, namespaces, selectors and index definitions cannot inject SQL or reach another namespace', (store) =>
     withStore(store.open(), async (db) => {
       await put(db, [['secret', { a: 1 }]], 'other')
       for (const evil of ["'); DROP TABLE state; --", "' OR 1=1 --", '"} $1 %s {NULL,', 'x\0y', '/../_all_docs?']) {
@@ -142,8 +136,7 @@ export async function queryChecks(checks: Checks, store: CouchStore | PostgresSt
         }
       }
       assert.deepEqual((await run(db, 'other', { selector: { a: 1 } })).keys, ['secret'])
-    }),
-  )
+    }))
 }
 
 /** Runs a task, and returns PostgreSQL's plans for the queries that it sent, with their actual row counts. */

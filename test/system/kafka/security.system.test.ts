@@ -1,43 +1,42 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { afterAll, beforeAll, describe, it } from 'vitest'
 import { kafkaLogs } from '../../../packages/consensus-kafka/src/cluster/kafka-logs.ts'
 import type { KafkaOptions } from '../../../packages/consensus-kafka/src/index.ts'
-import type { Checks } from '../support/checks.ts'
 import { KafkaCluster } from './kafka-cluster.ts'
-import { channelInfo, environment, errorOf, take, uniquePrefix } from './log-checks.ts'
+import { kafkaClassPath } from './kafka-jars.ts'
+import { GIVEN_BROKERS } from './test-cluster.ts'
+import { channelInfo, environment, errorOf, take, uniquePrefix } from './test-logs.ts'
 
 const PASSWORD = 'changeit'
 /** The time after which the broker requires reauthentication. */
 const SESSION_MS = 4_000
 const USER = { username: 'alice', password: 'wonder land' }
 
-/** Checks mutual TLS and SASL against a broker that requires both. */
-export async function securityChecks(checks: Checks, classPath: string, progress: (line: string) => void): Promise<void> {
-  if (!checks.wants('TLS and SASL')) return
-  const folder = mkdtempSync(join(tmpdir(), 'heddle-kafka-tls-'))
-  let cluster: KafkaCluster | undefined
-  try {
-    progress('starting a broker with TLS and SASL')
+describe.skipIf(GIVEN_BROKERS.length > 0)('a broker that requires mutual TLS and SASL', () => {
+  const cleanup = new AsyncDisposableStack()
+  let folder: string
+  let brokers: readonly string[]
+  beforeAll(async () => {
+    const classPath = kafkaClassPath(console.error)
+    folder = cleanup.use(mkdtempDisposableSync(join(tmpdir(), 'heddle-kafka-tls-'))).path
     certificates(folder)
-    cluster = await KafkaCluster.start({
+    const cluster = await KafkaCluster.start({
       brokers: 1,
       classPath,
       listener: 'SASL_SSL',
       properties: brokerProperties(folder),
       format: ['--add-scram', `SCRAM-SHA-256=[name=${USER.username},password=${USER.password}]`],
     })
-    await securedChecks(checks, cluster.addresses, folder)
-  } finally {
-    await cluster?.stop()
-    rmSync(folder, { recursive: true, force: true })
-  }
-}
+    cleanup.defer(() => cluster.stop())
+    brokers = cluster.addresses
+  })
+  afterAll(() => cleanup.disposeAsync())
 
-async function securedChecks(checks: Checks, brokers: readonly string[], folder: string): Promise<void> {
   const tls = { ca: 'broker.pem', certificate: 'client.pem', key: 'client-key.pem' }
   const scram = { mechanism: 'SCRAM-SHA-256', ...USER } as const
   const logs = (options: KafkaOptions) =>
@@ -57,7 +56,7 @@ async function securedChecks(checks: Checks, brokers: readonly string[], folder:
     await log.stop()
     await provider.stop()
   }
-  const expectDenied = async (options: KafkaOptions, pattern: RegExp): Promise<string> => {
+  const expectDenied = async (options: KafkaOptions, pattern: RegExp): Promise<void> => {
     const provider = logs(options)
     const startedAt = performance.now()
     const error = await errorOf((await provider.open('channel', channelInfo)).start())
@@ -65,14 +64,13 @@ async function securedChecks(checks: Checks, brokers: readonly string[], folder:
     assert.equal(error.code, 'KAFKA_ACCESS_DENIED', error.message)
     assert.match(error.message, pattern)
     assert.ok(performance.now() - startedAt < 15_000, 'an authentication failure is reported immediately, without retries')
-    return error.message
   }
-  await checks.check('TLS and SASL: SCRAM-SHA-256 with mutual TLS', () => expectSuccess({ tls, sasl: scram }))
-  await checks.check('TLS and SASL: PLAIN with the password from a file', async () => {
+  it('TLS and SASL: SCRAM-SHA-256 with mutual TLS', () => expectSuccess({ tls, sasl: scram }))
+  it('TLS and SASL: PLAIN with the password from a file', async () => {
     writeFileSync(join(folder, 'password'), `${USER.password}\n`)
     await expectSuccess({ tls, sasl: { mechanism: 'PLAIN', username: USER.username, password: { file: 'password' } } })
   })
-  await checks.check('TLS and SASL: no append fails when sessions expire', async () => {
+  it('TLS and SASL: no append fails when sessions expire', async () => {
     const provider = logs({ tls, sasl: scram })
     const log = await provider.open('channel', channelInfo)
     await log.start()
@@ -86,21 +84,16 @@ async function securedChecks(checks: Checks, brokers: readonly string[], folder:
     assert.equal((await take(log, new Uint8Array(0), count)).length, count)
     await log.stop()
     await provider.stop()
-    return `${count} appends`
   })
-  await checks.check('TLS and SASL: a wrong password is rejected', () =>
-    expectDenied({ tls, sasl: { ...scram, password: 'wrong' } }, /[Aa]uthentication/),
-  )
-  await checks.check('TLS and SASL: a mechanism that the broker does not support is rejected', () =>
-    expectDenied({ tls, sasl: { ...scram, mechanism: 'SCRAM-SHA-512' } }, /mechanism|authentication/i),
-  )
-  await checks.check('TLS and SASL: a broker with an untrusted CA is rejected', () =>
-    expectDenied({ tls: { ...tls, ca: 'client.pem' }, sasl: scram }, /certificate|self.signed/i),
-  )
-  await checks.check('TLS and SASL: a broker with a different name is rejected', () =>
-    expectDenied({ tls: { ...tls, serverName: 'elsewhere.example' }, sasl: scram }, /elsewhere\.example|altnames|Hostname/),
-  )
-}
+  it('TLS and SASL: a wrong password is rejected', () =>
+    expectDenied({ tls, sasl: { ...scram, password: 'wrong' } }, /[Aa]uthentication/))
+  it('TLS and SASL: a mechanism that the broker does not support is rejected', () =>
+    expectDenied({ tls, sasl: { ...scram, mechanism: 'SCRAM-SHA-512' } }, /mechanism|authentication/i))
+  it('TLS and SASL: a broker with an untrusted CA is rejected', () =>
+    expectDenied({ tls: { ...tls, ca: 'client.pem' }, sasl: scram }, /certificate|self.signed/i))
+  it('TLS and SASL: a broker with a different name is rejected', () =>
+    expectDenied({ tls: { ...tls, serverName: 'elsewhere.example' }, sasl: scram }, /elsewhere\.example|altnames|Hostname/))
+})
 
 function brokerProperties(folder: string): Record<string, string> {
   const plain = 'org.apache.kafka.common.security.plain.PlainLoginModule required'

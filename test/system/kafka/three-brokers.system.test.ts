@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict'
+import { beforeAll, describe, it } from 'vitest'
+import { requiredSettings } from '../../../packages/consensus-kafka/src/cluster/topic-settings.ts'
+import { isFull } from '../support/settings.ts'
+import { ClusterAdmin } from './cluster-admin.ts'
+import { Campaign } from './fault-campaign.ts'
+import { KafkaCluster } from './kafka-cluster.ts'
+import { kafkaClassPath } from './kafka-jars.ts'
+import { networkCampaign } from './network-campaign.ts'
+import { GIVEN_BROKERS, log } from './test-cluster.ts'
+import { channelInfo, errorOf, MAX_RECORD_BYTES, provider, some, uniquePrefix } from './test-logs.ts'
+
+const KILLS = isFull ? 40 : 10
+/** Endorsement and peers compete with the brokers for CPU, so a complete network gets fewer rounds. */
+const NETWORK_KILLS = Math.ceil(KILLS / 4)
+
+describe.skipIf(GIVEN_BROKERS.length > 0)('three brokers', () => {
+  let cluster: KafkaCluster
+  let admin: ClusterAdmin
+  beforeAll(async () => {
+    cluster = await KafkaCluster.start({ brokers: 3, classPath: kafkaClassPath(log) })
+    admin = new ClusterAdmin(() => cluster.addresses)
+    return () => cluster.stop()
+  })
+  const target = () => ({ brokers: cluster.addresses, options: {} })
+
+  for (const value of ['1', '3']) {
+    it(`a topic with min.insync.replicas=${value} of 3 replicas is rejected`, async () => {
+      const topic = `${uniquePrefix()}wrong`
+      await admin.createTopic(topic, 1, 3, { ...requiredSettings(MAX_RECORD_BYTES, 2), 'min.insync.replicas': value })
+      const logs = provider(target(), { topics: { channel: topic } })
+      const error = await errorOf((await logs.open('channel', channelInfo)).start())
+      const named = error.data.settings as { setting: string; value: string }[]
+      assert.deepEqual(
+        named.map((each) => [each.setting, each.value]),
+        [['min.insync.replicas', value]],
+      )
+      await logs.stop()
+    })
+  }
+  it('a topic with replication.factor=2 is rejected', async () => {
+    const topic = `${uniquePrefix()}wrong`
+    await admin.createTopic(topic, 1, 2, requiredSettings(MAX_RECORD_BYTES, 1))
+    const logs = provider(target(), { topics: { channel: topic } })
+    const error = await errorOf((await logs.open('channel', channelInfo)).start())
+    assert.deepEqual(
+      (error.data.settings as { setting: string }[]).map(({ setting }) => setting),
+      ['replication.factor'],
+    )
+    await logs.stop()
+  })
+  it('a created topic has three replicas and all required settings', async () => {
+    const logs = provider(target())
+    const opened = await logs.open('channel', channelInfo)
+    // Startup validates a topic that it created like any other.
+    await opened.start()
+    await opened.append(some(['a']))
+    await opened.stop()
+    await logs.stop()
+  })
+
+  it(`three orderers on three brokers, ${KILLS} brokers and ${KILLS} orderers killed under load: nothing acknowledged is lost, all chains are equal`, {
+    timeout: KILLS * 90_000,
+  }, async ({ annotate }) => {
+    await annotate(JSON.stringify(await new Campaign({ cluster, admin, kills: KILLS, options: {}, log }).run()))
+  })
+
+  it(`a complete network on three brokers, ${NETWORK_KILLS} brokers and ${NETWORK_KILLS} orderers killed under load: each acknowledged transaction is VALID exactly once on every peer, with one commit hash`, {
+    timeout: NETWORK_KILLS * 150_000,
+  }, async ({ annotate }) => {
+    await annotate(await networkCampaign({ cluster, admin, kills: NETWORK_KILLS, log }))
+  })
+})

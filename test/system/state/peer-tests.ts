@@ -1,0 +1,101 @@
+// Whole peers on the servers: readiness, the read cache, and moving from store to store.
+import assert from 'node:assert/strict'
+import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createNetwork, defineChaincode, type NetworkOptions } from '@heddle/core'
+import { freePorts } from '@heddle/testkit'
+import { Child } from '../../../packages/testkit/src/child.ts'
+import type { StoreTest } from './store-suite.ts'
+import { Relay, type ServerStore } from './stores.ts'
+
+const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
+const COLLECTION = '_implicit_org_Org1MSP'
+
+const notes = defineChaincode({
+  async write(stub, key, text) {
+    await stub.putState(key, Buffer.from(text))
+    await stub.putPrivateData(COLLECTION, key, Buffer.from(`private ${text}`))
+  },
+  read: async (stub, key) =>
+    `${Buffer.from(await stub.getState(key))}, ${Buffer.from(await stub.getPrivateData(COLLECTION, key))}`,
+})
+
+async function start(folder: string, options: Partial<NetworkOptions>) {
+  const basics = { organizations: ['Org1'], chaincodes: { notes: { chaincode: notes } }, log: { level: 'silent' } } as const
+  const network = await createNetwork({ ...basics, storage: { folder: join(folder, 'data') }, ...options })
+  const contract = network.gateway('Org1').contract('notes')
+  return {
+    write: (key: string, text: string) => contract.submit('write', key, text),
+    read: async (key: string) => Buffer.from(await contract.evaluate('read', key)).toString(),
+    [Symbol.asyncDispose]: () => network.stop(),
+  }
+}
+
+export function peerTests(test: StoreTest): void {
+  test('a peer waits for its server, reads definitions once, and is not ready during an outage', async (store) => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'heddle-state-'))
+    using relay = await Relay.to(store.server.url)
+    const [port] = await freePorts(1)
+    const becomes = async (status: number): Promise<void> => {
+      while ((await fetch(`http://127.0.0.1:${port}/readyz`)).status !== status) await sleep(50)
+    }
+    relay.failsAt = () => {
+      setTimeout(() => relay.reconnect(), 200)
+      return true
+    }
+    await using peer = await start(folder.path, {
+      stateDb: store.plugin(store.options(relay.url)),
+      operations: { port: port! },
+    })
+    await peer.write('k', 'first')
+    await peer.read('k')
+
+    let sent = ''
+    relay.failsAt = (data) => {
+      sent += data.toString('latin1')
+      return false
+    }
+    for (const text of ['second', 'third']) await peer.write('k', text)
+    assert.equal(await peer.read('k'), 'third, private third')
+    const mentions = (text: string) => [text, Buffer.from(text).toString('hex')].some((each) => sent.includes(each))
+    assert.deepEqual([mentions('notes k'), mentions('_lifecycle')], [true, false])
+
+    relay.disconnect()
+    await becomes(503)
+    relay.reconnect()
+    await becomes(200)
+    await peer.write('k', 'fourth')
+  })
+}
+
+/** Moves one peer through all stores with the `heddle` command. */
+export async function rebuildOnEachStore(couch: ServerStore, postgres: ServerStore): Promise<void> {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'heddle-state-'))
+  const file = join(folder.path, 'network.yaml')
+  const levelFolder = join(folder.path, 'data/nodes/peer0.org1/ledgers/main/state')
+  {
+    await using peer = await start(folder.path, {})
+    await peer.write('level', 'v')
+  }
+  const written = ['level']
+  for (const [use, store] of [
+    ['postgres', postgres],
+    ['couchdb', couch],
+    ['level', undefined],
+  ] as const) {
+    const options = store?.options()
+    writeFileSync(file, JSON.stringify({ organizations: ['Org1'], stateDbByPeer: { 'peer0.org1': { use, options } } }))
+    const output = await Child.node('heddle', HEDDLE, ['node', 'rebuild', '-c', file, '--node', 'peer0.org1']).output()
+    assert.match(output, new RegExp(`main: rebuilt \\d+ keys.*\\nthe state of peer0.org1 is in @heddle/.*${use}`))
+    assert.equal(existsSync(levelFolder), use === 'level')
+    if (options !== undefined) assert.equal((await store!.list(`${options.prefix}_`)).length, 1)
+    const verified = await Child.node('heddle', HEDDLE, ['verify', dirname(levelFolder), '-c', file]).output()
+    assert.match(verified, /stored state +equal/)
+    await using peer = await start(folder.path, { stateDb: options === undefined ? 'level' : store!.plugin(options) })
+    for (const key of written) assert.equal(await peer.read(key), 'v, private v')
+    await peer.write(use, 'v')
+    written.push(use)
+  }
+}

@@ -1,0 +1,55 @@
+import type { PluginFactory, StateServerOptions } from '@heddle/core/plugin'
+import { conformance } from '@heddle/testkit'
+import { beforeAll, describe, it, type TestContext } from 'vitest'
+import { peerTests } from './peer-tests.ts'
+import { queryTests } from './query-tests.ts'
+import { RECORDED_LEDGERS, replayRecorded } from './recorded-ledgers.ts'
+import { serverTests } from './server-tests.ts'
+import { type CouchStore, type PostgresStore, Relay, type ServerStore, withStore } from './stores.ts'
+
+type Store = CouchStore | PostgresStore
+
+/** Registers a test that gets the store on its running server. */
+export type StoreTest = (title: string, body: (store: Store, context: TestContext) => Promise<unknown>) => void
+
+/** Only detects hangs. */
+const RULE_TIMEOUT_MS = 600_000
+
+/** Registers the tests that each state database passes on its real server, which they share. */
+export function storeSuite(
+  name: string,
+  plugin: PluginFactory<'stateDb', StateServerOptions>,
+  start: () => Promise<Store>,
+): void {
+  let store: Store
+  beforeAll(async () => {
+    store = await start()
+    return () => store.stop()
+  })
+  const test: StoreTest = (title, body) => it(`${name}: ${title}`, (context) => body(store, context))
+
+  serverTests(test)
+  queryTests(test)
+  peerTests(test)
+  for (const ledger of RECORDED_LEDGERS)
+    test(`${ledger} replays with Fabric's flags and commit hashes`, () =>
+      withStore(store.open(), (db) => replayRecorded(ledger, db)))
+  conformance(plugin, { describe, it, timeoutMs: RULE_TIMEOUT_MS, backend: () => backend(store) })
+}
+
+async function backend(store: ServerStore) {
+  const relay = await Relay.to(store.server.url)
+  const options = store.options(relay.url)
+  return {
+    options: { ...options },
+    ...(store.crash && { crash: store.crash }),
+    disconnect() {
+      relay.disconnect()
+      return () => relay.reconnect()
+    },
+    async dispose() {
+      relay[Symbol.dispose]()
+      await store.dropAll(options.prefix)
+    },
+  }
+}
