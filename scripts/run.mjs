@@ -109,14 +109,6 @@ const tasks = {
     about: 'run the tests that start processes or servers: npm run test:system -- [FOLDER] [-t TITLE] [--full]',
     steps: () => vitest('--project=system'),
   },
-  'test:packages': {
-    about: 'pack, lint and install the packages; run their READMEs and generated plugins',
-    steps: () => [['test/system/packages/main.ts', args]],
-  },
-  'test:compose': {
-    about: 'validate generated Compose projects, and run their containers in Linux namespaces',
-    steps: () => [['test/system/compose/compose.ts', args]],
-  },
 }
 
 if (task === undefined || !(task in tasks)) {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { it } from 'vitest'
 import { firstExample } from './readme-examples.ts'
-import { type Check, type Installed, shell, type Workspace } from './workspace.ts'
+import { type Installed, PACKAGES, shell, type Workspace } from './workspace.ts'
 
 /** Without `skipLibCheck`, so the declarations of the packages and of what they import are checked too. */
 const STRICT = {
@@ -17,35 +18,31 @@ const STRICT = {
 }
 
 /** Uses all packages from one project. */
-export function consumerChecks({ packages, project }: Workspace, installed: Installed): Check[] {
-  const entries = packages.flatMap((each) => each.entries)
-  return [
-    {
-      title: 'strict TypeScript 5 accepts every entry and the README examples',
-      async run() {
-        const cwd = await installed()
-        // Other checks are using the project's node_modules, so the tools get their own.
-        const tools = project('typescript', { 'package.json': '{}' })
-        await shell(tools, 'npm install typescript@5 @types/node@24')
-        const examples = packages.flatMap(({ folder }) => Object.entries(firstExample(folder).files))
-        const sources = [
-          entries.map((entry, i) => `export * as entry${i} from '${entry}'\n`).join(''),
-          ...examples.flatMap(([name, code]) => (name.endsWith('.ts') ? [code] : [])),
-        ]
-        const files = sources.map((code, i) => {
-          writeFileSync(join(cwd, `source-${i}.mts`), code)
-          return `source-${i}.mts`
-        })
-        writeFileSync(
-          join(cwd, 'tsconfig.json'),
-          JSON.stringify({ compilerOptions: { ...STRICT, typeRoots: [join(tools, 'node_modules/@types')] }, files }),
-        )
-        assert.match(await shell(tools, `npx tsc --version; npx tsc -p '${cwd}'`), /^Version 5\./)
-      },
-    },
-    {
-      title: 'CommonJS can require every entry',
-      run: async () => shell(await installed(), `node --input-type=commonjs -e '${JSON.stringify(entries)}.forEach(require)'`),
-    },
-  ]
+export function consumerTests(workspace: Workspace, installed: Installed): void {
+  const entries = PACKAGES.flatMap((each) => each.entries)
+
+  it('strict TypeScript 5 accepts every entry and the README examples', async () => {
+    const cwd = await installed()
+    // Other tests are using the project's node_modules, so the tools get their own.
+    const tools = workspace.project('typescript', { 'package.json': '{}' })
+    await shell(tools, 'npm install typescript@5 @types/node@24')
+    const examples = PACKAGES.flatMap(({ folder }) => Object.entries(firstExample(folder).files))
+    const sources = [
+      entries.map((entry, i) => `export * as entry${i} from '${entry}'\n`).join(''),
+      ...examples.flatMap(([name, code]) => (name.endsWith('.ts') ? [code] : [])),
+    ]
+    const files = sources.map((code, i) => {
+      writeFileSync(join(cwd, `source-${i}.mts`), code)
+      return `source-${i}.mts`
+    })
+    writeFileSync(
+      join(cwd, 'tsconfig.json'),
+      JSON.stringify({ compilerOptions: { ...STRICT, typeRoots: [join(tools, 'node_modules/@types')] }, files }),
+    )
+    assert.match(await shell(tools, `npx tsc --version; npx tsc -p '${cwd}'`), /^Version 5\./)
+  })
+
+  it('CommonJS can require every entry', async () => {
+    await shell(await installed(), `node --input-type=commonjs -e '${JSON.stringify(entries)}.forEach(require)'`)
+  })
 }

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { it } from 'vitest'
 import { TEMPLATES } from '../../../packages/cli/src/plugin/templates.ts'
-import { type Check, type Installed, shell, type Workspace } from './workspace.ts'
+import { type Installed, shell, type Workspace } from './workspace.ts'
 
 /** Generates a plugin of each kind with the installed command, and follows the steps that it prints. */
-export function pluginChecks({ project }: Workspace, installed: Installed): Check[] {
-  const parent = project('plugins')
+export function pluginTests(workspace: Workspace, installed: Installed): void {
   /** The first package with each set of dependencies. The others link to its node_modules. */
   const installations = new Map<string, Promise<string>>()
 
@@ -15,6 +15,7 @@ export function pluginChecks({ project }: Workspace, installed: Installed): Chec
   }
 
   async function generate(name: string, kind: string): Promise<string> {
+    const parent = workspace.project('plugins')
     await heddle(parent, `heddle plugin create @acme/${name} --kind ${kind}`)
     const folder = join(parent, name)
     const { devDependencies, peerDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
@@ -29,28 +30,22 @@ export function pluginChecks({ project }: Workspace, installed: Installed): Chec
     return folder
   }
 
-  return [
-    ...Object.keys(TEMPLATES).map((kind) => ({
-      title: `a generated ${kind} plugin builds and passes its tests`,
-      async run() {
-        const output = await shell(await generate(kind.toLowerCase(), kind), 'npm test')
-        assert.match(output, /^\S+ pass [1-9]/m, `no test ran:\n${output}`)
-      },
-    })),
-    {
-      title: 'the simulator passes a generated ordering plugin, finds a missing sync, and replays the seed',
-      async run() {
-        const folder = await generate('simulated', 'ordering')
-        await shell(folder, 'npm run build')
-        assert.match(await heddle(folder, 'heddle plugin simulate --seeds 0..4 --jobs 1'), /no violations/)
+  for (const kind of Object.keys(TEMPLATES))
+    it(`a generated ${kind} plugin builds and passes its tests`, async () => {
+      const output = await shell(await generate(kind.toLowerCase(), kind), 'npm test')
+      assert.match(output, /^\S+ pass [1-9]/m, `no test ran:\n${output}`)
+    })
 
-        const source = join(folder, 'src/index.ts')
-        writeFileSync(source, readFileSync(source, 'utf8').replaceAll('await this.file.datasync()', ''))
-        const report = await heddle(folder, 'heddle plugin simulate src/index.ts --seeds 0..4 --jobs 1 --json', 1)
-        const [{ replay, checker, message }] = JSON.parse(report).violations
-        const [again] = JSON.parse(await heddle(folder, `${replay} --json`, 1)).violations
-        assert.deepEqual([again.checker, again.message], [checker, message])
-      },
-    },
-  ]
+  it('the simulator passes a generated ordering plugin, finds a missing sync, and replays the seed', async () => {
+    const folder = await generate('simulated', 'ordering')
+    await shell(folder, 'npm run build')
+    assert.match(await heddle(folder, 'heddle plugin simulate --seeds 0..4 --jobs 1'), /no violations/)
+
+    const source = join(folder, 'src/index.ts')
+    writeFileSync(source, readFileSync(source, 'utf8').replaceAll('await this.file.datasync()', ''))
+    const report = await heddle(folder, 'heddle plugin simulate src/index.ts --seeds 0..4 --jobs 1 --json', 1)
+    const [{ replay, checker, message }] = JSON.parse(report).violations
+    const [again] = JSON.parse(await heddle(folder, `${replay} --json`, 1)).violations
+    assert.deepEqual([again.checker, again.message], [checker, message])
+  })
 }

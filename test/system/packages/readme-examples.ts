@@ -2,7 +2,10 @@ import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { type Check, type Installed, type Package, root, shell, type Workspace } from './workspace.ts'
+import { it } from 'vitest'
+import { root } from '../../source-tree.ts'
+import { once } from '../support/once.ts'
+import { type Installed, PACKAGES, type Package, shell, type Workspace } from './workspace.ts'
 
 /** The code blocks of a README up to the sentence "It prints `TEXT`". */
 export interface Example {
@@ -29,26 +32,23 @@ export function firstExample(folder: string): Example {
 }
 
 /** Runs the first example of each package in an empty folder. Each has its own installation, so a missing dependency shows. */
-export function readmeExamples({ packages, archives, project }: Workspace): { checks: Check[]; installed: Installed } {
+export function readmeTests(workspace: Workspace): Installed {
   async function run({ folder }: Package): Promise<string> {
     const { script, files, prints } = firstExample(folder)
     // Fabric's usual ports may be in use, so they move to a random place below the ephemeral range.
     const prefix = randomInt(1_200, 3_000)
-    const local = (text: string): string => text.replace(/\b705(\d)\b/g, `${prefix}$1`).replaceAll('CLONE', `'${archives}'`)
-    const cwd = project(basename(folder), Object.fromEntries(Object.entries(files).map(([name, code]) => [name, local(code)])))
+    const local = (text: string): string =>
+      text.replace(/\b705(\d)\b/g, `${prefix}$1`).replaceAll('CLONE', `'${workspace.archives}'`)
+    const cwd = workspace.project(
+      basename(folder),
+      Object.fromEntries(Object.entries(files).map(([name, code]) => [name, local(code)])),
+    )
     const output = await shell(cwd, local(script))
     assert.ok(output.split('\n').includes(prints), `expected the line "${prints}" in:\n${output}`)
     return cwd
   }
-  const runs = new Map(packages.map((each) => [each.name, once(() => run(each))]))
-  return {
-    checks: [...runs].map(([name, run]) => ({ title: `${name}: the README's first example runs as written`, run })),
-    // The example of the CLI installs every package.
-    installed: runs.get('@heddle/cli')!,
-  }
-}
-
-function once<T>(task: () => Promise<T>): () => Promise<T> {
-  let result: Promise<T> | undefined
-  return () => (result ??= task())
+  const runs = new Map(PACKAGES.map((each) => [each.name, once(() => run(each))]))
+  for (const [name, run] of runs) it(`${name}: the README's first example runs as written`, run)
+  // The example of the CLI installs every package.
+  return runs.get('@heddle/cli')!
 }

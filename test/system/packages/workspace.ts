@@ -1,45 +1,71 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { delimiter, join, resolve } from 'node:path'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { delimiter, join } from 'node:path'
 import process from 'node:process'
-
-export const root = resolve(import.meta.dirname, '../../..')
+import { root } from '../../source-tree.ts'
+import { atExit } from '../support/at-exit.ts'
+import { keepsFolders } from '../support/settings.ts'
 
 /** It only catches hangs: a command usually takes seconds. */
 const COMMAND_TIMEOUT_MS = 600_000
-
-export interface Check {
-  readonly title: string
-  /** Rejects if the check fails. */
-  run(): Promise<unknown>
-}
 
 export interface Package {
   readonly name: string
   /** The source folder, relative to the repository. */
   readonly folder: string
+  /** The name of the archive's file. */
   readonly archive: string
   /** The specifiers that a program can import, such as `@heddle/core/plugin`. */
   readonly entries: readonly string[]
 }
 
-export interface Workspace {
-  readonly packages: readonly Package[]
+export const PACKAGES: readonly Package[] = readdirSync(join(root, 'packages')).map((short) => {
+  const { name, version, exports } = JSON.parse(readFileSync(join(root, 'packages', short, 'package.json'), 'utf8'))
+  const entries = Object.keys(exports).flatMap((entry) => (entry.endsWith('.json') ? [] : name + entry.slice(1)))
+  return { name, folder: `packages/${short}`, archive: `heddle-${short}-${version}.tgz`, entries }
+})
+
+/** A temporary folder with the packed packages, and the projects that use them. */
+export class Workspace {
+  #folder: string | undefined
+
   /** The folder of the archives, which the READMEs call CLONE. */
-  readonly archives: string
+  get archives(): string {
+    return join(this.#folder!, 'archives')
+  }
+
+  /** Packs every package. */
+  async open(): Promise<void> {
+    this.#folder = realpathSync(mkdtempSync(join(tmpdir(), 'heddle-packages-')))
+    if (keepsFolders) console.log(`the projects are in ${this.#folder}`)
+    atExit(() => this.close())
+    await shell(root, `npm pack -w packages --pack-destination '${this.project('archives')}'`)
+  }
+
   /** Creates a folder with these files, by name. No folder above it has a node_modules. */
-  project(name: string, files?: Readonly<Record<string, string>>): string
+  project(name: string, files: Readonly<Record<string, string>> = {}): string {
+    const folder = join(this.#folder!, name)
+    mkdirSync(folder, { recursive: true })
+    for (const [file, text] of Object.entries(files)) writeFileSync(join(folder, file), text)
+    return folder
+  }
+
+  close(): void {
+    groups.forEach(killGroup)
+    if (!keepsFolders) rmSync(this.#folder!, { recursive: true, force: true, maxRetries: 3 })
+  }
 }
 
 /** Returns the folder of a project with every package. All callers share one installation. */
 export type Installed = () => Promise<string>
 
-/** A user's environment: it lacks what `npm run` adds, so that no command finds the repository's tools or its project. */
+/** A user's environment: it lacks what `npm run` and vitest add, so that no command finds the repository's tools or its project. */
 const ENVIRONMENT = {
   ...Object.fromEntries(
     Object.entries(process.env).filter(
-      ([name]) => !/^(npm_(package|lifecycle|config_(local_prefix|loglevel))|INIT_CWD|NODE_ENV|HEDDLE_)/.test(name),
+      ([name]) => !/^(npm_(package|lifecycle|config_(local_prefix|loglevel))|INIT_CWD|NODE_ENV|VITEST|HEDDLE_)/.test(name),
     ),
   ),
   PATH: process.env
@@ -56,7 +82,6 @@ const ENVIRONMENT = {
 
 /** The process groups of the running scripts. */
 const groups = new Set<number>()
-process.on('exit', () => groups.forEach(killGroup))
 
 function killGroup(pid: number): void {
   groups.delete(pid)
@@ -88,21 +113,4 @@ export async function shell(cwd: string, script: string, expected = 0): Promise<
   clearTimeout(timer)
   if (code !== expected) throw new Error(`${script}\nexited with ${signal ?? code}, not ${expected}:\n${both.slice(-6_000)}`)
   return stdout
-}
-
-/** Packs every package into `folder`, which then also holds the projects. */
-export async function pack(folder: string): Promise<Workspace> {
-  const project = (name: string, files: Readonly<Record<string, string>> = {}): string => {
-    mkdirSync(join(folder, name), { recursive: true })
-    for (const [file, text] of Object.entries(files)) writeFileSync(join(folder, name, file), text)
-    return join(folder, name)
-  }
-  const archives = project('archives')
-  await shell(root, `npm pack -w packages --pack-destination '${archives}'`)
-  const packages = readdirSync(join(root, 'packages')).map((short): Package => {
-    const { name, version, exports } = JSON.parse(readFileSync(join(root, 'packages', short, 'package.json'), 'utf8'))
-    const entries = Object.keys(exports).flatMap((entry) => (entry.endsWith('.json') ? [] : name + entry.slice(1)))
-    return { name, folder: `packages/${short}`, archive: join(archives, `heddle-${short}-${version}.tgz`), entries }
-  })
-  return { packages, archives, project }
 }

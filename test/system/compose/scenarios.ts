@@ -1,64 +1,37 @@
-/**
- * `npm run test:compose -- [--full] [--only PATTERN]`: validates the projects that `heddle deploy compose` writes with `docker-compose
- * config`, and runs what that prints in Linux namespaces. It needs root. `--full` also runs the project with Kafka and CouchDB.
- */
+// `scenarios.ts NAME FOLDER` runs one scenario of compose.system.test.ts. It plays the Docker host, so it must be started in network, mount
+// and PID namespaces of its own.
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: network files refer to variables
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import process from 'node:process'
-import { parseArgs } from 'node:util'
 import { Child } from '../../../packages/testkit/src/child.ts'
-import { Checks } from '../support/checks.ts'
 import { eventually } from '../support/eventually.ts'
 import { dockerCompose } from '../support/install.ts'
-import { imageOf } from './compose-images.ts'
 import { type ComposeServices, ComposeStack } from './compose-stack.ts'
 
 const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
-const CHECK_TIMEOUT_MS = 900_000
 const KV = readFileSync(new URL('../../../docker/kv.mjs', import.meta.url), 'utf8')
 
-const { values } = parseArgs({
-  options: {
-    full: { type: 'boolean', default: false },
-    only: { type: 'string' },
-    /** Set by this script when it runs itself in new namespaces. */
-    folder: { type: 'string' },
-  },
-})
+const SCENARIOS = {
+  developmentFile,
+  consortium,
+  kafkaIsValid: () => kafkaAndCouchDb(false),
+  kafkaCommits: () => kafkaAndCouchDb(true),
+}
+export type ScenarioName = keyof typeof SCENARIOS
+
+const [scenario, folder] = process.argv.slice(2) as [ScenarioName, string]
 const compose = dockerCompose()
-const checks = new Checks(values.only === undefined ? undefined : new RegExp(values.only))
-const check = (name: string, body: () => Promise<void>) => checks.check(name, body, CHECK_TIMEOUT_MS)
-
-if (values.folder === undefined) await runInNamespaces()
-else {
-  execFileSync('sh', ['-ec', 'ip link set lo up; mount -t tmpfs tmpfs /run'])
-  await check('a development file runs as containers, with PostgreSQL, gossip, a CA and mutual TLS', developmentFile)
-  await check("two organizations' projects found a channel and endorse together", consortium)
-  await check(`a project with Kafka and CouchDB ${values.full ? 'commits a transaction' : 'is valid'}`, kafkaAndCouchDb)
-  checks.end()
-  // A failed check may have left sockets open. The other processes end with the PID namespace.
-  process.exit()
-}
-
-async function runInNamespaces(): Promise<void> {
-  if (process.getuid?.() !== 0) throw new Error('this test creates namespaces and switches users: run it as root on Linux')
-  // Nothing can be downloaded inside.
-  for (const image of ['postgres:', ...(values.full ? ['couchdb:', 'apache/kafka:'] : [])]) imageOf({ image })
-  const folder = mkdtempSync(join(tmpdir(), 'heddle-compose-'))
-  const namespaces = ['--net', '--mount', '--pid', '--kill-child', '--mount-proc']
-  const child = new Child('test', 'unshare', [...namespaces, ...process.argv, '--folder', folder], { stderr: 'inherit' })
-  child.onLine(console.log)
-  process.exitCode = (await child.exited) === 0 ? 0 : 1
-  rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
-}
+execFileSync('sh', ['-ec', 'ip link set lo up; mount -t tmpfs tmpfs /run'])
+await SCENARIOS[scenario]()
+// Sockets may still be open. The other processes end with the PID namespace.
+process.exit()
 
 /** Creates a folder with these files, and returns the commands that an operator runs there. */
 function workspace(name: string, files: Readonly<Record<string, string>>, env: NodeJS.ProcessEnv = {}) {
-  const cwd = join(values.folder!, name)
+  const cwd = join(folder, name)
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(cwd, path)), { recursive: true })
     writeFileSync(join(cwd, path), text, { mode: 0o644 })
@@ -167,7 +140,7 @@ async function consortium(): Promise<void> {
   for (const node of ['orderer0.buyer', 'peer0.buyer']) await assertOwnKeysOnly(buyers, node)
 }
 
-async function kafkaAndCouchDb(): Promise<void> {
+async function kafkaAndCouchDb(starts: boolean): Promise<void> {
   const {
     heddle,
     generate,
@@ -185,7 +158,7 @@ chaincodes: { kv: { module: ./kv.mjs } }
   const sharing = (network: string) => Object.keys(services).filter((name) => network in services[name]!.networks)
   assert.deepEqual(sharing('kafka'), ['kafka1', 'kafka2', 'kafka3', 'orderer0.orderer', 'orderer1.orderer'])
   assert.deepEqual(sharing('couchdb.peer0.org1'), ['couchdb.peer0.org1', 'peer0.org1'])
-  if (!values.full) return
+  if (!starts) return
   await using stack = create(services)
   await stack.up()
   assert.match(await heddle('submit', 'kv', 'put', 'a', '1', '--json', '-c', 'network.compose.yaml'), /"VALID"/)

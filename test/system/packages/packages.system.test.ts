@@ -1,0 +1,18 @@
+// Tests the packed packages as their users get them, in projects outside the repository. It needs only npm's registry.
+import { afterAll, beforeAll, describe } from 'vitest'
+import { consumerTests } from './consumer.ts'
+import { pluginTests } from './generated-plugins.ts'
+import { lintTests } from './lint.ts'
+import { readmeTests } from './readme-examples.ts'
+import { Workspace } from './workspace.ts'
+
+const workspace = new Workspace()
+beforeAll(() => workspace.open())
+afterAll(() => workspace.close())
+
+describe('the packed packages', { concurrent: true }, () => {
+  const installed = readmeTests(workspace)
+  consumerTests(workspace, installed)
+  pluginTests(workspace, installed)
+  lintTests(workspace)
+})
