@@ -70,7 +70,7 @@ const tasks = {
   sim: { about: 'test ordering plugins in the deterministic simulator', steps: () => [['packages/testkit/sim/main.ts', args]] },
   soak: {
     about: 'run a network under load for 30 minutes, and then overload it',
-    steps: () => [['test/system/soak/main.ts', args]],
+    steps: () => vitest('--project=soak', '--reporter=verbose'),
   },
   image: {
     about: 'build the container image, and commit a transaction in it',
@@ -125,9 +125,9 @@ if (tasks[task].build !== false) build()
 await runSteps(tasks[task].steps())
 
 /** Vitest rejects options that it does not know, so `--full` reaches the tests as a variable. */
-function vitest(project) {
+function vitest(...options) {
   const env = args.includes('--full') ? { HEDDLE_TEST_FULL: '1' } : {}
-  return [['node_modules/vitest/vitest.mjs', ['run', project, ...args.filter((arg) => arg !== '--full')], { cwd: root, env }]]
+  return [['node_modules/vitest/vitest.mjs', ['run', ...options, ...args.filter((arg) => arg !== '--full')], { cwd: root, env }]]
 }
 
 function or(list, ...otherwise) {

@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { parseArgs } from 'node:util'
-import { Checks } from '../../test/system/support/checks.ts'
 import { buildStandIn, findEngine } from './engines.ts'
 
 const TARGET_MB = 150
@@ -33,8 +32,11 @@ const { tag } = values
 log(`building ${tag} on ${base} with ${engine.name}`)
 engine.build(root, base, tag)
 
-const checks = new Checks()
-await checks.check('the default command commits a transaction as a non-root user, is healthy, and stops on SIGTERM', async () => {
+checkDefaultCommand()
+checkPlugins()
+checkSize()
+
+function checkDefaultCommand(): void {
   const { Entrypoint, Cmd, Healthcheck } = engine.config(tag)
   const health = quoted(Healthcheck.Test.slice(1))
   const output = engine.run(
@@ -50,21 +52,24 @@ await checks.check('the default command commits a transaction as a non-root user
     wait $network`,
   )
   assert.match(output, /"VALID".*\nblue$/s)
-})
-await checks.check('every bundled plugin loads', async () => {
+  log('the default command commits a transaction as a non-root user, is healthy, and stops on SIGTERM')
+}
+
+function checkPlugins(): void {
   const { dependencies } = JSON.parse(readFileSync(join(root, 'packages/cli/package.json'), 'utf8')) as { dependencies: object }
   const imports = Object.keys(dependencies).map((name) => `await import('${name}')`)
   // These are loaded only on first use, and contain native code.
   const native = "await import('@platformatic/kafka'); await (await import('esbuild')).transform('')"
   engine.run(tag, `cd /opt/heddle/packages/cli; ${quoted(['node', '--input-type=module', '-e', [...imports, native].join(';')])}`)
-})
-await checks.check(`the image adds at most ${TARGET_MB} MB to its base`, async () => {
+  log('every bundled plugin loads')
+}
+
+function checkSize(): void {
   const [before, after] = [base, tag].map((image) => Number.parseInt(engine.run(image, 'du -sxb /', '0'), 10) / 1e6) as [
     number,
     number,
   ]
   const figures = `${Math.round(after - before)} MB on ${Math.round(before)} MB of ${base}, uncompressed`
-  assert.ok(after - before <= TARGET_MB, figures)
-  return figures
-})
-checks.end()
+  assert.ok(after - before <= TARGET_MB, `the image adds more than ${TARGET_MB} MB: ${figures}`)
+  log(`the image adds at most ${TARGET_MB} MB to its base: ${figures}`)
+}

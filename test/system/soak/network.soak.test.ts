@@ -1,13 +1,14 @@
+// Runs seven nodes under a steady mixed load with an open explorer, and then overloads them. It needs Linux and Chromium.
 import assert from 'node:assert/strict'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { availableParallelism, cpus, loadavg } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { percentile } from '@heddle/testkit/benchmark'
+import { afterAll, afterEach, beforeAll, it } from 'vitest'
 import { root } from '../../source-tree.ts'
-import { Checks } from '../support/checks.ts'
 import { eventually } from '../support/eventually.ts'
+import { keepsFolders, positiveNumber } from '../support/settings.ts'
 import { ExplorerPage } from './explorer-page.ts'
 import { connectFabricClient } from './fabric-client.ts'
 import { Flood } from './flood.ts'
@@ -17,16 +18,6 @@ import { MixedLoad } from './mixed-load.ts'
 import { SoakNetwork } from './network.ts'
 import { Sampler } from './sampler.ts'
 
-const USAGE = `usage: npm run soak -- [options]
-
-Runs seven nodes under a steady mixed load with an open explorer, and then overloads them. It needs Linux and Chromium.
-
-  --minutes N   the duration of the steady load (default: 30)
-  --rate N      its calls per second (default: 10)
-  --overload N  the seconds of overload (default: 20)
-  --output FILE the JSON report (default: .cache/soak.json)
-  --keep        keep the nodes' data and logs, as after a failure
-`
 const SAMPLE_INTERVAL_MS = 10_000
 /** Often enough to see the peak of a short overload. */
 const OVERLOAD_SAMPLE_INTERVAL_MS = 2_000
@@ -42,66 +33,105 @@ const MAX_RESIDENT_MIB = 1024
 const MIN_RECOVERY = 0.7
 const RECOVERY_ATTEMPTS = 3
 
-const options = readOptions()
+const options = {
+  /** The duration of the steady load. */
+  minutes: positiveNumber('HEDDLE_SOAK_MINUTES', 30),
+  /** Its calls per second. */
+  rate: positiveNumber('HEDDLE_SOAK_RATE', 10),
+  /** The seconds of overload. */
+  overload: positiveNumber('HEDDLE_SOAK_OVERLOAD', 20),
+  output: resolve(process.env.HEDDLE_SOAK_OUTPUT ?? join(root, '.cache/soak.json')),
+}
 const log = (line: string): void => void process.stderr.write(`soak: ${line}\n`)
-const checks = new Checks()
 const journal = new Journal()
-const network = await SoakNetwork.create()
-const nodes = [...network.orderers, ...network.peers]
 const report: Record<string, unknown> = { options, machine: { cpu: cpus()[0]?.model, cores: availableParallelism() } }
-try {
-  log(`starting ${nodes.length} nodes in ${network.folder}`)
-  await network.open()
-  await using page = await ExplorerPage.open(network.explorerUrl)
-  const sampler = new Sampler(network, journal, page)
-  report.samples = sampler.samples
-  const load = new MixedLoad(network, journal)
-  await steadyPhase(load, sampler, page)
-  await overloadPhase(load, sampler)
-  await checks.check('every acknowledged transaction is on every peer, with the reported status', checkLedgers, 600_000)
-  await checks.check('the explorer and the event listener followed the ledger', async () => {
-    assert.deepEqual(page.problems, [])
-    assert.ok(page.requests > sampler.samples.length && load.events > 0)
-    return `${page.requests} requests, ${load.events} events`
-  })
-} catch (error) {
-  checks.record({ name: 'the run completes', complaints: String((error as Error).stack).split('\n') })
-} finally {
-  const keep = options.keep || checks.failed > 0
+const results = { passed: 0, failed: 0 }
+let network: SoakNetwork
+let nodes: readonly string[]
+let page: ExplorerPage | undefined
+let sampler: Sampler
+let load: MixedLoad
+let steady: Awaited<ReturnType<typeof steadyPhase>>
+let overload: Awaited<ReturnType<typeof overloadPhase>> | undefined
+
+// The tests judge one run.
+beforeAll(
+  async () => {
+    network = await SoakNetwork.create()
+    nodes = [...network.orderers, ...network.peers]
+    log(`starting ${nodes.length} nodes in ${network.folder}`)
+    await network.open()
+    page = await ExplorerPage.open(network.explorerUrl)
+    sampler = new Sampler(network, journal, page)
+    report.samples = sampler.samples
+    load = new MixedLoad(network, journal)
+    report.steady = steady = await steadyPhase(page)
+    report.overload = overload = await overloadPhase()
+  },
+  (options.minutes + 30) * 60_000 + options.overload * 1000,
+)
+
+afterEach(({ task }) => {
+  if (task.result?.state === 'fail') results.failed++
+  if (task.result?.state === 'pass') results.passed++
+})
+
+afterAll(async () => {
+  if (overload === undefined) results.failed++
+  const keep = keepsFolders || results.failed > 0
+  await page?.[Symbol.asyncDispose]()
   await network.close(keep)
   await mkdir(dirname(options.output), { recursive: true })
-  await writeFile(options.output, `${JSON.stringify({ passed: checks.passed, failed: checks.failed, ...report })}\n`)
+  await writeFile(options.output, `${JSON.stringify({ ...results, ...report })}\n`)
   log(`wrote ${options.output}${keep ? `; the data and logs are in ${network.folder}` : ''}`)
-}
-checks.end()
+})
 
-function readOptions() {
-  const text = (value: string) => ({ type: 'string', default: value }) as const
-  const flag = { type: 'boolean', default: false } as const
-  try {
-    const output = text(join(root, '.cache/soak.json'))
-    const { values } = parseArgs({
-      options: { minutes: text('30'), rate: text('10'), overload: text('20'), output, keep: flag, help: flag },
-    })
-    if (values.help) {
-      process.stdout.write(USAGE)
-      process.exit(0)
-    }
-    const positive = (name: 'minutes' | 'rate' | 'overload'): number => {
-      const value = Number(values[name])
-      if (Number.isFinite(value) && value > 0) return value
-      throw new Error(`--${name} ${values[name]}: expected a number above 0`)
-    }
-    const { keep } = values
-    return { minutes: positive('minutes'), rate: positive('rate'), overload: positive('overload'), output: values.output, keep }
-  } catch (error) {
-    process.stderr.write(`${(error as Error).message}\n${USAGE}`)
-    process.exit(2)
+it('the nodes, the clients and the explorer level off', async ({ annotate, skip }) => {
+  const exceeded: string[] = []
+  for (const [subject, series] of Object.entries(steady.leveling)) {
+    const judged = Object.entries(series)
+    await annotate(`${subject}: ${judged.map(([name, { thirds }]) => `${name} ${thirds.join(' → ')}`).join(', ')}`)
+    for (const [name, { isLevel, limit }] of judged)
+      if (!isLevel) exceeded.push(`${subject}: ${name} exceeds ${limit.toFixed(2)}`)
   }
-}
+  skip(options.minutes < MIN_LEVELING_MINUTES, `not judged in under ${MIN_LEVELING_MINUTES} minutes`)
+  assert.deepEqual(exceeded, [])
+})
+
+it('the steady load commits, and gets only retryable errors', async ({ annotate }) => {
+  const errors = checkRetryable(steady.failures)
+  const failed = Object.values(steady.failures).reduce((sum, { count }) => sum + count, 0)
+  assert.ok(failed < MAX_FAILED_SHARE * steady.transactions, `too many calls failed, so lower HEDDLE_SOAK_RATE: ${errors}`)
+  await annotate(`${steady.transactions} transactions; errors: ${errors}`)
+})
+
+it('under overload clients get only retryable errors', async ({ annotate }) => {
+  const { offered, capacity, failures } = overload!
+  await annotate(`${offered} tx/s offered at a capacity of ${capacity}; errors: ${checkRetryable(failures)}`)
+})
+
+it(`under overload every node stays below ${MAX_RESIDENT_MIB} MiB`, async ({ annotate }) => {
+  await annotate(JSON.stringify(overload!.peakMiB))
+  for (const [name, peak] of Object.entries(overload!.peakMiB)) assert.ok(peak < MAX_RESIDENT_MIB, `${name} used ${peak} MiB`)
+})
+
+it('the rate recovers', async ({ annotate }) => {
+  const { capacity, goodput, recovered } = overload!
+  await annotate(`${capacity} tx/s before, ${goodput} during, ${recovered} after`)
+  assert.ok(recovered >= MIN_RECOVERY * capacity, `less than ${MIN_RECOVERY} of the capacity`)
+})
+
+it('every acknowledged transaction is on every peer, with the reported status', async ({ annotate }) => {
+  await annotate(await checkLedgers())
+})
+
+it('the explorer and the event listener followed the ledger', () => {
+  assert.deepEqual(page!.problems, [])
+  assert.ok(page!.requests > sampler.samples.length && load.events > 0, `${page!.requests} requests, ${load.events} events`)
+})
 
 /** Runs the mixed load and calls `sample` at an interval, until `work` ends. */
-async function underLoad(load: MixedLoad, intervalMs: number, sample: () => Promise<unknown>, work: () => Promise<void>) {
+async function underLoad(intervalMs: number, sample: () => Promise<unknown>, work: () => Promise<void>) {
   const end = new AbortController()
   const sampling = async (): Promise<void> => {
     while (await pause(intervalMs, true, { signal: end.signal }).catch(() => false)) await sample()
@@ -111,19 +141,19 @@ async function underLoad(load: MixedLoad, intervalMs: number, sample: () => Prom
   )
 }
 
-async function steadyPhase(load: MixedLoad, sampler: Sampler, page: ExplorerPage): Promise<void> {
+async function steadyPhase(explorer: ExplorerPage) {
   const loadAverages: number[] = []
   const sample = async (): Promise<void> => {
     const { seconds, values } = await sampler.sample('steady')
     loadAverages.push(loadavg()[0]!)
-    await page.visitNext()
+    await explorer.visitNext()
     if (sampler.samples.length % 6 !== 0) return
     const of = (series: string): string => nodes.map((name) => Math.round(values[name]![series] ?? 0)).join(' ')
     const latency = `p50 ${values.clients!.submitP50Ms ?? '-'} ms`
     log(`minute ${Math.round(seconds / 60)}: ${latency}, CPU ms/tx ${of('cpuMsPerTransaction')}, MiB ${of('residentMiB')}`)
   }
   log(`${options.rate} calls per second for ${options.minutes} minutes; figures are for ${nodes.join(', ')}`)
-  await underLoad(load, SAMPLE_INTERVAL_MS, sample, () => pause(options.minutes * 60_000, undefined, { ref: false }))
+  await underLoad(SAMPLE_INTERVAL_MS, sample, () => pause(options.minutes * 60_000, undefined, { ref: false }))
 
   const leveling: Record<string, Record<string, Leveling>> = {}
   for (const subject of Object.keys(sampler.samples[0]?.values ?? {})) {
@@ -132,23 +162,16 @@ async function steadyPhase(load: MixedLoad, sampler: Sampler, page: ExplorerPage
       return series.length < 3 ? [] : [[name, judgeLeveling(series, rule)] as const]
     })
     leveling[subject] = Object.fromEntries(judged)
-    const figures = judged.map(([name, { thirds }]) => `${name} ${thirds.join(' → ')}`).join(', ')
-    const complaints = judged.flatMap(([name, { isLevel, limit }]) => (isLevel ? [] : `${name} exceeds ${limit.toFixed(2)}`))
-    if (judged.length === 0) continue
-    if (options.minutes >= MIN_LEVELING_MINUTES) checks.record({ name: `${subject} levels off: ${figures}`, complaints })
-    else log(`${subject}, not judged in under ${MIN_LEVELING_MINUTES} minutes: ${figures}`)
   }
-  const failures = journal.takeFailures()
-  report.steady = { transactions: journal.committed, loadAverage: percentile(loadAverages, 0.5), failures, leveling }
-  await checks.check('the steady load commits, and gets only retryable errors', async () => {
-    const errors = checkRetryable(failures)
-    const failed = Object.values(failures).reduce((sum, { count }) => sum + count, 0)
-    assert.ok(failed < MAX_FAILED_SHARE * journal.committed, `too many calls failed, so lower --rate: ${errors}`)
-    return `${journal.committed} transactions; errors: ${errors}`
-  })
+  return {
+    transactions: journal.committed,
+    loadAverage: percentile(loadAverages, 0.5),
+    failures: journal.takeFailures(),
+    leveling,
+  }
 }
 
-async function overloadPhase(load: MixedLoad, sampler: Sampler): Promise<void> {
+async function overloadPhase() {
   const figures = { capacity: 0, offered: 0, goodput: 0, drainSeconds: 0, recovered: 0 }
   const work = async (): Promise<void> => {
     using flood = new Flood(network.endpoints, journal)
@@ -167,21 +190,10 @@ async function overloadPhase(load: MixedLoad, sampler: Sampler): Promise<void> {
     for (let i = 0; i < RECOVERY_ATTEMPTS && figures.recovered < MIN_RECOVERY * figures.capacity; i++)
       figures.recovered = await measureCapacity()
   }
-  await underLoad(load, OVERLOAD_SAMPLE_INTERVAL_MS, () => sampler.sample('overload'), work)
+  await underLoad(OVERLOAD_SAMPLE_INTERVAL_MS, () => sampler.sample('overload'), work)
   const failures = journal.takeFailures()
   const peakMiB = nodes.map((name) => [name, Math.round(Math.max(...sampler.series('overload', name, 'residentMiB')))] as const)
-  report.overload = { ...figures, failures, peakMiB: Object.fromEntries(peakMiB) }
-  await checks.check('under overload clients get only retryable errors', async () => {
-    return `${figures.offered} tx/s offered at a capacity of ${figures.capacity}; errors: ${checkRetryable(failures)}`
-  })
-  checks.record({
-    name: `under overload every node stays below ${MAX_RESIDENT_MIB} MiB: ${peakMiB.map(([, peak]) => peak).join(' ')}`,
-    complaints: peakMiB.flatMap(([name, peak]) => (peak < MAX_RESIDENT_MIB ? [] : `${name} used ${peak} MiB`)),
-  })
-  checks.record({
-    name: `the rate recovers: ${figures.capacity} tx/s before, ${figures.goodput} during, ${figures.recovered} after`,
-    complaints: figures.recovered >= MIN_RECOVERY * figures.capacity ? [] : [`less than ${MIN_RECOVERY} of the capacity`],
-  })
+  return { ...figures, failures, peakMiB: Object.fromEntries(peakMiB) }
 }
 
 /** Returns the counts as text. @throws if a failure is not retryable */
