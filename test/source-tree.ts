@@ -53,7 +53,7 @@ export function sourcesBelow(folder: string): SourceFile[] {
           : undefined
         imports.push({ specifier, target, typeOnly: type !== undefined })
       }
-      return { path, text, imports, isTest: /\.(test|fixture)\.ts$|\/(test|bench|fuzz|crash)\//.test(path) }
+      return { path, text, imports, isTest: /\.(test|fixture)\.ts$|\/test\//.test(path) }
     })
 }
 

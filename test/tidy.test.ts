@@ -112,6 +112,18 @@ describe('dependencies point inward', () => {
     expect(wrong).toEqual([])
   })
 
+  it('no package imports from test/ or bench/', () => {
+    const wrong = offenses([...packages, ...examples], (file) =>
+      file.imports.filter(({ target }) => /^(test|bench)\//.test(target ?? '')).map(({ specifier }) => `imports ${specifier}`),
+    )
+    expect(wrong).toEqual([])
+  })
+
+  it('a package has no folder of test programs: system tests are in test/system, and benchmarks in bench', () => {
+    const allowed = /^packages\/[^/]+\/(src|test|sim|bin|templates|ui)\//
+    expect(packages.map((file) => file.path).filter((path) => path.split('/').length > 3 && !allowed.test(path))).toEqual([])
+  })
+
   it('only injection.ts imports tsyringe and reflect-metadata', () => {
     const wrong = offenses(shipped, (file) =>
       file.path === 'packages/core/src/injection.ts'

@@ -1,6 +1,6 @@
 // A child process that starts the ordering plugin named by its argument from source and prints the loaded modules.
 import process from 'node:process'
-import { recordLoadedModules, sourceOf } from '../../../test/loaded-modules.fixture.ts'
+import { recordLoadedModules, sourceOf } from '../../core/test/support/loaded-modules.fixture.ts'
 
 const loaded = recordLoadedModules()
 const [ordering = ''] = process.argv.slice(2)

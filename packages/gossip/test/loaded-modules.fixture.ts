@@ -1,7 +1,7 @@
 // A child process that runs the dissemination named by its argument from source, and prints the modules that were
 // loaded.
 import process from 'node:process'
-import { recordLoadedModules } from '../../../test/loaded-modules.fixture.ts'
+import { recordLoadedModules } from '../../core/test/support/loaded-modules.fixture.ts'
 import type { FakePeer } from '../../testkit/src/dissemination-conformance/fake-peer.ts'
 
 const loaded = recordLoadedModules()

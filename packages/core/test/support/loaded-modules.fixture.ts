@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 export function sourceOf(specifier: string): string | undefined {
   const [, name, entry = 'index'] = /^@heddle\/([a-z-]+)(?:\/([a-z-]+))?$/.exec(specifier) ?? []
   if (name === undefined) return undefined
-  const urls = [`${entry}.ts`, `${entry}/index.ts`].map((file) => new URL(`../packages/${name}/src/${file}`, import.meta.url))
+  const urls = [`${entry}.ts`, `${entry}/index.ts`].map((file) => new URL(`../../../${name}/src/${file}`, import.meta.url))
   return urls.find((url) => existsSync(fileURLToPath(url)))?.href
 }
 
