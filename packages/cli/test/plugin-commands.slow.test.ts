@@ -1,4 +1,4 @@
-// `npm run test:packages` installs and tests the generated packages, and replays a failing seed.
+// `npm run test:system -- packages` installs and tests the generated packages, and replays a failing seed.
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

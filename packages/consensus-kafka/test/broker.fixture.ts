@@ -12,7 +12,7 @@ type Answer = Writer | Promise<Writer>
 
 /**
  * A broker with one single-partition topic that serves the requests used by ordering over a real socket and injects
- * cluster failures on demand. `npm run test:kafka` checks compatibility with Apache Kafka itself.
+ * cluster failures on demand. `npm run test:system -- kafka` checks compatibility with Apache Kafka itself.
  */
 export class FakeBroker {
   private readonly server: Server
