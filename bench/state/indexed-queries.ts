@@ -1,5 +1,5 @@
+import type { StateDB } from '@heddle/core/plugin'
 import { type BenchmarkRow, row } from '@heddle/testkit/benchmark'
-import type { StateDB } from '../../packages/core/src/ports/state-db.ts'
 
 /* Measures how the CPU time of an indexed query grows with the state. Each query reads a page of ten, at a scattered place. */
 

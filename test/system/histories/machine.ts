@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Disk, DiskError, type DiskFile } from '@heddle/core/plugin'
-import { writeBehindDisk } from '../../../packages/testkit/src/disk/write-behind-disk.ts'
+import { writeBehindDisk } from '@heddle/testkit'
 
 /**
  * A machine that loses power and reboots. Each boot has its own view of the disk, which dies with the power failure and
