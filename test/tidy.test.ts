@@ -153,6 +153,42 @@ describe('dependencies point inward', () => {
   })
 })
 
+describe('every rule has one home', () => {
+  const matching = (files: readonly SourceFile[], pattern: RegExp): string[] =>
+    files.filter((file) => pattern.test(withoutComments(file.text))).map(({ path }) => path.replace(/^packages\/|src\//g, ''))
+
+  it('one file knows the layout of the data folder', () => {
+    const folders = /\bjoin\([^\n]*['`](?:nodes|public|organizations)['`/]/
+    expect(matching(shipped, folders)).toEqual(['core/storage/data-folder.ts'])
+  })
+
+  it('one loop sends an envelope to orderers in turn, and one sends it to all', () => {
+    const loop = /\bfirstResponse<BroadcastEndpoint|\bfor \([^\n]*\b(?:orderer|attempt)\b[^\n]*\n(?:[^\n]*\n){0,4}[^\n]*\.broadcast\(/
+    expect(matching([...core, ...shipped.filter(({ path }) => path.startsWith('packages/cli/'))], loop)).toEqual([
+      'core/client/orderers/broadcast-in-turn.ts',
+      'core/client/orderers/quorum-broadcaster.ts',
+    ])
+  })
+
+  it('one client calls the chaincode lifecycle', () => {
+    const encodes = /\b(?:ApproveChaincode\w+|CommitChaincode\w+|CheckCommitReadiness|QueryChaincode\w+)Args\.encode\(/
+    expect(matching(shipped, encodes)).toEqual(['core/admin/chaincode/lifecycle-client.ts'])
+  })
+
+  it('only the topology reads the option `only`, and whether a network is a consortium', () => {
+    const network = core.filter(({ path }) => path.includes('/src/network/'))
+    expect(matching(network, /\bonly(?: [!=]==|\?\.)|\bconfig\.consortium\b|\bconfig\.nodes\.length\b/)).toEqual([
+      'core/network/consortium/join-channel.ts',
+      'core/network/topology.ts',
+    ])
+  })
+
+  it("core names plugins only as defaults, and consensus types only in Fabric's formats", () => {
+    const names = /['"`|](?:@heddle\/(?!core\b)[a-z-]+(?:\/[a-z]+)?|solo|kafka|raft|etcdraft|bft|gossip)['"`|]/i
+    expect(matching(core, names)).toEqual(['core/channel/genesis/consensus-metadata.ts', 'core/config/defaults.ts'])
+  })
+})
+
 describe('determinism', () => {
   /** Folders whose code gets time, randomness and timers from the environment port only. */
   const pure = shipped.filter((file) =>

@@ -1,0 +1,86 @@
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { freePorts } from '@heddle/testkit'
+import { Child } from '../../../packages/testkit/src/child.ts'
+import { createNetworkFolder } from '../support/node-processes.ts'
+
+const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
+const START_TIMEOUT_MS = 300_000
+
+/** Counts its initializations, so that a repeated one would show. */
+const CHAINCODE = `export default {
+  init: async (stub) => stub.putState('inits', Buffer.concat([await stub.getState('inits'), Buffer.from('x')])),
+  invoke(stub) {
+    const { fcn, params: [key] } = stub.getFunctionAndParameters()
+    return fcn === 'put' ? stub.putState(key, Buffer.from(key)) : stub.getState(key)
+  },
+}
+`
+
+export const PEERS = ['peer0.org1', 'peer0.org2']
+
+/** A folder with a network file of two organizations and a chaincode, in which `heddle` commands run. */
+export class Project {
+  readonly folder: string
+  readonly file: string
+  private readonly children: Child[] = []
+  private readonly addresses = new Map<string, string>()
+
+  private constructor(folder: string) {
+    this.folder = folder
+    this.file = join(folder, 'network.json')
+  }
+
+  static async create(): Promise<Project> {
+    const folder = await createNetworkFolder('admin')
+    await writeFile(join(folder, 'store.mjs'), CHAINCODE)
+    return new Project(folder)
+  }
+
+  /** Writes the network file. Every node serves clients, and a node keeps its ports from one call to the next. */
+  async configure(ordering: string, orderers: number, { hasNodes = true } = {}): Promise<void> {
+    const names = [...PEERS, ...Array.from({ length: orderers }, (_, i) => `orderer${i}.orderer`)]
+    const missing = names.flatMap((name) => [`nodes ${name}`, `services ${name}`]).filter((key) => !this.addresses.has(key))
+    for (const [i, port] of (await freePorts(missing.length)).entries()) this.addresses.set(missing[i]!, `127.0.0.1:${port}`)
+    const section = (key: string) => Object.fromEntries(names.map((name) => [name, this.addresses.get(`${key} ${name}`)]))
+    const definition = {
+      organizations: ['Org1', 'Org2'],
+      ordering,
+      orderers,
+      storage: { folder: './data' },
+      chaincodeRuntime: 'inline',
+      chaincodes: { store: { module: './store.mjs' } },
+      log: { level: 'error' },
+      services: section('services'),
+      ...(hasNodes && { nodes: section('nodes') }),
+    }
+    await writeFile(this.file, JSON.stringify(definition))
+  }
+
+  /** Runs a command and returns its output. If it fails, the error has its output. */
+  run(...args: string[]): Promise<string> {
+    return this.spawn(args).output()
+  }
+
+  /** Runs a command with `--json`, and returns its last line. */
+  async json(...args: string[]): Promise<Record<string, unknown>> {
+    return JSON.parse((await this.run(...args, '--json')).trimEnd().split('\n').at(-1)!)
+  }
+
+  async up(): Promise<Child> {
+    const child = this.spawn(['up', '--json'])
+    await child.waitForLine((line) => line.includes('"event":"ready"'), START_TIMEOUT_MS)
+    return child
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.children.map((child) => child.kill()))
+    await rm(this.folder, { recursive: true, force: true })
+  }
+
+  private spawn([first = '', ...rest]: string[]): Child {
+    const args = rest.includes('--config') ? [first, ...rest] : [first, ...rest, '--config', this.file]
+    this.children.push(Child.node(`heddle ${args.join(' ')}`, HEDDLE, args, { cwd: this.folder }))
+    return this.children.at(-1)!
+  }
+}
