@@ -68,10 +68,10 @@ describe.each(['in one process', 'from a client process', 'from the CLI'])('with
   /** Runs an operation, and returns how many responses it has lost and by how many blocks it has extended the chain. */
   async function effectOf(operation: () => Promise<unknown>) {
     const orderer = nodes.orderers[0]!
-    const [lost, height] = [answered.size, orderer.height('main')]
+    const [lost, height] = [answered.size, orderer.height('main')!]
     await operation()
-    for (const peer of nodes.peers) await peer.reach('main', orderer.height('main'))
-    return { lost: answered.size - lost, blocks: orderer.height('main') - height }
+    for (const peer of nodes.peers) await peer.reach('main', orderer.height('main')!)
+    return { lost: answered.size - lost, blocks: orderer.height('main')! - height }
   }
 
   let services: AsyncDisposable

@@ -193,9 +193,8 @@ export class PeerLedger {
     return this.state.capabilities.snapshot ? this.state.snapshot() : this.lockedSnapshot(holder)
   }
 
-  hasTransaction(txId: string): Awaitable<boolean> {
-    const known = this.blocks.knownTransactions([txId])
-    return known instanceof Promise ? known.then((found) => found.has(txId)) : known.has(txId)
+  async hasTransaction(txId: string): Promise<boolean> {
+    return (await this.blocks.knownTransactions([txId])).has(txId)
   }
 
   /** Returns the location and validation code of the first transaction with this ID. */

@@ -47,8 +47,7 @@ export class StateWriter {
     if (derived !== undefined) for (const write of await derived) writes.push(write)
     const version = savePointOf(block)
     writes.push(lastBlockWrite(block.hash(), version))
-    const done = this.state.commit(writes, version)
-    if (done instanceof Promise) await done
+    await this.state.commit(writes, version)
   }
 
   /** Commits writes that belong to no block. Save points must ascend, so this one is past the last block's transactions. */

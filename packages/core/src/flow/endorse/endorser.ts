@@ -1,4 +1,3 @@
-import { andThen } from '../../concurrency/awaitable.ts'
 import { Deadlines, type Expiring } from '../../concurrency/deadlines.ts'
 import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
 import { InFlightSet } from '../../concurrency/in-flight.ts'
@@ -61,13 +60,6 @@ export interface EndorseOptions {
   readonly interest?: boolean
   /** The height of the gateway that asks. Private data is distributed by definitions that are at least as new. */
   readonly height?: number
-}
-
-interface ResponseOptions {
-  readonly unsigned: boolean
-  readonly interest: boolean
-  readonly height: number
-  readonly turn: SimulationTurn | undefined
 }
 
 const NONE = new Uint8Array(0)
@@ -139,17 +131,13 @@ export class Endorser {
         }
         return found
       },
-      simulator: (channel, holder, budget) =>
-        andThen(
-          channel.snapshot(holder),
-          (snapshot) =>
-            new TransactionSimulator(snapshot, {
-              limits: limitsOf(channel),
-              channel,
-              budget: budget ?? new ReadBudget(limitsOf(channel), options.yieldToEventLoop),
-              onRefusedRead: (code) => this.metrics.refusedRead(channel.name, code),
-            }),
-        ),
+      simulator: async (channel, holder, budget) =>
+        new TransactionSimulator(await channel.snapshot(holder), {
+          limits: limitsOf(channel),
+          channel,
+          budget: budget ?? new ReadBudget(limitsOf(channel), options.yieldToEventLoop),
+          onRefusedRead: (code) => this.metrics.refusedRead(channel.name, code),
+        }),
       identify: (creator, channel) => this.identify(creator, channel.config.membership),
     }
   }
@@ -178,14 +166,12 @@ export class Endorser {
     let bulkRead: Lease | undefined
     let result: Lease | undefined
     try {
-      // Await only actual promises, so that an endorsement on a synchronous store does not wait for microtasks.
       const parsed = proposal instanceof Uint8Array ? parseProposal(proposal) : proposal
       channel = this.channelOf(parsed)
       const creator = this.identify(parsed.creator, this.membershipFor(channel))
-      const verifying = this.identityProvider.verifyAll([
+      const verdicts = await this.identityProvider.verifyAll([
         { key: creator.publicKey, data: parsed.proposalBytes, signature: parsed.signature },
       ])
-      const verdicts = verifying instanceof Promise ? await verifying : verifying
       if (verdicts[0] !== true) throw badSignature(creator)
       checkCreator(parsed, creator)
       checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
@@ -193,16 +179,12 @@ export class Endorser {
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')
       const system = this.host.systemChaincodes.get(parsed.chaincode)
       if (channel !== undefined) {
-        const known = channel.hasTransaction(parsed.txId)
-        if (known instanceof Promise ? await known : known) throw duplicate(parsed)
+        if (await channel.hasTransaction(parsed.txId)) throw duplicate(parsed)
         if (system === undefined) checkAccess('peer/Propose', channel.config, creator)
       }
-      if (system === undefined) {
-        const entering = this.simulations.enter(creator)
-        turn = entering instanceof Promise ? await this.waitFor(entering) : entering
-      } else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
-      const answering = this.answer(parsed, channel, creator, options, turn)
-      const answer = answering instanceof Promise ? await answering : answering
+      if (system === undefined) turn = await this.waitFor(this.simulations.enter(creator))
+      else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
+      const answer = await this.answer(parsed, channel, creator, options, turn)
       turn?.release()
       result = this.holdResult(creator, answer)
       const name = channel?.name ?? ''
@@ -216,8 +198,7 @@ export class Endorser {
       // buffer and not a shared slab, because the peer remembers what it signed.
       const { identity } = signer
       const message = Buffer.concat([answer.payload, identity])
-      const signing = signer.sign(message)
-      const signature = signing instanceof Promise ? await signing : signing
+      const signature = await signer.sign(message)
       this.ownSignatures?.remember(message, signature)
       answer.version = 1
       answer.endorsement = { endorser: identity, signature }
@@ -249,7 +230,7 @@ export class Endorser {
   }
 
   /** Returns a turn, unless it comes too late. @throws EndorserError ENDORSER_STOPPED, ENDORSER_OVERLOADED */
-  private async waitFor<T extends SimulationTurn>(coming: Promise<T>): Promise<T> {
+  private async waitFor<T extends SimulationTurn>(coming: Awaitable<T>): Promise<T> {
     const deadline = this.clock.monotonic() + this.timeLimit
     const turn = await coming
     if (!this.stopped && this.clock.monotonic() <= deadline) return turn
@@ -278,74 +259,33 @@ export class Endorser {
   }
 
   /** Runs the chaincode. The result is to be endorsed if it has a payload and a status below 400. */
-  private answer(
+  private async answer(
     proposal: ParsedProposal,
     channel: EndorserChannel | undefined,
     creator: Identity,
     { evaluate = false, interest = false, height = 0 }: EndorseOptions,
     turn: SimulationTurn | undefined,
-  ): Awaitable<ProposalResponse> {
+  ): Promise<ProposalResponse> {
     const simulates = this.host.systemChaincodes.get(proposal.chaincode)?.simulates ?? true
     const holder = { holds: 0, waits: 0 }
-    const opening = channel === undefined || !simulates ? undefined : this.host.simulator(channel, holder)
+    const simulator = channel === undefined || !simulates ? undefined : await this.host.simulator(channel, holder)
     const unsigned = evaluate || channel === undefined
-    const wanted = { unsigned, interest: interest && !unsigned, height, turn }
-    if (opening instanceof Promise)
-      return opening.then((simulator) => this.executeOn({ channel, simulator, creator, holder }, proposal, wanted))
-    return this.executeOn({ channel, simulator: opening, creator, holder }, proposal, wanted)
-  }
-
-  private executeOn(scope: CallScope, proposal: ParsedProposal, wanted: ResponseOptions): Awaitable<ProposalResponse> {
-    const { simulator } = scope
-    let isPending = false
     try {
-      const running = this.simulate(proposal, scope)
-      if (running instanceof Promise) {
-        isPending = true
-        return this.pending(running, scope, proposal, wanted)
-      }
-      const answer = this.complete(proposal, running, scope, wanted)
-      if (!(answer instanceof Promise)) return answer
-      isPending = true
-      return answer.finally(() => simulator?.release())
-    } finally {
-      if (!isPending) simulator?.release()
-    }
-  }
-
-  private async pending(
-    running: Promise<Outcome>,
-    scope: CallScope,
-    proposal: ParsedProposal,
-    wanted: ResponseOptions,
-  ): Promise<ProposalResponse> {
-    try {
-      const outcome = await running
-      const answer = this.complete(proposal, outcome, scope, wanted)
-      return answer instanceof Promise ? await answer : answer
-    } finally {
-      scope.simulator?.release()
-    }
-  }
-
-  private complete(
-    proposal: ParsedProposal,
-    outcome: Outcome,
-    { simulator, channel, creator }: CallScope,
-    wanted: ResponseOptions,
-  ): Awaitable<ProposalResponse> {
-    const results = simulator?.results()
-    const answer = respond(proposal, outcome, results, wanted.unsigned)
-    // Fabric's endorser adds no interest to a refusal.
-    if (simulator === undefined || answer.payload.length === 0) return answer
-    return andThen(wanted.interest ? simulator.interest((name) => this.isSystem(name)) : undefined, (interest) => {
-      answer.interest = interest
+      const outcome = await this.simulate(proposal, { channel, simulator, creator, holder })
+      const results = simulator?.results()
+      const answer = respond(proposal, outcome, results, unsigned)
+      // Fabric's endorser adds no interest to a refusal.
+      if (simulator === undefined || answer.payload.length === 0) return answer
+      answer.interest = interest && !unsigned ? await simulator.interest((name) => this.isSystem(name)) : undefined
       if (results!.privateSets.length === 0 || outcome.response.status >= 400) return answer
       // Distribution waits for other peers, and on some stores a snapshot holds up commits.
       simulator.release()
-      wanted.turn?.release()
-      return channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, wanted.height).then(() => answer)
-    })
+      turn?.release()
+      await channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, height)
+      return answer
+    } finally {
+      simulator?.release()
+    }
   }
 
   private isSystem(namespace: string): boolean {
@@ -376,22 +316,9 @@ export class Endorser {
     }
   }
 
-  /** Runs the chaincode. A synchronous response needs neither a timer nor a promise. */
-  private simulate(proposal: ParsedProposal, scope: CallScope): Awaitable<Outcome> {
-    const context = new TransactionContext(this.host, proposal, scope)
-    let running: Awaitable<Outcome>
-    try {
-      running = context.run()
-    } catch (error) {
-      context.end()
-      throw error
-    }
-    if (running instanceof Promise) return this.withTimeout(running, proposal, context)
-    context.end()
-    return running
-  }
-
-  private withTimeout(running: Promise<Outcome>, proposal: ParsedProposal, context: TransactionContext): Promise<Outcome> {
+  /** Runs the chaincode, until it responds, its time is over or the peer stops. */
+  private simulate(proposal: ParsedProposal, callScope: CallScope): Promise<Outcome> {
+    const context = new TransactionContext(this.host, proposal, callScope)
     return new Promise((resolve, reject) => {
       const invocation = new Invocation(proposal, context, this.timeLimit, reject)
       const deadline = isInstallation(proposal) ? undefined : this.deadlines.set(invocation)
@@ -403,7 +330,7 @@ export class Endorser {
       }
       invocation.settle = settle
       if (this.stopped) invocation.abort(stopping())
-      running.then(
+      context.run().then(
         (outcome) => {
           settle()
           resolve(outcome)
@@ -417,7 +344,7 @@ export class Endorser {
   }
 }
 
-/** A chaincode invocation that did not respond synchronously. */
+/** A chaincode invocation that has not responded yet. */
 class Invocation implements Expiring {
   settle: (() => void) | undefined
   private readonly proposal: ParsedProposal

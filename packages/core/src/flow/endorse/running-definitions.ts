@@ -1,4 +1,3 @@
-import { andThen } from '../../concurrency/awaitable.ts'
 import { BoundedMap } from '../../concurrency/bounded-map.ts'
 import { ChaincodeEndorsementInfo } from '../../model/messages/chaincode-definition.ts'
 import { LifecycleStateData, LifecycleStateMetadata } from '../../model/messages/lifecycle-db.ts'
@@ -54,32 +53,19 @@ export class RunningDefinitions {
   }
 
   /** @throws ChaincodeError CHAINCODE_NOT_DEFINED, CHAINCODE_NOT_APPROVED */
-  find(simulator: TransactionSimulator, chaincode: string): Awaitable<EndorsementDefinition> {
-    const sequence = simulator.read(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence'))
-    if (sequence instanceof Promise) return sequence.then((found) => this.match(simulator, chaincode, found))
-    return this.match(simulator, chaincode, sequence)
-  }
-
-  private match(
-    simulator: TransactionSimulator,
-    chaincode: string,
-    found: VersionedValue | undefined,
-  ): Awaitable<EndorsementDefinition> {
+  async find(simulator: TransactionSimulator, chaincode: string): Promise<EndorsementDefinition> {
+    const found = await simulator.read(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence'))
     if (found === undefined) {
       const message = cannotRun(chaincode, this.channel, `chaincode ${chaincode} not found`)
       throw new ChaincodeError('CHAINCODE_NOT_DEFINED', message, { chaincode })
     }
     const known = this.known.get(chaincode)
     if (known === undefined || !same(known.committed, found.version)) return this.load(simulator, chaincode, found)
-    const approved = simulator.peek(this.approvals, known.packageKey)
-    const use = (now: VersionedValue | undefined): Awaitable<EndorsementDefinition> => {
-      if (!same(known.approved, now?.version)) return this.load(simulator, chaincode, found)
-      if (!known.isPackageUnresolved) return known.definition
-      return andThen(this.sourceOf(simulator, approvalName(chaincode, known.definition.sequence), now), (source) =>
-        source === undefined ? known.definition : this.load(simulator, chaincode, found),
-      )
-    }
-    return approved instanceof Promise ? approved.then(use) : use(approved)
+    const approved = await simulator.peek(this.approvals, known.packageKey)
+    if (!same(known.approved, approved?.version)) return this.load(simulator, chaincode, found)
+    if (!known.isPackageUnresolved) return known.definition
+    const source = await this.sourceOf(simulator, approvalName(chaincode, known.definition.sequence), approved)
+    return source === undefined ? known.definition : this.load(simulator, chaincode, found)
   }
 
   private async load(simulator: TransactionSimulator, chaincode: string, found: VersionedValue): Promise<EndorsementDefinition> {

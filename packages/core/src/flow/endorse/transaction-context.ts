@@ -1,4 +1,3 @@
-import { andThen } from '../../concurrency/awaitable.ts'
 import type { ChaincodeInstance, ChaincodeResponse, Invocation } from '../../ports/chaincode.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
@@ -76,7 +75,7 @@ export class TransactionContext {
   }
 
   /** Runs the chaincode that the proposal names. */
-  run(): Awaitable<Outcome> {
+  run(): Promise<Outcome> {
     return this.call(this.own, this.proposal.chaincode, this.proposal.args, this.proposal.isInit, 1)
   }
 
@@ -92,7 +91,13 @@ export class TransactionContext {
     for (const cancellation of this.cancellations ?? []) cancellation.abort(reason)
   }
 
-  private call(scope: CallScope, name: string, args: readonly Uint8Array[], isInit: boolean, depth: number): Awaitable<Outcome> {
+  private async call(
+    scope: CallScope,
+    name: string,
+    args: readonly Uint8Array[],
+    isInit: boolean,
+    depth: number,
+  ): Promise<Outcome> {
     const system = this.host.systemChaincodes.get(name)
     if (system !== undefined) return this.callSystem(system, scope, args, depth)
     const { simulator, channel } = scope
@@ -101,60 +106,45 @@ export class TransactionContext {
         name,
       })
     }
-    return andThen(this.host.definitions(channel.name).find(simulator, name), (definition) =>
-      andThen(this.checkInit(simulator, definition, isInit), () => {
-        const instance = channel.chaincode(definition)
-        if (instance === undefined) {
-          const why = `chaincode definition for '${name}' exists, but chaincode is not installed`
-          const message = cannotRun(name, channel.name, why)
-          throw new ChaincodeError('CHAINCODE_NOT_INSTALLED', message, {
-            name,
-            version: definition.version,
-            packageId: definition.packageId,
-          })
-        }
-        // The transaction may have ended while the definition was read.
-        this.checkRunning()
-        const ledger = new InvocationLedger({
-          simulator,
-          namespace: name,
-          limits: simulator.limits,
-          history: channel.history,
-          access: () => new CollectionAccess({ simulator, channel, namespace: name, creator: scope.creator, isInit }),
-          invoke: (target, targetArgs, targetChannel) => this.invoke(scope, target, targetArgs, targetChannel, depth + 1),
-        })
-        this.ledgers.push(ledger)
-        const cancellation = this.cancellationFor(instance)
-        const end = (): void => {
-          this.endLedger(ledger)
-          if (cancellation !== undefined) this.cancellations?.delete(cancellation)
-        }
-        const finish = (response: ChaincodeResponse): Awaitable<Outcome> => {
-          const { pendingWrites } = ledger
-          ledger.pendingWrites = undefined
-          if (pendingWrites !== undefined) return pendingWrites.then(() => finish(response))
-          end()
-          if (this.failure !== undefined) throw this.failure
-          checkResponse(response, name, this.host.limits)
-          return { response, event: ledger.event, version: definition.version }
-        }
-        try {
-          const answer = instance.invoke(
-            this.invocation(channel.name, name, args, isInit, depth > 1, simulator.limits),
-            ledger,
-            cancellation?.signal ?? NEVER,
-          )
-          if (!(answer instanceof Promise)) return finish(answer)
-          return answer.then(finish, (error: unknown) => {
-            end()
-            throw error
-          })
-        } catch (error) {
-          end()
-          throw error
-        }
-      }),
-    )
+    const definition = await this.host.definitions(channel.name).find(simulator, name)
+    await this.checkInit(simulator, definition, isInit)
+    const instance = channel.chaincode(definition)
+    if (instance === undefined) {
+      const why = `chaincode definition for '${name}' exists, but chaincode is not installed`
+      const message = cannotRun(name, channel.name, why)
+      throw new ChaincodeError('CHAINCODE_NOT_INSTALLED', message, {
+        name,
+        version: definition.version,
+        packageId: definition.packageId,
+      })
+    }
+    // The transaction may have ended while the definition was read.
+    this.checkRunning()
+    const ledger = new InvocationLedger({
+      simulator,
+      namespace: name,
+      limits: simulator.limits,
+      history: channel.history,
+      access: () => new CollectionAccess({ simulator, channel, namespace: name, creator: scope.creator, isInit }),
+      invoke: (target, targetArgs, targetChannel) => this.invoke(scope, target, targetArgs, targetChannel, depth + 1),
+    })
+    this.ledgers.push(ledger)
+    const cancellation = this.cancellationFor(instance)
+    let response: ChaincodeResponse
+    try {
+      const invocation = this.invocation(channel.name, name, args, isInit, depth > 1, simulator.limits)
+      response = await instance.invoke(invocation, ledger, cancellation?.signal ?? NEVER)
+      for (let writes = ledger.pendingWrites; writes !== undefined; writes = ledger.pendingWrites) {
+        ledger.pendingWrites = undefined
+        await writes
+      }
+    } finally {
+      this.endLedger(ledger)
+      if (cancellation !== undefined) this.cancellations?.delete(cancellation)
+    }
+    if (this.failure !== undefined) throw this.failure
+    checkResponse(response, name, this.host.limits)
+    return { response, event: ledger.event, version: definition.version }
   }
 
   private endLedger(ledger: InvocationLedger): void {
@@ -171,10 +161,15 @@ export class TransactionContext {
     return cancellation
   }
 
-  private callSystem(system: SystemChaincode, scope: CallScope, args: readonly Uint8Array[], depth: number): Awaitable<Outcome> {
+  private async callSystem(
+    system: SystemChaincode,
+    scope: CallScope,
+    args: readonly Uint8Array[],
+    depth: number,
+  ): Promise<Outcome> {
     const isAllowed = depth === 1 || system.acceptsChaincodeCalls === true
     const response = isAllowed
-      ? system.invoke({
+      ? await system.invoke({
           proposal: this.proposal,
           args,
           creator: scope.creator,
@@ -183,7 +178,7 @@ export class TransactionContext {
           checkAccess: (resource, channel) => this.checkAccess(resource, scope, channel),
         })
       : failure(500, `${system.name} cannot be invoked by another chaincode`)
-    return andThen(response, (answer) => ({ response: answer, event: undefined, version: SYSTEM_CHAINCODE_VERSION }))
+    return { response, event: undefined, version: SYSTEM_CHAINCODE_VERSION }
   }
 
   private checkAccess(resource: string, scope: CallScope, name: string | undefined): void {
@@ -206,7 +201,7 @@ export class TransactionContext {
     args: readonly Uint8Array[],
     channelName: string,
     depth: number,
-  ): Awaitable<ChaincodeResponse> {
+  ): Promise<ChaincodeResponse> {
     if (depth > this.host.limits.maxCallDepth) {
       throw new ChaincodeError(
         'CHAINCODE_CALLS_TOO_DEEP',
@@ -216,7 +211,7 @@ export class TransactionContext {
     this.countCall()
     if (channelName === '' || channelName === caller.channel?.name) {
       this.checkCall(target, caller.channel!, caller.creator)
-      return andThen(this.call(caller, target, args, false, depth), ({ response }) => response)
+      return this.call(caller, target, args, false, depth).then(({ response }) => response)
     }
     return this.invokeOnOtherChannel(target, args, channelName, depth)
   }
@@ -265,26 +260,25 @@ export class TransactionContext {
   }
 
   /** Enforces that a chaincode with `initRequired` is invoked as init exactly once for each version. */
-  private checkInit(simulator: TransactionSimulator, definition: EndorsementDefinition, isInit: boolean): Awaitable<void> {
+  private async checkInit(simulator: TransactionSimulator, definition: EndorsementDefinition, isInit: boolean): Promise<void> {
     const { name, version } = definition
     if (!definition.initRequired) {
       if (isInit)
         throw new ChaincodeError('CHAINCODE_INIT_REFUSED', `chaincode ${name} does not require initialization`, { name })
       return
     }
-    return andThen(simulator.getState(name, INITIALIZED), (value) => {
-      const wanted = Buffer.from(version)
-      const initialized = value !== undefined && wanted.equals(value)
-      if (isInit && initialized)
-        throw new ChaincodeError('CHAINCODE_INIT_REFUSED', `chaincode ${name} is already initialized`, { name })
-      if (isInit) simulator.putState(name, INITIALIZED, wanted)
-      else if (!initialized) {
-        throw new ChaincodeError('CHAINCODE_NOT_INITIALIZED', `chaincode ${name} ${version} is not initialized`, {
-          name,
-          version,
-        })
-      }
-    })
+    const value = await simulator.getState(name, INITIALIZED)
+    const wanted = Buffer.from(version)
+    const initialized = value !== undefined && wanted.equals(value)
+    if (isInit && initialized)
+      throw new ChaincodeError('CHAINCODE_INIT_REFUSED', `chaincode ${name} is already initialized`, { name })
+    if (isInit) simulator.putState(name, INITIALIZED, wanted)
+    else if (!initialized) {
+      throw new ChaincodeError('CHAINCODE_NOT_INITIALIZED', `chaincode ${name} ${version} is not initialized`, {
+        name,
+        version,
+      })
+    }
   }
 
   private invocation(

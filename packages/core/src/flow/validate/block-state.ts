@@ -156,8 +156,7 @@ export class BlockState {
     for (const { namespace, keys, entries } of pending.namespaces()) {
       for (let from = 0; from < keys.length; ) {
         const batch = keys.slice(from, from + READ_BATCH_KEYS)
-        const found = this.reader.getMany(namespace, batch, STATE_PAGE_BYTES)
-        const values = found instanceof Promise ? await found : found
+        const values = await this.reader.getMany(namespace, batch, STATE_PAGE_BYTES)
         for (let i = 0; i < values.length; i++) {
           const value = values[i]
           if (value !== undefined) entries.set(batch[i]!, select(value, namespace, batch[i]!))

@@ -222,8 +222,7 @@ class BlockValidation {
 
   private async checkLedger(candidates: readonly Candidate[]): Promise<void> {
     if (candidates.length === 0) return
-    const found = this.context.knownTransactions(candidates.map(({ endorsed }) => endorsed.txId))
-    const known = found instanceof Promise ? await found : found
+    const known = await this.context.knownTransactions(candidates.map(({ endorsed }) => endorsed.txId))
     for (const { index, endorsed } of candidates) {
       if (known.has(endorsed.txId)) this.flags[index] = Code.DUPLICATE_TXID
       else if (endorsed.results !== undefined)

@@ -130,8 +130,7 @@ export class SignatureChecks {
   private async verify(): Promise<SignatureVerdicts> {
     let verdicts: readonly boolean[]
     try {
-      const verifying = this.verifyAll()
-      verdicts = verifying instanceof Promise ? await verifying : verifying
+      verdicts = await this.verifyAll()
     } catch (cause) {
       throw new ValidationHalted('VALIDATION_SIGNATURES_UNAVAILABLE', 'failed to verify the signatures of a block', {}, { cause })
     }

@@ -1,13 +1,11 @@
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
-import { andThen } from '../../../concurrency/awaitable.ts'
 import { type ChaincodeDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { fieldKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from '../../../flow/validate/chaincode-policies.ts'
 import type { ChaincodeCall, ChaincodeInterest } from '../../../model/messages/proposal-response.ts'
 import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
 import type { Identity } from '../../../ports/identity.ts'
-import type { Awaitable } from '../../../ports/lifecycle.ts'
 import type { Height, StateReader } from '../../../ports/state-db.ts'
 import { mayHoldCollection, policiesOfCall } from '../discovery/call-requirements.ts'
 
@@ -49,8 +47,8 @@ export class GatewayPolicies {
   }
 
   /** Returns a chaincode's policy, or undefined if no definition is committed under that name. */
-  ofChaincode(state: StateReader, chaincode: string): Awaitable<Policy | undefined> {
-    return andThen(this.defined(state, chaincode), (defined) => defined?.policies.chaincode)
+  async ofChaincode(state: StateReader, chaincode: string): Promise<Policy | undefined> {
+    return (await this.defined(state, chaincode))?.policies.chaincode
   }
 
   /** Returns the requirements of a transaction of `chaincode`, given the interest that its first endorser reported. */
@@ -70,15 +68,14 @@ export class GatewayPolicies {
     return { policies: [...policies], collections }
   }
 
-  private defined(state: StateReader, chaincode: string): Awaitable<DefinedChaincode | undefined> {
+  private async defined(state: StateReader, chaincode: string): Promise<DefinedChaincode | undefined> {
     if (isLifecycle(chaincode)) return { policies: this.compiled.ofLifecycle(), definition: undefined }
-    return andThen(state.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence')), (sequence) => {
-      if (sequence === undefined) return undefined
-      const { version } = sequence
-      const known = this.known.get(chaincode)
-      const isCurrent = known?.version.blockNumber === version.blockNumber && known.version.txNumber === version.txNumber
-      return isCurrent ? known : this.load(state, chaincode, version)
-    })
+    const sequence = await state.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence'))
+    if (sequence === undefined) return undefined
+    const { version } = sequence
+    const known = this.known.get(chaincode)
+    const isCurrent = known?.version.blockNumber === version.blockNumber && known.version.txNumber === version.txNumber
+    return isCurrent ? known : this.load(state, chaincode, version)
   }
 
   private async load(state: StateReader, chaincode: string, version: Height): Promise<DefinedChaincode | undefined> {
