@@ -26,7 +26,7 @@ it.each([
   await project.configure('raft', 3, { hasNodes })
   await first.kill()
   const second = await project.up()
-  for (const key of ['before', 'after']) expect(await project.run('query', 'store', 'get', key)).toBe(`${key}\n`)
+  for (const key of ['before', 'after']) expect(await project.run('query', 'store', 'get', key)).toBe(key)
   await second.stop()
   expect(existsSync(join(project.folder, 'data', 'control'))).toBe(false)
 })

@@ -5,7 +5,6 @@ import { parse, stringify } from 'yaml'
 import { Project } from './project.ts'
 
 const timeout = (milliseconds: number) => ['--set', `Orderer/BatchTimeout=timeout:${milliseconds}ms`]
-const acl = ['--set', 'Application/ACLs=acls:{ event/Block: { policyRef: /Channel/Application/Writers } }']
 
 it('an organization signs a config update while its nodes are down, and sees what the bytes do', async () => {
   await using project = await Project.create()
@@ -21,10 +20,12 @@ it('an organization signs a config update while its nodes are down, and sees wha
 
   const up = await project.up()
   await project.run('channel', 'update', ...timeout(500), '--yes')
-  await project.run('channel', 'update', ...timeout(600), ...acl, '--signed-by', 'Orderer', '--output', file)
+  await project.run('channel', 'update', ...timeout(600), '--remove', 'Org2', '--signed-by', 'Orderer', '--output', file)
   await up.stop()
 
-  expect(await sign(project, 'Org1')).toMatch(/-.*500ms.*\+.*600ms.*signed by OrdererMSP, Org1MSP.*unverified: that channel main/s)
+  expect(await sign(project, 'Org1')).toMatch(
+    /-.*500ms.*\+.*600ms.*signed by OrdererMSP, Org1MSP.*unverified: that channel main/s,
+  )
 
   // The readable part of the file is not what is signed, so it must not be what is shown.
   const honest = await readFile(file, 'utf8')

@@ -99,7 +99,7 @@ describe.each(['in one process', 'from a client process', 'from the CLI'])('with
     const effect = await effectOf(async () => expect(await administrator.setBatchTimeout(777)).toBe(block))
     expect(effect).toEqual({ lost: 1, blocks: 1 })
     expect(nodes.channel('main').config.ordering.batchTimeout).toBe(777)
-    const repeated = () => expect(administrator.setBatchTimeout(777)).rejects.toThrow(/no differences|NO_CHANGE|changes nothing/)
+    const repeated = () => expect(administrator.setBatchTimeout(777)).rejects.toThrow(/the configurations are equal/)
     expect(await effectOf(repeated)).toEqual({ lost: 0, blocks: 0 })
   })
 
@@ -112,7 +112,10 @@ describe.each(['in one process', 'from a client process', 'from the CLI'])('with
     // Init is an ordinary transaction, whose caller is told that its outcome is unknown.
     const init = () => administrator.init().catch((error: Error) => expect(error.message).toMatch(/not known|is unknown/))
     expect(await effectOf(init)).toEqual({ lost: 1, blocks: 1 })
-    expect(await effectOf(() => expect(administrator.init()).rejects.toThrow(/already initialized/))).toEqual({ lost: 0, blocks: 0 })
+    expect(await effectOf(() => expect(administrator.init()).rejects.toThrow(/already initialized/))).toEqual({
+      lost: 0,
+      blocks: 0,
+    })
     expect(Buffer.from(await inits()).toString()).toBe('x')
   })
 
