@@ -7,9 +7,9 @@ import { PROBLEM_KINDS } from '../packages/core/src/network/health/problems.ts'
 import { filesBelow, root, sourcesBelow } from './source-tree.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const shipped = sourcesBelow('packages/core/src').filter((file) => !file.isTest)
+const shipped = ['packages/core/src', 'packages/transport-tcp/src'].flatMap(sourcesBelow).filter((file) => !file.isTest)
 
-/** Returns the sorted, distinct captures of a pattern in core's sources. */
+/** Returns the sorted, distinct captures of a pattern in the sources of core and its default transport. */
 function inSources(pattern: RegExp): string[] {
   return [...new Set(shipped.flatMap(({ path }) => [...read(path).matchAll(pattern)].map(([, found]) => found!)))].sort()
 }
