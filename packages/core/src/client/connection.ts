@@ -106,8 +106,6 @@ export interface BlockWithWriteSets {
  */
 export interface GatewayConnection {
   readonly channels: readonly string[]
-  /** Changes whenever the ledgers are reverted to a snapshot. Absent if the connection does not support reverting. */
-  readonly generation?: number
   evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse>
   endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction>
   submit(call: SubmitCall, signal: AbortSignal | undefined): Promise<void>

@@ -65,7 +65,7 @@ export class GatewayContext {
    * timeout as the step that needs it, and does not count against that step's time.
    *
    * @param timeoutError creates the error for a timeout or abort
-   * @throws GatewayError GATEWAY_NO_SIGNER, GATEWAY_SIGNER_FAILED, GATEWAY_REVERTED
+   * @throws GatewayError GATEWAY_NO_SIGNER, GATEWAY_SIGNER_FAILED
    */
   sign(
     message: Uint8Array,
@@ -88,7 +88,7 @@ export class GatewayContext {
       throw this.signerFailed(error)
     }
     if (signature instanceof Uint8Array) return signature
-    const signed = this.awaitSignature(this.connection.generation, signature)
+    const signed = this.awaitSignature(signature)
     return within(this.deadlines[step], signal, () => signed, timeoutError)
   }
 
@@ -116,34 +116,18 @@ export class GatewayContext {
     timeoutError: (cause: unknown) => Error,
   ): Promise<T> {
     this.checkOpen()
-    const { generation } = this.connection
-    const start = async () => {
-      this.checkGeneration(generation)
-      return work()
-    }
     const semaphores = this.semaphores[step]
     await semaphores.acquire({ deadlines: this.deadlines[step], signal, timeoutError })
-    return semaphores.releaseAfter(start())
+    return semaphores.releaseAfter(Promise.resolve().then(work))
   }
 
-  /** @throws GatewayError GATEWAY_REVERTED */
-  checkGeneration(generation: number | undefined): void {
-    if (this.connection.generation !== generation)
-      throw new GatewayError('GATEWAY_REVERTED', 'the network was reverted to a snapshot during the call')
-  }
-
-  /**
-   * Awaits a signature, and fails if the network was reverted meanwhile. A call from before a revert must not reach the
-   * reverted ledgers.
-   */
-  private async awaitSignature(generation: number | undefined, signature: Promise<Uint8Array>): Promise<Uint8Array> {
+  private async awaitSignature(signature: Promise<Uint8Array>): Promise<Uint8Array> {
     let signed: Uint8Array
     try {
       signed = await signature
     } catch (error) {
       throw this.signerFailed(error)
     }
-    this.checkGeneration(generation)
     if (signed instanceof Uint8Array) return signed
     throw this.signerFailed(new TypeError(`it returned ${signed === null ? 'null' : typeof signed} instead of bytes`))
   }

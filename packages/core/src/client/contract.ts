@@ -4,7 +4,6 @@ import { EndorseError } from './errors.ts'
 import { type Call, type CallArguments, parseCall } from './options.ts'
 import { newProposal, type Proposal } from './proposal.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
-import type { Transaction } from './transaction.ts'
 
 /** An ordered transaction and the chaincode's result. */
 export class SubmittedTransaction {
@@ -68,7 +67,7 @@ export class Contract {
     const call = parseCall(name, args, this.prefix)
     return this.withPermit(call, async () => {
       for (let left = call.options.retryConflicts ?? 0; ; left--) {
-        const transaction = await this.endorse(call)
+        const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
         const status = await (await transaction.submit()).getStatus()
         if (status.successful) return transaction.getResult()
         const error = commitError(status)
@@ -85,7 +84,7 @@ export class Contract {
   async submitAsync(name: string, ...args: CallArguments): Promise<SubmittedTransaction> {
     const call = parseCall(name, args, this.prefix)
     return this.withPermit(call, async () => {
-      const transaction = await this.endorse(call)
+      const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
       const commit = await transaction.submit()
       return new SubmittedTransaction(commit, transaction.getResult())
     })
@@ -97,14 +96,6 @@ export class Contract {
       const message = `'${name}' of ${this.name} was queued and did not start ${timeoutSuffix(signal)}`
       return new EndorseError('ENDORSE_TIMEOUT', message, {}, { cause })
     })
-  }
-
-  /** Endorses a call, and fails if the network was reverted meanwhile. */
-  private async endorse(call: Call): Promise<Transaction> {
-    const { generation } = this.context.connection
-    const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
-    this.context.checkGeneration(generation)
-    return transaction
   }
 
   /** Creates a proposal, for running the steps of {@link Contract.submit} separately. */

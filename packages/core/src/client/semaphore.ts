@@ -49,7 +49,7 @@ export class Semaphore {
 
   /**
    * Waits for a permit and takes it. @throws GatewayError GATEWAY_OVERLOADED if the queue is full, or the error from
-   * `options.late`
+   * `options.timeoutError`
    */
   acquire(options: AcquireOptions): Promise<void> {
     const { signal, timeoutError } = options
@@ -69,6 +69,11 @@ export class Semaphore {
         ),
       )
     })
+  }
+
+  /** Fails all queued calls. */
+  rejectWaiting(error: Error): void {
+    for (let next = this.waiting.oldest; next !== undefined; next = this.waiting.oldest) next.entry.refuse(error)
   }
 
   /** Returns the outcome of work that holds a permit, and then passes the permit to the next queued call. */
@@ -133,9 +138,13 @@ class Waiter implements Expiring {
     this.deadline = this.options.deadlines.set(this)
   }
 
-  private fail(cause: unknown): void {
+  refuse(error: Error): void {
     this.cleanUp()
-    this.reject(this.options.timeoutError(cause))
+    this.reject(error)
+  }
+
+  private fail(cause: unknown): void {
+    this.refuse(this.options.timeoutError(cause))
   }
 
   private cleanUp(): void {

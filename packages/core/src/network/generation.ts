@@ -9,7 +9,10 @@ export class Generation {
    * @throws GatewayError GATEWAY_REVERTED
    */
   assertStill(started: number): void {
-    if (this.current !== started)
-      throw new GatewayError('GATEWAY_REVERTED', 'the network was reverted to a snapshot during the operation')
+    if (this.current !== started) throw reverted()
   }
+}
+
+export function reverted(): GatewayError {
+  return new GatewayError('GATEWAY_REVERTED', 'the network was reverted to a snapshot during the operation')
 }

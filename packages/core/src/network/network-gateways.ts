@@ -5,6 +5,7 @@ import type { UserIdentity } from '../client/options.ts'
 import { type ClientIdentity, checkGateway, type GatewayOptions } from '../client/options.ts'
 import type { BroadcastEndpoint } from '../client/orderers/broadcast-endpoint.ts'
 import { QuorumBroadcaster } from '../client/orderers/quorum-broadcaster.ts'
+import type { Semaphore } from '../client/semaphore.ts'
 import { createStepSemaphores, type StepSemaphores } from '../client/semaphore.ts'
 import type { Overrides } from '../compose/container.ts'
 import type { RunningPeer } from '../compose/nodes/running-peer.ts'
@@ -28,8 +29,10 @@ import type { Environment } from '../ports/environment.ts'
 import type { Transport } from '../ports/transport.ts'
 import type { ChannelRegistry } from './channel-registry.ts'
 import type { Generation } from './generation.ts'
+import { reverted } from './generation.ts'
 import type { NodeRegistry } from './node-registry.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
+import { RevertibleGateway, revertibleIdentity } from './revertible-gateway.ts'
 import type { Topology } from './topology.ts'
 
 export interface NetworkGatewaysDeps {
@@ -75,12 +78,13 @@ export class NetworkGateways {
   /** Returns a client's gateway, which prefers the peers of the client's organization. */
   connect(identity: ClientIdentity, options: GatewayOptions): Gateway {
     checkGateway(identity, options)
-    const { nodes, environment, topology } = this.deps
+    const { config, generation, nodes, environment, topology } = this.deps
     const { clock = environment.clock, random = environment.random } = options
     const connection =
       !topology.hasAllNodes && nodes.peers.size === 0 ? this.remoteGateway(identity) : this.ofOrganization(identity.mspId)
     const settings = { ...options, clock, random, ended: this.stopped.signal }
-    return connectWithLimits(this.retrying(connection, options.timeouts?.submit), identity, settings, this.semaphores)
+    const client = config.folder === undefined ? revertibleIdentity(identity, generation) : identity
+    return connectWithLimits(this.retrying(connection, options.timeouts?.submit), client, settings, this.semaphores)
   }
 
   /** Returns the gateway of an organization's administrator. */
@@ -157,6 +161,11 @@ export class NetworkGateways {
     return this.stopped.signal
   }
 
+  /** Fails the calls that have not started yet, because the network is reverted to a snapshot. */
+  revert(): void {
+    for (const semaphore of Object.values(this.semaphores) as Semaphore[]) semaphore.rejectWaiting(reverted())
+  }
+
   /** Fails the calls that are waiting, and all later ones. */
   stop(): void {
     this.stopped.abort()
@@ -177,14 +186,11 @@ export class NetworkGateways {
   }
 
   private openService(mspId: string, peer: RunningPeer | undefined): GatewayConnection {
-    const { scope: network, nodes, channels, generation, override } = this.deps
+    const { config, scope: network, nodes, channels, generation, override } = this.deps
     const scope = new Scope('gateway', peer?.name ?? mspId, network)
       .set(ChannelDirectoryToken, this.directory())
       .set(GatewayPeersToken, {
         mspId,
-        get generation() {
-          return generation.current
-        },
         get channels() {
           return [...channels.records.keys()]
         },
@@ -197,7 +203,8 @@ export class NetworkGateways {
         halted: (channel) => nodes.haltedPeers(channel),
       })
     openSync(scope, GATEWAY_PROVIDERS, (container) => override?.(container, { mspId, peer: peer?.name }))
-    return scope.get(Tokens.GatewayService)
+    const service = scope.get(Tokens.GatewayService)
+    return config.folder === undefined ? new RevertibleGateway(service, generation) : service
   }
 
   /** Lists the nodes of this process before those of others. */

@@ -118,7 +118,7 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
     hostOf: (peer) => peerHost({ ...shared, gateways }, peer),
   }
   const launcher = new NodeLauncher({ ...shared, nodeDeps, chaincodes })
-  const snapshots = new Snapshots({ ...shared, disks, chaincodes })
+  const snapshots = new Snapshots({ ...shared, disks, chaincodes, gateways })
   return { ...shared, plugins, disks, gateways, connect, chaincodes, launcher, snapshots }
 }
 

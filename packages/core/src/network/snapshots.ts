@@ -6,6 +6,7 @@ import { NetworkError } from '../ports/network-errors.ts'
 import type { ChannelRegistry } from './channel-registry.ts'
 import type { NetworkChaincodes } from './deployment/network-chaincodes.ts'
 import type { Generation } from './generation.ts'
+import type { NetworkGateways } from './network-gateways.ts'
 import type { NodeRegistry } from './node-registry.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
 import { startAll, stopAll } from './start-nodes.ts'
@@ -21,6 +22,7 @@ export interface SnapshotsDeps {
   readonly organizations: OrganizationRegistry
   readonly chaincodes: NetworkChaincodes
   readonly generation: Generation
+  readonly gateways: NetworkGateways
   readonly clock: Clock
 }
 
@@ -52,6 +54,7 @@ export class Snapshots {
     if (image.setups.some((setup) => !this.deps.setups.all.includes(setup)) || this.deps.setups.all.length > image.setups.length)
       throw new NetworkError('NETWORK_WRONG_SNAPSHOT', 'the network has migrated to another ordering plugin since the snapshot')
     generation.current++
+    this.deps.gateways.revert()
     // The application may start a node while the others stop.
     do {
       await stopAll(peers.values())

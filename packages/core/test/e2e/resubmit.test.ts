@@ -97,8 +97,7 @@ describe('a config update', () => {
     const channel = network.channel('main')
     const { height } = channel
     losingResponses.add('orderer0.orderer')
-    await expect(channel.setBatchTimeout(321)).rejects.toMatchObject({ code: 'ORDER_OUTCOME_UNKNOWN', duty: 'ask-status' })
-    for (const peer of network.peers) await peer.reach('main', height + 1)
+    expect(await channel.setBatchTimeout(321)).toEqual({ blockNumber: height, behind: [] })
     expect(channel.config.ordering.batchTimeout).toBe(321)
     losingResponses.clear()
     await channel.setBatchTimeout(123)

@@ -35,8 +35,6 @@ import { TransactionSubmitter } from './transaction-submitter.ts'
 export interface GatewayPeers {
   /** The organization whose peers are preferred. */
   readonly mspId: string
-  /** The number of times that the network was reverted to a snapshot. */
-  readonly generation: number
   readonly channels: readonly string[]
   /** Returns the channel on each running peer, with those of the client's organization first. */
   peers(channel: string): readonly PeerChannel[]
@@ -44,7 +42,7 @@ export interface GatewayPeers {
   halted(channel: string): readonly PeerChannel[]
 }
 
-interface ChannelServices {
+interface ServedChannel {
   readonly coordinator: EndorsementCoordinator
   readonly submitter: TransactionSubmitter
 }
@@ -56,7 +54,7 @@ export const ChannelDirectoryToken = coreToken<ChannelDirectory>('ChannelDirecto
 /** The transport-independent gateway service, equivalent to a Fabric peer's gateway.Gateway. */
 @injectable()
 export class GatewayService implements GatewayConnection {
-  private readonly served = new Map<string, ChannelServices>()
+  private readonly served = new Map<string, ServedChannel>()
   private readonly readers = new ReaderAccess()
   private overtakeDeadlines: Deadlines | undefined
 
@@ -64,10 +62,6 @@ export class GatewayService implements GatewayConnection {
     @inject(GatewayPeersToken) private readonly nodes: GatewayPeers,
     @inject(ChannelDirectoryToken) private readonly directory: ChannelDirectory,
   ) {}
-
-  get generation(): number {
-    return this.nodes.generation
-  }
 
   get channels(): readonly string[] {
     return this.nodes.channels
@@ -211,14 +205,7 @@ export class GatewayService implements GatewayConnection {
     const { channel, identity } = call
     const refused = (message: string, cause: unknown) => new EventsError('EVENTS_REFUSED', message, { channel }, { cause })
     let next = call.startBlock
-    const { generation } = this
-    // A consumer that was busy during a revert would otherwise continue in the middle of a different history.
-    const checkGeneration = (): void => {
-      if (this.generation === generation) return
-      throw new EventsError('EVENTS_UNAVAILABLE', 'the network was reverted to a snapshot; open a new stream', { channel })
-    }
     while (!signal.aborted) {
-      checkGeneration()
       const peer = this.peer(channel)
       if (peer === undefined)
         throw new EventsError('EVENTS_UNAVAILABLE', ...this.noPeerError(channel, { channel, nextBlock: next }))
@@ -232,7 +219,6 @@ export class GatewayService implements GatewayConnection {
       next ??= peer.catchUpTarget ?? peer.committed
       try {
         for await (const block of peer.ledger.blocks(next, signal, peer.config.membership.identity(identity))) {
-          checkGeneration()
           // Check again for each block, because a config update can revoke access.
           this.admit(resource, peer, identity, refused)
           const item = await itemOf(block, peer)
@@ -295,7 +281,7 @@ export class GatewayService implements GatewayConnection {
     }
   }
 
-  private service(channel: string): ChannelServices {
+  private service(channel: string): ServedChannel {
     let served = this.served.get(channel)
     if (served === undefined) {
       this.checkChannel(channel)

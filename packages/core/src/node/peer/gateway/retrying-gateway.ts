@@ -44,12 +44,8 @@ export class RetryingGateway implements GatewayConnection {
     return this.connection.channels
   }
 
-  get generation(): number {
-    return this.connection.generation ?? 0
-  }
-
   async submit(call: SubmitCall, signal: AbortSignal | undefined): Promise<void> {
-    const { clock, connection, ended, generation } = this
+    const { clock, connection, ended } = this
     const since = clock.monotonic()
     let unknown: unknown
     for (let retry = 0; ; retry++) {
@@ -61,8 +57,7 @@ export class RetryingGateway implements GatewayConnection {
         const outcome = unknown ?? error
         if (!isRestarting(error) || clock.manual === true || clock.monotonic() - since > this.retryTimeout) throw outcome
         await sleep(clock, backoffDelay(retry, INITIAL_SUBMIT_BACKOFF_MS, MAX_SUBMIT_BACKOFF_MS), signal ?? ended, true)
-        // A transaction submitted before a revert must not reach the reverted ledgers.
-        if (signal?.aborted === true || ended.aborted || this.generation !== generation) throw outcome
+        if (signal?.aborted === true || ended.aborted) throw outcome
       }
     }
   }
