@@ -1,5 +1,5 @@
 import type { Awaitable } from '../ports/lifecycle.ts'
-import type { Token } from '../ports/tokens.ts'
+import { coreToken, type Token } from '../ports/tokens.ts'
 import type { InjectableClass } from './container.ts'
 
 /** What a component is registered under: a token, or the class itself. */
@@ -37,6 +37,22 @@ export function useFactory<T, const D extends readonly Token<unknown>[]>(
   },
 ): Provider {
   return { token, dependencies, ...factory } as Provider
+}
+
+/**
+ * Provides a step that nothing depends on, such as serving a component to other nodes.
+ *
+ * @param run may return the function that undoes the step when the scope stops
+ */
+export function useStep<const D extends readonly Token<unknown>[]>(
+  name: string,
+  dependencies: D,
+  run: (...dependencies: Resolved<D>) => Awaitable<(() => Awaitable<void>) | void>,
+): Provider {
+  return useFactory(coreToken<{ stop(): Awaitable<void> }>(name), dependencies, {
+    create: async (...values) => ({ stop: (await run(...values)) ?? (() => {}) }),
+    stop: (step) => step.stop(),
+  })
 }
 
 /** The `stop` of a component that has a `close` method. */

@@ -80,6 +80,15 @@ export class Scope {
     return andThen(opened, () => inSequence(overrides.services, (key) => this.startService(key)))
   }
 
+  /** Creates further components in an open scope, in the order of the list. They are beyond the reach of overrides. */
+  async add(providers: readonly Provider[]): Promise<void> {
+    for (const provider of providers) {
+      this.assertOpen()
+      this.providers.set(provider.token, provider)
+      await this.create(provider.token, [])
+    }
+  }
+
   /**
    * Adds something that must stop with the scope.
    *

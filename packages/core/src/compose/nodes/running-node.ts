@@ -1,36 +1,22 @@
-import type { ConfigChain } from '../../channel/config/config-history.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
 import { keepAlive } from '../../concurrency/keep-alive.ts'
 import { RetrierToken } from '../../concurrency/retrier.ts'
 import { ConfigError } from '../../config/errors.ts'
-import { addressOf } from '../../config/node-address.ts'
 import { HeddleError } from '../../model/errors.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { NodeError } from '../../node/errors.ts'
-import type { NetworkDirectory } from '../../node/network-directory.ts'
 import { NodeLifecycle } from '../../node/node-lifecycle.ts'
 import { delegateTls, signerOf } from '../../pki/external-key.ts'
-import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
+import type { Member } from '../../pki/identities.ts'
 import type { Transport } from '../../ports/transport.ts'
-import type { Container, NodeScope, Overrides } from '../container.ts'
+import type { Container, NodeScope } from '../container.ts'
 import { Context } from '../context.ts'
 import { RotatingSignerToken } from '../node.ts'
 import type { Provider } from '../provider.ts'
 import { Scope } from '../scope.ts'
 import { Tokens } from '../tokens.ts'
-
-/** What a node needs from its network. */
-export interface NodeDeps {
-  /** The network's scope, which is the parent of the node's. */
-  readonly scope: Scope
-  readonly overrides: Overrides
-  readonly organizations: ReadonlyMap<string, OrganizationIdentities>
-  /** The channels known in this process. A node adds those that it joins at run time. */
-  readonly channels: Map<string, ChannelRecord>
-  readonly directory: NetworkDirectory
-  /** Returns whether a node belongs to this process. */
-  isLocal(node: string): boolean
-}
+import type { NodeDeps } from './node-deps.ts'
+import { NodeDepsToken } from './node-deps.ts'
 
 /** A peer or orderer of this process. It outlives restarts: each start opens a new node scope. */
 export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends NodeDeps = NodeDeps> {
@@ -46,6 +32,7 @@ export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends
   private readonly info: NodeScope
   private credentials: Member
   private rotateSigner: ((member: Member) => void) | undefined
+  private openedTransport: Transport | undefined
   private isDropped = false
 
   constructor(deps: D, name: string, role: NodeScope['role'], member: Member) {
@@ -83,7 +70,7 @@ export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends
 
   /** Undefined while the node is stopped. */
   get transport(): Transport | undefined {
-    return this.current === undefined ? undefined : this.scope?.get(Tokens.Transport)
+    return this.current === undefined ? undefined : this.openedTransport
   }
 
   /** Why the node is waiting for a backend; undefined if it is not. */
@@ -114,11 +101,12 @@ export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends
 
   protected async openScope(scope: Scope, providers: readonly Provider[]): Promise<void> {
     const { member, info } = this
-    scope.set(Tokens.NodeName, this.name).set(Context.Node, info).set(Context.Member, member)
+    scope.set(Tokens.NodeName, this.name).set(Context.Node, info).set(Context.Member, member).set(NodeDepsToken, this.deps)
     await scope.open(providers, (container) => {
       this.addServices(container, scope, 'node')
       return this.deps.overrides.node?.(container, info)
     })
+    this.openedTransport = scope.get(Tokens.Transport)
     const signer = scope.get(RotatingSignerToken)
     const provider = scope.get(Tokens.IdentityProvider)
     this.rotateSigner = (next) => signer.rotate(signerOf(provider, next))
@@ -156,24 +144,6 @@ export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends
       this.addServices(container, scope, 'channel')
       return this.deps.overrides.channel?.(container, { channel, node: this.info })
     })
-  }
-
-  /** Exchanges addresses and config blocks with the channel's nodes in other processes, until the channel's scope stops. */
-  protected async syncDirectory(scope: Scope, chain: ConfigChain): Promise<void> {
-    const address = addressOf(scope.get(Context.Config), this.name)
-    if (address === undefined) return
-    const { DirectorySync } = await import('../../node/rpc/directory-sync.ts')
-    scope.assertOpen()
-    const sync = new DirectorySync({
-      ...this.deps,
-      channel: scope.get(Tokens.ChannelName),
-      environment: scope.get(Tokens.Environment),
-      provider: scope.get(Tokens.IdentityProvider),
-      address,
-      chain,
-    })
-    scope.own('directory sync', () => sync.stop())
-    sync.start()
   }
 
   protected async shutDown(): Promise<void> {

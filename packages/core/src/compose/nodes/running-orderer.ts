@@ -1,30 +1,24 @@
-import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
-import { nodesOnChannel } from '../../config/channel-nodes.ts'
-import { OrderingOptionsToken } from '../../flow/order/chain-support.ts'
-import { OrderError } from '../../flow/order/errors.ts'
-import { TAKEOVER_CHECK_TIMEOUT_MS } from '../../flow/order/limits.ts'
-import type { MigrationSupport } from '../../flow/order/migration/epoch.ts'
 import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
-import { checkTakeover } from '../../flow/order/migration/takeover-check.ts'
-import { type OrderingHost, OrderingHostToken } from '../../flow/order/ordering-host.ts'
-import { nodesOf } from '../../node/channel-nodes.ts'
-import type { ChannelRecord } from '../../node/channel-record.ts'
+import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { OrdererChannels } from '../../node/orderer/orderer-channels.ts'
 import { type OrdererNode, OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import type { OrdererComponents } from '../../node/orderer/participation.ts'
-import { readRecovery } from '../../node/orderer/recovery-file.ts'
-import { LocalTakeover, remoteTakeover } from '../../node/orderer/takeover.ts'
-import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-transport.ts'
 import type { Member } from '../../pki/identities.ts'
 import { Context } from '../context.ts'
 import { ORDERER_CHANNEL_PROVIDERS, ORDERER_PROVIDERS } from '../orderer.ts'
-import { type OrderingSetup, ordererNames } from '../plugins/ordering-setup.ts'
+import { ordererNames } from '../plugins/ordering-setup.ts'
 import { pluginStep } from '../plugins/plugin-step.ts'
 import type { Scope } from '../scope.ts'
 import { Tokens } from '../tokens.ts'
-import { ConsenterSetToken } from './consenter-set.ts'
-import { type NodeDeps, RunningNode } from './running-node.ts'
+import type { NodeDeps } from './node-deps.ts'
+import {
+  LocalTakeoverToken,
+  ORDERER_CHANNEL_INPUTS,
+  ORDERER_CHANNEL_SERVING,
+  ServedChannelToken,
+  storedIdentity,
+} from './orderer-serving.ts'
+import { RunningNode } from './running-node.ts'
 
 /** An orderer of this process. */
 export class RunningOrderer extends RunningNode<OrdererNode> {
@@ -44,7 +38,7 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
       channels: deps.channels,
       directory: deps.directory,
       running: () => this.current && this.components,
-      identityOf: (node) => this.identityOf(node),
+      identityOf: (node) => storedIdentity(deps, node),
       open: (channel) => this.openChannel(channel),
       close: (channel) => this.closeChannel(channel),
     })
@@ -74,8 +68,7 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
 
   /** Returns what a migration asks of this orderer, or undefined if it does not serve the channel. */
   takeover(channel: string): TakeoverEndpoint | undefined {
-    const [host, scope] = [this.host(channel), this.channelScopes.get(channel)]
-    return host && scope && this.localTakeover(scope, host)
+    return this.host(channel) && this.channelScopes.get(channel)?.find(LocalTakeoverToken)
   }
 
   /** Simulates a crash: the node notifies no other node and writes nothing more to its disk. */
@@ -93,7 +86,7 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
     await this.openScope(scope, ORDERER_PROVIDERS)
     const node = scope.get(OrdererNodeToken)
     this.ownNode(scope, node)
-    await orderingStep(scope, () => node.start())
+    await pluginStep(scope.get(Context.Setups).preferred, scope.get(Context.PluginContext), () => node.start())
     scope.assertOpen()
     this.components = {
       node,
@@ -118,112 +111,23 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
     const { scope: parent, components } = this
     const record = this.deps.channels.get(channel)
     if (parent === undefined || this.current === undefined || components === undefined || record === undefined) return
-    const scope = this.addChannelScope(parent, record)
+    const scope = this.addChannelScope(parent, record).set(ServedChannelToken, {
+      record,
+      identity: () => this.member.identity,
+      takeover: () => this.takeover(channel),
+      onConfig: (config) => {
+        this.channels.onConfig(components, config)
+        this.deps.directory.follow(config, this.name)
+      },
+    })
     try {
-      await this.serveChannel(scope, record, components)
+      await this.openChannelScope(scope, channel, [...ORDERER_CHANNEL_INPUTS, ...ORDERER_CHANNEL_PROVIDERS])
+      await scope.add(ORDERER_CHANNEL_SERVING)
     } catch (error) {
       // The node was stopped meanwhile, and that stop missed the components that were created since.
       if (this.scope !== parent) await scope.stop().catch(() => {})
       throw error
     }
-  }
-
-  private async serveChannel(scope: Scope, record: ChannelRecord, components: OrdererComponents): Promise<void> {
-    const { name: channel } = record
-    const setups = this.deps.scope.get(Context.Setups)
-    const { directory } = this.deps
-    const onConfig = (config: ChannelConfig): void => {
-      this.channels.onConfig(components, config)
-      directory.follow(config, this.name)
-    }
-    scope.set(OrderingOptionsToken, {
-      // The configured orderers remain members after a handover drops them from the config, because they may alone have its block.
-      members: () => [...new Set([...record.orderers, ...directory.orderers(channel).map(({ name }) => name)])],
-      recovery: await readRecovery(components.disk, channel),
-      peers: (config) =>
-        directory
-          .peers(channel)
-          .filter(({ mspId }) => config?.organizations.application.some((each) => each.mspId === mspId) ?? true)
-          .map(({ name }) => name),
-      // An orderer in another process may follow the chain without this process knowing.
-      acceptsMessagesFrom: (node) => ordererNames(setups).includes(node),
-      identityOf: (member) => directory.identityOf(member, channel) ?? this.identityOf(member),
-      migration: this.migrationSupport(scope, channel),
-      onConfig,
-    })
-    await this.openChannelScope(scope, channel, ORDERER_CHANNEL_PROVIDERS)
-    const host = scope.get(OrderingHostToken)
-    // The transport must know the members before the channel serves any request.
-    onConfig(host.config)
-    scope.assertOpen()
-    await orderingStep(scope, () => components.node.join(host))
-    const transport = scope.get(Tokens.Transport)
-    serveBroadcast(transport, host, () => this.member.identity)
-    scope.own('broadcast', () => withdrawBroadcast(transport, channel))
-    scope.own('takeover', this.localTakeover(scope, host).serve(transport))
-    await this.syncDirectory(scope, { config: () => host.config, height: () => host.height, block: (at) => host.block(at) })
-  }
-
-  private migrationSupport(scope: Scope, channel: string): MigrationSupport {
-    const setups = scope.get(Context.Setups)
-    const consenters = scope.get(ConsenterSetToken)
-    const { transport, clock } = scope.get(Tokens.Environment)
-    return {
-      runs: (type) => consenters.runs(type) && !this.wouldFork(scope, type),
-      // Which plugin an orderer runs is known only if the configuration has that orderer.
-      isOrderer: (node, type) => setups.includes(type, node) || !ordererNames(setups).includes(node),
-      isNewcomer: (type) =>
-        setups.all.length > 1 &&
-        setups.all.every(({ consensusType: other }) => other === type || !setups.includes(other, this.name)),
-      checkTakeover: async (next) => {
-        const to = next.ordering.consensusType
-        const setup = setups.get(to)
-        if (setup === undefined) {
-          const message = `${this.name} has no plugin for the consensus type ${to}; to change consensus, use \`heddle channel migrate\` or channel.migrate()`
-          throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_FORBIDDEN', to })
-        }
-        const endpointOf = (node: string): TakeoverEndpoint =>
-          (node === this.name ? this.takeover(channel) : undefined) ?? remoteTakeover(transport, node, channel)
-        const endpoints = new Map(this.takingOver(setup, next).map((node) => [node, endpointOf(node)]))
-        await checkTakeover(next, endpoints, { clock, timeoutMs: TAKEOVER_CHECK_TIMEOUT_MS, preflight: false })
-      },
-    }
-  }
-
-  /**
-   * Returns whether another orderer already runs a plugin that allows only one. No configuration of a consortium has all orderers, so this
-   * is the one in the genesis block, or after a migration the only one. The others follow the chain.
-   */
-  private wouldFork(scope: Scope, type: string): boolean {
-    if (!scope.get(Context.Config).consortium || scope.get(Context.Setups).get(type)?.faultModel !== 'none') return false
-    const genesis = channelConfigFromBlock(scope.get(Context.Genesis), scope.get(Tokens.IdentityProvider))
-    const config = genesis.ordering.consensusType === type ? genesis : (this.deps.directory.config(genesis.channel) ?? genesis)
-    return nodesOf(config).some(({ role, name, mspId }) => role === 'orderer' && (name !== this.name || mspId !== this.mspId))
-  }
-
-  /** Returns the orderers that run a plugin once a config is in effect: its consenters, or else the channel's configured ones. */
-  private takingOver(setup: OrderingSetup, next: ChannelConfig): readonly string[] {
-    const configured = ordererNames(
-      nodesOnChannel({ ...this.deps.scope.get(Context.Config), orderers: setup.orderers }, next.channel),
-    )
-    const consenters = this.deps.directory.consenters(next)
-    return consenters.length > 0 ? consenters : configured
-  }
-
-  private localTakeover(scope: Scope, host: OrderingHost): LocalTakeover {
-    const setups = scope.get(Context.Setups)
-    return new LocalTakeover({
-      host,
-      identity: () => this.member.identity,
-      provider: scope.get(Tokens.IdentityProvider),
-      clock: scope.get(Tokens.Environment).clock,
-      plugin: async (next) => {
-        const type = next.ordering.consensusType
-        const consenter = await scope.get(ConsenterSetToken).open(type)
-        const setup = setups.get(type)!
-        return { consenter, members: this.takingOver(setup, next), isByzantine: setup.faultModel === 'byzantine' }
-      },
-    })
   }
 
   private async closeChannel(channel: string): Promise<void> {
@@ -232,16 +136,4 @@ export class RunningOrderer extends RunningNode<OrdererNode> {
     await this.current?.leave(channel)
     await scope?.stop()
   }
-
-  private identityOf(node: string): Uint8Array | undefined {
-    for (const organization of this.deps.organizations.values()) {
-      const member = organization.find(node)
-      if (member !== undefined) return member.identity
-    }
-    return undefined
-  }
-}
-
-function orderingStep(scope: Scope, step: () => Promise<void>): Promise<void> {
-  return pluginStep(scope.get(Context.Setups).preferred, scope.get(Context.PluginContext), step)
 }

@@ -1,59 +1,44 @@
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
-import { peerAddress } from '../../config/node-address.ts'
-import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '../../flow/order/furthest-peer.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
-import type { Address } from '../../model/address.ts'
 import type { Block } from '../../model/block.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
-import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
 import { notRunning } from '../../node/errors.ts'
 import { JoinedChannels } from '../../node/joined-channels.ts'
 import type { ChaincodePreloader } from '../../node/peer/chaincode/chaincode-preloader.ts'
-import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
 import { type PeerAdministration, PeerAdministrationToken } from '../../node/peer/endorser-options.ts'
 import { LedgerOriginToken } from '../../node/peer/open-ledger.ts'
-import { type PeerChannel, PeerChannelToken } from '../../node/peer/peer-channel.ts'
+import type { PeerChannel } from '../../node/peer/peer-channel.ts'
 import { type PeerNode, PeerNodeToken } from '../../node/peer/peer-node.ts'
 import type { PeerHost } from '../../node/peer/service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../../node/peer/snapshots/ledger-snapshot.ts'
 import type { PublicEndpoint } from '../../node/peer-state.ts'
-import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-transport.ts'
-import { serveGateway, withdrawGateway } from '../../node/rpc/gateway-over-transport.ts'
-import type { RemoteNodes } from '../../node/rpc/remote-nodes.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
-import type { DeliverEndpoint, NodeDirectory } from '../../ports/dissemination.ts'
 import type { IdentityProvider, Membership } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
-import type { Transport } from '../../ports/transport.ts'
 import type { Container } from '../container.ts'
 import { Context } from '../context.ts'
-import {
-  ChaincodeLoaderToken,
-  ChaincodePreloaderToken,
-  PEER_CHANNEL_PROVIDERS,
-  PEER_PROVIDERS,
-  PendingBlocksToken,
-  PrivateDataOptionsToken,
-} from '../peer.ts'
+import { ChaincodeLoaderToken, ChaincodePreloaderToken, PEER_CHANNEL_PROVIDERS, PEER_PROVIDERS } from '../peer.ts'
 import { pluginStep } from '../plugins/plugin-step.ts'
 import type { Scope } from '../scope.ts'
 import { Tokens } from '../tokens.ts'
 import type { HostedService } from './hosted-service.ts'
+import type { NodeDeps } from './node-deps.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
-import { type NodeDeps, RunningNode } from './running-node.ts'
+import type { OtherNodes } from './peer-serving.ts'
+import {
+  HostedServicesToken,
+  OtherNodesToken,
+  PEER_CHANNEL_INPUTS,
+  PEER_CHANNEL_SERVING,
+  PeerGatewayToken,
+} from './peer-serving.ts'
+import { RunningNode } from './running-node.ts'
 import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
-export interface PeerDeps extends NodeDeps {
-  /** Where the dissemination plugins of this process listen. */
-  readonly listeners: NodeDirectory
-  /** Returns the running orderers of a channel in this process. */
-  localOrderers(channel: string): readonly DeliverEndpoint[]
-  readonly consentersOf: ConsenterLookup
-  /** Returns the nodes of other processes as reached over a transport; undefined if there are none. */
-  remoteNodes(via: () => Transport): RemoteNodes | undefined
+export interface PeerDeps extends NodeDeps, OtherNodes {
   /** Returns what the peer offers to its services, including the gateway for clients in other processes. */
   hostOf(peer: RunningPeer): PeerHost
 }
@@ -140,6 +125,8 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       scope.assertOpen()
       this.services = plugins.map((plugin) => new HostedService(plugin))
     }
+    scope.set(OtherNodesToken, this.deps).set(HostedServicesToken, this.services)
+    scope.set(PeerGatewayToken, () => this.deps.hostOf(this).gateway)
     await this.openScope(scope, PEER_PROVIDERS)
     this.localMembership = localMembership
     this.preloader = scope.get(ChaincodePreloaderToken)
@@ -147,7 +134,7 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     for (const chaincode of this.chaincodes.list) await loader.load(chaincode)
     const node = scope.get(PeerNodeToken)
     this.ownNode(scope, node)
-    await disseminationStep(scope, () => node.start())
+    await pluginStep(scope.get(Context.Plugins).dissemination, scope.get(Context.PluginContext), () => node.start())
     scope.assertOpen()
     node.publicEndpoint = this.publicEndpoint
     this.current = node
@@ -179,7 +166,8 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     if (parent === undefined || current === undefined || record === undefined || current.channel(channel) !== undefined) return
     const scope = this.addChannelScope(parent, record).set(LedgerOriginToken, this.snapshotJoins.originOf(parent, record))
     try {
-      await this.serveChannel(scope, channel, current)
+      await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS])
+      await scope.add(PEER_CHANNEL_SERVING)
     } catch (error) {
       if (this.scope === parent) this.channelScopes.delete(channel)
       // The peer is stopping: its channels must stop before their stores close.
@@ -187,59 +175,6 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
       await scope.stop().catch(() => {})
       throw error
     }
-  }
-
-  private async serveChannel(scope: Scope, name: string, node: PeerNode): Promise<void> {
-    const { deps, preloader } = this
-    const config = scope.get(Context.Config)
-    const transport = scope.get(Tokens.Transport)
-    const remote = deps.remoteNodes(() => transport)
-    const { directory } = deps
-    const peerAddresses = (): readonly Address[] => [
-      ...config.organizations.flatMap(({ peers }) => peers).map((peer) => peerAddress(config, peer)),
-      ...directory.peers(name).flatMap((peer) => directory.addressesOf(peer.name)),
-    ]
-    scope.set(PendingBlocksToken, config.limits.pendingBlocks).set(BlockSourcesToken, {
-      orderers: () => [...deps.localOrderers(name), ...(remote?.preferredOrderers(name) ?? [])],
-      consentersOf: deps.consentersOf,
-      directory: deps.listeners,
-      remotePeers: remote && (() => directory.peers(name).filter((peer) => !deps.isLocal(peer.name))),
-      isNodeAddress: ({ host, port }) => peerAddresses().some((each) => each.host === host && each.port === port),
-    })
-    const { privateDataTimeout: timeoutMs, transientStoreBytes } = config.limits
-    const peers = () => directory.peers(name).map(({ name: node, mspId }) => ({ node, mspId }))
-    scope.set(PrivateDataOptionsToken, { timeoutMs, transientStoreBytes, peers })
-    await this.openChannelScope(scope, name, PEER_CHANNEL_PROVIDERS)
-    const channel = scope.get(PeerChannelToken)
-    const { committer, ledger, snapshots } = channel
-    snapshots.services = () =>
-      this.services.flatMap((service) => {
-        const status = service.status()
-        return status.channels.filter((each) => each.channel === name).map(({ height }) => ({ name: status.name, height }))
-      })
-    await snapshots.start()
-    committer.onCommit((_, { updates }) => preloader?.onStateUpdate(channel, updates))
-    // The transport must know the members before the channel serves any request.
-    directory.follow(committer.config, this.name)
-    committer.onConfig((next) => directory.follow(next, this.name))
-    scope.assertOpen()
-    channel.privateData.start()
-    await disseminationStep(scope, () => node.join(channel))
-    serveEndorser(transport, name, node)
-    serveGateway(transport, name, deps.hostOf(this).gateway)
-    serveNewestBlock(transport, name, () => ledger.block(ledger.height - 1))
-    const provider = scope.get(Tokens.IdentityProvider)
-    serveBlocksToOrderers(transport, { channel: name, chain: committer, provider, clock: channel.environment.clock })
-    scope.own('endorser and gateway', () => {
-      stopServingOrderers(transport, name)
-      withdrawEndorser(transport, name)
-      withdrawGateway(transport, name)
-    })
-    await this.syncDirectory(scope, {
-      config: () => committer.config,
-      height: () => ledger.height,
-      block: (at) => ledger.block(at),
-    })
   }
 
   /**
@@ -307,10 +242,6 @@ export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
     this.deps.directory.follow(config)
     return name
   }
-}
-
-function disseminationStep(scope: Scope, step: () => Promise<void>): Promise<void> {
-  return pluginStep(scope.get(Context.Plugins).dissemination, scope.get(Context.PluginContext), step)
 }
 
 /** The membership is rebuilt only when the organization's MSP config changes, as it does with a revocation. */

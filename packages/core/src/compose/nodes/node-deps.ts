@@ -1,0 +1,49 @@
+import type { ConfigChain } from '../../channel/config/config-history.ts'
+import { addressOf } from '../../config/node-address.ts'
+import type { ChannelRecord } from '../../node/channel-record.ts'
+import type { NetworkDirectory } from '../../node/network-directory.ts'
+import type { OrganizationIdentities } from '../../pki/identities.ts'
+import type { Token } from '../../ports/tokens.ts'
+import { coreToken } from '../../ports/tokens.ts'
+import type { Overrides } from '../container.ts'
+import { Context } from '../context.ts'
+import type { Provider } from '../provider.ts'
+import { useStep } from '../provider.ts'
+import type { Scope } from '../scope.ts'
+import { Tokens } from '../tokens.ts'
+
+/** What a node needs from its network. */
+export interface NodeDeps {
+  /** The network's scope, which is the parent of the node's. */
+  readonly scope: Scope
+  readonly overrides: Overrides
+  readonly organizations: ReadonlyMap<string, OrganizationIdentities>
+  /** The channels known in this process. A node adds those that it joins at run time. */
+  readonly channels: Map<string, ChannelRecord>
+  readonly directory: NetworkDirectory
+  /** Returns whether a node belongs to this process. */
+  isLocal(node: string): boolean
+}
+
+export const NodeDepsToken = coreToken<NodeDeps>('NodeDeps')
+
+/**
+ * Provides the exchange of addresses and config blocks with the channel's nodes in other processes.
+ *
+ * @param chainOf returns the node's chain, given the component of `token`
+ */
+export function useDirectorySync<T>(token: Token<T>, chainOf: (component: T) => ConfigChain): Provider {
+  const { NodeName, ChannelName, Environment, IdentityProvider } = Tokens
+  return useStep(
+    'DirectorySync',
+    [token, NodeDepsToken, Context.Config, NodeName, ChannelName, Environment, IdentityProvider],
+    async (component, deps, config, node, channel, environment, provider) => {
+      const address = addressOf(config, node)
+      if (address === undefined) return
+      const { DirectorySync } = await import('../../node/rpc/directory-sync.ts')
+      const sync = new DirectorySync({ ...deps, channel, environment, provider, address, chain: chainOf(component) })
+      sync.start()
+      return () => sync.stop()
+    },
+  )
+}

@@ -1,0 +1,141 @@
+// How an orderer's channel is connected to the rest of the network. compose/orderer.ts lists the pipeline between these two lists.
+
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { OrderingOptionsToken } from '../../flow/order/chain-support.ts'
+import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
+import { OrderingHostToken } from '../../flow/order/ordering-host.ts'
+import type { ChannelRecord } from '../../node/channel-record.ts'
+import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
+import { readRecovery } from '../../node/orderer/recovery-file.ts'
+import { LocalTakeover } from '../../node/orderer/takeover.ts'
+import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-transport.ts'
+import { coreToken } from '../../ports/tokens.ts'
+import { Context } from '../context.ts'
+import { ordererNames } from '../plugins/ordering-setup.ts'
+import { pluginStep } from '../plugins/plugin-step.ts'
+import type { Provider } from '../provider.ts'
+import { useFactory, useStep } from '../provider.ts'
+import { Tokens } from '../tokens.ts'
+import { ChannelMigration } from './channel-migration.ts'
+import { ConsenterSetToken } from './consenter-set.ts'
+import type { NodeDeps } from './node-deps.ts'
+import { NodeDepsToken, useDirectorySync } from './node-deps.ts'
+
+/** A channel as the orderer that serves it sees it. */
+interface ServedChannel {
+  readonly record: ChannelRecord
+  /** Returns the orderer's current SerializedIdentity. */
+  identity(): Uint8Array
+  /** Returns what a migration asks of this orderer, once it serves the channel. */
+  takeover(): TakeoverEndpoint | undefined
+  onConfig(config: ChannelConfig): void
+}
+
+export const ServedChannelToken = coreToken<ServedChannel>('ServedChannel')
+export const LocalTakeoverToken = coreToken<LocalTakeover>('LocalTakeover')
+const ChannelMigrationToken = coreToken<ChannelMigration>('ChannelMigration')
+
+const { NodeName, ChannelName, Environment, IdentityProvider, Transport } = Tokens
+const { Config, Setups, Genesis, PluginContext } = Context
+
+/** What the pipeline of a channel needs to know of the configuration and of other nodes. */
+export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
+  useFactory(
+    ChannelMigrationToken,
+    [
+      NodeName,
+      ServedChannelToken,
+      Genesis,
+      Config,
+      Setups,
+      ConsenterSetToken,
+      NodeDepsToken,
+      IdentityProvider,
+      Environment,
+      Context.Node,
+    ],
+    {
+      create: (
+        node,
+        { record, takeover },
+        genesis,
+        config,
+        setups,
+        consenters,
+        { directory },
+        provider,
+        environment,
+        { mspId },
+      ) =>
+        new ChannelMigration({
+          node,
+          mspId,
+          channel: record.name,
+          takeover,
+          genesis,
+          config,
+          setups,
+          consenters,
+          directory,
+          provider,
+          environment,
+        }),
+    },
+  ),
+  useFactory(OrderingOptionsToken, [ChannelName, ServedChannelToken, ChannelMigrationToken, Setups, NodeDepsToken, Tokens.Disk], {
+    async create(channel, { record, onConfig }, migration, setups, deps, disk) {
+      const { directory } = deps
+      return {
+        // The configured orderers remain members after a handover drops them from the config, because they may alone have its block.
+        members: () => [...new Set([...record.orderers, ...directory.orderers(channel).map(({ name }) => name)])],
+        recovery: await readRecovery(disk, channel),
+        peers: (config) =>
+          directory
+            .peers(channel)
+            .filter(({ mspId }) => config?.organizations.application.some((each) => each.mspId === mspId) ?? true)
+            .map(({ name }) => name),
+        // An orderer in another process may follow the chain without this process knowing.
+        acceptsMessagesFrom: (node) => ordererNames(setups).includes(node),
+        identityOf: (member) => directory.identityOf(member, channel) ?? storedIdentity(deps, member),
+        migration,
+        onConfig,
+      }
+    },
+  }),
+]
+
+/** Puts a channel to work, in this order, once its pipeline is open. */
+export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
+  // The transport must know the members before the channel serves any request.
+  useStep('FollowMembers', [ServedChannelToken, OrderingHostToken], (channel, host) => channel.onConfig(host.config)),
+  useFactory(LocalTakeoverToken, [OrderingHostToken, ServedChannelToken, ChannelMigrationToken, IdentityProvider, Environment], {
+    create: (host, { identity }, migration, provider, { clock }) =>
+      new LocalTakeover({ host, identity, provider, clock, plugin: (next) => migration.openPlugin(next) }),
+  }),
+  useStep('Order', [OrdererNodeToken, OrderingHostToken, Setups, PluginContext], (node, host, setups, context) =>
+    pluginStep(setups.preferred, context, () => node.join(host)),
+  ),
+  useStep(
+    'ServeBroadcast',
+    [Transport, ChannelName, OrderingHostToken, ServedChannelToken],
+    (transport, channel, host, { identity }) => {
+      serveBroadcast(transport, host, identity)
+      return () => withdrawBroadcast(transport, channel)
+    },
+  ),
+  useStep('ServeTakeover', [Transport, LocalTakeoverToken], (transport, takeover) => takeover.serve(transport)),
+  useDirectorySync(OrderingHostToken, (host) => ({
+    config: () => host.config,
+    height: () => host.height,
+    block: (at) => host.block(at),
+  })),
+]
+
+/** Returns the SerializedIdentity of a node whose certificate this process has. */
+export function storedIdentity({ organizations }: NodeDeps, node: string): Uint8Array | undefined {
+  for (const organization of organizations.values()) {
+    const member = organization.find(node)
+    if (member !== undefined) return member.identity
+  }
+  return undefined
+}

@@ -1,0 +1,121 @@
+// How a peer's channel is connected to the rest of the network. compose/peer.ts lists the pipeline between these two lists.
+
+import type { GatewayConnection } from '../../client/connection.ts'
+import { peerAddress } from '../../config/node-address.ts'
+import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '../../flow/order/furthest-peer.ts'
+import type { Address } from '../../model/address.ts'
+import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
+import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
+import { PeerChannelToken } from '../../node/peer/peer-channel.ts'
+import { PeerNodeToken } from '../../node/peer/peer-node.ts'
+import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-transport.ts'
+import { serveGateway, withdrawGateway } from '../../node/rpc/gateway-over-transport.ts'
+import type { RemoteNodes } from '../../node/rpc/remote-nodes.ts'
+import type { DeliverEndpoint, NodeDirectory } from '../../ports/dissemination.ts'
+import { coreToken } from '../../ports/tokens.ts'
+import type { Transport } from '../../ports/transport.ts'
+import { Context } from '../context.ts'
+import { ChaincodePreloaderToken, PendingBlocksToken, PrivateDataOptionsToken } from '../peer.ts'
+import { pluginStep } from '../plugins/plugin-step.ts'
+import type { Provider } from '../provider.ts'
+import { useFactory, useStep } from '../provider.ts'
+import { Tokens } from '../tokens.ts'
+import type { HostedService } from './hosted-service.ts'
+import { NodeDepsToken, useDirectorySync } from './node-deps.ts'
+
+/** How a peer reaches the other nodes. */
+export interface OtherNodes {
+  /** Where the dissemination plugins of this process listen. */
+  readonly listeners: NodeDirectory
+  /** Returns the running orderers of a channel in this process. */
+  localOrderers(channel: string): readonly DeliverEndpoint[]
+  readonly consentersOf: ConsenterLookup
+  /** Returns the nodes of other processes as reached over a transport; undefined if there are none. */
+  remoteNodes(via: () => Transport): RemoteNodes | undefined
+}
+
+export const OtherNodesToken = coreToken<OtherNodes>('OtherNodes')
+export const HostedServicesToken = coreToken<readonly HostedService[]>('HostedServices')
+/** Returns the gateway that the peer offers to clients in other processes. */
+export const PeerGatewayToken = coreToken<() => GatewayConnection>('PeerGateway')
+
+const { NodeName, ChannelName, IdentityProvider } = Tokens
+const { Config } = Context
+
+/** What the pipeline of a channel needs to know of the configuration and of other nodes. */
+export const PEER_CHANNEL_INPUTS: readonly Provider[] = [
+  useFactory(PendingBlocksToken, [Config], { create: ({ limits }) => limits.pendingBlocks }),
+  useFactory(BlockSourcesToken, [ChannelName, Config, Tokens.Transport, NodeDepsToken, OtherNodesToken], {
+    create(channel, config, transport, deps, others) {
+      const { directory } = deps
+      const remote = others.remoteNodes(() => transport)
+      const peerAddresses = (): readonly Address[] => [
+        ...config.organizations.flatMap(({ peers }) => peers).map((peer) => peerAddress(config, peer)),
+        ...directory.peers(channel).flatMap((peer) => directory.addressesOf(peer.name)),
+      ]
+      return {
+        orderers: () => [...others.localOrderers(channel), ...(remote?.preferredOrderers(channel) ?? [])],
+        consentersOf: others.consentersOf,
+        directory: others.listeners,
+        remotePeers: remote && (() => directory.peers(channel).filter((peer) => !deps.isLocal(peer.name))),
+        isNodeAddress: ({ host, port }) => peerAddresses().some((each) => each.host === host && each.port === port),
+      }
+    },
+  }),
+  useFactory(PrivateDataOptionsToken, [ChannelName, Config, NodeDepsToken], {
+    create: (channel, { limits }, { directory }) => ({
+      timeoutMs: limits.privateDataTimeout,
+      transientStoreBytes: limits.transientStoreBytes,
+      peers: () => directory.peers(channel).map(({ name: node, mspId }) => ({ node, mspId })),
+    }),
+  }),
+]
+
+/** Puts a channel to work, in this order, once its pipeline and its service plugins are open. */
+export const PEER_CHANNEL_SERVING: readonly Provider[] = [
+  useStep('TakeSnapshots', [ChannelName, PeerChannelToken, HostedServicesToken], (name, { snapshots }, services) => {
+    snapshots.services = () =>
+      services.flatMap((service) => {
+        const status = service.status()
+        return status.channels.filter((each) => each.channel === name).map(({ height }) => ({ name: status.name, height }))
+      })
+    return snapshots.start()
+  }),
+  useStep('PreloadChaincodes', [PeerChannelToken, ChaincodePreloaderToken], (channel, preloader) => {
+    channel.committer.onCommit((_, { updates }) => preloader.onStateUpdate(channel, updates))
+  }),
+  // The transport must know the members before the channel serves any request.
+  useStep('FollowMembers', [PeerChannelToken, NodeName, NodeDepsToken], ({ committer }, node, { directory }) => {
+    directory.follow(committer.config, node)
+    committer.onConfig((next) => directory.follow(next, node))
+  }),
+  useStep('ServePrivateData', [PeerChannelToken], ({ privateData }) => privateData.start()),
+  useStep(
+    'ReceiveBlocks',
+    [PeerNodeToken, PeerChannelToken, Context.Plugins, Context.PluginContext],
+    (node, channel, plugins, context) => pluginStep(plugins.dissemination, context, () => node.join(channel)),
+  ),
+  useStep('ServeEndorser', [Tokens.Transport, ChannelName, PeerNodeToken], (transport, name, node) => {
+    serveEndorser(transport, name, node)
+    return () => withdrawEndorser(transport, name)
+  }),
+  useStep('ServeGateway', [Tokens.Transport, ChannelName, PeerGatewayToken], (transport, name, gateway) => {
+    serveGateway(transport, name, gateway())
+    return () => withdrawGateway(transport, name)
+  }),
+  useStep(
+    'ServeOrderers',
+    [Tokens.Transport, ChannelName, PeerChannelToken, IdentityProvider],
+    (transport, name, channel, provider) => {
+      const { committer, ledger, environment } = channel
+      serveNewestBlock(transport, name, () => ledger.block(ledger.height - 1))
+      serveBlocksToOrderers(transport, { channel: name, chain: committer, provider, clock: environment.clock })
+      return () => stopServingOrderers(transport, name)
+    },
+  ),
+  useDirectorySync(PeerChannelToken, ({ committer, ledger }) => ({
+    config: () => committer.config,
+    height: () => ledger.height,
+    block: (at) => ledger.block(at),
+  })),
+]
