@@ -1,15 +1,17 @@
 import { once } from 'node:events'
-import http2 from 'node:http2'
 import net from 'node:net'
+import { addAbortSignal, Readable } from 'node:stream'
 import tls from 'node:tls'
 import { formatAddress } from '@heddle/core/host'
 import { BroadcastResponse } from '@heddle/core/model'
+import { GrpcClientStream } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import { nodeIdentityCheck, type UserTls } from './endpoint.ts'
 
-/** A gRPC message starts with a compression flag and a 4-byte length. */
-const PREFIX_BYTES = 5
+const GRPC_OK = 0
+/** Fabric's orderers close the connection of a client that pings more often. */
+const KEEPALIVE_MS = 60_000
 const MAX_BROADCAST_RESPONSE_BYTES = 1024 * 1024
 
 /** An orderer's gRPC service. */
@@ -54,54 +56,34 @@ export async function* callOrderer(
   const name = net.isIP(node) === 0 ? { servername: node } : {}
   const checkServerIdentity = nodeIdentityCheck(node, advertisedHost)
   const socket = tls.connect({ ...address, ...user, ...name, checkServerIdentity, ca: authority, ALPNProtocols: ['h2'] })
+  let call: GrpcClientStream | undefined
   try {
     const connecting = AbortSignal.any([signal, AbortSignal.timeout(NODE_REQUEST_TIMEOUT_MS)])
     await once(socket, 'secureConnect', { signal: connecting }).catch((cause: Error) => {
       const reason = connecting.aborted ? 'timed out' : cause.message
       throw new CommandError('COMMAND_UNREACHABLE', `cannot connect to ${node}: ${reason}`, { node }, { cause })
     })
-    const session = http2.connect(`https://${formatAddress(address)}`, { createConnection: () => socket })
-    // A session's error also fails its stream.
-    session.on('error', () => {})
-    const headers = {
-      ':method': 'POST',
-      ':path': `/orderer.AtomicBroadcast/${method}`,
-      'content-type': 'application/grpc',
-      te: 'trailers',
-    }
-    const stream = session.request(headers, { signal })
-    // The signal may also abort after the caller has stopped reading.
-    stream.on('error', () => {})
-    const prefix = Buffer.alloc(PREFIX_BYTES)
-    prefix.writeUInt32BE(envelope.length, 1)
-    stream.end(Buffer.concat([prefix, envelope]))
-    yield* messagesOf(stream, node, maxBytes)
+    let failure: Error | undefined
+    const responses = addAbortSignal(signal, new Readable({ objectMode: true, highWaterMark: 1, read: () => call?.resume() }))
+    call = new GrpcClientStream({
+      target: { address: formatAddress(address), socket },
+      path: `/orderer.AtomicBroadcast/${method}`,
+      messageBytes: maxBytes,
+      keepalive: KEEPALIVE_MS,
+      keepaliveTimeout: NODE_REQUEST_TIMEOUT_MS,
+      message: (message) => void (responses.push(message) || call?.pause()),
+      closed(status) {
+        if (status.status !== GRPC_OK) failure = new Error(`${node}: ${status.message}`, { cause: status })
+        responses.push(null)
+      },
+    })
+    call.hold(true)
+    call.send(envelope)
+    call.finishSending()
+    yield* responses as AsyncIterable<Uint8Array>
+    if (failure !== undefined) throw failure
   } finally {
+    call?.end()
     socket.destroy()
-  }
-}
-
-async function* messagesOf(
-  stream: AsyncIterable<Buffer>,
-  node: string,
-  maxBytes: number,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  let chunks: Buffer[] = []
-  let size = 0
-  let needed = PREFIX_BYTES
-  for await (const chunk of stream) {
-    chunks.push(chunk)
-    size += chunk.length
-    while (size >= needed) {
-      const received = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)
-      chunks = [received]
-      needed = PREFIX_BYTES + received.readUInt32BE(1)
-      if (needed > maxBytes) throw new Error(`${node} sent a message of more than ${maxBytes} bytes`)
-      if (size < needed) break
-      yield received.subarray(PREFIX_BYTES, needed)
-      chunks = [received.subarray(needed)]
-      size -= needed
-      needed = PREFIX_BYTES
-    }
   }
 }

@@ -1,5 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2'
-import { isIP } from 'node:net'
+import { isIP, type Socket } from 'node:net'
 import { FrameReader, frame } from './frame-reader.ts'
 import { CONNECTION_WINDOW_BYTES, MAX_HEADER_BYTES, SESSION_MEMORY_MB, STREAM_WINDOW_BYTES } from './limits.ts'
 import { GrpcStatus, Status } from './status.ts'
@@ -8,6 +8,8 @@ import { GrpcStatus, Status } from './status.ts'
 export interface ClientTarget {
   /** host:port */
   readonly address: string
+  /** A TLS connection to the address that is already open. It is used instead of `tls`. */
+  readonly socket?: Socket
   /** If absent, the connection uses plain text. */
   readonly tls?: {
     readonly rootCertificate: string
@@ -31,8 +33,8 @@ export interface ClientStreamDeps {
 }
 
 /**
- * One bidirectional gRPC call on a dedicated HTTP/2 connection, which is all that a peer needs to talk to a chaincode
- * server. It reuses the framing of {@link GrpcServer} instead of a gRPC library.
+ * One bidirectional gRPC call on a dedicated HTTP/2 connection, for a peer that talks to a chaincode server and for the CLI. It reuses
+ * the framing of the gRPC server instead of a library.
  */
 export class GrpcClientStream {
   private readonly deps: ClientStreamDeps
@@ -89,6 +91,11 @@ export class GrpcClientStream {
   send(message: Uint8Array): boolean {
     if (this.ended) return true
     return this.stream.write(frame(message))
+  }
+
+  /** Tells the server that no more messages follow. Its responses continue. */
+  finishSending(): void {
+    if (!this.ended) this.stream.end()
   }
 
   drained(): Promise<void> {
@@ -155,11 +162,12 @@ export class GrpcClientStream {
   }
 }
 
-function open({ address, tls }: ClientTarget): ClientHttp2Session {
+function open({ address, socket, tls }: ClientTarget): ClientHttp2Session {
   const settings = {
     settings: { initialWindowSize: STREAM_WINDOW_BYTES, maxHeaderListSize: MAX_HEADER_BYTES, enablePush: false },
     maxSessionMemory: SESSION_MEMORY_MB,
   }
+  if (socket !== undefined) return connect(`https://${address}`, { ...settings, createConnection: () => socket })
   if (tls === undefined) return connect(`http://${address}`, settings)
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '')
   const name = tls.serverName ?? host
