@@ -163,7 +163,8 @@ describe('every rule has one home', () => {
   })
 
   it('one loop sends an envelope to orderers in turn, and one sends it to all', () => {
-    const loop = /\bfirstResponse<BroadcastEndpoint|\bfor \([^\n]*\b(?:orderer|attempt)\b[^\n]*\n(?:[^\n]*\n){0,4}[^\n]*\.broadcast\(/
+    const loop =
+      /\bfirstResponse<BroadcastEndpoint|\bfor \([^\n]*\b(?:orderer|attempt)\b[^\n]*\n(?:[^\n]*\n){0,4}[^\n]*\.broadcast\(/
     expect(matching([...core, ...shipped.filter(({ path }) => path.startsWith('packages/cli/'))], loop)).toEqual([
       'core/client/orderers/broadcast-in-turn.ts',
       'core/client/orderers/quorum-broadcaster.ts',

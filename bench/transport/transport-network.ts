@@ -1,5 +1,12 @@
 import { CertificateAuthority, mspConfig, serializeIdentity, systemRandom } from '@heddle/core'
-import { InlineSignaturePool, MspAdmission, noMetrics, silentLogger, systemClock, X509IdentityProvider } from '@heddle/core/testing'
+import {
+  InlineSignaturePool,
+  MspAdmission,
+  noMetrics,
+  silentLogger,
+  systemClock,
+  X509IdentityProvider,
+} from '@heddle/core/testing'
 import type { Credentials } from '@heddle/core/transport'
 import { TcpTransport } from '@heddle/transport-tcp'
 import type { Endpoint } from '../../packages/transport-tcp/src/listener.ts'

@@ -94,5 +94,5 @@ export async function expectIntact(network: Network, keys: readonly string[]): P
   const number = channel.height - 1
   const hash = (await channel.block(number))!.hash()
   for (const orderer of network.orderers)
-    await expect.poll(async () => (await orderer.services.block('main', number))?.hash(), { interval: 10 }).toEqual(hash)
+    await expect.poll(async () => (await orderer.api.block('main', number))?.hash(), { interval: 10 }).toEqual(hash)
 }

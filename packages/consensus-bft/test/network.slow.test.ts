@@ -30,7 +30,7 @@ const identityOf = (bft: BftNetwork, name: string): Uint8Array => bft.network.or
 async function textsAt(bft: BftNetwork, name: string, from: number): Promise<string[]> {
   const orderer = bft.network.orderer(name)
   const numbers = Array.from({ length: orderer.height('main')! - from }, (_, i) => from + i)
-  return textsOf(await Promise.all(numbers.map(async (number) => (await orderer.services.block('main', number))!)))
+  return textsOf(await Promise.all(numbers.map(async (number) => (await orderer.api.block('main', number))!)))
 }
 
 describe('leader change', () => {

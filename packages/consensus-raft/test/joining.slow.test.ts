@@ -31,7 +31,7 @@ describe('an orderer that joins a channel while it is stopped and started', () =
   const machine = faultyDisk({ random: seededRandom('joining') })
   let network: Network
   let newcomer: Orderer
-  let genesis: Awaited<ReturnType<Orderer['services']['block']>>
+  let genesis: Awaited<ReturnType<Orderer['api']['block']>>
 
   beforeAll(async () => {
     network = await createNetwork({
@@ -47,7 +47,7 @@ describe('an orderer that joins a channel while it is stopped and started', () =
     const [initialNode, second] = network.orderers
     newcomer = second!
     await TradeChannel.create(network, [initialNode!])
-    genesis = await initialNode!.services.block(TRADE, 0)
+    genesis = await initialNode!.api.block(TRADE, 0)
   })
   afterAll(() => network?.stop())
 

@@ -115,7 +115,7 @@ describe('an orderer that joins a running channel from a later config block', ()
   it('stores nothing from a join block that the other orderers do not have', async () => {
     const newcomer = network.orderers[INITIAL_ORDERERS + 2]!
     const { number, header } = await trade.latest()
-    const earlier = (await network.orderers[0]!.services.block(TRADE, 4))!
+    const earlier = (await network.orderers[0]!.api.block(TRADE, 4))!
     await newcomer.join(Block.create(number, header.previousHash, earlier.data))
     await until(WAIT_TIMEOUT_MS, () => newcomer.participation(TRADE).status === 'failed', 'the join to fail')
     expect(newcomer.participation(TRADE).height).toBe(0)

@@ -50,7 +50,7 @@ export class TradeChannel {
 
   /** @param initialOrderers the first orderers of the network, in order */
   static async create(network: Network, initialOrderers: readonly Orderer[]): Promise<TradeChannel> {
-    const genesis = genesisLike((await initialOrderers[0]!.services.block('main', 0))!, initialOrderers.length)
+    const genesis = genesisLike((await initialOrderers[0]!.api.block('main', 0))!, initialOrderers.length)
     for (const orderer of initialOrderers) await orderer.join(genesis)
     return new TradeChannel(network, initialOrderers)
   }
@@ -71,12 +71,12 @@ export class TradeChannel {
       data: Buffer.from(text),
     })
     const envelope = Envelope.encode({ payload, signature: await signer!.sign(payload) })
-    await orderer.services.broadcast(TRADE, new EnvelopeView(envelope))
+    await orderer.api.broadcast(TRADE, new EnvelopeView(envelope))
   }
 
   /** Fetches the last config block. */
   async latest(): Promise<Block> {
-    return (await this.initialOrderers[0]!.services.block(TRADE, 'config'))!
+    return (await this.initialOrderers[0]!.api.block(TRADE, 'config'))!
   }
 
   /** Adds an orderer as a consenter and returns the config block. */
@@ -87,7 +87,7 @@ export class TradeChannel {
 
   /** Updates the configuration as the orderer administrator and returns the config block. */
   async update(edit: (config: Config) => Config): Promise<Block> {
-    const { services } = this.initialOrderers[0]!
+    const { api } = this.initialOrderers[0]!
     const config = ConfigEnvelope.decode((await this.latest()).envelope(0).data).config!
     const bytes = ConfigUpdate.encode(computeConfigUpdate(TRADE, config, edit(config)))
     const { mspId, identity, signer } = this.network.organization('Orderer').identity('admin')
@@ -106,9 +106,7 @@ export class TradeChannel {
       () => `${orderer.name} at ${this.height}: ${JSON.stringify(orderer.participation(TRADE))}`,
     )
     for (let number = 0; number < this.height; number++) {
-      const [own, theirs] = await Promise.all(
-        [orderer, this.initialOrderers[0]!].map((each) => each.services.block(TRADE, number)),
-      )
+      const [own, theirs] = await Promise.all([orderer, this.initialOrderers[0]!].map((each) => each.api.block(TRADE, number)))
       expect(Buffer.from(own!.hash())).toEqual(Buffer.from(theirs!.hash()))
     }
   }

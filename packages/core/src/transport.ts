@@ -1,15 +1,15 @@
 // `@heddle/core/transport`: the port of transport plugins, and the parts that every transport needs. Other plugins do not load them.
 
 export { requestScheduler } from './adapters/environment/fair-scheduler.ts'
-export { inProcessHub } from './adapters/environment/in-process-transport.ts'
-export { countRefusal, withLabels } from './adapters/environment/metrics.ts'
 export {
+  Handlers,
   type MessageHandler,
   type RequestHandler,
-  Services,
   type StreamHandler,
   serviceKey,
-} from './adapters/environment/services.ts'
+} from './adapters/environment/handlers.ts'
+export { inProcessHub } from './adapters/environment/in-process-transport.ts'
+export { countRefusal, withLabels } from './adapters/environment/metrics.ts'
 export { decodeError, encodeError } from './adapters/environment/wire-error.ts'
 export { nodeTenant } from './concurrency/fair-queue.ts'
 export { microtask } from './concurrency/microtask.ts'

@@ -129,7 +129,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
     for (const peer of network.peers) {
       const methodsOf = (bindTls: boolean) => peerMethods(peer, network, { now, bindTls, concurrency, orderers }, addressOf)
       const open = await listen(peer, 'peer', methodsOf)
-      if (open !== undefined) peer.services.announce(open)
+      if (open !== undefined) peer.api.announce(open)
     }
     for (const orderer of network.orderers) {
       const open = await listen(orderer, 'orderer', (bindTls) => ordererMethods(orderer, { now, bindTls, concurrency }))
@@ -203,20 +203,20 @@ function defaultEndpoint(): Endpoint {
 }
 
 function peerMethods(
-  { services }: Peer,
+  { api }: Peer,
   { config: { limits } }: Network,
   options: DeliverOptions & DiscoveryOptions,
   addressOf: (node: string) => string,
 ): Methods {
   return {
-    ...gatewayService(services, addressOf, limits.concurrentGatewayCalls),
-    ...endorserService(services, limits.concurrentEndorsements),
-    ...peerDeliverService(services, options),
-    ...discoveryService(services, options),
-    ...snapshotService(services, options.now),
+    ...gatewayService(api, addressOf, limits.concurrentGatewayCalls),
+    ...endorserService(api, limits.concurrentEndorsements),
+    ...peerDeliverService(api, options),
+    ...discoveryService(api, options),
+    ...snapshotService(api, options.now),
   }
 }
 
-function ordererMethods({ services }: Orderer, deliver: DeliverOptions): Methods {
-  return { ...broadcastService(services), ...ordererDeliverService(services, deliver) }
+function ordererMethods({ api }: Orderer, deliver: DeliverOptions): Methods {
+  return { ...broadcastService(api), ...ordererDeliverService(api, deliver) }
 }

@@ -25,7 +25,7 @@ async function reach(network: Network, height: number): Promise<void> {
 
 it('Raft orders a channel that running orderers join, and an orderer that leaves and rejoins after a restart resumes at its height', async () => {
   const other = await createNetwork({ ...definition, channels: { trade: {} } })
-  const genesis = (await other.orderers[0]!.services.block('trade', 0))!
+  const genesis = (await other.orderers[0]!.api.block('trade', 0))!
   await other.stop()
   await using network = await createNetwork(definition)
   const [first, , third] = network.orderers
@@ -34,20 +34,20 @@ it('Raft orders a channel that running orderers join, and an orderer that leaves
     expect(info).toEqual({ name: 'trade', consensusRelation: 'consenter', status: 'active', height: 1 })
   }
   const identity = network.organization('Org1').identity('client')
-  await first!.services.broadcast('trade', await envelopeOf('trade', 'a', identity))
+  await first!.api.broadcast('trade', await envelopeOf('trade', 'a', identity))
   await reach(network, 2)
 
   // Two of three are a quorum.
   await third!.leave('trade')
-  expect(third!.services.channels).toEqual(['main'])
-  await first!.services.broadcast('trade', await envelopeOf('trade', 'b', identity))
+  expect(third!.api.channels).toEqual(['main'])
+  await first!.api.broadcast('trade', await envelopeOf('trade', 'b', identity))
   expect(third!.height('trade')).toBeUndefined()
   await expect(third!.join(genesis)).rejects.toMatchObject({ code: 'NETWORK_CHANNEL_NOT_SUITED' })
   await third!.stop()
   await third!.start()
-  expect(third!.services.channels).toEqual(['main'])
+  expect(third!.api.channels).toEqual(['main'])
   expect((await third!.join(genesis)).height).toBeGreaterThanOrEqual(2)
   await reach(network, 3)
-  await third!.services.broadcast('trade', await envelopeOf('trade', 'c', identity))
+  await third!.api.broadcast('trade', await envelopeOf('trade', 'c', identity))
   await reach(network, 4)
 })

@@ -53,7 +53,7 @@ it('peers in separate processes join a channel one by one, discover each other a
     return { services, client }
   }
 
-  const first = await orderer!.orderers[0]!.services.block('main', 0)
+  const first = await orderer!.orderers[0]!.api.block('main', 0)
   const genesis = renamedGenesis(first!.encode(), 'second')
   await orderer!.orderers[0]!.join(Block.decode(genesis))
   const [atOne, atTwo] = [await serve(one!), await serve(two!)]

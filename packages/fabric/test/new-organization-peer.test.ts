@@ -32,7 +32,7 @@ beforeEach(async () => {
     base: import.meta.url,
   })
   adding = network.channel('main').addOrganization('Org2')
-  await expect.poll(() => network.peer('peer0.org2').services.channels).toEqual(['main'])
+  await expect.poll(() => network.peer('peer0.org2').api.channels).toEqual(['main'])
   services = await serveFabric(network)
   client = new grpc.Client(services.address('peer0.org2')!, grpc.credentials.createInsecure())
   const { mspId, certificate, privateKey } = network.organization('Org2').identity('admin')

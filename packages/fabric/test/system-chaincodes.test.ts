@@ -159,7 +159,7 @@ describe('cscc over protos.Endorser', () => {
     failing.mockRestore()
     await network.peer('peer0.org1').stop()
     await network.peer('peer0.org1').start()
-    expect(network.peer('peer0.org1').services.channels).not.toContain('third')
+    expect(network.peer('peer0.org1').api.channels).not.toContain('third')
     vi.spyOn(DeliverDissemination.prototype, 'join').mockRejectedValueOnce(new Error('no room'))
     expect((await join()).getMessage()).toContain('no room')
     vi.restoreAllMocks()

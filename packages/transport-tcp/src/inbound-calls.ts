@@ -1,6 +1,6 @@
 import type { Lease, Tenant } from '@heddle/core/plugin'
 import { BoundedMap, InFlightMap, TransportError } from '@heddle/core/plugin'
-import type { Admission, Admitted, Services } from '@heddle/core/transport'
+import type { Admission, Admitted, Handlers } from '@heddle/core/transport'
 import { encodeError, requestScheduler } from '@heddle/core/transport'
 import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { Flag, type Frame, FrameError, FrameType } from './frame.ts'
@@ -13,7 +13,7 @@ export interface InboundCallsDeps {
   readonly self: string
   readonly peer: Admitted
   readonly outbox: Outbox
-  readonly services: Services
+  readonly handlers: Handlers
   readonly onChannel: Admission['onChannel']
   readonly limits: TcpLimits
   /** Maximum number of concurrent inbound requests and streams. */
@@ -121,14 +121,14 @@ export class InboundCalls {
   }
 
   #message({ route, data }: CompleteTransfer): void {
-    const handler = this.#deps.services.messages.get(route!.key)
+    const handler = this.#deps.handlers.messages.get(route!.key)
     const caller = handler && this.#callerOn(route!.channel)
     if (handler && caller) handler(caller, data)
   }
 
   #request({ id, route, data }: CompleteTransfer): void {
     this.#checkFree(id)
-    const { requests } = this.#deps.services
+    const { requests } = this.#deps.handlers
     const memory = this.#admit(route!, requests, data)
     if (memory instanceof TransportError) {
       this.#respond(id, undefined, memory)
@@ -232,9 +232,9 @@ export class InboundCalls {
 
   #stream({ id, route, data }: CompleteTransfer): void {
     this.#checkFree(id)
-    const { services, limits, maxResponseBytes, streamWindow } = this.#deps
+    const { handlers, limits, maxResponseBytes, streamWindow } = this.#deps
     const { channel } = route!
-    const memory = this.#admit(route!, services.streams, data)
+    const memory = this.#admit(route!, handlers.streams, data)
     if (memory instanceof TransportError) {
       this.#put(FrameType.END, id, encodeError(memory), true)
       return
@@ -260,7 +260,7 @@ export class InboundCalls {
         if (this.#sources.get(id)?.source === one) this.#sources.delete(id)
       },
     })
-    const handler = services.streams.get(route!.key)!
+    const handler = handlers.streams.get(route!.key)!
     const caller = this.#callerOn(channel)!
     this.#sources.set(id, { source, channel, mspId: caller.mspId })
     this.#running++

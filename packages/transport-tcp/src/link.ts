@@ -1,7 +1,7 @@
 import type { TLSSocket } from 'node:tls'
 import type { Clock, Timer } from '@heddle/core/plugin'
 import { TransportError } from '@heddle/core/plugin'
-import type { Admission, Admitted, Services } from '@heddle/core/transport'
+import type { Admission, Admitted, Handlers } from '@heddle/core/transport'
 import { messageOf, microtask, requestScheduler } from '@heddle/core/transport'
 import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { FailureDetector } from './failure-detector.ts'
@@ -26,7 +26,7 @@ export interface LinkDeps {
   /** The largest transfer that this side accepts. */
   readonly maxBytes: number
   readonly budgets: CallerBudgets
-  readonly services: Services
+  readonly handlers: Handlers
   readonly onChannel: Admission['onChannel']
   readonly clock: Clock
   readonly counts: LinkCounts

@@ -11,7 +11,7 @@ import type {
   StreamHandler,
   TransportOptions,
 } from '@heddle/core/transport'
-import { inProcessHub, messageOf, Services, serviceKey, withLabels } from '@heddle/core/transport'
+import { Handlers, inProcessHub, messageOf, serviceKey, withLabels } from '@heddle/core/transport'
 import { CallerBudgets, tenantOf } from './caller-budgets.ts'
 import type { Dialer } from './dialer.ts'
 import { DialerPool } from './dialer-pool.ts'
@@ -44,7 +44,7 @@ export class TcpTransport implements RemoteTransport {
   readonly #mspId: string
   readonly #options: TcpTransportOptions
   readonly #limits: TcpLimits
-  readonly #services: Services
+  readonly #handlers: Handlers
   /** The transport for the node's messages to itself. */
   readonly #local: Transport
   readonly #dialers: DialerPool
@@ -70,11 +70,11 @@ export class TcpTransport implements RemoteTransport {
     this.#options = options
     this.#limits = { ...TCP_LIMITS, ...options.limits }
     this.#credentials = options.credentials
-    this.#services = new Services(options.self)
+    this.#handlers = new Handlers(options.self)
     this.#rejections = new RejectionLog(options.clock)
     const { maxMessageBytes, maxQueue, maxRequests } = this.#limits
     const self = { name: options.self, identity: options.identity }
-    this.#local = inProcessHub({ maxMessageBytes, maxQueue, maxRequests }).connect(self, noMetrics, this.#services)
+    this.#local = inProcessHub({ maxMessageBytes, maxQueue, maxRequests }).connect(self, noMetrics, this.#handlers)
     this.#budgets = new CallerBudgets(this.#limits, withLabels(options.metrics, { node: options.self }))
     this.#clients = new FairPool(this.#limits.maxConnections)
     this.#counts = linkCounts(options.self, options.metrics, options.logger)
@@ -138,7 +138,7 @@ export class TcpTransport implements RemoteTransport {
   }
 
   onMessage(service: string, channel: string, handler: MessageHandler): void {
-    this.#services.register(this.#services.messages, service, channel, handler)
+    this.#handlers.register(this.#handlers.messages, service, channel, handler)
   }
 
   async request(route: Route, message: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void): Promise<Uint8Array> {
@@ -149,7 +149,7 @@ export class TcpTransport implements RemoteTransport {
   }
 
   onRequest(service: string, channel: string, handler: RequestHandler): void {
-    this.#services.register(this.#services.requests, service, channel, handler)
+    this.#handlers.register(this.#handlers.requests, service, channel, handler)
   }
 
   async *stream(route: Route, message: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void): AsyncIterable<Uint8Array> {
@@ -175,11 +175,11 @@ export class TcpTransport implements RemoteTransport {
   }
 
   onStream(service: string, channel: string, handler: StreamHandler): void {
-    this.#services.register(this.#services.streams, service, channel, handler)
+    this.#handlers.register(this.#handlers.streams, service, channel, handler)
   }
 
   withdraw(service: string, channel: string): void {
-    this.#services.withdraw(service, channel)
+    this.#handlers.withdraw(service, channel)
   }
 
   #linkFor(
@@ -330,7 +330,7 @@ export class TcpTransport implements RemoteTransport {
         limits,
         maxBytes: isDialer || peer.isNode ? limits.maxMessageBytes : limits.maxClientMessageBytes,
         budgets: this.#budgets,
-        services: this.#services,
+        handlers: this.#handlers,
         onChannel: (remote, channel) => admission.onChannel(remote, channel),
         clock,
         counts: this.#counts,

@@ -43,7 +43,7 @@ export async function checkAgreement(arena: Arena): Promise<void> {
       if (new Set(hashes).size > 1) throw new Error(`the hashes are ${hashes.join(' and ')}`)
     })
   await eventually('discovery', 'discovery does not list the honest peers', async () => {
-    const found = (await honest[0].peer.services.discovery.peers(SHARED)).map(({ identity }) => identity.mspId)
+    const found = (await honest[0].peer.api.discovery.peers(SHARED)).map(({ identity }) => identity.mspId)
     if (!honest.every(({ mspId }) => found.includes(mspId))) throw new Error(`it lists ${found.join(', ')}`)
   })
   await eventually('readiness', 'an honest node is not ready', async () => {

@@ -96,7 +96,7 @@ export class BftNetwork {
 
   /** Sends an envelope to one orderer only, and returns the number of its block. */
   async broadcast(name: string, envelope: Uint8Array): Promise<number> {
-    return (await this.network.orderer(name).services.broadcast('main', new EnvelopeView(envelope))).blockNumber
+    return (await this.network.orderer(name).api.broadcast('main', new EnvelopeView(envelope))).blockNumber
   }
 
   /** Waits until all running orderers have the same height, and returns it. */

@@ -8,7 +8,7 @@ import { QuorumBroadcaster } from '../client/orderers/quorum-broadcaster.ts'
 import type { Semaphore } from '../client/semaphore.ts'
 import { createStepSemaphores, type StepSemaphores } from '../client/semaphore.ts'
 import type { Overrides } from '../compose/container.ts'
-import type { RunningPeer } from '../compose/nodes/running-peer.ts'
+import type { PeerSupervisor } from '../compose/nodes/peer-supervisor.ts'
 import { GATEWAY_PROVIDERS } from '../compose/peer.ts'
 import { openSync, Scope } from '../compose/scope.ts'
 import { Tokens } from '../compose/tokens.ts'
@@ -55,7 +55,7 @@ export class NetworkGateways {
   /** The connections of this process's clients to nodes in other processes. */
   readonly clients: ClientTransports
   private readonly byOrganization = new Map<string, GatewayConnection>()
-  private readonly byPeer = new WeakMap<RunningPeer, GatewayConnection>()
+  private readonly byPeer = new WeakMap<PeerSupervisor, GatewayConnection>()
   /** By organization. An entry is replaced when the administrator's certificate is renewed. */
   private readonly admins = new Map<string, { readonly member: Member; readonly gateway: Gateway }>()
   /** By channel. */
@@ -110,7 +110,7 @@ export class NetworkGateways {
   }
 
   /** Returns the gateway service that a peer offers to clients in other processes. It prefers that peer. */
-  ofPeer(peer: RunningPeer): GatewayConnection {
+  ofPeer(peer: PeerSupervisor): GatewayConnection {
     if (!this.byPeer.has(peer)) this.byPeer.set(peer, this.openService(peer.mspId, peer))
     return this.byPeer.get(peer)!
   }
@@ -185,7 +185,7 @@ export class NetworkGateways {
     })
   }
 
-  private openService(mspId: string, peer: RunningPeer | undefined): GatewayConnection {
+  private openService(mspId: string, peer: PeerSupervisor | undefined): GatewayConnection {
     const { config, scope: network, nodes, channels, generation, override } = this.deps
     const scope = new Scope('gateway', peer?.name ?? mspId, network)
       .set(ChannelDirectoryToken, this.directory())

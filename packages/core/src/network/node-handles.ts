@@ -1,16 +1,16 @@
 import type { ClientIdentity } from '../client/options.ts'
-import type { RunningOrderer } from '../compose/nodes/running-orderer.ts'
-import type { RunningPeer } from '../compose/nodes/running-peer.ts'
+import type { OrdererSupervisor } from '../compose/nodes/orderer-supervisor.ts'
+import type { PeerSupervisor } from '../compose/nodes/peer-supervisor.ts'
 import { suggestion } from '../config/nearest.ts'
 import type { OrderingStatus } from '../flow/order/ordering-host.ts'
 import type { SnapshotInfo } from '../flow/snapshot/format.ts'
 import type { Block } from '../model/block.ts'
 import { notRunning, unknownChannel } from '../node/errors.ts'
-import { OrdererServices } from '../node/orderer/orderer-services.ts'
+import { OrdererApi } from '../node/orderer/orderer-api.ts'
 import type { ParticipationInfo } from '../node/orderer/participation.ts'
 import { Discovery } from '../node/peer/discovery/discovery.ts'
+import { PeerApi } from '../node/peer/peer-api.ts'
 import type { PeerChannel, PeerChannelStatus } from '../node/peer/peer-channel.ts'
-import { PeerServices } from '../node/peer/peer-services.ts'
 import type { MissingPrivateData } from '../node/peer/private-data/reconciler.ts'
 import type { PeerHost } from '../node/peer/service-plugins/peer-host.ts'
 import type { ServiceStatus } from '../node/peer/service-plugins/service.ts'
@@ -55,10 +55,10 @@ export class Peer {
   readonly organization: string
   readonly mspId: string
   private readonly deps: PeerHandleDeps
-  private readonly peer: RunningPeer
+  private readonly peer: PeerSupervisor
 
   /** @internal */
-  constructor(deps: PeerHandleDeps, peer: RunningPeer) {
+  constructor(deps: PeerHandleDeps, peer: PeerSupervisor) {
     this.deps = deps
     this.peer = peer
     this.name = peer.name
@@ -156,8 +156,13 @@ export class Peer {
     return peerHost(this.deps, this.peer)
   }
 
-  /** The services that the peer offers to remote clients. `@heddle/fabric` exposes them over gRPC. */
-  get services(): PeerServices {
+  /** @deprecated Use {@link Peer.api}. */
+  get services(): PeerApi {
+    return this.api
+  }
+
+  /** The calls that the peer answers for remote clients. `@heddle/fabric` exposes them over gRPC. */
+  get api(): PeerApi {
     const { deps, peer, name, mspId } = this
     // A starting peer serves no clients, because it would report a channel that is not open yet as not joined.
     const node = () => (peer.node?.alive === true ? peer.node : undefined)
@@ -166,7 +171,7 @@ export class Peer {
       if (serving === undefined) throw notRunning('peer', name)
       return serving.channel(wanted)
     }
-    return new PeerServices({
+    return new PeerApi({
       name,
       mspId,
       gateway: deps.gateways.retrying(deps.gateways.ofPeer(peer)),
@@ -212,10 +217,10 @@ export class Peer {
 export class Orderer {
   readonly name: string
   readonly mspId: string
-  private readonly orderer: RunningOrderer
+  private readonly orderer: OrdererSupervisor
 
   /** @internal */
-  constructor(orderer: RunningOrderer) {
+  constructor(orderer: OrdererSupervisor) {
     this.orderer = orderer
     this.name = orderer.name
     this.mspId = orderer.mspId
@@ -288,9 +293,14 @@ export class Orderer {
     return this.orderer.participation.leave(channel)
   }
 
-  /** The services that the orderer offers to remote clients. `@heddle/fabric` exposes them over gRPC. */
-  get services(): OrdererServices {
-    return new OrdererServices(this.name, this.mspId, () => this.orderer.node)
+  /** @deprecated Use {@link Orderer.api}. */
+  get services(): OrdererApi {
+    return this.api
+  }
+
+  /** The calls that the orderer answers for remote clients. `@heddle/fabric` exposes them over gRPC. */
+  get api(): OrdererApi {
+    return new OrdererApi(this.name, this.mspId, () => this.orderer.node)
   }
 
   status(): OrdererStatus {
@@ -306,6 +316,6 @@ export class Orderer {
   }
 }
 
-function readinessOf({ notReadyReason }: RunningPeer | RunningOrderer): { notReadyReason?: string } {
+function readinessOf({ notReadyReason }: PeerSupervisor | OrdererSupervisor): { notReadyReason?: string } {
   return notReadyReason === undefined ? {} : { notReadyReason }
 }

@@ -1,6 +1,6 @@
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
-import { RunningOrderer } from '../compose/nodes/running-orderer.ts'
-import { type PeerDeps, RunningPeer } from '../compose/nodes/running-peer.ts'
+import { OrdererSupervisor } from '../compose/nodes/orderer-supervisor.ts'
+import { type PeerDeps, PeerSupervisor } from '../compose/nodes/peer-supervisor.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import type { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
 import type { NetworkConfig, OrganizationConfig } from '../config/definition.ts'
@@ -38,19 +38,19 @@ export interface AddPeerOptions extends JoinBySnapshotOptions {
 /** Creates and starts the nodes of this process, at the start of the network or later. */
 export class NodeLauncher {
   /** Called with nodes that have just started. */
-  onNodesStarted: ((nodes: readonly (RunningPeer | RunningOrderer)[]) => void) | undefined
+  onNodesStarted: ((nodes: readonly (PeerSupervisor | OrdererSupervisor)[]) => void) | undefined
 
   constructor(private readonly deps: NodeLauncherDeps) {}
 
   /** Starts the orderers of this process that the network does not have yet. */
   async startOrderers(): Promise<void> {
     const { setups, nodes, organizations, nodeDeps, clock } = this.deps
-    const added: RunningOrderer[] = []
+    const added: OrdererSupervisor[] = []
     for (const organization of setups.orderers)
       for (const name of this.inThisProcess(organization.nodes)) {
         if (nodes.orderers.has(name)) continue
         const member = organizations.get(organization.name).member(name, { role: 'orderer' })
-        added.push(new RunningOrderer(nodeDeps, name, member))
+        added.push(new OrdererSupervisor(nodeDeps, name, member))
       }
     for (const orderer of added) nodes.orderers.set(orderer.name, orderer)
     await startAll(added, clock)
@@ -82,12 +82,12 @@ export class NodeLauncher {
   /** Starts the peers of an organization, each on the channels whose record names it. */
   async startPeers(
     organization: Pick<OrganizationConfig, 'name' | 'peers'>,
-    prepare?: (peer: RunningPeer) => void,
+    prepare?: (peer: PeerSupervisor) => void,
   ): Promise<void> {
     const { config, nodes, channels, organizations, chaincodes, nodeDeps, clock } = this.deps
     const identities = organizations.get(organization.name)
     const peers = this.inThisProcess(organization.peers).map((name) => {
-      const peer = new RunningPeer(nodeDeps, name, organization.name, identities.member(name, { role: 'peer' }))
+      const peer = new PeerSupervisor(nodeDeps, name, organization.name, identities.member(name, { role: 'peer' }))
       prepare?.(peer)
       nodes.peers.set(name, peer)
       return peer

@@ -1,7 +1,7 @@
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import type { BroadcastEndpoint } from '../client/orderers/broadcast-endpoint.ts'
-import type { RunningOrderer } from '../compose/nodes/running-orderer.ts'
-import type { RunningPeer } from '../compose/nodes/running-peer.ts'
+import type { OrdererSupervisor } from '../compose/nodes/orderer-supervisor.ts'
+import type { PeerSupervisor } from '../compose/nodes/peer-supervisor.ts'
 import type { EndorserEndpoint, KnownPeer } from '../node/directory.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -11,8 +11,8 @@ import { ORDERER_RECOVERY_TIMEOUT_MS } from './limits.ts'
 
 /** The nodes of this process by name. Each call checks which of them are running. */
 export class NodeRegistry {
-  readonly peers = new Map<string, RunningPeer>()
-  readonly orderers = new Map<string, RunningOrderer>()
+  readonly peers = new Map<string, PeerSupervisor>()
+  readonly orderers = new Map<string, OrdererSupervisor>()
   /** The results of `channelPeers`, by organization and channel. */
   private readonly peerCache = new Map<string, readonly PeerChannel[]>()
 
@@ -125,6 +125,6 @@ export class NodeRegistry {
 }
 
 /** Returns the channel on a running peer, even if it has halted. */
-function servedChannel({ node }: RunningPeer, channel: string): PeerChannel | undefined {
+function servedChannel({ node }: PeerSupervisor, channel: string): PeerChannel | undefined {
   return node?.alive === true ? node.channel(channel) : undefined
 }

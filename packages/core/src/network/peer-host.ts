@@ -1,6 +1,6 @@
 import { withLabels } from '../adapters/environment/metrics.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
-import type { RunningPeer } from '../compose/nodes/running-peer.ts'
+import type { PeerSupervisor } from '../compose/nodes/peer-supervisor.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
 import type { EndorserEndpoint } from '../node/directory.ts'
@@ -23,7 +23,7 @@ export interface PeerHostDeps {
 }
 
 /** Returns the host of a peer, which stays valid across its restarts. */
-export function peerHost(deps: PeerHostDeps, peer: RunningPeer): PeerHost {
+export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
   const { environment, organizations, gateways } = deps
   const { name: node, mspId } = peer
   return {
@@ -77,7 +77,7 @@ async function peerProgress(endpoint: EndorserEndpoint): Promise<Partial<Orderer
 
 function channelNodes(
   { nodes, channels, gateways, environment }: PeerHostDeps,
-  peer: RunningPeer,
+  peer: PeerSupervisor,
   channel: string,
 ): Promise<ChannelNode[]> {
   const record = channels.records.get(channel)

@@ -24,13 +24,13 @@ async function check(client: Network, processes: readonly Network[]): Promise<vo
     const contract = client.gateway('Bank').channel(channel).contract('asset')
     await contract.submit('put', 'where', channel)
     expect(text(await contract.evaluate('get', 'where'))).toBe(channel)
-    const nodes = await peers.find(({ services }) => services.channels.includes(channel))!.host.nodes(channel)
+    const nodes = await peers.find(({ api }) => api.channels.includes(channel))!.host.nodes(channel)
     expect(nodes.map(({ name }) => name)).toEqual(
       Object.entries(SERVED).flatMap(([name, [served]]) => (served === channel ? name : [])),
     )
   }
   const nodes = [...peers, ...processes.flatMap((each) => each.orderers)]
-  expect(Object.fromEntries(nodes.map(({ name, services }) => [name, services.channels]))).toEqual(SERVED)
+  expect(Object.fromEntries(nodes.map(({ name, api }) => [name, api.channels]))).toEqual(SERVED)
 }
 
 describe('a channel that names its peers and orderers', () => {

@@ -196,13 +196,13 @@ it('a peer that is still opening its channels returns a retryable error to remot
     },
   })
   const peer = one.peer('peer0.org1')
-  const { gateway, discovery, authorize } = peer.services
+  const { gateway, discovery, authorize } = peer.api
   const unsigned = { data: new Uint8Array(0), identity: new Uint8Array(0), signature: new Uint8Array(0) }
   const outcomes = async () => ({
     endorse: await failure(
       connect(gateway, one.organization('Org1').identity('admin'), {}).channel('main').contract('asset').submit('put', 'a', '1'),
     ),
-    authorize: await failure(authorize.call(peer.services, 'event/Block', 'side', unsigned)),
+    authorize: await failure(authorize.call(peer.api, 'event/Block', 'side', unsigned)),
     discover: await failure(discovery.authorize('side', unsigned)),
   })
   await peer.stop()

@@ -24,7 +24,7 @@ it('organizations that know only themselves work together while their nodes are 
   await buyer.contract.submit('hide', { arguments: ['price'], transient: { value: Buffer.from('7') } })
   await eventually(async () => expect(text(await seller.contract.evaluate('reveal', 'price'))).toBe('7'))
   const discovered = async () =>
-    (await buyer.network.peers[0]!.services.discovery.peers(CHANNEL)).map(({ identity }) => identity.mspId)
+    (await buyer.network.peers[0]!.api.discovery.peers(CHANNEL)).map(({ identity }) => identity.mspId)
   expect(await discovered()).toEqual(['BuyerMSP', 'SellerMSP'])
 
   // A new peer replaces the old one at Buyer, which keeps running.

@@ -218,12 +218,12 @@ it('an orderer that is still opening its channels returns a retryable error', as
     },
   })
   const [orderer] = two.orderers
-  const broadcast = (channel: string) => orderer!.services.broadcast(channel, new EnvelopeView(new Uint8Array(0)))
+  const broadcast = (channel: string) => orderer!.api.broadcast(channel, new EnvelopeView(new Uint8Array(0)))
   await orderer!.stop()
   const held = Promise.withResolvers<void>()
   opened = held.promise
   const starting = orderer!.start()
-  await expect.poll(() => orderer!.services.channels).toEqual(['main'])
+  await expect.poll(() => orderer!.api.channels).toEqual(['main'])
   await expect(broadcast('side')).rejects.toMatchObject({ code: 'NODE_STOPPED', duty: 'retry' })
   held.resolve()
   await starting

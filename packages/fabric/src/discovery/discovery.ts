@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { HeddleError } from '@heddle/core'
-import type { PeerServices } from '@heddle/core/host'
+import type { PeerApi } from '@heddle/core/host'
 import {
   type ChaincodeInterest,
   type DiscoveredPeer,
@@ -57,7 +57,7 @@ const UNKNOWN_QUERY = failure('unknown or missing request type')
  * plans (Fabric: discovery/service.go). A malformed request fails the call. Otherwise, each query succeeds or fails on
  * its own.
  */
-export function discoveryService(peer: PeerServices, options: DiscoveryOptions): Methods {
+export function discoveryService(peer: PeerApi, options: DiscoveryOptions): Methods {
   const service = new DiscoveryService(peer, options)
   return {
     '/discovery.Discovery/Discover': {
@@ -69,12 +69,12 @@ export function discoveryService(peer: PeerServices, options: DiscoveryOptions):
 }
 
 class DiscoveryService {
-  private readonly peer: PeerServices
+  private readonly peer: PeerApi
   private readonly options: DiscoveryOptions
   /** One piece of work runs at a time, because clients choose how costly it is. */
   private readonly turns = new FairPool(1)
 
-  constructor(peer: PeerServices, options: DiscoveryOptions) {
+  constructor(peer: PeerApi, options: DiscoveryOptions) {
     this.peer = peer
     this.options = options
   }
@@ -246,7 +246,7 @@ class ResponseBuilder {
   }
 }
 
-type KnownPeers = Awaited<ReturnType<PeerServices['discovery']['peers']>>
+type KnownPeers = Awaited<ReturnType<PeerApi['discovery']['peers']>>
 
 function sizeOf({ identity, state }: KnownPeers[number]): number {
   return identity.bytes.length + state.membershipInfo.length + state.stateInfo.length

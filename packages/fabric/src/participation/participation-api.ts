@@ -75,9 +75,9 @@ async function update(orderer: Orderer, request: IncomingMessage): Promise<HttpR
     return envelope
   })
   const name = checkedName(view.channelId)
-  if (!orderer.services.channels.includes(name)) throw new HttpError(405, 'cannot update: channel does not exist')
+  if (!orderer.api.channels.includes(name)) throw new HttpError(405, 'cannot update: channel does not exist')
   try {
-    await orderer.services.broadcast(name, view)
+    await orderer.api.broadcast(name, view)
   } catch (error) {
     throw toHttpError('cannot update', error)
   }
@@ -94,11 +94,11 @@ async function remove(orderer: Orderer, name: string): Promise<HttpResponse> {
   return { status: 204 }
 }
 
-async function fetchBlock({ services }: Orderer, name: string, at: string): Promise<HttpResponse> {
+async function fetchBlock({ api }: Orderer, name: string, at: string): Promise<HttpResponse> {
   const isNamed = at === 'newest' || at === 'oldest' || at === 'config'
   if (!isNamed && !/^[0-9]{1,15}$/.test(at)) throw new HttpError(400, `invalid block ID: '${at.slice(0, 100)}'`)
-  if (!services.channels.includes(name)) throw new HttpError(404, 'channel does not exist')
-  const block = await services.block(name, isNamed ? at : Number(at))
+  if (!api.channels.includes(name)) throw new HttpError(404, 'channel does not exist')
+  const block = await api.block(name, isNamed ? at : Number(at))
   if (block === undefined) throw new HttpError(404, `block ${at} does not exist`)
   return { status: 200, headers: { ...NO_STORE, 'Content-Type': 'application/octet-stream' }, body: block.encode() }
 }

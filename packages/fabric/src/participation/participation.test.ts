@@ -52,7 +52,7 @@ describe('channel participation', () => {
 
   beforeAll(async () => {
     const other = await createNetwork({ ...definition, channels: { trade: {} } })
-    genesis = (await other.orderer(ORDERER).services.block('trade', 0))!.encode()
+    genesis = (await other.orderer(ORDERER).api.block('trade', 0))!.encode()
     await other.stop()
     network = await createNetwork({ ...definition, services })
     fabric = await serveFabric(network)
@@ -120,16 +120,16 @@ describe('channel participation', () => {
     const own = await createNetwork({ ...definition, channels: { main: {}, trade: {} } })
     try {
       const orderer = own.orderer(ORDERER)
-      const began = (await orderer.services.block('trade', 0))!
+      const began = (await orderer.api.block('trade', 0))!
       await orderer.leave('trade')
       await orderer.stop()
       await orderer.start()
-      expect(orderer.services.channels).toEqual(['main'])
+      expect(orderer.api.channels).toEqual(['main'])
       expect(orderer.height('main')).toBeGreaterThan(0)
       await orderer.join(began)
       await orderer.stop()
       await orderer.start()
-      expect([...orderer.services.channels].sort()).toEqual(['main', 'trade'])
+      expect([...orderer.api.channels].sort()).toEqual(['main', 'trade'])
     } finally {
       await own.stop()
     }
@@ -185,7 +185,7 @@ describe('channel participation', () => {
       refused(400, /no other orderer from which to fetch the blocks before block 7/),
     )
     const raft = await createNetwork({ ...definition, channels: { trade: {} }, ordering: '@heddle/consensus-raft' })
-    const block = (await raft.orderer(ORDERER).services.block('trade', 0))!.encode()
+    const block = (await raft.orderer(ORDERER).api.block('trade', 0))!.encode()
     await raft.stop()
     expect(await post([['config-block', block]])).toEqual(refused(400, /NETWORK_CHANNEL_NOT_SUITED/))
   })
@@ -202,7 +202,7 @@ describe('channel participation', () => {
     })
     await using served = await serveFabric(own)
     const at = { port: Number(served.adminAddress(joining)!.split(':')[1]) }
-    const first = (await own.orderer(ORDERER).services.block('main', 0))!
+    const first = (await own.orderer(ORDERER).api.block('main', 0))!
     const { header, data, metadata } = BlockMessage.decode(renamedGenesis(first.encode(), 'trade'))
     // No orderer has this channel, so onboarding keeps retrying.
     const later = BlockMessage.encode({ header: { ...header!, number: 7 }, data: data!, metadata: metadata! })

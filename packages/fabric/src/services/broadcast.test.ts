@@ -1,4 +1,4 @@
-import type { OrdererServices } from '@heddle/core/host'
+import type { OrdererApi } from '@heddle/core/host'
 import { ChannelHeader, Envelope, Payload, SerializedIdentity, SignatureHeader } from '@heddle/core/model'
 import { anonymous, type Tenant } from '@heddle/core/plugin'
 import { expect, it } from 'vitest'
@@ -6,7 +6,7 @@ import { CallLimiter } from '../grpc/call-limiter.ts'
 import type { StreamCall, StreamMethod, StreamReceiver } from '../grpc/method.ts'
 import { broadcastService } from './broadcast.ts'
 
-const orderer = { broadcast: async () => {} } as unknown as OrdererServices
+const orderer = { broadcast: async () => {} } as unknown as OrdererApi
 const method = broadcastService(orderer)['/orderer.AtomicBroadcast/Broadcast'] as StreamMethod
 
 function envelopeOf(mspid: string): Uint8Array {

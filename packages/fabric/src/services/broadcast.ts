@@ -1,5 +1,5 @@
 import { HeddleError } from '@heddle/core'
-import type { OrdererServices } from '@heddle/core/host'
+import type { OrdererApi } from '@heddle/core/host'
 import {
   BroadcastResponse,
   DecodeError,
@@ -16,7 +16,7 @@ import { BROADCAST_CONCURRENCY, MAX_IN_FLIGHT_BYTES, MAX_IN_FLIGHT_ENVELOPES } f
  * Returns the Broadcast method of orderer.AtomicBroadcast. Clients may pipeline envelopes, and responses are sent in
  * the same order. SUCCESS is a stronger guarantee than in Fabric: the envelope is in a durable block.
  */
-export function broadcastService(orderer: OrdererServices): Methods {
+export function broadcastService(orderer: OrdererApi): Methods {
   return {
     '/orderer.AtomicBroadcast/Broadcast': {
       kind: 'stream',
@@ -33,7 +33,7 @@ interface PendingEnvelope {
 
 class BroadcastStream implements StreamReceiver {
   private readonly call: StreamCall
-  private readonly orderer: OrdererServices
+  private readonly orderer: OrdererApi
   private readonly pending: PendingEnvelope[] = []
   /** The envelopes that wait for their turn. The stream's tenant can change, so each turn takes the oldest. */
   private readonly waiting = new InFlightSet<() => void>()
@@ -43,7 +43,7 @@ class BroadcastStream implements StreamReceiver {
   private closed = false
   private isAuthenticated = false
 
-  constructor(call: StreamCall, orderer: OrdererServices) {
+  constructor(call: StreamCall, orderer: OrdererApi) {
     this.call = call
     this.orderer = orderer
   }

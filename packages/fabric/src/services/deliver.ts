@@ -1,5 +1,5 @@
 import { HeddleError } from '@heddle/core'
-import type { OrdererServices, PeerServices } from '@heddle/core/host'
+import type { OrdererApi, PeerApi } from '@heddle/core/host'
 import {
   type Block,
   BlockMetadataIndex,
@@ -41,7 +41,7 @@ type Open = (
 ) => AsyncGenerator<Block, void, undefined>
 
 /** Returns the protos.Deliver service of a peer, which serves full blocks, filtered blocks, and blocks with private data. */
-export function peerDeliverService(peer: PeerServices, options: DeliverOptions): Methods {
+export function peerDeliverService(peer: PeerApi, options: DeliverOptions): Methods {
   const status = (code: number): Uint8Array => PeerDeliverResponse.encode({ status: code })
   const deliver = (resource: 'event/Block' | 'event/FilteredBlock', encode: Encode): Method =>
     method((channel, envelope, signal, read) => peer.deliver(resource, channel, envelope, signal, read), encode, status, options)
@@ -55,7 +55,7 @@ export function peerDeliverService(peer: PeerServices, options: DeliverOptions):
 }
 
 /** Returns the Deliver method of orderer.AtomicBroadcast. */
-export function ordererDeliverService(orderer: OrdererServices, options: DeliverOptions): Methods {
+export function ordererDeliverService(orderer: OrdererApi, options: DeliverOptions): Methods {
   const status = (code: number): Uint8Array => DeliverResponse.encode({ status: code })
   const open: Open = (channel, envelope, signal, read) => orderer.deliver(channel, envelope, signal, read)
   return { '/orderer.AtomicBroadcast/Deliver': method(open, blockResponse, status, options) }

@@ -1,5 +1,5 @@
 import { EndorserError, HeddleError } from '@heddle/core'
-import type { PeerServices } from '@heddle/core/host'
+import type { PeerApi } from '@heddle/core/host'
 import { decoded, ProposalResponse, SignedProposal } from '@heddle/core/model'
 import type { Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
@@ -12,7 +12,7 @@ import { identifySigner, ProposalFacts } from './proposal-facts.ts'
  * As in Fabric, a proposal that is rejected before the chaincode runs fails the call. A chaincode failure produces a
  * response with status 500 and no endorsement.
  */
-export function endorserService(peer: PeerServices, concurrency: number): Methods {
+export function endorserService(peer: PeerApi, concurrency: number): Methods {
   return {
     '/protos.Endorser/ProcessProposal': {
       kind: 'unary',
@@ -27,7 +27,7 @@ export function endorserService(peer: PeerServices, concurrency: number): Method
   }
 }
 
-async function processProposal(peer: PeerServices, signedProposal: Uint8Array): Promise<ProposalResponse | { response: object }> {
+async function processProposal(peer: PeerApi, signedProposal: Uint8Array): Promise<ProposalResponse | { response: object }> {
   try {
     return await peer.endorse(signedProposal)
   } catch (error) {

@@ -1,4 +1,4 @@
-import { Cancellation, type PeerServices } from '@heddle/core/host'
+import { Cancellation, type PeerApi } from '@heddle/core/host'
 import {
   ChaincodeEventsRequest,
   ChaincodeEventsResponse,
@@ -30,7 +30,7 @@ const ORGANIZATION_LIMITS = { ...requestDecodeLimits, maxElements: MAX_NAMED_ORG
  *
  * @param concurrency the maximum number of concurrent calls of each method
  */
-export function gatewayService(peer: PeerServices, addressOf: AddressOf, concurrency: number): Methods {
+export function gatewayService(peer: PeerApi, addressOf: AddressOf, concurrency: number): Methods {
   const service = new GatewayHandler(peer, addressOf)
   const setting = 'limits.concurrentGatewayCalls'
   const unary = (handle: UnaryMethod['handle']): UnaryMethod => ({ kind: 'unary', concurrency, setting, handle })
@@ -67,10 +67,10 @@ export function gatewayService(peer: PeerServices, addressOf: AddressOf, concurr
 }
 
 class GatewayHandler {
-  private readonly peer: PeerServices
+  private readonly peer: PeerApi
   private readonly addressOf: AddressOf
 
-  constructor(peer: PeerServices, addressOf: AddressOf) {
+  constructor(peer: PeerApi, addressOf: AddressOf) {
     this.peer = peer
     this.addressOf = addressOf
   }

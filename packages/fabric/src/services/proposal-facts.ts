@@ -1,4 +1,4 @@
-import type { PeerServices } from '@heddle/core/host'
+import type { PeerApi } from '@heddle/core/host'
 import {
   ChaincodeHeaderExtension,
   ChaincodeProposalPayload,
@@ -52,11 +52,7 @@ export class ProposalFacts {
  *
  * @throws GrpcStatus if the signer has used its share of the calls
  */
-export async function identifySigner(
-  call: Call,
-  peer: PeerServices,
-  { proposalBytes, signature }: SignedProposal,
-): Promise<void> {
+export async function identifySigner(call: Call, peer: PeerApi, { proposalBytes, signature }: SignedProposal): Promise<void> {
   const facts = decoded(() => new ProposalFacts(proposalBytes))
   const identity = facts?.creator?.bytes
   const signer = identity && (await peer.signer(facts!.channel, { identity, data: proposalBytes, signature }))

@@ -1,5 +1,5 @@
 import { HeddleError, SnapshotError } from '@heddle/core'
-import type { PeerServices, SnapshotAdministration } from '@heddle/core/host'
+import type { PeerApi, SnapshotAdministration } from '@heddle/core/host'
 import { QueryPendingSnapshotsResponse, SignedSnapshotRequest, SnapshotRequest } from '@heddle/core/model'
 import type { Method, Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
@@ -27,7 +27,7 @@ export type SnapshotAction =
 const EMPTY = new Uint8Array(0)
 
 /** Returns the protos.Snapshot service of one peer, and Heddle's extension of it. Only the peer's administrators may call them. */
-export function snapshotService(peer: PeerServices, now: () => number): Methods {
+export function snapshotService(peer: PeerApi, now: () => number): Methods {
   const method = (handle: (signed: SignedSnapshotRequest) => Promise<Uint8Array>): Method => ({
     kind: 'unary',
     concurrency: SNAPSHOT_CONCURRENCY,

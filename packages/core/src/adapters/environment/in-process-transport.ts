@@ -3,8 +3,8 @@ import { microtask } from '../../concurrency/microtask.ts'
 import { HeddleError } from '../../model/errors.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { RemoteNode, Route, Transport } from '../../ports/transport.ts'
+import { Handlers, type MessageHandler, type RequestHandler, type StreamHandler, serviceKey } from './handlers.ts'
 import { noMetrics } from './metrics.ts'
-import { type MessageHandler, type RequestHandler, Services, type StreamHandler, serviceKey } from './services.ts'
 import { TransportError } from './transport-errors.ts'
 
 export interface HubOptions {
@@ -36,10 +36,10 @@ export class InProcessHub {
   /**
    * Returns a node's transport, which is reachable between `start` and `stop`.
    *
-   * @param services the node's handler registry; default: a new one
+   * @param handlers the node's handler registry; default: a new one
    */
-  connect(self: RemoteNode, metrics: Metrics = noMetrics, services = new Services(self.name)): Transport {
-    return new InProcessTransport(this, self, metrics, services)
+  connect(self: RemoteNode, metrics: Metrics = noMetrics, handlers = new Handlers(self.name)): Transport {
+    return new InProcessTransport(this, self, metrics, handlers)
   }
 
   /** Makes a running node present another identity from now on, after its certificate was renewed. */
@@ -86,7 +86,7 @@ class InProcessTransport implements Transport {
   readonly #hub: InProcessHub
   #identity: RemoteNode
   readonly #dropped: Counter
-  readonly #services: Services
+  readonly #handlers: Handlers
   /** The queued one-way messages, by sender. */
   readonly #inbox = new Map<string, { readonly from: RemoteNode; readonly key: string; readonly message: Uint8Array }[]>()
   /** The in-flight requests and streams, by remote node. */
@@ -94,10 +94,10 @@ class InProcessTransport implements Transport {
   #draining = false
   #started = false
 
-  constructor(hub: InProcessHub, identity: RemoteNode, metrics: Metrics, services: Services) {
+  constructor(hub: InProcessHub, identity: RemoteNode, metrics: Metrics, handlers: Handlers) {
     this.self = identity.name
     this.#hub = hub
-    this.#services = services
+    this.#handlers = handlers
     this.#identity = identity
     this.#dropped = metrics.counter(
       'heddle_transport_dropped_messages_total',
@@ -125,7 +125,7 @@ class InProcessTransport implements Transport {
   }
 
   onMessage(service: string, channel: string, handler: MessageHandler): void {
-    this.#services.register(this.#services.messages, service, channel, handler)
+    this.#handlers.register(this.#handlers.messages, service, channel, handler)
   }
 
   async request(route: Route, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
@@ -133,7 +133,7 @@ class InProcessTransport implements Transport {
     try {
       // As on a network, the handler never runs synchronously within the caller's call.
       await undefined
-      const handler = target.#services.requests.get(serviceKey(route.service, route.channel))
+      const handler = target.#handlers.requests.get(serviceKey(route.service, route.channel))
       if (handler === undefined) throw noService(route)
       return await raceAbort(handler(this.#identity, message, link.signal), link)
     } catch (error) {
@@ -144,7 +144,7 @@ class InProcessTransport implements Transport {
   }
 
   onRequest(service: string, channel: string, handler: RequestHandler): void {
-    this.#services.register(this.#services.requests, service, channel, handler)
+    this.#handlers.register(this.#handlers.requests, service, channel, handler)
   }
 
   async *stream(route: Route, message: Uint8Array, signal?: AbortSignal): AsyncIterable<Uint8Array> {
@@ -152,7 +152,7 @@ class InProcessTransport implements Transport {
     let items: AsyncIterator<Uint8Array> | undefined
     try {
       await undefined
-      const handler = target.#services.streams.get(serviceKey(route.service, route.channel))
+      const handler = target.#handlers.streams.get(serviceKey(route.service, route.channel))
       if (handler === undefined) throw noService(route)
       items = handler(this.#identity, message, link.signal)[Symbol.asyncIterator]()
       for (;;) {
@@ -172,11 +172,11 @@ class InProcessTransport implements Transport {
   }
 
   onStream(service: string, channel: string, handler: StreamHandler): void {
-    this.#services.register(this.#services.streams, service, channel, handler)
+    this.#handlers.register(this.#handlers.streams, service, channel, handler)
   }
 
   withdraw(service: string, channel: string): void {
-    this.#services.withdraw(service, channel)
+    this.#handlers.withdraw(service, channel)
   }
 
   rotate(identity: RemoteNode): void {
@@ -226,7 +226,7 @@ class InProcessTransport implements Transport {
         }
         const { from, key, message } = queue[i]!
         try {
-          this.#services.messages.get(key)?.(from, message)
+          this.#handlers.messages.get(key)?.(from, message)
         } catch (error) {
           // Rethrow asynchronously. The handler's error crashes the process like any uncaught error, but does not
           // interrupt delivery.

@@ -18,8 +18,8 @@ import { Tokens } from '../tokens.ts'
 import type { NodeDeps } from './node-deps.ts'
 import { NodeDepsToken } from './node-deps.ts'
 
-/** A peer or orderer of this process. It outlives restarts: each start opens a new node scope. */
-export abstract class RunningNode<N extends { stop(): Promise<void> }, D extends NodeDeps = NodeDeps> {
+/** Starts and stops a peer or orderer of this process. It outlives restarts: each start opens a new node scope. */
+export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D extends NodeDeps = NodeDeps> {
   readonly name: string
   readonly mspId: string
   protected readonly deps: D

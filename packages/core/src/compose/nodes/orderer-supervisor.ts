@@ -11,6 +11,7 @@ import { pluginStep } from '../plugins/plugin-step.ts'
 import type { Scope } from '../scope.ts'
 import { Tokens } from '../tokens.ts'
 import type { NodeDeps } from './node-deps.ts'
+import { NodeSupervisor } from './node-supervisor.ts'
 import {
   LocalTakeoverToken,
   ORDERER_CHANNEL_INPUTS,
@@ -18,10 +19,9 @@ import {
   ServedChannelToken,
   storedIdentity,
 } from './orderer-serving.ts'
-import { RunningNode } from './running-node.ts'
 
-/** An orderer of this process. */
-export class RunningOrderer extends RunningNode<OrdererNode> {
+/** Starts and stops an orderer of this process, and opens its channels. */
+export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
   private readonly channels: OrdererChannels
   /** Those of the latest start. */
   private components: OrdererComponents | undefined

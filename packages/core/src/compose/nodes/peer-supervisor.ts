@@ -25,6 +25,7 @@ import type { Scope } from '../scope.ts'
 import { Tokens } from '../tokens.ts'
 import type { HostedService } from './hosted-service.ts'
 import type { NodeDeps } from './node-deps.ts'
+import { NodeSupervisor } from './node-supervisor.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
 import type { OtherNodes } from './peer-serving.ts'
 import {
@@ -34,17 +35,16 @@ import {
   PEER_CHANNEL_SERVING,
   PeerGatewayToken,
 } from './peer-serving.ts'
-import { RunningNode } from './running-node.ts'
 import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
 export interface PeerDeps extends NodeDeps, OtherNodes {
   /** Returns what the peer offers to its services, including the gateway for clients in other processes. */
-  hostOf(peer: RunningPeer): PeerHost
+  hostOf(peer: PeerSupervisor): PeerHost
 }
 
-/** A peer of this process. */
-export class RunningPeer extends RunningNode<PeerNode, PeerDeps> {
+/** Starts and stops a peer of this process, and joins it to channels. */
+export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   readonly organization: string
   readonly chaincodes: PeerChaincodes
   /** Returns the MSP of the peer's organization. Undefined before the first start. */

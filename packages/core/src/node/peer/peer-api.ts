@@ -24,8 +24,8 @@ export interface SnapshotAdministration extends Pick<PeerAdministration, 'joinBy
   of(channel: string): ChannelSnapshots
 }
 
-/** The services that a peer offers to remote clients, independent of the wire protocol. Requests are serialized and signed. */
-export class PeerServices {
+/** The calls that a peer answers for remote clients, independent of the wire protocol. Requests are serialized and signed. */
+export class PeerApi {
   readonly name: string
   readonly mspId: string
   /** The five calls of Fabric's Gateway service. It prefers this peer. */

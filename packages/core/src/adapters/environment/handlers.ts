@@ -6,7 +6,7 @@ export type RequestHandler = (from: RemoteNode, message: Uint8Array, signal: Abo
 export type StreamHandler = (from: RemoteNode, message: Uint8Array, signal: AbortSignal) => AsyncIterable<Uint8Array>
 
 /** The handlers that a node offers to other nodes, by service and channel. */
-export class Services {
+export class Handlers {
   readonly messages = new Map<string, MessageHandler>()
   readonly requests = new Map<string, RequestHandler>()
   readonly streams = new Map<string, StreamHandler>()

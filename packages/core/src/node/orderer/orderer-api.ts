@@ -6,8 +6,8 @@ import type { Ordered } from '../../ports/ordering-service.ts'
 import { notRunning } from '../errors.ts'
 import type { OrdererNode } from './orderer-node.ts'
 
-/** The services that an orderer offers to remote clients, independent of the wire protocol. */
-export class OrdererServices {
+/** The calls that an orderer answers for remote clients, independent of the wire protocol. */
+export class OrdererApi {
   readonly name: string
   readonly mspId: string
   private readonly node: () => OrdererNode | undefined
