@@ -21,7 +21,11 @@ export interface ImageConfig {
   readonly Healthcheck: { readonly Test: readonly string[] }
 }
 
-/** Runs a program and returns its standard output, unless that is shown. @throws Error if it fails */
+/**
+ * Runs a program and returns its standard output, unless that is shown.
+ *
+ * @throws Error if it fails
+ */
 export function exec(command: string, args: readonly string[], output: 'pipe' | 'show' = 'pipe'): string {
   const { status, stdout, error } = spawnSync(command, args, {
     encoding: 'utf8',

@@ -63,7 +63,11 @@ export class DevFolder implements AsyncDisposable {
     return this.start(['dev', '--any-ports', '--folder', join(this.path, 'network'), ...args])
   }
 
-  /** Runs a `heddle` command to its end and returns its output. @throws Error with its standard error if it fails */
+  /**
+   * Runs a `heddle` command to its end and returns its output.
+   *
+   * @throws Error with its standard error if it fails
+   */
   async heddle(...args: string[]): Promise<string> {
     return (await promisify(execFile)(process.execPath, [program, ...args], { cwd: this.path })).stdout.trim()
   }

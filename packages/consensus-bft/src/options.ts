@@ -66,7 +66,11 @@ export const optionsSchema: OptionsSchema = {
   },
 }
 
-/** Fills in the defaults. @throws BftError BFT_BAD_OPTIONS if the timeouts contradict each other */
+/**
+ * Fills in the defaults.
+ *
+ * @throws BftError BFT_BAD_OPTIONS if the timeouts contradict each other
+ */
 export function resolveTimeouts(given: { readonly [Name in keyof BftTimeouts]?: number | undefined }): BftTimeouts {
   const roundTimeout = given.roundTimeout ?? DEFAULT_TIMEOUTS.roundTimeout
   const heartbeat = given.heartbeat ?? Math.min(DEFAULT_TIMEOUTS.heartbeat, Math.ceil(roundTimeout / HEARTBEAT_COUNT))
@@ -110,7 +114,11 @@ export function bftMetadata(timeouts: Partial<BftTimeouts> = {}): Uint8Array {
   })
 }
 
-/** Reads the timeouts of a channel. Missing ones get their defaults. @throws BftError BFT_BAD_OPTIONS, or DecodeError */
+/**
+ * Reads the timeouts of a channel. Missing ones get their defaults.
+ *
+ * @throws BftError BFT_BAD_OPTIONS, or DecodeError
+ */
 export function readTimeouts(consensusMetadata: Uint8Array): BftTimeouts {
   const options = SmartBftOptions.decode(consensusMetadata)
   const read = (text: string): number | undefined => {

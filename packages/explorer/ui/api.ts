@@ -34,7 +34,10 @@ export function setCredential(name: Credential, value: string | null): void {
   void queries.resetQueries()
 }
 
-/** @param body makes it a POST request @throws ApiError */
+/**
+ * @param body makes it a POST request
+ * @throws ApiError
+ */
 export async function request<T>(path: string, body?: unknown, user = credential('user')): Promise<T> {
   const token = credential('token')
   const response = await fetch(`/api${path}`, {

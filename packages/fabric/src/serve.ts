@@ -65,7 +65,11 @@ export class FabricServices {
     return found === undefined ? undefined : formatAddress({ host: found.host, port: found.server.port })
   }
 
-  /** Uses this certificate for new connections to a node. @throws ServiceError SERVICE_BAD_CERTIFICATE */
+  /**
+   * Uses this certificate for new connections to a node.
+   *
+   * @throws ServiceError SERVICE_BAD_CERTIFICATE
+   */
   rotate(node: string, tls: ServerTls): void {
     this.servers.get(node)?.server.rotate(tls)
     this.admins.get(node)?.server.rotate(administratorsOnly(tls))

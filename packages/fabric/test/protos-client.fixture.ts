@@ -120,7 +120,11 @@ export class ProtosClient {
   }
 }
 
-/** Builds a discovery request. @param tlsCertificate the client's TLS certificate in DER */
+/**
+ * Builds a discovery request.
+ *
+ * @param tlsCertificate the client's TLS certificate in DER
+ */
 export async function discoveryRequest(
   as: SigningIdentity,
   queries: readonly discovery.Query[],

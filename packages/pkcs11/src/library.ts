@@ -58,7 +58,11 @@ export function reasonOf(error: unknown): string {
 /** By path. A library is initialized once per process, however many nodes use it. */
 const libraries = new Map<string, Cryptoki>()
 
-/** Loads and initializes a library, which stays loaded until the process exits. @throws Pkcs11Error PKCS11_LIBRARY_UNUSABLE */
+/**
+ * Loads and initializes a library, which stays loaded until the process exits.
+ *
+ * @throws Pkcs11Error PKCS11_LIBRARY_UNUSABLE
+ */
 export function loadLibrary(path: string): Cryptoki {
   let library = libraries.get(path)
   if (library !== undefined) return library

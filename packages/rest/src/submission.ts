@@ -25,7 +25,10 @@ export interface Submitted {
   readonly isReplay?: boolean
 }
 
-/** @param wait whether to wait for the commit @throws CommitError if the transaction is invalid; any error of the client */
+/**
+ * @param wait whether to wait for the commit
+ * @throws CommitError if the transaction is invalid; any error of the client
+ */
 export async function submit(gateway: Gateway, call: Call, wait: boolean): Promise<Submitted> {
   const submitted = await gateway.channel(call.channel).contract(call.chaincode).submitAsync(call.function, call.options)
   const ordered = { transactionId: submitted.getTransactionId(), result: submitted.getResult() }

@@ -28,7 +28,11 @@ export interface TokenOption {
   readonly sha256?: string
 }
 
-/** Returns the caller of a request. @throws RestError REST_UNAUTHENTICATED */
+/**
+ * Returns the caller of a request.
+ *
+ * @throws RestError REST_UNAUTHENTICATED
+ */
 export type Authenticator = (request: FastifyRequest) => Caller | Promise<Caller>
 
 /**

@@ -42,7 +42,11 @@ export function scenarioNames(): string[] {
   return readdirSync(SCENARIOS).filter((name) => existsSync(join(SCENARIOS, name, 'scenario.ts')))
 }
 
-/** Runs the scenario that the options name, and returns the exit status. @throws RangeError if it does not exist */
+/**
+ * Runs the scenario that the options name, and returns the exit status.
+ *
+ * @throws RangeError if it does not exist
+ */
 export async function runScenario(name: string, options: SimOptions, output: Output): Promise<number> {
   if (!scenarioNames().includes(name)) throw new RangeError(`unknown scenario ${name}; use one of ${scenarioNames().join(', ')}`)
   const scenario: Scenario<unknown> = (await import(pathToFileURL(join(SCENARIOS, name, 'scenario.ts')).href)).default

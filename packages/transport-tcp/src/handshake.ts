@@ -154,7 +154,11 @@ function isAddressee(to: string, self: string, mspId: string): boolean {
   return name === self && mspIds.every((each) => each === encodeURIComponent(mspId))
 }
 
-/** Authenticates the remote side of a TLS connection. @throws TransportError TRANSPORT_PEER_REFUSED */
+/**
+ * Authenticates the remote side of a TLS connection.
+ *
+ * @throws TransportError TRANSPORT_PEER_REFUSED
+ */
 function authenticatePeer(socket: TLSSocket, admission: Admission, claim: Claim): Admitted {
   const refuse = (reason: string, message: string): TransportError => rejection(reason, message, claim.node)
   const version = socket.getProtocol()

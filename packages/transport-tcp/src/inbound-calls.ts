@@ -66,7 +66,11 @@ export class InboundCalls {
     this.#inbox = new Inbox(deps.maxRequestBytes, deps.budgets.partialMessages(deps.peer))
   }
 
-  /** Handles a frame. @throws FrameError on a protocol violation */
+  /**
+   * Handles a frame.
+   *
+   * @throws FrameError on a protocol violation
+   */
   handleFrame(frame: Frame): void {
     switch (frame.type) {
       case FrameType.MESSAGE:

@@ -63,7 +63,11 @@ export class Listener {
     this.#server = net.createServer({ noDelay: true }, (socket) => this.#accept(socket))
   }
 
-  /** Resolves with the bound address. @throws TransportError TRANSPORT_LISTEN_FAILED */
+  /**
+   * Resolves with the bound address.
+   *
+   * @throws TransportError TRANSPORT_LISTEN_FAILED
+   */
   start(): Promise<Endpoint> {
     const { host, port } = this.#deps.at
     const started = new Promise<Endpoint>((resolve, reject) => {

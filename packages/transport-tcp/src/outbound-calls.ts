@@ -131,7 +131,11 @@ export class OutboundCalls {
     }
   }
 
-  /** Handles a frame. @throws FrameError on a protocol violation */
+  /**
+   * Handles a frame.
+   *
+   * @throws FrameError on a protocol violation
+   */
   handleFrame(frame: Frame): void {
     const { type } = frame
     if (type === FrameType.RESPONSE) this.#onResponse(frame)

@@ -70,7 +70,11 @@ export class Consortium {
     return outputs.join('\n')
   }
 
-  /** Runs a shell command in an organization's folder, and returns its output. @throws Error with that output if it fails */
+  /**
+   * Runs a shell command in an organization's folder, and returns its output.
+   *
+   * @throws Error with that output if it fails
+   */
   shell(organization: string, command: string): Promise<string> {
     return this.spawn(organization, command).output()
   }

@@ -14,7 +14,11 @@ export class Halt extends Error {
   }
 }
 
-/** Repeats some work until it succeeds. @throws Halt if it does not */
+/**
+ * Repeats some work until it succeeds.
+ *
+ * @throws Halt if it does not
+ */
 export async function eventually<T>(checker: string, failure: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const signal = AbortSignal.timeout(HALT_TIMEOUT_MS)
   const expired = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(new Error('no response'))))

@@ -196,7 +196,11 @@ async function overloadPhase() {
   return { ...figures, failures, peakMiB: Object.fromEntries(peakMiB) }
 }
 
-/** Returns the counts as text. @throws if a failure is not retryable */
+/**
+ * Returns the counts as text.
+ *
+ * @throws if a failure is not retryable
+ */
 function checkRetryable(failures: Record<string, Failure>): string {
   const all = Object.entries(failures)
   const final = all.flatMap(([kind, { count, isRetryable, example }]) => (isRetryable ? [] : `${count} × ${kind}: ${example}`))

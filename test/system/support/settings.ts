@@ -8,7 +8,11 @@ export const isFull: boolean = process.env.HEDDLE_TEST_FULL === '1'
 /** Keeps data folders and logs for inspection. */
 export const keepsFolders: boolean = process.env.HEDDLE_TEST_KEEP === '1'
 
-/** Returns the number in a variable. @throws RangeError unless it is above 0 */
+/**
+ * Returns the number in a variable.
+ *
+ * @throws RangeError unless it is above 0
+ */
 export function positiveNumber(variable: string, otherwise: number): number {
   const value = Number(process.env[variable] ?? otherwise)
   if (Number.isFinite(value) && value > 0) return value

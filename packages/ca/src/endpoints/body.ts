@@ -12,7 +12,11 @@ export class Fields {
     this.values = new Map(Object.entries(value).map(([name, each]) => [name.toLowerCase(), each]))
   }
 
-  /** Parses a request body. @throws Failure 400 */
+  /**
+   * Parses a request body.
+   *
+   * @throws Failure 400
+   */
   static of(bytes: Uint8Array): Fields {
     if (bytes.length === 0) return new Fields({})
     try {

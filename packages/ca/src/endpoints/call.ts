@@ -57,19 +57,31 @@ export class Call {
     this.request = request
   }
 
-  /** The fields of the body, which may be empty. @throws Failure 400 */
+  /**
+   * The fields of the body, which may be empty.
+   *
+   * @throws Failure 400
+   */
   get body(): Fields {
     this.fields ??= Fields.of(this.request.body)
     return this.fields
   }
 
-  /** The fields of the body, which must not be empty. @throws Failure 400 */
+  /**
+   * The fields of the body, which must not be empty.
+   *
+   * @throws Failure 400
+   */
   get requiredBody(): Fields {
     if (this.request.body.length === 0) throw new Failure(400, Code.EMPTY_BODY, 'Empty request body')
     return this.body
   }
 
-  /** The CA named in the query or else in the body. The default is the enrollment CA. @throws Failure 404 */
+  /**
+   * The CA named in the query or else in the body. The default is the enrollment CA.
+   *
+   * @throws Failure 404
+   */
   get authority(): Authority {
     const { authorities } = this.context
     const name = this.request.query.get('ca') || this.body.text('caname')
@@ -121,7 +133,11 @@ export class Call {
     return { identity, certificate: entry }
   }
 
-  /** Returns the registry entry of a certificate, which one of the service's CAs must have signed. @throws Failure 401 */
+  /**
+   * Returns the registry entry of a certificate, which one of the service's CAs must have signed.
+   *
+   * @throws Failure 401
+   */
   private issued(presented: PresentedCertificate, tls: boolean): CertificateEntry {
     const { authorities, registry } = this.context
     const authority = [authorities.members, ...(tls ? [authorities.tls] : [])].find(({ certificate }) =>
@@ -135,7 +151,11 @@ export class Call {
     return entry
   }
 
-  /** Returns a boolean query parameter. @throws Failure 400 */
+  /**
+   * Returns a boolean query parameter.
+   *
+   * @throws Failure 400
+   */
   flag(name: string): boolean {
     const text = this.request.query.get(name) ?? ''
     const value = text === '' ? false : parseBool(text.toLowerCase())
@@ -144,7 +164,11 @@ export class Call {
   }
 }
 
-/** Returns the identity types that the caller may register and manage (`hf.Registrar.Roles`). @throws Failure 403 */
+/**
+ * Returns the identity types that the caller may register and manage (`hf.Registrar.Roles`).
+ *
+ * @throws Failure 403
+ */
 export function rolesOf({ identity }: Caller): string {
   const roles = attributeOf(identity, Hf.ROLES) ?? ''
   if (roles === '') throw forbidden(Code.REGISTER_ATTRIBUTE, `'${identity.id}' is not a registrar`)

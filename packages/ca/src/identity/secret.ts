@@ -45,7 +45,11 @@ export class SecretHasher {
     return { ...COST, salt: salt.toString('base64'), hash: hash.toString('base64') }
   }
 
-  /** Checks a secret. It takes equally long if there is no stored hash. @throws QueueFullError */
+  /**
+   * Checks a secret. It takes equally long if there is no stored hash.
+   *
+   * @throws QueueFullError
+   */
   async matches(secret: string, stored: HashedSecret | undefined, caller: Tenant): Promise<boolean> {
     const { salt, hash, ...cost } = stored ?? DUMMY_HASH
     const derived = await this.derive(secret, Buffer.from(salt, 'base64'), cost, caller)

@@ -34,7 +34,11 @@ export class Registry {
     this.failure.promise.catch(() => {})
   }
 
-  /** Opens the registry on a disk, creating it if necessary. @throws CaServiceError CA_SERVICE_REGISTER_CORRUPT */
+  /**
+   * Opens the registry on a disk, creating it if necessary.
+   *
+   * @throws CaServiceError CA_SERVICE_REGISTER_CORRUPT
+   */
   static async open(disk: Disk): Promise<Registry> {
     const registry = new Registry()
     if (!(await disk.exists(REGISTRY_FILE))) {
@@ -49,7 +53,11 @@ export class Registry {
     return registry.journal.size - live > COMPACTION_THRESHOLD_BYTES ? registry.compacted(disk) : registry
   }
 
-  /** Returns the certificates in a registry without modifying it. @throws CaServiceError CA_SERVICE_REGISTER_CORRUPT */
+  /**
+   * Returns the certificates in a registry without modifying it.
+   *
+   * @throws CaServiceError CA_SERVICE_REGISTER_CORRUPT
+   */
   static async readCertificates(disk: Disk): Promise<readonly CertificateEntry[]> {
     if (!(await disk.exists(REGISTRY_FILE))) return []
     const registry = new Registry()
@@ -102,7 +110,11 @@ export class Registry {
     return this.writeError !== undefined
   }
 
-  /** Applies changes atomically and resolves when they are durable. @throws CaServiceError CA_SERVICE_REGISTER_FAILED */
+  /**
+   * Applies changes atomically and resolves when they are durable.
+   *
+   * @throws CaServiceError CA_SERVICE_REGISTER_FAILED
+   */
   async change(...changes: readonly Change[]): Promise<void> {
     if (this.writeError !== undefined) throw this.writeError
     for (const change of changes) this.apply(change, undefined)

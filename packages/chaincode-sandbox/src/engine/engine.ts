@@ -80,7 +80,11 @@ export class Engine {
     this.js.depthLeft.value = MAX_ENGINE_DEPTH
   }
 
-  /** Subtracts fuel for work of the host. @throws Error if the fuel is used up */
+  /**
+   * Subtracts fuel for work of the host.
+   *
+   * @throws Error if the fuel is used up
+   */
   charge(fuel: number): void {
     const left = Math.max(-1, this.js.fuel.value - Math.ceil(fuel))
     this.js.fuel.value = left

@@ -22,7 +22,11 @@ export interface InitOptions {
   readonly json?: true
 }
 
-/** Writes network.yaml. @throws CommandError COMMAND_FILE_EXISTS, COMMAND_BAD_ARGUMENT */
+/**
+ * Writes network.yaml.
+ *
+ * @throws CommandError COMMAND_FILE_EXISTS, COMMAND_BAD_ARGUMENT
+ */
 export async function init(given: string, options: InitOptions, output: Output): Promise<void> {
   const folder = resolve(given)
   const path = join(folder, 'network.yaml')

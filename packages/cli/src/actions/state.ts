@@ -19,7 +19,11 @@ type Read = Pick<StateRequest, 'chaincode' | 'argument'> & { readonly read: 'get
 const VALUE_CHARS = 200
 const OK = 200
 
-/** Prints a value. @throws CommandError COMMAND_NO_KEY */
+/**
+ * Prints a value.
+ *
+ * @throws CommandError COMMAND_NO_KEY
+ */
 export async function get(chaincode: string, parts: readonly string[], options: StateOptions, output: Output): Promise<void> {
   const argument = keyOf(parts)
   for await (const { records } of pages({ read: 'get', chaincode, argument }, options)) {

@@ -7,7 +7,11 @@ import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
-/** Verifies a ledger offline. With `--json`, the output always has a `verified` field. @throws VerificationFailed LEDGER_DIFFERS */
+/**
+ * Verifies a ledger offline. With `--json`, the output always has a `verified` field.
+ *
+ * @throws VerificationFailed LEDGER_DIFFERS
+ */
 export async function verify(
   folder: string,
   { json, fromSnapshot, config }: { readonly json?: true; readonly fromSnapshot?: string; readonly config?: string },

@@ -66,7 +66,12 @@ export async function writeArchive(output: Writable, { info, files }: OpenArchiv
   await Promise.all([pipeline(archive, output), fill().catch((error: Error) => archive.destroy(error))])
 }
 
-/** Reads the manifest of a backup. @param source names the input in errors @throws BackupError BACKUP_DAMAGED */
+/**
+ * Reads the manifest of a backup.
+ *
+ * @param source names the input in errors
+ * @throws BackupError BACKUP_DAMAGED
+ */
 export async function openArchive(input: Readable, source: string, onProgress: OnProgress): Promise<OpenArchive> {
   const damaged = (reason: string, cause?: unknown) =>
     new BackupError('BACKUP_DAMAGED', `${source} ${reason}`, { source }, { cause })

@@ -72,7 +72,11 @@ function slashed(path: string): string {
   return path.split(sep).join('/')
 }
 
-/** Creates a Fabric package with the connection.json of a chaincode server. @throws CommandError COMMAND_BAD_ARGUMENT */
+/**
+ * Creates a Fabric package with the connection.json of a chaincode server.
+ *
+ * @throws CommandError COMMAND_BAD_ARGUMENT
+ */
 export function packageServer({ address, rootCertificate }: ServerConnection, label: string): Uint8Array {
   const connection = {
     address,

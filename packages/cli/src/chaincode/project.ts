@@ -4,7 +4,11 @@ import { projectType } from '@heddle/core/host'
 import type { ProjectType } from '@heddle/core/plugin'
 import { CommandError } from '../errors.ts'
 
-/** Detects the language of a chaincode folder. @throws CommandError COMMAND_NO_CHAINCODE */
+/**
+ * Detects the language of a chaincode folder.
+ *
+ * @throws CommandError COMMAND_NO_CHAINCODE
+ */
 export function typeOfProject(folder: string): Promise<ProjectType> {
   return projectType(folder).catch((cause: Error) => {
     throw new CommandError('COMMAND_NO_CHAINCODE', cause.message, { folder }, { cause })

@@ -1,7 +1,11 @@
 import process from 'node:process'
 import { CommandError } from '../errors.ts'
 
-/** Asks the user unless `--yes` was given. @throws CommandError COMMAND_NOT_CONFIRMED */
+/**
+ * Asks the user unless `--yes` was given.
+ *
+ * @throws CommandError COMMAND_NOT_CONFIRMED
+ */
 export async function confirm({ yes, json }: { readonly yes?: true; readonly json?: true }, question: string): Promise<void> {
   if (yes === true) return
   if (json === true || process.stdin.isTTY !== true)

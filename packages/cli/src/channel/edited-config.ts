@@ -157,7 +157,11 @@ function isBundlePath(given: string, network: NetworkConfig): boolean {
   return !isName && (given.endsWith('.json') || existsSync(given))
 }
 
-/** Reads a YAML file, or standard input for `-`. @throws CommandError */
+/**
+ * Reads a YAML file, or standard input for `-`.
+ *
+ * @throws CommandError
+ */
 export async function readDocument(file: string): Promise<unknown> {
   const text = await (file === '-' ? readText(process.stdin) : readFile(file, 'utf8')).catch((cause: Error) => {
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--file ${file}: ${cause.message}`, { file }, { cause })

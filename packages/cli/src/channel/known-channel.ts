@@ -23,7 +23,11 @@ export interface KnownChannel extends Disposable {
   readonly unverified: readonly string[]
 }
 
-/** Reads a channel's configuration from a running node. @throws CommandError */
+/**
+ * Reads a channel's configuration from a running node.
+ *
+ * @throws CommandError
+ */
 export async function liveChannel(options: ChainOptions): Promise<KnownChannel> {
   const chain = await openChain({ as: 'admin', ...options })
   try {

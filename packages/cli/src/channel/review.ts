@@ -58,7 +58,11 @@ export async function reviewSteps(
   return reviewed
 }
 
-/** Returns the elements that an encoded ConfigUpdate writes. @throws DecodeError */
+/**
+ * Returns the elements that an encoded ConfigUpdate writes.
+ *
+ * @throws DecodeError
+ */
 export function writesOf(update: Uint8Array): string {
   return readableText(configDocument({ sequence: 0, channelGroup: withoutReferences(ConfigUpdate.decode(update).writeSet!) }))
 }

@@ -3,7 +3,11 @@ import type { ComposeOptions } from '../actions/compose.ts'
 import type { Output } from '../output.ts'
 import { CONFIG, example } from './options.ts'
 
-/** `heddle deploy compose`. @param image the name that `npm run image` gives to this version's image */
+/**
+ * `heddle deploy compose`.
+ *
+ * @param image the name that `npm run image` gives to this version's image
+ */
 export function deployCommand(program: Command, output: Output, image: string): void {
   program
     .command('deploy')

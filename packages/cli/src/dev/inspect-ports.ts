@@ -9,7 +9,11 @@ const DEFAULT_PORT = 9229
 /** Bounds the wait for the previous build's processes to release their ports. A process at a breakpoint never does. */
 const [ATTEMPTS, RETRY_DELAY_MS] = [40, 50]
 
-/** Assigns consecutive ports to the organizations' peers. @throws CommandError COMMAND_BAD_ARGUMENT, COMMAND_PORT_TAKEN */
+/**
+ * Assigns consecutive ports to the organizations' peers.
+ *
+ * @throws CommandError COMMAND_BAD_ARGUMENT, COMMAND_PORT_TAKEN
+ */
 export async function inspectPorts(given: string | true, organizations: number): Promise<InspectSetup['ports']> {
   const first = given === true ? DEFAULT_PORT : Number(given)
   if (!Number.isInteger(first) || first < 1 || first + organizations > 65536)

@@ -14,7 +14,11 @@ export interface ChaincodeProject {
   readonly main?: string
 }
 
-/** Detects the language and the name of the project in a folder. @throws CommandError COMMAND_NO_CHAINCODE */
+/**
+ * Detects the language and the name of the project in a folder.
+ *
+ * @throws CommandError COMMAND_NO_CHAINCODE
+ */
 export async function readProject(given: string): Promise<ChaincodeProject> {
   const folder = resolve(given)
   const type = await typeOfProject(folder)

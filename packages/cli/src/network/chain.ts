@@ -28,7 +28,11 @@ export interface Chain extends Disposable {
   blocks(from: number, end: number, signal?: AbortSignal): AsyncGenerator<Block, void, undefined>
 }
 
-/** Returns a block that the node has. @throws CommandError */
+/**
+ * Returns a block that the node has.
+ *
+ * @throws CommandError
+ */
 export async function blockAt(chain: Chain, number: number): Promise<Block> {
   for await (const block of chain.blocks(number, number + 1, AbortSignal.timeout(BLOCK_TIMEOUT_MS))) return block
   throw new CommandError('COMMAND_UNREACHABLE', `${chain.node} closed the stream before block ${number}`, { block: number })

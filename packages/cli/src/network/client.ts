@@ -47,13 +47,19 @@ export interface NetworkClient extends Disposable {
   /** The user's serialized identity. */
   readonly creator: Uint8Array
   sign(message: Uint8Array): Promise<Uint8Array>
-  /** Makes a unary gRPC call to the peer. @throws CommandError */
+  /**
+   * Makes a unary gRPC call to the peer.
+   *
+   * @throws CommandError
+   */
   call(path: string, message: Uint8Array, timeoutMs: number): Promise<Uint8Array>
   /** Invokes a system chaincode on the peer itself. Its gateway might pass the proposal on to another peer. */
   askPeer(chaincode: string, name: string, args: SystemArguments, timeoutMs?: number): Promise<ProposalResponse['response']>
   /**
    * Returns the result of a system chaincode's query on the peer itself. Without a channel (`''`), the peer accepts only users of its
-   * own organization. @throws CommandError
+   * own organization.
+   *
+   * @throws CommandError
    */
   readPeer(channel: string, chaincode: string, name: string, args: SystemArguments, timeoutMs?: number): Promise<Uint8Array>
   /** Evaluates a proposal on the peer that `--peer` names, or else on one that the gateway chooses. */
@@ -175,7 +181,11 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
   }
 }
 
-/** Returns the root certificate (PEM) for a node's client-facing TLS certificate. @throws CommandError COMMAND_NO_SERVICE */
+/**
+ * Returns the root certificate (PEM) for a node's client-facing TLS certificate.
+ *
+ * @throws CommandError COMMAND_NO_SERVICE
+ */
 export async function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organization: string, node: string): Promise<Buffer> {
   const root = await readTlsRoot(folder, kind, organization)
   if (root !== undefined) return Buffer.from(root)
@@ -188,14 +198,22 @@ export async function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organi
   )
 }
 
-/** Returns a signer with a user's key. @throws CommandError COMMAND_NO_IDENTITY */
+/**
+ * Returns a signer with a user's key.
+ *
+ * @throws CommandError COMMAND_NO_IDENTITY
+ */
 export async function signerOf(folder: string, { kind, name, mspId }: LocalOrganization, user: string): Promise<Signer> {
   const { certificate, key } = await userOf(folder, kind, name, user)
   const sign = signers.newPrivateKeySigner(key)
   return { mspId, identity: serializeIdentity(mspId, certificate.toString()), sign: (bytes) => sign(hash.sha256(bytes)) }
 }
 
-/** Reads a user's certificate and key. @throws CommandError COMMAND_NO_IDENTITY */
+/**
+ * Reads a user's certificate and key.
+ *
+ * @throws CommandError COMMAND_NO_IDENTITY
+ */
 async function userOf(
   folder: string,
   kind: 'peer' | 'orderer',
@@ -208,7 +226,11 @@ async function userOf(
   return { certificate, key: createPrivateKey({ key: Buffer.from(privateKey), format: 'der', type: 'pkcs8' }) }
 }
 
-/** Reads a node's certificate. @throws CommandError COMMAND_NO_IDENTITY */
+/**
+ * Reads a node's certificate.
+ *
+ * @throws CommandError COMMAND_NO_IDENTITY
+ */
 export async function certificateOf(
   folder: string,
   kind: 'peer' | 'orderer',

@@ -79,7 +79,11 @@ function lifecycleCalls(client: NetworkClient): LifecycleCalls {
   }
 }
 
-/** Returns the orderers that serve clients. @throws CommandError COMMAND_NO_SERVICE */
+/**
+ * Returns the orderers that serve clients.
+ *
+ * @throws CommandError COMMAND_NO_SERVICE
+ */
 function orderersOf(network: NetworkConfig, current: ChannelConfig, closed: AbortSignal): readonly BroadcastEndpoint[] {
   const isBft = current.ordering.quorum > 0
   const consenters = consentersOf(current)

@@ -15,7 +15,11 @@ export interface ServedOrderer {
   service(user: UserTls): Promise<OrdererService>
 }
 
-/** Returns the service of an orderer in network.yaml. @throws CommandError COMMAND_NO_SERVICE */
+/**
+ * Returns the service of an orderer in network.yaml.
+ *
+ * @throws CommandError COMMAND_NO_SERVICE
+ */
 export async function localOrderer(
   network: NetworkConfig,
   organization: string,

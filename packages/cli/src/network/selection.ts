@@ -46,7 +46,11 @@ export function organizationOf(network: NetworkConfig, wanted: string | undefine
   )
 }
 
-/** Returns the name of a channel, by default the first. @throws CommandError COMMAND_BAD_ARGUMENT */
+/**
+ * Returns the name of a channel, by default the first.
+ *
+ * @throws CommandError COMMAND_BAD_ARGUMENT
+ */
 export function channelOf({ channels }: NetworkConfig, wanted: string | undefined): string {
   const names = channels.map(({ name }) => name)
   if (names.length === 0)

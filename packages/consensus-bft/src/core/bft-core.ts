@@ -123,7 +123,11 @@ export class BftCore {
     if (this.#silence.has(from)) this.#silence.set(from, 0)
   }
 
-  /** Advances time by one tick. @param hasWork whether envelopes are waiting to be ordered */
+  /**
+   * Advances time by one tick.
+   *
+   * @param hasWork whether envelopes are waiting to be ordered
+   */
   tick(hasWork: boolean): void {
     for (const [id, ticks] of this.#silence) this.#silence.set(id, ticks + 1)
     this.#first.tick(hasWork, this.#silence.get(this.#first.leader) ?? 0)

@@ -51,7 +51,11 @@ export class BlockFetcher {
     else claim.tip = height - 1
   }
 
-  /** Starts a fetch if this node is behind. @param isVoting whether consensus gets one more interval to deliver the blocks */
+  /**
+   * Starts a fetch if this node is behind.
+   *
+   * @param isVoting whether consensus gets one more interval to deliver the blocks
+   */
   check(isVoting: boolean): void {
     if (this.#abort.signal.aborted) return
     const now = this.#clock.monotonic()

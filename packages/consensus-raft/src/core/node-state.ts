@@ -7,7 +7,11 @@ import { Outbox } from './outbox.ts'
 import type { HardState, MemberId, MessageType, RaftOptions, ReadState, Restored, Role } from './types.ts'
 import { randomizedTimeout } from './votes.ts'
 
-/** Validates the restored state, so that a node never starts on a log with a gap. @throws RaftOptionsError */
+/**
+ * Validates the restored state, so that a node never starts on a log with a gap.
+ *
+ * @throws RaftOptionsError
+ */
 const restoreLog = (id: MemberId, restored: Restored): { log: RaftLog; hardState: HardState; written: HardState } => {
   const { snapshot, entries = [] } = restored
   if (snapshot !== undefined && !isSnapshot(snapshot)) throw new RaftOptionsError('the restored snapshot is malformed')

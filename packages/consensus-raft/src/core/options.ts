@@ -18,7 +18,11 @@ const DEFAULTS = {
   checkQuorum: true,
 } as const
 
-/** Validates options and fills in defaults. @throws RaftOptionsError */
+/**
+ * Validates options and fills in defaults.
+ *
+ * @throws RaftOptionsError
+ */
 export const resolveOptions = (options: RaftOptions): ResolvedOptions => {
   const all = { ...DEFAULTS, ...options }
   for (const name of ['id', 'incarnation', 'maxInflight', 'maxInflightBytes', 'maxMessageBytes', 'maxUncommittedBytes'] as const)

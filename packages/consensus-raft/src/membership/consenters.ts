@@ -58,7 +58,11 @@ function readCertificate(identity: Uint8Array): string {
   }
 }
 
-/** Decodes a channel's consensus metadata. @throws OrderError ORDER_CONFIG_REFUSED if it is malformed */
+/**
+ * Decodes a channel's consensus metadata.
+ *
+ * @throws OrderError ORDER_CONFIG_REFUSED if it is malformed
+ */
 export function metadataOf(config: OrderingConfig): EtcdRaftConfigMetadata {
   try {
     return readEtcdraftMetadata(config.consensusMetadata)

@@ -42,7 +42,11 @@ export function writeRaftMessage(writer: ByteWriter, message: Message): void {
   if (snapshot !== undefined) writeSnapshot(writer, snapshot)
 }
 
-/** Decodes a Raft message, whose values the core validates. Payloads are views of the input. @throws MalformedError */
+/**
+ * Decodes a Raft message, whose values the core validates. Payloads are views of the input.
+ *
+ * @throws MalformedError
+ */
 export function readRaftMessage(reader: ByteReader): Message {
   const type = TYPES[reader.u8()]
   if (type === undefined) throw new MalformedError('unknown message type')

@@ -20,7 +20,11 @@ export function checkConfigEdit(channel: string, current: Config, edited: Config
   checkEditedConfig(channelConfigFrom(channel, current, provider), edited, provider, orderers)
 }
 
-/** Decodes and validates a channel config, for a tool that runs no node. @throws ChannelError */
+/**
+ * Decodes and validates a channel config, for a tool that runs no node.
+ *
+ * @throws ChannelError
+ */
 export function readChannelConfig(channel: string, config: Config): ChannelConfig {
   return channelConfigFrom(channel, config, x509Provider())
 }

@@ -37,6 +37,10 @@ export interface LifecycleCalls {
   evaluate(name: string, args: Uint8Array, isPrivate: boolean): Promise<Uint8Array | undefined>
   /** Calls a function that concerns one peer of the organization, and not the channel. */
   callPeer(name: string, args: Uint8Array): Promise<Uint8Array>
-  /** Resolves when the transaction is committed and valid. @param endorsers their MSP IDs; by default the gateway chooses */
+  /**
+   * Resolves when the transaction is committed and valid.
+   *
+   * @param endorsers their MSP IDs; by default the gateway chooses
+   */
   submit(name: string, args: Uint8Array, endorsers: readonly string[] | undefined): Promise<void>
 }

@@ -51,7 +51,11 @@ export class ChannelClient {
     this.name = name
   }
 
-  /** Returns a chaincode, or with `contractName`, one of the contracts in it. @throws GatewayError GATEWAY_BAD_ARGUMENT */
+  /**
+   * Returns a chaincode, or with `contractName`, one of the contracts in it.
+   *
+   * @throws GatewayError GATEWAY_BAD_ARGUMENT
+   */
   contract(chaincode: string, contractName?: string): Contract {
     checkChaincode(chaincode)
     const key = contractName === undefined ? chaincode : `${chaincode}:${contractName}`

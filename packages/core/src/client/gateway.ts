@@ -65,7 +65,11 @@ export class Gateway {
     return this.channel(name).contract(chaincode, contractName)
   }
 
-  /** Restores a proposal from its bytes and an offline signature. @throws DecodeError, GatewayError GATEWAY_BAD_ARGUMENT */
+  /**
+   * Restores a proposal from its bytes and an offline signature.
+   *
+   * @throws DecodeError, GatewayError GATEWAY_BAD_ARGUMENT
+   */
   newSignedProposal(bytes: Uint8Array, signature: Uint8Array): Proposal {
     checkSignature(signature)
     return restoreProposal(this.context, bytes, signature)
@@ -75,7 +79,11 @@ export class Gateway {
     return restoreProposal(this.context, bytes, undefined)
   }
 
-  /** Restores a transaction from its bytes and an offline signature. @throws DecodeError, GatewayError GATEWAY_BAD_ARGUMENT */
+  /**
+   * Restores a transaction from its bytes and an offline signature.
+   *
+   * @throws DecodeError, GatewayError GATEWAY_BAD_ARGUMENT
+   */
   newSignedTransaction(bytes: Uint8Array, signature: Uint8Array): Transaction {
     checkSignature(signature)
     return restoreTransaction(this.context, bytes, signature)

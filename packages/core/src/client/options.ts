@@ -111,13 +111,21 @@ export function parseCall(name: string, given: CallArguments, prefix = ''): Call
   return { name: prefix + name, args, options }
 }
 
-/** Rejects unknown options, so that a typo is not silently ignored. @throws GatewayError GATEWAY_BAD_ARGUMENT */
+/**
+ * Rejects unknown options, so that a typo is not silently ignored.
+ *
+ * @throws GatewayError GATEWAY_BAD_ARGUMENT
+ */
 export function checkNames(what: string, options: object, known: readonly string[]): void {
   for (const key of Object.keys(options))
     if (!known.includes(key)) throw badArgument(`unknown ${what} option '${key}'; valid options: ${known.join(', ')}`)
 }
 
-/** Validates call options, which may come from untyped JavaScript. @throws GatewayError GATEWAY_BAD_ARGUMENT */
+/**
+ * Validates call options, which may come from untyped JavaScript.
+ *
+ * @throws GatewayError GATEWAY_BAD_ARGUMENT
+ */
 function checkOptions(options: CallOptions): void {
   checkNames('call', options, CALL_OPTIONS)
   const { arguments: args, transient, endorsingOrganizations, retryConflicts, isInit, nonce, signal } = options
@@ -142,15 +150,20 @@ function checkOptions(options: CallOptions): void {
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw badArgument('the option signal must be an AbortSignal')
 }
 
-/** Validates the bytes from which a step is restored. @throws GatewayError GATEWAY_BAD_ARGUMENT */
+/**
+ * Validates the bytes from which a step is restored.
+ *
+ * @throws GatewayError GATEWAY_BAD_ARGUMENT
+ */
 export function checkBytes(what: string, bytes: unknown): void {
   if (!(bytes instanceof Uint8Array))
     throw badArgument(`${what} must be restored from the bytes returned by getBytes(), not ${kindOf(bytes)}`)
 }
 
 /**
- * Rejects a missing signature, so that the gateway's signer never silently signs instead. @throws GatewayError
- * GATEWAY_BAD_ARGUMENT
+ * Rejects a missing signature, so that the gateway's signer never silently signs instead.
+ *
+ * @throws GatewayError GATEWAY_BAD_ARGUMENT
  */
 export function checkSignature(signature: unknown): void {
   if (!(signature instanceof Uint8Array)) throw badArgument(`a signature must be bytes, not ${kindOf(signature)}`)
@@ -164,7 +177,11 @@ function kindOf(value: unknown): string {
 /** The longest delay of a Node.js timer: 2^31 - 1. */
 const MAX_TIMEOUT_MS = 2_147_483_647
 
-/** Validates gateway settings, which may come from untyped JavaScript. @throws GatewayError GATEWAY_BAD_ARGUMENT */
+/**
+ * Validates gateway settings, which may come from untyped JavaScript.
+ *
+ * @throws GatewayError GATEWAY_BAD_ARGUMENT
+ */
 export function checkGateway(identity: ClientIdentity, options: GatewayOptions): void {
   checkNames('gateway', options, GATEWAY_OPTIONS)
   const { timeouts = {} } = options

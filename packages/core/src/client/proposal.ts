@@ -68,7 +68,11 @@ export class Proposal {
     return sha256(this.data.proposalBytes)
   }
 
-  /** Returns a copy with a signature over the digest, in DER for ECDSA. @throws GatewayError GATEWAY_BAD_ARGUMENT */
+  /**
+   * Returns a copy with a signature over the digest, in DER for ECDSA.
+   *
+   * @throws GatewayError GATEWAY_BAD_ARGUMENT
+   */
   withSignature(signature: Uint8Array): Proposal {
     checkSignature(signature)
     return new Proposal(this.context, this.data, signature)

@@ -48,8 +48,9 @@ export class Semaphore {
   }
 
   /**
-   * Waits for a permit and takes it. @throws GatewayError GATEWAY_OVERLOADED if the queue is full, or the error from
-   * `options.timeoutError`
+   * Waits for a permit and takes it.
+   *
+   * @throws GatewayError GATEWAY_OVERLOADED if the queue is full, or the error from `options.timeoutError`
    */
   acquire(options: AcquireOptions): Promise<void> {
     const { signal, timeoutError } = options

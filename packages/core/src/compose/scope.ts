@@ -377,7 +377,11 @@ export class Scope {
   }
 }
 
-/** Opens a scope that cannot wait. @throws ConfigError CONFIG_INVALID if the hook, a factory or a wrapper returned a promise */
+/**
+ * Opens a scope that cannot wait.
+ *
+ * @throws ConfigError CONFIG_INVALID if the hook, a factory or a wrapper returned a promise
+ */
 export function openSync(scope: Scope, ...parameters: Parameters<Scope['open']>): Scope {
   const opened = scope.open(...parameters)
   if (!(opened instanceof Promise)) return scope

@@ -75,7 +75,11 @@ export class FairPool<T = void> {
     return this.admits(tenant, weight) ? this.add(tenant, weight, undefined) : undefined
   }
 
-  /** Waits until the pool admits a lease. The caller must bound the number of waiters. @throws the reason of the signal */
+  /**
+   * Waits until the pool admits a lease. The caller must bound the number of waiters.
+   *
+   * @throws the reason of the signal
+   */
   acquire(this: FairPool, tenant: Tenant, weight = 1, signal?: AbortSignal): Promise<Lease> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted()

@@ -1,6 +1,10 @@
 import type { Clock } from '../ports/clock.ts'
 
-/** Resolves after `delay` milliseconds, or as soon as the signal aborts. It never rejects. @param hold see `Clock.setTimer` */
+/**
+ * Resolves after `delay` milliseconds, or as soon as the signal aborts. It never rejects.
+ *
+ * @param hold see `Clock.setTimer`
+ */
 export function sleep(clock: Clock, delay: number, signal: AbortSignal, hold = false): Promise<void> {
   if (signal.aborted) return Promise.resolve()
   return new Promise((resolve) => {

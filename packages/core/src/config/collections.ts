@@ -31,7 +31,11 @@ export interface CollectionDefinition {
 /** Fabric's default. */
 const MAX_PEER_COUNT = 1
 
-/** Reads and validates a collections_config.json. @throws ConfigError CONFIG_FILE_UNREADABLE, CONFIG_SYNTAX, CONFIG_INVALID */
+/**
+ * Reads and validates a collections_config.json.
+ *
+ * @throws ConfigError CONFIG_FILE_UNREADABLE, CONFIG_SYNTAX, CONFIG_INVALID
+ */
 export function readCollectionsFile(path: string): readonly CollectionDefinition[] {
   let collections: readonly CollectionDefinition[]
   try {
@@ -47,7 +51,11 @@ export function readCollectionsFile(path: string): readonly CollectionDefinition
   throw new ConfigError('CONFIG_INVALID', lines.join('\n'), { path })
 }
 
-/** Returns the problems of well-shaped collections that do not depend on the channel. @param at their path in the configuration */
+/**
+ * Returns the problems of well-shaped collections that do not depend on the channel.
+ *
+ * @param at their path in the configuration
+ */
 export function collectionProblems(collections: readonly CollectionDefinition[], at: Problem['path']): Problem[] {
   const problems: Problem[] = []
   for (const [index, collection] of collections.entries()) {

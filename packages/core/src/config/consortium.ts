@@ -6,7 +6,11 @@ import { DataFolder } from '../storage/data-folder.ts'
 import type { Problem } from './check-shape.ts'
 import type { NetworkConfig, NetworkDefinition } from './definition.ts'
 
-/** Returns the names of the channels whose genesis blocks a data folder has. @throws DiskError */
+/**
+ * Returns the names of the channels whose genesis blocks a data folder has.
+ *
+ * @throws DiskError
+ */
 export function joinedChannelNames(folder: string | undefined): readonly string[] {
   if (folder === undefined) return []
   const path = new DataFolder(folder).publicChannels

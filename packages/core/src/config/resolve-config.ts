@@ -249,7 +249,11 @@ function serverConfig(given: NonNullable<ChaincodeDefinition['server']>): Chainc
   return { ...server, dialTimeout: server.dialTimeout ?? DEFAULTS['chaincodes.server.dialTimeout'].value }
 }
 
-/** Validates and resolves an organization that joins a running network. @throws ConfigError CONFIG_INVALID */
+/**
+ * Validates and resolves an organization that joins a running network.
+ *
+ * @throws ConfigError CONFIG_INVALID
+ */
 export function resolveOrganization(given: string | OrganizationDefinition, others: Organizations): OrganizationConfig {
   throwIfAny('CONFIG_INVALID', checkShape(NETWORK_SCHEMA.properties!.organizations!, [given]), { from: 'code' })
   const resolved = organization(given)
@@ -263,7 +267,11 @@ export function resolveOrganization(given: string | OrganizationDefinition, othe
   return resolved
 }
 
-/** Validates and resolves the target of a migration. @throws ConfigError CONFIG_INVALID, CONFIG_CONTRADICTION */
+/**
+ * Validates and resolves the target of a migration.
+ *
+ * @throws ConfigError CONFIG_INVALID, CONFIG_CONTRADICTION
+ */
 export function resolveOrdering(given: OrderingDefinition, organizations: readonly OrganizationConfig[]): OrderingChoice {
   throwIfAny('CONFIG_INVALID', checkShape(NETWORK_SCHEMA.properties!.previousOrdering!, given), { from: 'code' })
   const choice = orderingChoice(given, organizations)

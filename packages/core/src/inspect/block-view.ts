@@ -79,7 +79,11 @@ export function transactionSummary(block: Block, txNumber: number): TransactionS
   }
 }
 
-/** Returns the action of an endorser transaction, or undefined for any other envelope. @throws DecodeError */
+/**
+ * Returns the action of an endorser transaction, or undefined for any other envelope.
+ *
+ * @throws DecodeError
+ */
 export function actionOf(envelope: EnvelopeView): ActionView | undefined {
   return envelope.type === HeaderType.ENDORSER_TRANSACTION ? envelope.transaction.actions[0] : undefined
 }

@@ -60,7 +60,11 @@ const FABRIC_MSP = 0
 /** The consensus types whose metadata is shown and edited as fields. */
 export const CONSENSUS_METADATA_TYPES = new Map([[ETCDRAFT, EtcdRaftConfigMetadata]])
 
-/** Returns a channel configuration as plain data. @throws DecodeError */
+/**
+ * Returns a channel configuration as plain data.
+ *
+ * @throws DecodeError
+ */
 export function configDocument(config: Config): GroupDocument {
   return config.channelGroup === undefined ? { mod_policy: '' } : groupDocument(config.channelGroup)
 }
@@ -90,7 +94,11 @@ function sorted<V, R>(map: ReadonlyMap<string, V>, build: (entry: [string, V]) =
   return [...map].sort(([a], [b]) => (a < b ? -1 : 1)).map(build)
 }
 
-/** Returns the config value with this name as plain data. @throws DecodeError */
+/**
+ * Returns the config value with this name as plain data.
+ *
+ * @throws DecodeError
+ */
 export function valueDocument(name: string, bytes: Uint8Array): Plain {
   if (name === 'MSP') {
     const { type, config } = MSPConfig.decode(bytes)

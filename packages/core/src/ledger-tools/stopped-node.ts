@@ -31,7 +31,11 @@ export function configuredNodes({ organizations, orderers }: NetworkConfig): rea
   ]
 }
 
-/** Returns the plugin that holds a peer's state. @throws PluginError */
+/**
+ * Returns the plugin that holds a peer's state.
+ *
+ * @throws PluginError
+ */
 export function stateDbOf(config: NetworkConfig, peer: string): Promise<LoadedPlugin<'stateDb'>> {
   return loadPlugin('stateDb', config.stateDbByPeer[peer] ?? config.stateDb, config.base)
 }

@@ -17,14 +17,22 @@ export interface ServedAuthority {
   readonly failed: () => Error | undefined
 }
 
-/** Loads the network's CA plugin, which provides both server and client. @throws PluginError */
+/**
+ * Loads the network's CA plugin, which provides both server and client.
+ *
+ * @throws PluginError
+ */
 export async function authorityService(deps: AuthorityDeps): Promise<AuthorityService> {
   const { base, certificateAuthority } = deps.config
   const plugin = await loadPlugin('certificateAuthority', certificateAuthority, base)
   return plugin.create({ ...deps.scope.get(Context.PluginContext), environment: deps.environment })
 }
 
-/** Starts the CA services of this process, which stop with the network's scope. @throws any error of the plugin */
+/**
+ * Starts the CA services of this process, which stop with the network's scope.
+ *
+ * @throws any error of the plugin
+ */
 export async function serveAuthorities(
   deps: AuthorityDeps,
   service: AuthorityService,

@@ -80,8 +80,9 @@ export interface UpdateResult {
 }
 
 /**
- * Checks options from untyped callers: with a misspelled `signedBy`, every organization would sign. @throws
- * NetworkError NETWORK_BAD_ARGUMENT
+ * Checks options from untyped callers: with a misspelled `signedBy`, every organization would sign.
+ *
+ * @throws NetworkError NETWORK_BAD_ARGUMENT
  */
 function checkOptions(options: UpdateOptions, known: readonly string[] = ['signedBy']): void {
   const bad = (message: string) => new NetworkError('NETWORK_BAD_ARGUMENT', message)
@@ -119,7 +120,11 @@ export class NetworkChannel {
     return this.peer().committed
   }
 
-  /** Returns a committed block with its validation codes, or undefined if `number` is at or above the height. @throws PrunedError */
+  /**
+   * Returns a committed block with its validation codes, or undefined if `number` is at or above the height.
+   *
+   * @throws PrunedError
+   */
   block(number: number): Promise<Block | undefined> {
     return this.peer().ledger.blockUnlessPruned(number)
   }
@@ -219,12 +224,20 @@ export class NetworkChannel {
     return this.update((config) => setBatchSize(config, limits), options)
   }
 
-  /** Sets how long the orderers wait for more transactions before they cut a block. @param timeout in milliseconds */
+  /**
+   * Sets how long the orderers wait for more transactions before they cut a block.
+   *
+   * @param timeout in milliseconds
+   */
   setBatchTimeout(timeout: number, options?: UpdateOptions): Promise<UpdateResult> {
     return this.update((config) => setBatchTimeout(config, timeout), options)
   }
 
-  /** Adds or replaces a policy. @param path the policy's absolute path, such as `/Channel/Application/Writers` */
+  /**
+   * Adds or replaces a policy.
+   *
+   * @param path the policy's absolute path, such as `/Channel/Application/Writers`
+   */
   setPolicy(path: string, policy: PolicyDefinition, options?: UpdateOptions): Promise<UpdateResult> {
     return this.update((config) => setPolicy(config, path, policy), options)
   }

@@ -125,7 +125,11 @@ export class ChannelRegistry {
   }
 }
 
-/** Creates the genesis block of a configured channel. The parameters are those of `channelDefinition`. @throws ConfigError */
+/**
+ * Creates the genesis block of a configured channel. The parameters are those of `channelDefinition`.
+ *
+ * @throws ConfigError
+ */
 export function createGenesis(
   config: NetworkConfig,
   channel: ChannelMembers,

@@ -191,7 +191,11 @@ function checkRuntime(): void {
 /** The components that can be passed directly as options. */
 const SHORTHAND_OPTIONS = { clock: CLOCK, random: RANDOM, logger: LOGGER, metrics: METRICS } as const
 
-/** Checks options from untyped callers. @throws ConfigError CONFIG_INVALID */
+/**
+ * Checks options from untyped callers.
+ *
+ * @throws ConfigError CONFIG_INVALID
+ */
 function checkCodeOptions(options: CodeOptions): void {
   const known = [...Object.keys(SHORTHAND_OPTIONS), 'overrides', 'only', 'allowMigration']
   for (const name of Object.keys(options))

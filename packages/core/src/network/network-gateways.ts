@@ -98,7 +98,11 @@ export class NetworkGateways {
     return gateway
   }
 
-  /** Adds retries, which belong at the point where a client's call enters the network. @param timeout of a submit, in milliseconds */
+  /**
+   * Adds retries, which belong at the point where a client's call enters the network.
+   *
+   * @param timeout of a submit, in milliseconds
+   */
   retrying(connection: GatewayConnection, timeout?: number): GatewayConnection {
     return new RetryingGateway(connection, this.deps.environment.clock, this.stopped.signal, timeout)
   }

@@ -102,7 +102,11 @@ export class Network {
     )
   }
 
-  /** Returns an organization by its name (not its MSP ID). @throws NetworkError NETWORK_UNKNOWN_NAME */
+  /**
+   * Returns an organization by its name (not its MSP ID).
+   *
+   * @throws NetworkError NETWORK_UNKNOWN_NAME
+   */
   organization(name: string): Organization {
     return new Organization(this.components, this.components.organizations.get(name))
   }
@@ -112,7 +116,11 @@ export class Network {
     return [...this.components.organizations.byName.keys()]
   }
 
-  /** Returns a channel by name. @throws NetworkError NETWORK_UNKNOWN_NAME */
+  /**
+   * Returns a channel by name.
+   *
+   * @throws NetworkError NETWORK_UNKNOWN_NAME
+   */
   channel(name: string): NetworkChannel {
     const names = [...this.components.channels.records.keys()]
     if (!names.includes(name)) throw unknownName('channel', name, names)
@@ -146,7 +154,11 @@ export class Network {
     return [...this.components.nodes.peers.values()].map((peer) => new Peer(this.components, peer))
   }
 
-  /** Returns a peer of this process by name, such as `peer0.org1`. @throws NetworkError NETWORK_UNKNOWN_NAME */
+  /**
+   * Returns a peer of this process by name, such as `peer0.org1`.
+   *
+   * @throws NetworkError NETWORK_UNKNOWN_NAME
+   */
   peer(name: string): Peer {
     const peer = this.components.nodes.peers.get(name)
     if (peer === undefined) throw unknownName('peer', name, [...this.components.nodes.peers.keys()])
@@ -158,7 +170,11 @@ export class Network {
     return [...this.components.nodes.orderers.values()].map((orderer) => new Orderer(orderer))
   }
 
-  /** Returns an orderer of this process by name, such as `orderer0.orderer`. @throws NetworkError NETWORK_UNKNOWN_NAME */
+  /**
+   * Returns an orderer of this process by name, such as `orderer0.orderer`.
+   *
+   * @throws NetworkError NETWORK_UNKNOWN_NAME
+   */
   orderer(name: string): Orderer {
     const orderer = this.components.nodes.orderers.get(name)
     if (orderer === undefined) throw unknownName('orderer', name, [...this.components.nodes.orderers.keys()])

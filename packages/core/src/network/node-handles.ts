@@ -106,7 +106,11 @@ export class Peer {
     return this.channelOf(channel).privateData.missing()
   }
 
-  /** Returns a committed block with its validation codes, or undefined if `number` is at or above the height. @throws PrunedError */
+  /**
+   * Returns a committed block with its validation codes, or undefined if `number` is at or above the height.
+   *
+   * @throws PrunedError
+   */
   block(channel: string, number: number): Promise<Block | undefined> {
     return this.channelOf(channel).ledger.blockUnlessPruned(number)
   }
@@ -258,7 +262,11 @@ export class Orderer {
     return this.orderer.participation.names
   }
 
-  /** Returns the orderer's role and status on a channel. @throws NodeError NODE_STOPPED, NODE_UNKNOWN_CHANNEL */
+  /**
+   * Returns the orderer's role and status on a channel.
+   *
+   * @throws NodeError NODE_STOPPED, NODE_UNKNOWN_CHANNEL
+   */
   participation(channel: string): ParticipationInfo {
     return this.orderer.participation.info(channel)
   }

@@ -100,7 +100,11 @@ export class NodeLauncher {
     this.onNodesStarted?.(peers)
   }
 
-  /** Starts a new peer on those channels of its organization that do not name their peers one by one. @throws ConfigError CONFIG_CONTRADICTION, NetworkError */
+  /**
+   * Starts a new peer on those channels of its organization that do not name their peers one by one.
+   *
+   * @throws ConfigError CONFIG_CONTRADICTION, NetworkError
+   */
   async addPeer(organization: string, name: string, options: AddPeerOptions = {}): Promise<void> {
     const { nodes, channels, organizations, generation } = this.deps
     const identities = organizations.get(organization)

@@ -184,7 +184,11 @@ export class NodeRenewals implements NetworkCertificates {
     return role === 'orderer' ? { privateKey, request: requestFor(name, privateKey) } : newKeyFor(name)
   }
 
-  /** Validates a new certificate, so that a faulty CA cannot take the node down. @throws NetworkError NETWORK_BAD_CERTIFICATE */
+  /**
+   * Validates a new certificate, so that a faulty CA cannot take the node down.
+   *
+   * @throws NetworkError NETWORK_BAD_CERTIFICATE
+   */
   private check(old: Member, next: Member): void {
     const before = presentedCertificate(old.certificate)
     const issued = presentedCertificate(next.certificate)

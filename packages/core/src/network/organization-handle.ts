@@ -87,7 +87,11 @@ export class Organization {
     await this.deps.launcher.addPeer(this.name, name, options)
   }
 
-  /** Returns a gateway for the identity of this name. @throws NetworkError NETWORK_UNKNOWN_NAME */
+  /**
+   * Returns a gateway for the identity of this name.
+   *
+   * @throws NetworkError NETWORK_UNKNOWN_NAME
+   */
   gateway(name: string, options: GatewayOptions = {}): Gateway {
     return this.deps.gateways.connect(this.identity(name), options)
   }

@@ -63,7 +63,11 @@ export class OrganizationRegistry {
     return signer
   }
 
-  /** Returns the administrators whose keys this process has. @throws NetworkError NETWORK_NOT_HERE if there is none */
+  /**
+   * Returns the administrators whose keys this process has.
+   *
+   * @throws NetworkError NETWORK_NOT_HERE if there is none
+   */
   administrators(channel: string): Member[] {
     const own = [...this.byName.values()].flatMap((each) => (each.hasAdminKey ? each.member('admin', { role: 'admin' }) : []))
     if (own.length > 0) return own

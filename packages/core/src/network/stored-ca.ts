@@ -32,7 +32,11 @@ export interface StoredCa {
   readonly path: string
   readonly authority: CertificateAuthority
   readonly members: readonly Pick<Member, 'name' | 'role' | 'certificate'>[]
-  /** Enrolls a new member and writes its certificate and key to the folder. @throws CaError CA_ALREADY_REGISTERED */
+  /**
+   * Enrolls a new member and writes its certificate and key to the folder.
+   *
+   * @throws CaError CA_ALREADY_REGISTERED
+   */
   enroll(name: string, options?: MemberOptions): Promise<Pick<Member, 'certificate' | 'privateKey'>>
   /** Issues a certificate for a PKCS#10 CSR (PEM). The requester keeps the key. */
   certify(name: string, request: string, options?: MemberOptions): Promise<Enrollment>

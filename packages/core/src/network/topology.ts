@@ -72,7 +72,11 @@ export class Topology {
     return [...nodes, ...authorities].find(({ name, operations: own }) => this.runs(name) && own !== undefined)?.operations
   }
 
-  /** Opens the keys and certificates that this process may use. @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT */
+  /**
+   * Opens the keys and certificates that this process may use.
+   *
+   * @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT
+   */
   openIdentities(environment: KeyEnvironment): Promise<IdentityStore> {
     const { config, selected } = this
     return selected === undefined

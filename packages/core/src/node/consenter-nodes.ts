@@ -6,7 +6,11 @@ import type { NetworkDirectory } from './network-directory.ts'
 /** Returns the consenters of a channel config, or undefined if the channel does not use BFT ordering. */
 export type ConsenterLookup = (channel: string, ordering: OrderingConfig) => ConsenterNodes | undefined
 
-/** Returns the consenters of a BFT channel among some orderers. @param identityOf returns an orderer's SerializedIdentity, if it is known */
+/**
+ * Returns the consenters of a BFT channel among some orderers.
+ *
+ * @param identityOf returns an orderer's SerializedIdentity, if it is known
+ */
 function consenterNodes(
   { consenters, quorum }: OrderingConfig,
   orderers: readonly string[],

@@ -29,12 +29,20 @@ export class JoinedChannels {
     })
   }
 
-  /** Resolves when the block is durable. @param channel a validated channel name */
+  /**
+   * Resolves when the block is durable.
+   *
+   * @param channel a validated channel name
+   */
   add(channel: string, genesis: Block): Promise<void> {
     return writeAtomic(this.disk, `${FOLDER}/${channel}${GENESIS_SUFFIX}`, genesis.encode())
   }
 
-  /** Returns the join blocks of the channels that are still onboarding. @throws NetworkError NETWORK_DATA_CORRUPT */
+  /**
+   * Returns the join blocks of the channels that are still onboarding.
+   *
+   * @throws NetworkError NETWORK_DATA_CORRUPT
+   */
   async onboarding(): Promise<readonly Block[]> {
     return (await this.blocks(ONBOARDING_SUFFIX)).map(({ block }) => block)
   }
@@ -44,7 +52,11 @@ export class JoinedChannels {
     return this.disk.exists(`${FOLDER}/${channel}${ONBOARDING_SUFFIX}`)
   }
 
-  /** Resolves when the block is durable. @param channel a validated channel name */
+  /**
+   * Resolves when the block is durable.
+   *
+   * @param channel a validated channel name
+   */
   startOnboarding(channel: string, joinBlock: Block): Promise<void> {
     return writeAtomic(this.disk, `${FOLDER}/${channel}${ONBOARDING_SUFFIX}`, joinBlock.encode())
   }

@@ -50,7 +50,11 @@ export function decodePeerState(encoded: Uint8Array): PeerState {
   return { ...state, height: Number(state.height), problem: state.problem || undefined }
 }
 
-/** Returns the serialized identity that a peer states as its current one. @throws DecodeError */
+/**
+ * Returns the serialized identity that a peer states as its current one.
+ *
+ * @throws DecodeError
+ */
 export function statedIdentity({ membershipInfo }: PeerState): Uint8Array | undefined {
   return GossipMessage.decode(GossipEnvelope.decode(membershipInfo).payload).aliveMsg?.identity
 }

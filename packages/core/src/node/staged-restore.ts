@@ -31,7 +31,11 @@ async function copyMissing(disk: Disk, path: string): Promise<void> {
   if (names.length === 0 && !(await disk.exists(path))) await writeAtomic(disk, path, await readFile(disk, source))
 }
 
-/** Locks the folder of a node that is about to use its data. @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE */
+/**
+ * Locks the folder of a node that is about to use its data.
+ *
+ * @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE
+ */
 export async function lockNodeFolder(disk: Disk): Promise<{ release(): Promise<void> }> {
   const lock = await disk.lock('')
   try {

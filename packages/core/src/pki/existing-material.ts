@@ -9,7 +9,11 @@ import { NetworkError } from '../ports/network-errors.ts'
 import { fileName } from './ca/msp-folder.ts'
 import { type PresentedCertificate, presentedCertificate } from './ca/presented-certificate.ts'
 
-/** Returns the paths in a folder, without hidden files. A missing folder is empty. @throws DiskError */
+/**
+ * Returns the paths in a folder, without hidden files. A missing folder is empty.
+ *
+ * @throws DiskError
+ */
 export async function listFolder(folder: string): Promise<string[]> {
   try {
     return (await readdir(folder)).filter((name) => !name.startsWith('.')).map((name) => join(folder, name))
@@ -19,7 +23,11 @@ export async function listFolder(folder: string): Promise<string[]> {
   }
 }
 
-/** Returns the certificate in a file, or undefined if the file is missing or holds none, as after a torn write. @throws DiskError */
+/**
+ * Returns the certificate in a file, or undefined if the file is missing or holds none, as after a torn write.
+ *
+ * @throws DiskError
+ */
 export async function readCertificate(path: string): Promise<PresentedCertificate | undefined> {
   const pem = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) =>
     ['ENOENT', 'EISDIR'].includes(error.code ?? '') ? '' : Promise.reject(diskError(error, 'read', path)),
@@ -54,7 +62,11 @@ export async function checkMspOwner(msp: string, mspId: string, authorities: rea
   }
 }
 
-/** Returns the key of a certificate as PKCS#8 PEM if one of the files has it. Files with other content are skipped. @throws DiskError */
+/**
+ * Returns the key of a certificate as PKCS#8 PEM if one of the files has it. Files with other content are skipped.
+ *
+ * @throws DiskError
+ */
 export async function findKeyOf(certificate: string, files: readonly string[]): Promise<string | undefined> {
   for (const path of files) {
     const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) =>

@@ -11,7 +11,11 @@ import * as encoding from './ca/certificate-encoding.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
 import { type Member, privateKeyOf } from './identities.ts'
 
-/** Returns a member's signer. That of an external key fails on use if the provider cannot reach such keys. @throws NetworkError NETWORK_NOT_HERE */
+/**
+ * Returns a member's signer. That of an external key fails on use if the provider cannot reach such keys.
+ *
+ * @throws NetworkError NETWORK_NOT_HERE
+ */
 export function signerOf(provider: IdentityProvider, member: Member): Signer {
   const { name, mspId, identity, certificate, isKeyExternal } = member
   if (isKeyExternal !== true) return provider.signer(identity, privateKeyOf(member))

@@ -55,7 +55,11 @@ export interface MemberOptions {
 const ROLES: readonly string[] = ['client', 'peer', 'admin', 'orderer'] satisfies EnrollmentRole[]
 const OPTIONS: readonly string[] = ['role', 'attributes', 'affiliation'] satisfies (keyof MemberOptions)[]
 
-/** Validates input from untyped callers. The name is used as a folder name. @throws NetworkError NETWORK_BAD_ARGUMENT */
+/**
+ * Validates input from untyped callers. The name is used as a folder name.
+ *
+ * @throws NetworkError NETWORK_BAD_ARGUMENT
+ */
 function checkMember(name: unknown, options: MemberOptions): void {
   const bad = (message: string) => new NetworkError('NETWORK_BAD_ARGUMENT', message)
   if (typeof name !== 'string' || !/^[A-Za-z0-9][A-Za-z0-9._@ -]{0,149}$/.test(name)) {
@@ -100,7 +104,11 @@ function differenceOf(member: Member, { role, attributes, affiliation }: MemberO
   return isSame ? undefined : `with the attributes ${JSON.stringify(written.attributes)}, not ${JSON.stringify(attributes)}`
 }
 
-/** Returns a member's key as PKCS#8 DER. @throws NetworkError NETWORK_NOT_HERE */
+/**
+ * Returns a member's key as PKCS#8 DER.
+ *
+ * @throws NetworkError NETWORK_NOT_HERE
+ */
 export function privateKeyOf(member: Member): Uint8Array {
   if (member.privateKey === '')
     throw new NetworkError('NETWORK_NOT_HERE', `the key of ${member.name} (${member.mspId}) is not on this machine`, {
@@ -175,7 +183,11 @@ export class OrganizationIdentities {
     if (this.ca.hasRevoked) this.newRevocationList()
   }
 
-  /** The organization's CA. @throws NetworkError NETWORK_NOT_HERE if its key is on another machine */
+  /**
+   * The organization's CA.
+   *
+   * @throws NetworkError NETWORK_NOT_HERE if its key is on another machine
+   */
   get authority(): CertificateAuthority {
     if (this.ca !== undefined) return this.ca
     const message = `the certificate authority of ${this.name} is not on this machine`
@@ -183,8 +195,9 @@ export class OrganizationIdentities {
   }
 
   /**
-   * Renews the CA certificate with the same key. A channel needs a config update to learn of it. @throws NetworkError
-   * NETWORK_NOT_HERE
+   * Renews the CA certificate with the same key. A channel needs a config update to learn of it.
+   *
+   * @throws NetworkError NETWORK_NOT_HERE
    */
   renewAuthority(): void {
     this.ca = this.authority.renewed()

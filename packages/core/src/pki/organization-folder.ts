@@ -186,7 +186,11 @@ export class OrganizationFolder {
     throw new NetworkError('NETWORK_NOT_HERE', message, { organization: name, path: file })
   }
 
-  /** Returns a value that changes whenever any process saves the organization. @throws DiskError */
+  /**
+   * Returns a value that changes whenever any process saves the organization.
+   *
+   * @throws DiskError
+   */
   async fingerprint(): Promise<string> {
     return `${await readText(join(this.path, 'ca', 'authority.json'))}${await readText(join(this.path, 'members.json'))}`
   }
@@ -196,7 +200,11 @@ export class OrganizationFolder {
     return writeFileAtomic(join(this.path, SERVICE_CRL_FILE), revocationList)
   }
 
-  /** Writes the public part of the MSP to all member folders, after the CA certificate has been renewed. @throws DiskError */
+  /**
+   * Writes the public part of the MSP to all member folders, after the CA certificate has been renewed.
+   *
+   * @throws DiskError
+   */
   async distributeRoot(identities: OrganizationIdentities): Promise<void> {
     for (const member of identities.all) await writeMspFolder(this.mspOf(member, identities.name), identities.mspDefinition())
   }
@@ -302,7 +310,11 @@ export function memberKey(privateKey: Uint8Array | undefined): Pick<Member, 'pri
   return privateKey === undefined ? { privateKey: '', isKeyExternal: true } : { privateKey: encodePem('PRIVATE KEY', privateKey) }
 }
 
-/** Returns undefined if the file does not exist. @throws DiskError */
+/**
+ * Returns undefined if the file does not exist.
+ *
+ * @throws DiskError
+ */
 export async function readText(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8')

@@ -216,8 +216,9 @@ export async function readPublicGenesis(folder: string, channel: string): Promis
 }
 
 /**
- * Reads a node's certificate and key from its folder. @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT;
- * DiskError DISK_DENIED
+ * Reads a node's certificate and key from its folder.
+ *
+ * @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT; DiskError DISK_DENIED
  */
 export async function readNodeMember(
   folder: string,

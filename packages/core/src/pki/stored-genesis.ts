@@ -46,7 +46,11 @@ export function readJoinBlock(folder: string, channel: string): Promise<Block | 
   return readBlock(new DataFolder(folder).joinBlock(channel))
 }
 
-/** Returns undefined if the file does not exist. @throws NetworkError NETWORK_DATA_CORRUPT, DiskError */
+/**
+ * Returns undefined if the file does not exist.
+ *
+ * @throws NetworkError NETWORK_DATA_CORRUPT, DiskError
+ */
 export async function readGenesis(path: string): Promise<Block | undefined> {
   const block = await readBlock(path)
   if (block === undefined || block.number === 0) return block

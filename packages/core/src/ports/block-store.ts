@@ -68,7 +68,11 @@ export interface BlockStore {
   transaction(txId: string): Promise<TransactionLocation | undefined>
   /** Returns those of the IDs that are already in the chain. It should be fast in the usual case, where none is. */
   knownTransactions(txIds: readonly string[]): Awaitable<ReadonlySet<string>>
-  /** Yields the stored blocks in order, from `from` to `to` inclusive. It stops at the current height and does not wait for new blocks. @throws PrunedError */
+  /**
+   * Yields the stored blocks in order, from `from` to `to` inclusive. It stops at the current height and does not wait for new blocks.
+   *
+   * @throws PrunedError
+   */
   read(from: number, to?: number): AsyncIterable<Block>
   /** Yields every known transaction ID once, in batches, in byte order. No append is in flight meanwhile. */
   transactionIds?(): AsyncIterable<readonly string[]>

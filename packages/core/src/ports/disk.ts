@@ -22,7 +22,11 @@ export interface OpenOptions {
  * `datasync` is fatal: the caller must stop and must not retry.
  */
 export interface Disk {
-  /** Opens a file for reading and appending. @throws DiskError */
+  /**
+   * Opens a file for reading and appending.
+   *
+   * @throws DiskError
+   */
   open(path: string, options?: OpenOptions): Promise<DiskFile>
   exists(path: string): Promise<boolean>
   /** Returns the sorted names (not paths) of a folder's entries, or an empty list if the folder does not exist. */
@@ -34,7 +38,11 @@ export interface Disk {
   makeFolder(path: string): Promise<void>
   /** Makes creations, renames and removals in a folder durable. */
   syncFolder(path: string): Promise<void>
-  /** Takes an exclusive lock on the folder for this process. @throws DiskError DISK_LOCKED if the folder is already locked */
+  /**
+   * Takes an exclusive lock on the folder for this process.
+   *
+   * @throws DiskError DISK_LOCKED if the folder is already locked
+   */
   lock(folder: string): Promise<{ release(): Promise<void> }>
   /** Returns the absolute path, for stores that do their own file I/O (such as LevelDB), or undefined for an in-memory disk. */
   realPath(path: string): string | undefined
@@ -49,7 +57,11 @@ export interface DiskFile {
    * durable only after `datasync`.
    */
   append(chunks: readonly Uint8Array[]): Awaitable<number>
-  /** Reads exactly `length` bytes. @throws DiskError DISK_SHORT_READ if the range extends past the end of the file */
+  /**
+   * Reads exactly `length` bytes.
+   *
+   * @throws DiskError DISK_SHORT_READ if the range extends past the end of the file
+   */
   read(offset: number, length: number): Promise<Uint8Array>
   truncate(size: number): Promise<void>
   /** Resolves when everything appended before the call is on stable storage. Calls may overlap, and resolve in call order. */

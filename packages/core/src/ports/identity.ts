@@ -105,8 +105,9 @@ export interface ExternalKeys {
 export interface IdentityProvider extends ExternalKeys {
   readonly name: string
   /**
-   * Builds a Membership from the serialized msp.MSPConfig of every organization in a channel. @throws IdentityError
-   * IDENTITY_BAD_MSP_CONFIG
+   * Builds a Membership from the serialized msp.MSPConfig of every organization in a channel.
+   *
+   * @throws IdentityError IDENTITY_BAD_MSP_CONFIG
    */
   createMembership(mspConfigs: readonly Uint8Array[], rules?: MembershipRules): Membership
   /**

@@ -224,7 +224,11 @@ export interface SubmissionChecker {
    * @throws OrderError, which the plugin must pass to the submitter instead of ordering the envelope
    */
   recheck(submission: Submission): Promise<Submission>
-  /** Reapplies a config update to the current configuration and returns a new submission. @throws OrderError */
+  /**
+   * Reapplies a config update to the current configuration and returns a new submission.
+   *
+   * @throws OrderError
+   */
   recheckConfig(submission: Submission): Promise<ConfigSubmission>
 }
 
@@ -403,8 +407,9 @@ export interface Consenter extends Lifecycle {
    */
   preflight?(channel: Pick<ChannelHost, 'channel' | 'config' | 'members'>, signal: AbortSignal): Promise<void>
   /**
-   * Checks a config update before it is ordered. @throws OrderError if the transition is unsafe, for example if it
-   * changes several consenters
+   * Checks a config update before it is ordered.
+   *
+   * @throws OrderError if the transition is unsafe, for example if it changes several consenters
    */
   validateMetadata(previous: OrderingConfig | undefined, next: OrderingConfig): void
   /**

@@ -68,7 +68,11 @@ export function asChaincode(name: string, given: unknown): LoadedChaincode {
   return { init: (stub) => init.call(value, stub), invoke: (stub) => invoke.call(value, stub) }
 }
 
-/** Runs one invocation, and converts its result or exception. @throws ChaincodeError CHAINCODE_BAD_RESPONSE */
+/**
+ * Runs one invocation, and converts its result or exception.
+ *
+ * @throws ChaincodeError CHAINCODE_BAD_RESPONSE
+ */
 export async function responseOf(chaincode: LoadedChaincode, stub: ChaincodeStub, isInit: boolean): Promise<ChaincodeResponse> {
   let returned: unknown
   try {
@@ -105,7 +109,11 @@ function responding(name: string, method: Method): Method {
   }
 }
 
-/** Instantiates a chaincode class, and returns any other value as it is. @throws ChaincodeError CHAINCODE_LOAD_FAILED */
+/**
+ * Instantiates a chaincode class, and returns any other value as it is.
+ *
+ * @throws ChaincodeError CHAINCODE_LOAD_FAILED
+ */
 export function instanceOf(name: string, type: unknown): unknown {
   if (typeof type !== 'function' || methodOf(type.prototype, 'invoke', 'Invoke') === undefined) return type
   try {

@@ -40,7 +40,11 @@ export class StrayErrors {
     return this.origins.getStore()?.id
   }
 
-  /** Runs an invocation. @throws ChaincodeError CHAINCODE_CRASHED if one of its callbacks throws before it has settled */
+  /**
+   * Runs an invocation.
+   *
+   * @throws ChaincodeError CHAINCODE_CRASHED if one of its callbacks throws before it has settled
+   */
   run<T>(id: number, invoke: () => Promise<T>): Promise<T> {
     return new Promise((resolve, fail) => {
       this.origins.run({ id, fail }, invoke).then(resolve, fail)

@@ -1,7 +1,11 @@
 import type { Disk } from '../ports/disk.ts'
 import { asBuffer } from './frame-scanner.ts'
 
-/** Returns the contents of a file that fits in memory. @throws DiskError */
+/**
+ * Returns the contents of a file that fits in memory.
+ *
+ * @throws DiskError
+ */
 export async function readFile(disk: Disk, path: string): Promise<Buffer> {
   const file = await disk.open(path)
   try {

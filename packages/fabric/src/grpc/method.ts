@@ -21,7 +21,11 @@ export interface Call {
    * @throws GrpcStatus if that client has used its share of the method's active calls
    */
   identify(client: Tenant): void
-  /** Counts a refusal in the node's metrics. @param limit the name of the limit */
+  /**
+   * Counts a refusal in the node's metrics.
+   *
+   * @param limit the name of the limit
+   */
   countRefusal(limit: string): void
 }
 

@@ -132,7 +132,11 @@ export class GrpcServer {
     return { connections: this.sessions.size, calls: this.calls.size }
   }
 
-  /** Uses this certificate for new connections. Open connections keep theirs. @throws ServiceError SERVICE_BAD_CERTIFICATE */
+  /**
+   * Uses this certificate for new connections. Open connections keep theirs.
+   *
+   * @throws ServiceError SERVICE_BAD_CERTIFICATE
+   */
   rotate(tls: ServerTls): void {
     ;(this.server as Http2SecureServer).setSecureContext(secureOptions(tls))
   }

@@ -98,7 +98,11 @@ export class AdminServer {
     return (this.server.address() as AddressInfo).port
   }
 
-  /** Uses this certificate for new connections. @throws ServiceError SERVICE_BAD_CERTIFICATE */
+  /**
+   * Uses this certificate for new connections.
+   *
+   * @throws ServiceError SERVICE_BAD_CERTIFICATE
+   */
   rotate(tls: ServerTls): void {
     ;(this.server as SecureServer).setSecureContext(administratorsOnly(tls))
   }

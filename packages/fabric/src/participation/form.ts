@@ -4,7 +4,11 @@ import { HttpError } from './http-response.ts'
 /** Maximum size of a request body. Matches Fabric's default for ChannelParticipation.MaxRequestBodySize. */
 export const MAX_BODY_BYTES = 1024 * 1024
 
-/** Reads the request body, up to the limit. @throws HttpError */
+/**
+ * Reads the request body, up to the limit.
+ *
+ * @throws HttpError
+ */
 async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
   const chunks: Buffer[] = []
   let size = 0

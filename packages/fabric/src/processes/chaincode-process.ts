@@ -25,7 +25,11 @@ export interface ProcessDeps {
 
 /** One run of a chaincode process. */
 export interface ChaincodeProcess {
-  /** Resolves when the process has registered. @throws Error with the process's output if it ends first */
+  /**
+   * Resolves when the process has registered.
+   *
+   * @throws Error with the process's output if it ends first
+   */
   readonly registered: Promise<void>
   /** Resolves to a description of how the process ended, after its resources are released. It never rejects. */
   readonly ended: Promise<string>

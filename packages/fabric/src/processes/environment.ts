@@ -15,7 +15,11 @@ function inherited(isWanted: (name: string) => boolean): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => isWanted(name)))
 }
 
-/** Returns the environment of build tools. @param home the home folder of a separate user */
+/**
+ * Returns the environment of build tools.
+ *
+ * @param home the home folder of a separate user
+ */
 export function buildEnvironment({ development, env }: ProcessOptions, home: string | undefined): NodeJS.ProcessEnv {
   if (development) return { ...process.env, ...env }
   const own = inherited((name) => BASIC.test(name) || (FOR_BUILDS.test(name) && (home === undefined || !PERSONAL.test(name))))

@@ -11,7 +11,11 @@ export interface OsUser {
   readonly gid: number
 }
 
-/** Looks up a user given as a name or as `UID:GID`. @throws Error if it is unknown or this process cannot switch to it */
+/**
+ * Looks up a user given as a name or as `UID:GID`.
+ *
+ * @throws Error if it is unknown or this process cannot switch to it
+ */
 export async function resolveUser(name: string): Promise<OsUser> {
   // A peer with only CAP_SETUID would pass that capability on to its children.
   if (process.getuid?.() !== 0) throw new Error(`running chaincode as user ${name} requires a peer that runs as root`)

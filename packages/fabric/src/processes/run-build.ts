@@ -23,7 +23,11 @@ export function requireUnconfined(options: ProcessOptions, step: string): void {
   )
 }
 
-/** Runs a builder within the build timeout. @throws Error with the cause and the tool's output */
+/**
+ * Runs a builder within the build timeout.
+ *
+ * @throws Error with the cause and the tool's output
+ */
 export async function runBuild(builder: Builder, project: Project, { account, clock, logger, signal }: BuildDeps): Promise<void> {
   const { name, folder, options } = project
   const timeout = new AbortController()

@@ -34,7 +34,11 @@ export class Supervisor {
     })
   }
 
-  /** Starts a process and resolves when it has registered. @throws Error if it ends first; it is then not restarted */
+  /**
+   * Starts a process and resolves when it has registered.
+   *
+   * @throws Error if it ends first; it is then not restarted
+   */
   async start(): Promise<void> {
     const { deps } = this
     this.current = (async () => startProcess(await deps.launch(), this.chaincode, deps))()

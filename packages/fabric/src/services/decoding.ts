@@ -1,7 +1,11 @@
 import { DecodeError } from '@heddle/core/model'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 
-/** Decodes client input. @throws GrpcStatus INVALID_ARGUMENT */
+/**
+ * Decodes client input.
+ *
+ * @throws GrpcStatus INVALID_ARGUMENT
+ */
 export function decoding<T>(what: string, decode: () => T): T {
   try {
     return decode()

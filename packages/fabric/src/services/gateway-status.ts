@@ -50,7 +50,11 @@ export function evaluateStatus(error: unknown, proposal: ProposalFacts, isTarget
   return withDetails(status, `failed to evaluate transaction, ${SEE_DETAILS}`, details, addressOf)
 }
 
-/** Fabric: endorse.go. @param named the endorsing organizations that the client named, if any */
+/**
+ * Fabric: endorse.go.
+ *
+ * @param named the endorsing organizations that the client named, if any
+ */
 export function endorseStatus(error: unknown, proposal: ProposalFacts, named: readonly string[], addressOf: AddressOf): unknown {
   if (!(error instanceof EndorseError || isUnknownChannel(error))) return otherStatus(error)
   const { stage, peers, missing, collections, details: all = [] } = error.data as EndorseError['data']

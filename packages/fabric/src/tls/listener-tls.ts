@@ -12,7 +12,11 @@ export interface ServerTls {
   readonly authority?: string
 }
 
-/** Returns the TLS options for a Node.js server. @throws ServiceError SERVICE_BAD_CERTIFICATE */
+/**
+ * Returns the TLS options for a Node.js server.
+ *
+ * @throws ServiceError SERVICE_BAD_CERTIFICATE
+ */
 export function secureOptions({ key, certificate, clientAuthorities }: ServerTls) {
   const options = {
     key: text(key),

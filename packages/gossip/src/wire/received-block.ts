@@ -1,7 +1,11 @@
 import { Block, defaultDecodeLimits } from '@heddle/core/model'
 import { MIN_BYTES_PER_ELEMENT, SPARE_BLOCK_ELEMENTS, SPARE_BUFFER_BYTES } from '../limits/limits.ts'
 
-/** Decodes a neighbor's block, unless its lists would take many times its size in memory. @throws DecodeError */
+/**
+ * Decodes a neighbor's block, unless its lists would take many times its size in memory.
+ *
+ * @throws DecodeError
+ */
 export function decodeBlock(bytes: Uint8Array): Block {
   const maxElements = SPARE_BLOCK_ELEMENTS + Math.floor(bytes.length / MIN_BYTES_PER_ELEMENT)
   return Block.decode(bytes, { ...defaultDecodeLimits, maxElements: Math.min(maxElements, defaultDecodeLimits.maxElements) })

@@ -38,7 +38,11 @@ async function assertHas(store: PrivateDataStore, blockNumber: number, expected:
   assert.deepEqual(summary(await store.get(blockNumber)), summary(expected), `block ${blockNumber} has other write sets`)
 }
 
-/** Applies random calls to a store and a model. @param between returns the store for the next call */
+/**
+ * Applies random calls to a store and a model.
+ *
+ * @param between returns the store for the next call
+ */
 async function randomCalls(
   first: PrivateDataStore,
   between: (store: PrivateDataStore) => Promise<PrivateDataStore>,

@@ -138,7 +138,11 @@ export class MspAdmission implements Admission {
   }
 }
 
-/** Returns the candidates that accept a certificate, at least one. @throws TransportError TRANSPORT_PEER_REFUSED */
+/**
+ * Returns the candidates that accept a certificate, at least one.
+ *
+ * @throws TransportError TRANSPORT_PEER_REFUSED
+ */
 function matchesOf(certificate: Certificate, candidates: readonly Candidate[], nodes: readonly KnownNode[]): Match[] {
   const pem = encodePem('CERTIFICATE', certificate.raw)
   const matches: Match[] = []

@@ -3,7 +3,11 @@ import { join } from 'node:path'
 import { CHUNK_BYTES } from '../../flow/snapshot/format.ts'
 import { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'
 
-/** Opens a snapshot anywhere in the file system. Its files may be read-only. @throws SnapshotError */
+/**
+ * Opens a snapshot anywhere in the file system. Its files may be read-only.
+ *
+ * @throws SnapshotError
+ */
 export function openSnapshotFolder(folder: string): Promise<SnapshotReader> {
   return SnapshotReader.open({
     place: folder,

@@ -121,7 +121,11 @@ function instrumentKey(name: string, labels: Labels = {}): string {
   return JSON.stringify([name, ...Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1))])
 }
 
-/** Counts a request that a server refused or ended because of a budget. @param limit the name of the limit's setting */
+/**
+ * Counts a request that a server refused or ended because of a budget.
+ *
+ * @param limit the name of the limit's setting
+ */
 export function countRefusal(metrics: Metrics, limit: string): void {
   metrics.counter('heddle_requests_refused_total', 'Requests that a server refused or ended because of a limit.', { limit }).add()
 }

@@ -41,7 +41,11 @@ export interface SettingChange {
   readonly weakens: boolean
 }
 
-/** Applies the named settings to the current ones, or to the defaults for a first deployment. @throws PolicyError */
+/**
+ * Applies the named settings to the current ones, or to the defaults for a first deployment.
+ *
+ * @throws PolicyError
+ */
 export function upgradedSettings(named: NamedSettings, current: LedgerSettings | undefined): LedgerSettings {
   const keptPolicy = named.endorsement === undefined ? current?.validationParameter : undefined
   return {
@@ -54,7 +58,11 @@ export function upgradedSettings(named: NamedSettings, current: LedgerSettings |
   }
 }
 
-/** Lists what an upgrade changes. @param channel resolves references to the channel's policies, in order to compare them */
+/**
+ * Lists what an upgrade changes.
+ *
+ * @param channel resolves references to the channel's policies, in order to compare them
+ */
 export function settingChanges(
   before: LedgerSettings,
   after: LedgerSettings,

@@ -18,7 +18,11 @@ export interface MigrationConnection extends Pick<ChannelConnection, 'channel' |
   readonly provider: IdentityProvider
   /** The number of orderers that may lie under the network's Byzantine fault tolerant plugins. */
   readonly faults: number
-  /** Returns the most advanced status that can be trusted. @throws NodeError NODE_STOPPED */
+  /**
+   * Returns the most advanced status that can be trusted.
+   *
+   * @throws NodeError NODE_STOPPED
+   */
   latest(): Promise<TrustedStatus>
   /** Returns the status of each orderer that responds. */
   statuses(): Promise<ReadonlyMap<string, OrdererChainStatus>>

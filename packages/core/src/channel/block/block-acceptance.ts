@@ -81,7 +81,11 @@ export async function verifyBlockAfter(
   }
 }
 
-/** Checks the block's number and previous hash. @throws BlockRefused */
+/**
+ * Checks the block's number and previous hash.
+ *
+ * @throws BlockRefused
+ */
 export function checkChain(block: Block, { height, lastHash }: ChainEnd): void {
   if (block.number !== height) {
     throw rejection('BLOCK_WRONG_NUMBER', `received block ${block.number}, expected block ${height}`, block, {
@@ -93,7 +97,11 @@ export function checkChain(block: Block, { height, lastHash }: ChainEnd): void {
   }
 }
 
-/** Checks the transactions' encoding, the data hash and the channel. @throws BlockRefused */
+/**
+ * Checks the transactions' encoding, the data hash and the channel.
+ *
+ * @throws BlockRefused
+ */
 export function checkData(block: Block, channel: string): void {
   if (block.data.length === 0) throw rejection('BLOCK_NOT_CANONICAL', `block ${block.number} is empty`, block)
   if (!isConfigBlock(block)) {
@@ -166,7 +174,9 @@ class BlockSignedData extends LazySignedData {
 }
 
 /**
- * Returns the signed data and claimed identity of each block signature. @throws BlockRefused BLOCK_BAD_METADATA
+ * Returns the signed data and claimed identity of each block signature.
+ *
+ * @throws BlockRefused BLOCK_BAD_METADATA
  *
  * @param slot pass LAST_CONFIG for the signatures over the last config index, which orderers added up to Fabric 1.4.0
  */

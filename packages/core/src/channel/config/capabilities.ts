@@ -50,7 +50,11 @@ export function checkCapabilities(section: CapabilitySection, names: ReadonlySet
   requireOneOf(section, names, [...LEGACY[section], ...CURRENT[section]])
 }
 
-/** Checks the capabilities of a new channel. @throws ChannelError CHANNEL_CAPABILITY_TOO_OLD */
+/**
+ * Checks the capabilities of a new channel.
+ *
+ * @throws ChannelError CHANNEL_CAPABILITY_TOO_OLD
+ */
 export function checkNewCapabilities(section: CapabilitySection, names: readonly string[]): void {
   requireOneOf(section, new Set(names), CURRENT[section])
 }

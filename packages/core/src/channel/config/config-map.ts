@@ -132,7 +132,11 @@ export function nextVersion(version: Long): Long {
   return version === Number.MAX_SAFE_INTEGER ? BigInt(version) + 1n : typeof version === 'bigint' ? version + 1n : version + 1
 }
 
-/** Returns the root group of a configuration. @throws ChannelError CHANNEL_MISSING_GROUP */
+/**
+ * Returns the root group of a configuration.
+ *
+ * @throws ChannelError CHANNEL_MISSING_GROUP
+ */
 export function channelGroupOf(config: Config): ConfigGroup {
   if (config.channelGroup === undefined) throw new ChannelError('CHANNEL_MISSING_GROUP', 'the configuration has no channel group')
   return config.channelGroup

@@ -75,7 +75,11 @@ export function groupValues<const T extends { readonly [K in keyof T]: MessageTy
   return values as Decoded<T>
 }
 
-/** Returns the value. @throws ChannelError CHANNEL_MISSING_VALUE if it is undefined */
+/**
+ * Returns the value.
+ *
+ * @throws ChannelError CHANNEL_MISSING_VALUE if it is undefined
+ */
 export function required<V>(value: V | undefined, path: string): V {
   if (value === undefined) throw new ChannelError('CHANNEL_MISSING_VALUE', `the channel configuration lacks ${path}`, { path })
   return value

@@ -45,7 +45,11 @@ export function listProblems({ channelGroup }: Config): { readonly organization:
   )
 }
 
-/** Returns the entries for a list of nodes. @throws ChannelError CHANNEL_BAD_DEFINITION for a node that readers would skip */
+/**
+ * Returns the entries for a list of nodes.
+ *
+ * @throws ChannelError CHANNEL_BAD_DEFINITION for a node that readers would skip
+ */
 export function nodeEntries(nodes: readonly ListedNode[]): NodeEntry[] {
   const entries = nodes.map(({ name, address, certificate, service }) => ({ name, address, certificate, service }))
   const problem = firstProblem(entries)

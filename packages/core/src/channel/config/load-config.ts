@@ -85,7 +85,11 @@ export function channelConfigFromBlock(block: Block, provider: IdentityProvider)
   return channelConfigFrom(channel, config, provider)
 }
 
-/** Returns the unvalidated config in a config block. @throws ChannelError */
+/**
+ * Returns the unvalidated config in a config block.
+ *
+ * @throws ChannelError
+ */
 export function readConfigBlock(block: Block): { channel: string; config: Config } {
   if (block.data.length !== 1) throw notAConfigBlock(block, `holds ${block.data.length} envelopes`)
   const envelope = block.envelope(0)

@@ -24,7 +24,11 @@ export class MspDefinitions {
     this.rules = rules
   }
 
-  /** Adds a definition and returns its id. @throws ChannelError CHANNEL_MSP_CONFLICT, CHANNEL_BAD_MSP */
+  /**
+   * Adds a definition and returns its id.
+   *
+   * @throws ChannelError CHANNEL_MSP_CONFLICT, CHANNEL_BAD_MSP
+   */
   add(path: string, config: MSPConfig): string {
     const bytes = MSPConfig.encode(config)
     const id = this.identifier(path, config, bytes)

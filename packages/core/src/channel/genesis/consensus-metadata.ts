@@ -30,7 +30,11 @@ export function etcdraftMetadata(consenters: readonly RaftConsenter[], options: 
   return EtcdRaftConfigMetadata.encode({ consenters, options: { ...DEFAULT_RAFT_OPTIONS, ...options } })
 }
 
-/** Decodes the output of {@link etcdraftMetadata}. @throws ChannelError CHANNEL_MALFORMED */
+/**
+ * Decodes the output of {@link etcdraftMetadata}.
+ *
+ * @throws ChannelError CHANNEL_MALFORMED
+ */
 export function readEtcdraftMetadata(metadata: Uint8Array): EtcdRaftConfigMetadata {
   try {
     return EtcdRaftConfigMetadata.decode(metadata)

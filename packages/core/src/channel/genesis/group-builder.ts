@@ -42,7 +42,11 @@ export function addGroup(path: string, group: ConfigGroup, name: string, child: 
   group.groups.set(name, child)
 }
 
-/** Encodes a policy definition. @throws ChannelError CHANNEL_BAD_POLICY */
+/**
+ * Encodes a policy definition.
+ *
+ * @throws ChannelError CHANNEL_BAD_POLICY
+ */
 export function policyMessage(path: string, definition: PolicyDefinition): Policy {
   if (typeof definition !== 'string' && typeof definition?.rule !== 'object')
     throw new ChannelError('CHANNEL_BAD_POLICY', `policy ${path} must be a string or a signature policy`, { path })

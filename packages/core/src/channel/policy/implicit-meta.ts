@@ -27,7 +27,11 @@ export function parseImplicitMetaPolicy(text: string): ImplicitMetaPolicy {
   return { rule: ImplicitMetaPolicyRule[match[1] as ImplicitMetaRule], subPolicy: match[2]! }
 }
 
-/** The inverse of {@link parseImplicitMetaPolicy}. @throws PolicyError POLICY_MALFORMED for an unknown rule */
+/**
+ * The inverse of {@link parseImplicitMetaPolicy}.
+ *
+ * @throws PolicyError POLICY_MALFORMED for an unknown rule
+ */
 export function implicitMetaPolicyToString(policy: ImplicitMetaPolicy): string {
   return `${implicitMetaRule(policy)} ${policy.subPolicy}`
 }

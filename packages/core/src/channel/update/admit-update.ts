@@ -50,7 +50,11 @@ export async function admitConfigUpdate(
   return applied
 }
 
-/** Bounds the work that any client can cause before the signatures are known. @throws ConfigUpdateError, DecodeError */
+/**
+ * Bounds the work that any client can cause before the signatures are known.
+ *
+ * @throws ConfigUpdateError, DecodeError
+ */
 function checkCounts({ config }: ChannelConfig, { data }: EnvelopeView): void {
   const root = channelGroupOf(config)
   const signatures = Math.floor(framingLimit(root) / MIN_SIGNATURE_BYTES)

@@ -95,7 +95,11 @@ export function checkEditedConfig(
   checkLockOut(current, next, orderers)
 }
 
-/** Rejects removing the last orderer whose blocks peers accept. @throws ConfigUpdateError CONFIG_UPDATE_LOCKS_OUT */
+/**
+ * Rejects removing the last orderer whose blocks peers accept.
+ *
+ * @throws ConfigUpdateError CONFIG_UPDATE_LOCKS_OUT
+ */
 export function checkOrdererRemovable(orderer: Uint8Array, orderers: readonly Uint8Array[], config: ChannelConfig): void {
   checkOrderers({ orderers, config }, { orderers: orderers.filter((each) => each !== orderer), config })
 }

@@ -301,7 +301,11 @@ function checkAddress(address: string): void {
   if (!(port > 0 && port < 65_536)) throw badDefinition(`an address must be host:port, not '${address}'`, address)
 }
 
-/** Guards against non-objects from plain JavaScript. @throws ChannelError CHANNEL_BAD_DEFINITION */
+/**
+ * Guards against non-objects from plain JavaScript.
+ *
+ * @throws ChannelError CHANNEL_BAD_DEFINITION
+ */
 function checkObject(what: string, value: unknown): void {
   if (typeof value !== 'object' || value === null) throw badDefinition(`${what} must be an object, not ${String(value)}`, what)
 }

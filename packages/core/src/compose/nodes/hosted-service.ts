@@ -19,7 +19,11 @@ export class HostedService {
 
   constructor(private readonly loaded: LoadedService) {}
 
-  /** Creates the plugin's service. @throws PluginError PLUGIN_CREATE_FAILED */
+  /**
+   * Creates the plugin's service.
+   *
+   * @throws PluginError PLUGIN_CREATE_FAILED
+   */
   async forNode(scope: Scope, host: PeerHost): Promise<Lifecycle> {
     const { name, plugin } = this.loaded
     const context = scope.get(Context.PluginContext)

@@ -1,7 +1,11 @@
 import type { Disk } from '../../ports/disk.ts'
 import type { LocalNodes } from '../../ports/plugin.ts'
 
-/** Returns a plugin's view of the nodes in its process. @param disk opens the disk that these nodes share */
+/**
+ * Returns a plugin's view of the nodes in its process.
+ *
+ * @param disk opens the disk that these nodes share
+ */
 export function localNodes(nodes: () => readonly string[], disk: () => Promise<Disk>): LocalNodes {
   const shared = new Map<string, unknown>()
   return {

@@ -94,7 +94,11 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     return opened
   }
 
-  /** Joins a channel by a snapshot, now and at every later start. @throws SnapshotError; NetworkError NETWORK_CHANNEL_KNOWN */
+  /**
+   * Joins a channel by a snapshot, now and at every later start.
+   *
+   * @throws SnapshotError; NetworkError NETWORK_CHANNEL_KNOWN
+   */
   async joinBySnapshot(snapshot: LedgerSnapshot | string, options: JoinBySnapshotOptions): Promise<SnapshotInfo> {
     const { scope } = this
     if (scope === undefined || this.current === undefined) throw notRunning('peer', this.name)
@@ -230,7 +234,11 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     return record
   }
 
-  /** Records for the whole process that this peer is on a channel, and returns its name. @throws NetworkError NETWORK_CHANNEL_KNOWN */
+  /**
+   * Records for the whole process that this peer is on a channel, and returns its name.
+   *
+   * @throws NetworkError NETWORK_CHANNEL_KNOWN
+   */
   private record(scope: Scope, genesis: Block): string {
     const name = genesis.envelope(0).channelId
     const known = this.deps.channels.get(name)?.genesis

@@ -34,7 +34,11 @@ export class SnapshotJoins {
     this.offers.set(snapshot.info.channel, { ...options, snapshot })
   }
 
-  /** Returns what a new ledger starts from: an offered snapshot, a configured one, a fork, or the genesis block. @param scope the node's */
+  /**
+   * Returns what a new ledger starts from: an offered snapshot, a configured one, a fork, or the genesis block.
+   *
+   * @param scope the node's
+   */
   originOf(scope: Scope, { name: channel, genesis }: ChannelRecord): LedgerOrigin {
     const { clock, logger, disk } = scope.get(Tokens.Environment)
     const log = progressLog(clock, logger.child({ subsystem: 'snapshot' }))

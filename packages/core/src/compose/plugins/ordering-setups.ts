@@ -122,14 +122,22 @@ export class OrderingSetups {
     this.preferred = this.get(this.preferred.consensusType) ?? remaining.at(-1)!
   }
 
-  /** Loads a plugin and checks that it can run on the given orderers. It does not add the setup. @throws PluginError */
+  /**
+   * Loads a plugin and checks that it can run on the given orderers. It does not add the setup.
+   *
+   * @throws PluginError
+   */
   async resolve(choice: OrderingChoice, addresses?: Addresses): Promise<OrderingSetup> {
     const plugin = await loadPlugin('ordering', choice.ordering, this.configured.base)
     if (!this.configured.consortium) checkOrderers(choice, plugin)
     return this.describe(choice, plugin, addresses)
   }
 
-  /** Returns the plugin of a setup. A recorded one is loaded only where it is needed. @throws PluginError */
+  /**
+   * Returns the plugin of a setup. A recorded one is loaded only where it is needed.
+   *
+   * @throws PluginError
+   */
   async load(setup: OrderingSetup): Promise<LoadedPlugin<'ordering'>> {
     const loaded = this.plugins.get(setup)
     if (loaded !== undefined) return loaded

@@ -48,7 +48,11 @@ export async function checkOptions(plugin: Plugin<PluginKind, never>, options: O
   if (errors.length > 0) throw badOptions(plugin, errors.map(describe))
 }
 
-/** Returns the options as a plugin gets them: with variables expanded and defaults applied. @throws PluginError PLUGIN_BAD_OPTIONS */
+/**
+ * Returns the options as a plugin gets them: with variables expanded and defaults applied.
+ *
+ * @throws PluginError PLUGIN_BAD_OPTIONS
+ */
 export function effectiveOptions(plugin: Plugin<PluginKind, never>, given: Options): Options {
   const { value, problems } = expandVariables(given, plugin.options)
   if (problems.length === 0) return withDefaults(plugin.options, value)

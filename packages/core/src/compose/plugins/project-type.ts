@@ -11,7 +11,11 @@ const MARKERS: readonly (readonly [ProjectType, RegExp])[] = [
   ['java', /^(lib\/)?[^/]+\.jar$/],
 ]
 
-/** Detects the language of a chaincode folder. @throws Error that says why the folder is not a chaincode project */
+/**
+ * Detects the language of a chaincode folder.
+ *
+ * @throws Error that says why the folder is not a chaincode project
+ */
 export async function projectType(folder: string): Promise<ProjectType> {
   const names = await readdir(folder).catch((cause: NodeJS.ErrnoException) => {
     throw new Error(`${folder} ${cause.code === 'ENOENT' ? 'does not exist' : `cannot be read: ${cause.message}`}`, { cause })

@@ -65,7 +65,11 @@ export function touchesDefinitions(updates: UpdateBatch): boolean {
   return updates.touches(LIFECYCLE_NAMESPACE) || updates.touches(LEGACY_LIFECYCLE_NAMESPACE)
 }
 
-/** Returns the history entries for the definitions in a block. @param state the state before the block */
+/**
+ * Returns the history entries for the definitions in a block.
+ *
+ * @param state the state before the block
+ */
 export async function collectionHistoryWrites(state: StateReader, block: number, updates: UpdateBatch): Promise<StateWrite[]> {
   const after = async (namespace: Namespace, key: string) =>
     (updates.get(namespace, key) ?? (await state.get(namespace, key)))?.value

@@ -55,7 +55,11 @@ export interface EndorserChannel {
   chaincode(definition: RunningDefinition): ChaincodeInstance | undefined
   /** Returns the IDs of the packages that are installed on this peer. */
   readonly packageIds?: (() => readonly string[]) | undefined
-  /** Stores and distributes the private writes of a transaction that is about to be endorsed. @param height that of the caller, or 0 */
+  /**
+   * Stores and distributes the private writes of a transaction that is about to be endorsed.
+   *
+   * @param height that of the caller, or 0
+   */
   distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void>
   /** Called for each rich query of a chaincode. */
   readonly onQuery?: ((namespace: string, query: string) => void) | undefined

@@ -229,7 +229,11 @@ export class Endorser {
     await this.idle.promise
   }
 
-  /** Returns a turn, unless it comes too late. @throws EndorserError ENDORSER_STOPPED, ENDORSER_OVERLOADED */
+  /**
+   * Returns a turn, unless it comes too late.
+   *
+   * @throws EndorserError ENDORSER_STOPPED, ENDORSER_OVERLOADED
+   */
   private async waitFor<T extends SimulationTurn>(coming: Awaitable<T>): Promise<T> {
     const deadline = this.clock.monotonic() + this.timeLimit
     const turn = await coming

@@ -8,7 +8,11 @@ import type { Outcome } from './transaction-context.ts'
 
 const NONE = new Uint8Array(0)
 
-/** Returns the response to a simulated proposal, without an endorsement. @param unsigned whether it will not get one */
+/**
+ * Returns the response to a simulated proposal, without an endorsement.
+ *
+ * @param unsigned whether it will not get one
+ */
 export function respond(
   proposal: ParsedProposal,
   outcome: Outcome,

@@ -95,7 +95,11 @@ const MAX_REMEMBERED_CREATOR_BYTES = 4096
 /** The creator with which each identity has last passed `checkCreator`. */
 const checkedCreators = new WeakMap<Identity, Uint8Array>()
 
-/** Checks that a contract sees the identity that the endorser has authenticated. @throws EndorserError ENDORSER_BAD_PROPOSAL */
+/**
+ * Checks that a contract sees the identity that the endorser has authenticated.
+ *
+ * @throws EndorserError ENDORSER_BAD_PROPOSAL
+ */
 export function checkCreator({ creator }: ParsedProposal, identity: Identity): void {
   const known = checkedCreators.get(identity)
   if (known !== undefined && Buffer.compare(known, creator) === 0) return

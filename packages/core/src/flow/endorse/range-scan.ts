@@ -25,7 +25,11 @@ type Observe = (result: KeyedValue | undefined) => void
 /** Fetches `count` results, or all that remain, and passes each to `observe`. */
 type Take = (count: number, observe: Observe) => Awaitable<readonly KeyedValue[]>
 
-/** Returns the `Take` of an iterator, which charges a budget. @param isRichQuery whether finding a result can take long */
+/**
+ * Returns the `Take` of an iterator, which charges a budget.
+ *
+ * @param isRichQuery whether finding a result can take long
+ */
 function takeFrom(iterator: StateIterator, budget: ReadBudget, isRichQuery: boolean): Take {
   return (count, observe) => {
     const fetch = (size: number) =>

@@ -233,13 +233,21 @@ export class TransactionSimulator {
     })
   }
 
-  /** An undefined or empty value deletes. @param isPurge whether the delete also erases the key's earlier values */
+  /**
+   * An undefined or empty value deletes.
+   *
+   * @param isPurge whether the delete also erases the key's earlier values
+   */
   putPrivateData(namespace: string, collection: string, key: string, value: Uint8Array | undefined, isPurge = false): void {
     this.checkWrite(key, value?.length ?? 0)
     this.set.writePrivate(namespace, collection, key, value, isPurge)
   }
 
-  /** Finishes the simulation and encodes its results. @throws the error of the state database, if it failed */
+  /**
+   * Finishes the simulation and encodes its results.
+   *
+   * @throws the error of the state database, if it failed
+   */
   results(): SimulationResults {
     if (this.failed) throw this.failure
     for (const record of this.ranges) this.set.range(record.namespace, record.done())

@@ -101,7 +101,11 @@ async function readLegacyDefinition(
   })
 }
 
-/** Decodes a CollectionConfigPackage. @throws DecodeError */
+/**
+ * Decodes a CollectionConfigPackage.
+ *
+ * @throws DecodeError
+ */
 export function staticCollections(bytes: Uint8Array): StaticCollectionConfig[] {
   return CollectionConfigPackage.decode(bytes).config.flatMap(({ staticCollectionConfig }) => staticCollectionConfig ?? [])
 }

@@ -60,7 +60,11 @@ export function sealBlock(
   })
 }
 
-/** Reads the chain tip from the last block. @throws DecodeError if the block's metadata is malformed */
+/**
+ * Reads the chain tip from the last block.
+ *
+ * @throws DecodeError if the block's metadata is malformed
+ */
 export function tipOf(block: Block): Tip {
   const { lastConfig, consenterMetadata } = ordererFields(block)
   return { number: block.number, headerHash: block.hash(), lastConfig, consenterMetadata }

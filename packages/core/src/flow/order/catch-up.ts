@@ -182,7 +182,11 @@ export class CatchUp {
     await durable
   }
 
-  /** Yields a source's blocks, unverified. @throws OrderError ORDER_CATCH_UP_FAILED if the source is too slow */
+  /**
+   * Yields a source's blocks, unverified.
+   *
+   * @throws OrderError ORDER_CATCH_UP_FAILED if the source is too slow
+   */
   private async *fetchInTime(
     member: string,
     from: number,

@@ -121,7 +121,11 @@ export class ChainSupport {
     })
   }
 
-  /** Opens the chain at the end of its block store. @throws OrderError ORDER_CHAIN_EMPTY */
+  /**
+   * Opens the chain at the end of its block store.
+   *
+   * @throws OrderError ORDER_CHAIN_EMPTY
+   */
   static async open(deps: ChainSupportDeps): Promise<ChainSupport> {
     let support: ChainSupport | undefined
     const chain = await OrderedChain.open(

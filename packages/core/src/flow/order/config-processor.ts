@@ -113,7 +113,11 @@ export class ConfigProcessor {
     return this.compute(new EnvelopeView(extractConfigUpdate(config)))
   }
 
-  /** Validates a CONFIG envelope from another orderer by every rule of `propose` except expiry and the handover check. @throws OrderError */
+  /**
+   * Validates a CONFIG envelope from another orderer by every rule of `propose` except expiry and the handover check.
+   *
+   * @throws OrderError
+   */
   async verify(envelope: EnvelopeView): Promise<ConfigSubmission> {
     const { filters, provider } = this.deps
     const current = this.deps.config()

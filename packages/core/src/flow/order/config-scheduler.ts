@@ -41,7 +41,11 @@ export class ConfigScheduler {
     this.orderers = orderers
   }
 
-  /** Runs `work` in the submitter's turn. @throws OrderError ORDERER_OVERLOADED if the submitter's queue is full */
+  /**
+   * Runs `work` in the submitter's turn.
+   *
+   * @throws OrderError ORDERER_OVERLOADED if the submitter's queue is full
+   */
   async run<T>(submitter: string, bytes: number, work: () => Promise<T>): Promise<T> {
     const queue = this.queues.get(submitter) ?? { updates: 0, bytes: 0, busyMs: 0, endedAt: 0 }
     this.queues.set(submitter, queue)

@@ -159,7 +159,11 @@ export class InFlightEnvelopes {
     return entry
   }
 
-  /** Charges an envelope to its sender, whose signature has been verified. @throws OrderError ORDERER_OVERLOADED */
+  /**
+   * Charges an envelope to its sender, whose signature has been verified.
+   *
+   * @throws OrderError ORDERER_OVERLOADED
+   */
   charge(entry: PendingEnvelope, sender: Tenant): void {
     if (entry.settled) return
     entry.lease?.release()

@@ -59,7 +59,11 @@ export class IngressFilters {
     this.clock = clock
   }
 
-  /** Applies the filters that do not depend on the configuration. @throws OrderError */
+  /**
+   * Applies the filters that do not depend on the configuration.
+   *
+   * @throws OrderError
+   */
   classify(envelope: EnvelopeView): EnvelopeClass {
     const { type, isOwnId } = this.readHeader(envelope)
     if (type === HeaderType.CONFIG_UPDATE) return 'config-update'

@@ -19,7 +19,11 @@ const ENDORSED: ReadonlySet<number | undefined> = new Set([
   TxValidationCode.PHANTOM_READ_CONFLICT,
 ])
 
-/** Lists the private write sets of which a block has the hashes. @param flags default: those of a stored block */
+/**
+ * Lists the private write sets of which a block has the hashes.
+ *
+ * @param flags default: those of a stored block
+ */
 export function hashedWriteSets(
   block: Block,
   flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER),

@@ -64,7 +64,11 @@ export function findCollection(
   }
 }
 
-/** Returns a collection as it is currently defined. @throws DefinitionError DEFINITION_MALFORMED */
+/**
+ * Returns a collection as it is currently defined.
+ *
+ * @throws DefinitionError DEFINITION_MALFORMED
+ */
 export async function readCollection(state: StateReader, namespace: string, name: string): Promise<Collection | undefined> {
   const definition = implicitCollectionOwner(name) === undefined ? await readDefinition(state, namespace) : undefined
   return findCollection(definition?.collections ?? [], namespace, name)

@@ -88,7 +88,11 @@ export function indexDelete(key: string, version: Height): StateWrite {
   return { ...indexPut(key, version), value: undefined }
 }
 
-/** Returns the index entries of a write. @param missing the hash to match, if the peer lacks the plaintext */
+/**
+ * Returns the index entries of a write.
+ *
+ * @param missing the hash to match, if the peer lacks the plaintext
+ */
 export function indexWrites(ref: WriteRef, blockToLive: number, missing: Uint8Array | undefined): StateWrite[] {
   const writes = [indexPut(writtenEntry.key(ref), ref)]
   if (missing !== undefined) writes.push(indexPut(missingEntry.key(ref), ref, missing))
@@ -109,7 +113,11 @@ export function keysKey(keyHash: string): string {
   return `#${keyHash}`
 }
 
-/** Returns the writes that set a private value. @param version that of its hash, which a later metadata write may have raised */
+/**
+ * Returns the writes that set a private value.
+ *
+ * @param version that of its hash, which a later metadata write may have raised
+ */
 export function valueWrites(ref: WriteRef, key: string, value: Uint8Array, version: Height): StateWrite[] {
   return [
     { namespace: privateNamespace(ref.namespace, ref.collection), key, value, metadata: undefined, version },

@@ -4,7 +4,11 @@ import { displayPath } from '../../storage/segment-file.ts'
 import { CHUNK_BYTES } from './format.ts'
 import { SnapshotReader } from './snapshot-reader.ts'
 
-/** Opens a snapshot on a node's disk. @throws SnapshotError */
+/**
+ * Opens a snapshot on a node's disk.
+ *
+ * @throws SnapshotError
+ */
 export function openStoredSnapshot(disk: Disk, folder: string): Promise<SnapshotReader> {
   return SnapshotReader.open({
     place: displayPath(disk, folder),

@@ -57,7 +57,11 @@ export function isBackupPath(path: string): boolean {
   return isPlain && PATHS.some((pattern) => pattern.test(path))
 }
 
-/** Returns the role, the organization and the folder of a configured node. @throws BackupError */
+/**
+ * Returns the role, the organization and the folder of a configured node.
+ *
+ * @throws BackupError
+ */
 export function locateNode(
   config: NetworkConfig,
   node: string,

@@ -25,7 +25,11 @@ export async function orderingPlugins(config: NetworkConfig): Promise<ReadonlyMa
   return plugins
 }
 
-/** Returns the entries of a node's folder that its plugins declare with `nodeFolders`. @throws PluginError */
+/**
+ * Returns the entries of a node's folder that its plugins declare with `nodeFolders`.
+ *
+ * @throws PluginError
+ */
 export async function pluginFolders(config: NetworkConfig, { name, role }: ConfiguredNode): Promise<readonly string[]> {
   const { stateDbOf, identity, chaincodeRuntime, dissemination, blockStore, services } = await loadPlugins(config)
   const own =

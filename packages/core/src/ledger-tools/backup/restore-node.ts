@@ -64,7 +64,11 @@ export async function restoreNode(
   }
 }
 
-/** Returns the folder of the backup's node. @throws BackupError BACKUP_FOREIGN */
+/**
+ * Returns the folder of the backup's node.
+ *
+ * @throws BackupError BACKUP_FOREIGN
+ */
 async function checkOrigin(config: NetworkConfig, { network, node, role, mspId, channels }: BackupInfo): Promise<string> {
   const foreign = (reason: string) => new BackupError('BACKUP_FOREIGN', `the backup is of ${reason}`, { network, node })
   if (network !== config.name) throw foreign(`network ${network}, but this is ${config.name}`)

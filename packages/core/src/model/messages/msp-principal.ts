@@ -25,7 +25,11 @@ export const MSPRole = message('common.MSPRole', {
 })
 export type MSPRole = Infer<typeof MSPRole>
 
-/** Returns the principal for a role in an organization. @param role one of {@link MSPRoleType} */
+/**
+ * Returns the principal for a role in an organization.
+ *
+ * @param role one of {@link MSPRoleType}
+ */
 export function rolePrincipal(mspIdentifier: string, role: number): MSPPrincipal {
   return { principalClassification: MSPPrincipalClassification.ROLE, principal: MSPRole.encode({ mspIdentifier, role }) }
 }

@@ -26,7 +26,11 @@ export interface ConnectionDeps {
   readonly gateways: NetworkGateways
 }
 
-/** Returns the members that both kinds of connection have in common. @param trustsAllPeers see `gatewayCalls` */
+/**
+ * Returns the members that both kinds of connection have in common.
+ *
+ * @param trustsAllPeers see `gatewayCalls`
+ */
 export function baseConnection(
   { environment, organizations, gateways }: ConnectionDeps,
   channel: string,
@@ -44,7 +48,11 @@ export function baseConnection(
   }
 }
 
-/** Returns a retryable error, because stopped nodes can restart. @throws NetworkError NETWORK_STOPPED if the network is stopped */
+/**
+ * Returns a retryable error, because stopped nodes can restart.
+ *
+ * @throws NetworkError NETWORK_STOPPED if the network is stopped
+ */
 export function noneRunning(scope: Scope, role: 'peer' | 'orderer', channel: string): NodeError {
   scope.assertOpen()
   return new NodeError('NODE_STOPPED', `no ${role} of channel ${channel} is running`, { channel })

@@ -53,7 +53,11 @@ export interface ConfigBlockSummary {
   readonly acls: Readonly<Record<string, string>>
 }
 
-/** Validates a config block without a network. @throws ChannelError; NetworkError NETWORK_BAD_ARGUMENT */
+/**
+ * Validates a config block without a network.
+ *
+ * @throws ChannelError; NetworkError NETWORK_BAD_ARGUMENT
+ */
 export function validateConfigBlock(block: Block): ChannelConfig {
   if (typeof block?.envelope !== 'function')
     throw new NetworkError('NETWORK_BAD_ARGUMENT', 'expected a Block; decode bytes with Block.decode from @heddle/core/model')

@@ -70,7 +70,11 @@ export async function nodeCertificates(folder: string, mspId: string): Promise<(
   }
 }
 
-/** Returns the named organization of a configuration, or else its only one. @throws NetworkError */
+/**
+ * Returns the named organization of a configuration, or else its only one.
+ *
+ * @throws NetworkError
+ */
 export function chooseOrganization({ organizations, orderers }: NetworkConfig, wanted: string | undefined) {
   const all = [...organizations, ...orderers]
   const names = [...new Set(all.map(({ name }) => name))]

@@ -17,7 +17,11 @@ import {
 
 type Defaults = Pick<NetworkConfig, 'chaincodeRuntime' | 'base'>
 
-/** Returns the settings with which a configured chaincode runs. @throws PluginError if its runtime is not found */
+/**
+ * Returns the settings with which a configured chaincode runs.
+ *
+ * @throws PluginError if its runtime is not found
+ */
 export async function localSettingsOf(chaincode: ChaincodeConfig, defaults: Defaults): Promise<LocalSettings> {
   const { runtime, timeout, indexes } = chaincode
   return { source: sourceKind(chaincode), confinement: await confinementOf(chaincode, defaults), runtime, timeout, indexes }

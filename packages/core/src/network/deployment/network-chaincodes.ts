@@ -70,7 +70,11 @@ export class NetworkChaincodes {
     return [...this.of(channel), ...this.retained.filter(({ channels }) => channels.includes(channel))]
   }
 
-  /** Installs a chaincode on the peers that run it. @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED */
+  /**
+   * Installs a chaincode on the peers that run it.
+   *
+   * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED
+   */
   async install(chaincode: ChaincodeConfig): Promise<void> {
     this.checkCode(chaincode)
     for (const channel of chaincode.channels) {

@@ -29,7 +29,11 @@ export interface MigrationScheme {
   allOrderers(channel: string): readonly string[]
   /** Returns the setup to migrate to. */
   target(options: MigrateOptions): Promise<OrderingSetup>
-  /** Returns what the handover to another setup writes. @throws PluginError PLUGIN_NOT_SUITED */
+  /**
+   * Returns what the handover to another setup writes.
+   *
+   * @throws PluginError PLUGIN_NOT_SUITED
+   */
   consensusOf(to: OrderingSetup, current: ChannelConfig): Promise<ConsensusDefinition>
   /** Returns the groups of the orderer organizations that leave if the channel ends at `staying` in a migration to `target`. */
   leaving(staying: OrderingSetup, target: OrderingSetup): readonly string[]

@@ -46,7 +46,11 @@ export class OrdererApi {
     return this.host(channel).deliverTo(envelope, signal, onAuthorized)
   }
 
-  /** Returns a durable block without access control, for operators; undefined at or above the height. @throws NodeError */
+  /**
+   * Returns a durable block without access control, for operators; undefined at or above the height.
+   *
+   * @throws NodeError
+   */
   async block(channel: string, at: number | 'newest' | 'oldest' | 'config'): Promise<Block | undefined> {
     return this.host(channel).block(at)
   }

@@ -262,7 +262,11 @@ export class OrdererChannels {
     return config
   }
 
-  /** Registers a channel with the nodes of this process. @throws NetworkError NETWORK_CHANNEL_KNOWN */
+  /**
+   * Registers a channel with the nodes of this process.
+   *
+   * @throws NetworkError NETWORK_CHANNEL_KNOWN
+   */
   private record(genesis: Block, components: OrdererComponents): string {
     const { channels, name } = this.deps
     const config = this.configOf(genesis, components)

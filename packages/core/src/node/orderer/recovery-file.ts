@@ -8,7 +8,11 @@ import { writeAtomic } from '../../storage/write-atomic.ts'
 const FOLDER = 'recovery'
 const VERSION = 1
 
-/** Returns the pending recovery of a channel on an orderer, if there is one. @throws NetworkError NETWORK_DATA_CORRUPT */
+/**
+ * Returns the pending recovery of a channel on an orderer, if there is one.
+ *
+ * @throws NetworkError NETWORK_DATA_CORRUPT
+ */
 export async function readRecovery(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
   const path = `${FOLDER}/${channel}`
   if (!(await disk.exists(path))) return undefined

@@ -69,7 +69,11 @@ export class LedgerReader {
     return number < this.height ? (this.committer.tail.recentBlock(number) ?? this.ledger.blocks.get(number)) : undefined
   }
 
-  /** Like `block`, but reports a block that is below `first`. @throws PrunedError */
+  /**
+   * Like `block`, but reports a block that is below `first`.
+   *
+   * @throws PrunedError
+   */
   async blockUnlessPruned(number: number): Promise<Block | undefined> {
     const block = await this.block(number)
     if (block === undefined && number >= 0 && number < this.first) throw PrunedError.of(`block ${number}`, this.first)

@@ -89,7 +89,11 @@ export async function fetchNextConfig(
   return { block, config: await validateConfigTransaction(current, block.envelope(0), provider) }
 }
 
-/** Returns whether a node says that it has the config block of a sequence above 0. @throws TransportError */
+/**
+ * Returns whether a node says that it has the config block of a sequence above 0.
+ *
+ * @throws TransportError
+ */
 export async function hasConfig(
   transport: Transport,
   route: { readonly to: string; readonly channel: string },

@@ -90,28 +90,44 @@ export function decodeGatewayCall(message: Uint8Array): GatewayMessage {
   return { call: whole.call, fields, bytes: whole.bytes }
 }
 
-/** Returns a required string field. @throws NodeError NODE_BAD_CALL */
+/**
+ * Returns a required string field.
+ *
+ * @throws NodeError NODE_BAD_CALL
+ */
 export function textField({ fields }: GatewayMessage, name: string): string {
   const value = fields[name]
   if (typeof value !== 'string') throw bad(`'${name}' is not a string`)
   return value
 }
 
-/** Returns an optional non-negative integer field. @throws NodeError NODE_BAD_CALL */
+/**
+ * Returns an optional non-negative integer field.
+ *
+ * @throws NodeError NODE_BAD_CALL
+ */
 export function numberField({ fields }: GatewayMessage, name: string): number | undefined {
   const value = fields[name]
   if (value === undefined || (Number.isSafeInteger(value) && (value as number) >= 0)) return value as number | undefined
   throw bad(`'${name}' is not a non-negative integer`)
 }
 
-/** Returns a required non-negative integer field. @throws NodeError NODE_BAD_CALL */
+/**
+ * Returns a required non-negative integer field.
+ *
+ * @throws NodeError NODE_BAD_CALL
+ */
 export function countField(parts: GatewayMessage, name: string): number {
   const value = numberField(parts, name)
   if (value === undefined) throw bad(`'${name}' is missing`)
   return value
 }
 
-/** Returns an optional string list field. @throws NodeError NODE_BAD_CALL */
+/**
+ * Returns an optional string list field.
+ *
+ * @throws NodeError NODE_BAD_CALL
+ */
 export function textsField({ fields }: GatewayMessage, name: string): readonly string[] | undefined {
   const value = fields[name]
   if (value === undefined) return undefined
@@ -119,7 +135,11 @@ export function textsField({ fields }: GatewayMessage, name: string): readonly s
   throw bad(`'${name}' is not a list of strings`)
 }
 
-/** Returns a required binary part. @throws NodeError NODE_BAD_CALL */
+/**
+ * Returns a required binary part.
+ *
+ * @throws NodeError NODE_BAD_CALL
+ */
 export function bytesPart({ bytes }: GatewayMessage, index: number): Uint8Array {
   const part = bytes[index]
   if (part === undefined) throw bad(`part ${index} is missing`)

@@ -42,7 +42,11 @@ export class Wire {
     })
   }
 
-  /** Creates the transport of a local node. @throws NetworkError NETWORK_UNKNOWN_NAME */
+  /**
+   * Creates the transport of a local node.
+   *
+   * @throws NetworkError NETWORK_UNKNOWN_NAME
+   */
   node(member: Member, environment: WireEnvironment): RemoteTransport {
     const { name } = member
     const entry = this.config.nodes.find((each) => each.name === name)

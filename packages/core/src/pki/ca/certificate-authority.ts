@@ -160,7 +160,11 @@ export class CertificateAuthority {
     }
   }
 
-  /** Creates an intermediate CA. Fabric's MSP then accepts members of the intermediate only. @throws CaError CA_PATH_LENGTH */
+  /**
+   * Creates an intermediate CA. Fabric's MSP then accepts members of the intermediate only.
+   *
+   * @throws CaError CA_PATH_LENGTH
+   */
   createIntermediate(options: AuthorityOptions): CertificateAuthority {
     const allowed = this.#maxPathLength === undefined ? undefined : this.#maxPathLength - 1
     const wanted = options.maxPathLength ?? 0
@@ -193,7 +197,11 @@ export class CertificateAuthority {
     return this.renew(registration, options)
   }
 
-  /** Issues another certificate to a member, for the key of a CSR or for a new key. @throws CaError CA_BAD_REQUEST, CA_EXPIRED */
+  /**
+   * Issues another certificate to a member, for the key of a CSR or for a new key.
+   *
+   * @throws CaError CA_BAD_REQUEST, CA_EXPIRED
+   */
   renew(registration: Registration, options: EnrollmentOptions = {}): Enrollment {
     return this.#issueMember(registration, this.#keyFor(options), options)
   }

@@ -239,7 +239,11 @@ export const subjectKeyId = (id: Uint8Array): Extension =>
 export const authorityKeyId = (id: Uint8Array): Extension =>
   extension(Oid.AUTHORITY_KEY_ID, false, toDer(new AuthorityKeyIdentifier({ keyIdentifier: new KeyIdentifier(bufferOf(id)) })))
 
-/** Encodes host names and IP addresses. @throws CaError CA_BAD_ARGUMENT for anything else */
+/**
+ * Encodes host names and IP addresses.
+ *
+ * @throws CaError CA_BAD_ARGUMENT for anything else
+ */
 export function subjectAltNames(hosts: readonly string[]): Extension {
   const names = hosts.map(
     (host) => new GeneralName(isIP(host) === 0 ? { dNSName: dnsName(host) } : { iPAddress: plainAddress(host) }),

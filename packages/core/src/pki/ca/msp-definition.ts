@@ -16,7 +16,11 @@ export interface NodeOus {
 /** Fabric's default unit names. */
 export const DEFAULT_NODE_OUS: NodeOus = { client: 'client', peer: 'peer', admin: 'admin', orderer: 'orderer' }
 
-/** Rejects an unknown role, whose certificates no MSP would accept. @throws CaError CA_BAD_ARGUMENT */
+/**
+ * Rejects an unknown role, whose certificates no MSP would accept.
+ *
+ * @throws CaError CA_BAD_ARGUMENT
+ */
 export function checkRole(role: string): void {
   if (!Object.hasOwn(DEFAULT_NODE_OUS, role)) throw new CaError('CA_BAD_ARGUMENT', `there is no role '${role}'`, { role })
 }

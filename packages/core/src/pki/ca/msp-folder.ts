@@ -108,7 +108,11 @@ export function fileName(kind: string, mspId: string, index: number): string {
   return `${stem}.${mspId.replace(/[^\w.-]/g, '_')}-${index}.pem`
 }
 
-/** Reads an MSP folder written by cryptogen, Fabric CA or `writeMspFolder`. @throws CaError CA_BAD_FOLDER */
+/**
+ * Reads an MSP folder written by cryptogen, Fabric CA or `writeMspFolder`.
+ *
+ * @throws CaError CA_BAD_FOLDER
+ */
 export async function readMspFolder(folder: string, mspId: string): Promise<LocalMsp> {
   const lists = Object.fromEntries(
     await Promise.all(

@@ -21,7 +21,11 @@ export function newKeyFor(commonName: string, crypto?: CryptoChoice): NewKey {
   }
 }
 
-/** Creates a CSR for an existing key (PEM, PKCS#8 or SEC 1). @throws CryptoError CRYPTO_BAD_KEY */
+/**
+ * Creates a CSR for an existing key (PEM, PKCS#8 or SEC 1).
+ *
+ * @throws CryptoError CRYPTO_BAD_KEY
+ */
 export function requestFor(commonName: string, privateKey: string, crypto?: CryptoChoice): string {
   const provider = cryptoProvider(crypto)
   return signingRequest(commonName, provider.importPrivateKey(privateKeyFromPem(privateKey)), provider)

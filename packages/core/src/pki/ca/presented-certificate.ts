@@ -29,7 +29,11 @@ export interface PresentedCertificate {
   isIssuedBy(authority: string): boolean
 }
 
-/** Parses one certificate (PEM). @throws CaError CA_BAD_CERTIFICATE */
+/**
+ * Parses one certificate (PEM).
+ *
+ * @throws CaError CA_BAD_CERTIFICATE
+ */
 export function presentedCertificate(pem: string, crypto?: CryptoChoice): PresentedCertificate {
   const provider = cryptoProvider(crypto)
   const certificate = read(pem)

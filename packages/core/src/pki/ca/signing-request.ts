@@ -18,7 +18,11 @@ export interface CertificationRequest {
   readonly point: Uint8Array
 }
 
-/** Parses a PKCS#10 CSR (PEM) and verifies its signature. @throws CaError CA_BAD_REQUEST */
+/**
+ * Parses a PKCS#10 CSR (PEM) and verifies its signature.
+ *
+ * @throws CaError CA_BAD_REQUEST
+ */
 export function readSigningRequest(pem: string, crypto?: CryptoChoice): CertificationRequest {
   const provider = cryptoProvider(crypto)
   try {

@@ -39,7 +39,11 @@ export function encodeValue(
   return bytes.subarray(0, bytes.writeUInt32LE(valueChecksum(namespace, key, value, metadata, version), at + value.length))
 }
 
-/** Decodes a value and verifies its checksum. Value and metadata are views of `bytes`. @throws StateError STATE_DB_CORRUPT */
+/**
+ * Decodes a value and verifies its checksum. Value and metadata are views of `bytes`.
+ *
+ * @throws StateError STATE_DB_CORRUPT
+ */
 export function decodeValue(namespace: string, key: string, bytes: Buffer): VersionedValue {
   try {
     const end = bytes.length - CHECKSUM_BYTES

@@ -141,7 +141,11 @@ export abstract class RemoteStateDB implements StateDB {
     throw new StateError('STATE_DB_DIVERGED', message, { found, expected: confirmed })
   }
 
-  /** Returns an entry that was read, if it matches its `valueChecksum`. @throws StateError STATE_DB_CORRUPT */
+  /**
+   * Returns an entry that was read, if it matches its `valueChecksum`.
+   *
+   * @throws StateError STATE_DB_CORRUPT
+   */
   protected verified(entry: StateEntry, checksum: unknown): StateEntry {
     const { namespace, key, value, metadata, version } = entry
     if (valueChecksum(namespace, key, value, metadata, version) === checksum) return entry

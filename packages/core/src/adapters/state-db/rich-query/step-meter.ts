@@ -18,7 +18,11 @@ export class StepMeter {
   #current = 0
   #task = 'compiling the query'
 
-  /** Starts a task that runs without interruption. @param task describes it in the error, and must not quote stored data */
+  /**
+   * Starts a task that runs without interruption.
+   *
+   * @param task describes it in the error, and must not quote stored data
+   */
   begin(task: string): void {
     this.#total += this.#current
     this.#current = 0

@@ -85,7 +85,11 @@ export class PackageRegistry {
     return this.indexes.values().some((each) => each.length > 0)
   }
 
-  /** Installs a package in Fabric's format; resolves when it is durable. @throws LifecycleRefusal */
+  /**
+   * Installs a package in Fabric's format; resolves when it is durable.
+   *
+   * @throws LifecycleRefusal
+   */
   install(bytes: Uint8Array): Promise<InstalledPackage> {
     return this.installMutex.run(() => this.persist(bytes))
   }

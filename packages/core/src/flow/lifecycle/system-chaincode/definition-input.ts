@@ -11,7 +11,11 @@ const MAX_NAME_CHARS = 256
 /** The most distinct certificates that the collections of a definition name as members. Each takes about a millisecond to validate. */
 const MAX_MEMBER_CERTIFICATES = 64
 
-/** Checks name, version and collections of a proposed definition. @throws LifecycleRefusal */
+/**
+ * Checks name, version and collections of a proposed definition.
+ *
+ * @throws LifecycleRefusal
+ */
 export function checkDefinitionInput(
   name: string,
   version: string,
@@ -42,7 +46,11 @@ export function checkDefinitionInput(
   return configs
 }
 
-/** Checks that a new definition retains every committed collection with its `blockToLive`. @throws LifecycleRefusal */
+/**
+ * Checks that a new definition retains every committed collection with its `blockToLive`.
+ *
+ * @throws LifecycleRefusal
+ */
 export function checkCollectionsRetained(
   proposed: readonly StaticCollectionConfig[],
   committed: CollectionConfigPackage | undefined,

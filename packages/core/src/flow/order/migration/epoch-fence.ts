@@ -67,7 +67,11 @@ export class EpochFence {
     return this.final !== undefined
   }
 
-  /** Ends the epoch for the plugin. @param last the epoch's last configuration */
+  /**
+   * Ends the epoch for the plugin.
+   *
+   * @param last the epoch's last configuration
+   */
   close(last: OrderingConfig): void {
     this.final ??= { tip: { ...this.base.tip, consenterMetadata: this.metadata }, config: withinEpoch(last, this.base.config) }
   }

@@ -36,11 +36,19 @@ export interface MigrationSupport {
   isOrderer(node: string, consensusType: string): boolean
   /** Whether the network has other plugins too, and this orderer runs none of them. */
   isNewcomer(consensusType: string): boolean
-  /** Checks that the orderers of the plugin that `next` names can take over. @throws OrderError ORDER_CONFIG_REFUSED */
+  /**
+   * Checks that the orderers of the plugin that `next` names can take over.
+   *
+   * @throws OrderError ORDER_CONFIG_REFUSED
+   */
   checkTakeover(next: ChannelConfig): Promise<void>
 }
 
-/** Returns the epoch of a config block. It reads only the epoch's config blocks and their parents. @throws OrderError ORDER_CHAIN_EMPTY */
+/**
+ * Returns the epoch of a config block. It reads only the epoch's config blocks and their parents.
+ *
+ * @throws OrderError ORDER_CHAIN_EMPTY
+ */
 export async function findEpoch(
   store: BlockStore,
   configBlock: Block,

@@ -55,7 +55,11 @@ export class ChaincodeRuntimes {
     await awaitAll(this.started.splice(0).map(async (runtime) => runtime.stop()))
   }
 
-  /** Returns where a chaincode would run. @throws ChaincodeError CHAINCODE_LOAD_FAILED if the operator does not allow that */
+  /**
+   * Returns where a chaincode would run.
+   *
+   * @throws ChaincodeError CHAINCODE_LOAD_FAILED if the operator does not allow that
+   */
   allowedMode(name: string, source: ChaincodeSource, { sandboxed = false } = this.plugins.capabilities): ChaincodeMode {
     let mode: ChaincodeMode = sandboxed ? 'sandbox' : 'module'
     if (source.kind === 'server') mode = 'external'

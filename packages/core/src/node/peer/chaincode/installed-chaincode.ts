@@ -140,7 +140,11 @@ export class InstalledChaincode implements ChaincodeInstance {
     await loaded.close()
   }
 
-  /** Loads the code unless it is loaded already. @throws ChaincodeError CHAINCODE_LOAD_FAILED */
+  /**
+   * Loads the code unless it is loaded already.
+   *
+   * @throws ChaincodeError CHAINCODE_LOAD_FAILED
+   */
   async prepare(): Promise<ChaincodeInstance> {
     this.loading ??= this.load()
     const { loading } = this

@@ -24,7 +24,11 @@ export interface DiscoveredOrganization {
 /** The dependencies of {@link Discovery}. @internal */
 export interface DiscoveryDeps {
   readonly provider: IdentityProvider
-  /** Returns undefined if the peer has not joined the channel. @throws NodeError NODE_STOPPED */
+  /**
+   * Returns undefined if the peer has not joined the channel.
+   *
+   * @throws NodeError NODE_STOPPED
+   */
   readonly channel: (name: string) => PeerChannel | undefined
   readonly channels: () => readonly string[]
   /** Returns the local and remote peers of a channel. */
@@ -69,7 +73,11 @@ export class Discovery {
     return caller
   }
 
-  /** Returns the MSPs and orderer endpoints in a channel's config. @throws NodeError NODE_UNKNOWN_CHANNEL */
+  /**
+   * Returns the MSPs and orderer endpoints in a channel's config.
+   *
+   * @throws NodeError NODE_UNKNOWN_CHANNEL
+   */
   config(channel: string): readonly DiscoveredOrganization[] {
     const { config } = this.channelOf(channel)
     const found = new Map<string, DiscoveredOrganization>()

@@ -162,7 +162,11 @@ export class EndorsementCoordinator {
     }
   }
 
-  /** Waits until the endorsers reach a height. @throws EndorseError on timeout */
+  /**
+   * Waits until the endorsers reach a height.
+   *
+   * @throws EndorseError on timeout
+   */
   private async reach(
     barrier: HeightBarrier,
     { transactionId }: ProposalCall,

@@ -63,7 +63,11 @@ export class TransientFiles {
     return this.segments.size === 0
   }
 
-  /** Returns the stored records, oldest first. @throws PrivateDataError TRANSIENT_STORE_FORMAT_UNKNOWN */
+  /**
+   * Returns the stored records, oldest first.
+   *
+   * @throws PrivateDataError TRANSIENT_STORE_FORMAT_UNKNOWN
+   */
   async load(): Promise<TransientRecord[]> {
     const names = await this.disk.list(this.folder)
     // An interrupted rewrite leaves a temporary file with values in it.

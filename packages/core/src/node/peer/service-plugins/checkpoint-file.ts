@@ -35,7 +35,11 @@ export class CheckpointFile {
     return text === this.encode(next === 0 ? undefined : await ledger.block(next - 1)) ? next : undefined
   }
 
-  /** Resolves when the record is durable. @param last undefined if no block has been handled */
+  /**
+   * Resolves when the record is durable.
+   *
+   * @param last undefined if no block has been handled
+   */
   write(last: Block | undefined): Promise<void> {
     return writeAtomic(this.disk, this.path, Buffer.from(this.encode(last)))
   }

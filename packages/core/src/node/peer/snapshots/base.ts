@@ -12,7 +12,11 @@ export async function numbersIn(disk: Disk, folder: string): Promise<number[]> {
   return names.map(Number).sort((a, b) => a - b)
 }
 
-/** Opens the base snapshot of a channel's ledger, if it has one. @throws SnapshotError */
+/**
+ * Opens the base snapshot of a channel's ledger, if it has one.
+ *
+ * @throws SnapshotError
+ */
 export async function retainedSnapshot(disk: Disk, channel: string): Promise<SnapshotReader | undefined> {
   const block = (await numbersIn(disk, baseFolder(channel))).at(-1)
   if (block === undefined) return undefined

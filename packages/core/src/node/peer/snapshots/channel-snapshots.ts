@@ -70,7 +70,11 @@ export class ChannelSnapshots {
     return this.current
   }
 
-  /** Takes a snapshot of the last committed block, or returns the one that exists. @throws SnapshotError SNAPSHOT_UNSUPPORTED */
+  /**
+   * Takes a snapshot of the last committed block, or returns the one that exists.
+   *
+   * @throws SnapshotError SNAPSHOT_UNSUPPORTED
+   */
   create(): Promise<LedgerSnapshot> {
     return this.committer.betweenCommits(() => this.write())
   }

@@ -11,7 +11,11 @@ export interface Expected {
   readonly member: Uint8Array | undefined
 }
 
-/** Reads a whole snapshot before any of it is stored. @throws SnapshotError */
+/**
+ * Reads a whole snapshot before any of it is stored.
+ *
+ * @throws SnapshotError
+ */
 export async function checkSnapshot(
   snapshot: SnapshotReader,
   { channel, hash, member }: Expected,

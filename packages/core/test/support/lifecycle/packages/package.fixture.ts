@@ -1,6 +1,10 @@
 import { gzipSync } from 'node:zlib'
 
-/** A tar archive, as Fabric's command line writes it. @param type type flag of all entries */
+/**
+ * A tar archive, as Fabric's command line writes it.
+ *
+ * @param type type flag of all entries
+ */
 export function tar(files: Readonly<Record<string, string | Uint8Array>>, type = '0', link = ''): Uint8Array {
   const blocks: Uint8Array[] = []
   for (const [name, given] of Object.entries(files)) {
