@@ -190,6 +190,28 @@ describe('every rule has one home', () => {
   })
 })
 
+describe('one style', () => {
+  it('members are `private`; `#name` is for secrets, which must not be logged, and for the base classes of plugins', () => {
+    const files = shipped.filter((file) => /\bthis\.#/.test(withoutComments(file.text))).map(({ path }) => path)
+    expect(files.map((path) => path.replace(/^packages\/|src\//g, ''))).toEqual([
+      'chaincode-sandbox/guest/crypto.ts',
+      'core/adapters/environment/random.ts',
+      'core/adapters/identity/x509-identity-provider.ts',
+      'core/adapters/signature-pool/threaded-signature-pool.ts',
+      'core/adapters/signature-pool/worker-group.ts',
+      'core/adapters/state-db/remote/remote-state-db.ts',
+      'core/pki/ca/certificate-authority.ts',
+      'statedb-couchdb/client.ts',
+      'transport-tcp/tcp-transport.ts',
+    ])
+  })
+
+  it('a docstring tag starts its line', () => {
+    const inline = /^\s*(?:\/\*\*|\*) .*\S @(?:throws|param|returns)\b.*$/gm
+    expect(offenses(everything, (file) => file.text.match(inline) ?? [])).toEqual([])
+  })
+})
+
 describe('determinism', () => {
   /** Folders whose code gets time, randomness and timers from the environment port only. */
   const pure = shipped.filter((file) =>

@@ -31,13 +31,13 @@ class GrowingNetwork {
   readonly samples: Sample[] = []
   readonly restarts: number[] = []
   memory = 0
-  readonly #process: Child
+  private readonly process: Child
 
   constructor(size: number, mode: 'batches' | 'single') {
     this.size = size
     // Use Node's default heap options. A young generation of hundreds of megabytes would fill long after the ledger's
     // caches.
-    this.#process = Child.node(`the network of size ${size}`, new URL('growing-network.ts', import.meta.url), [mode], {
+    this.process = Child.node(`the network of size ${size}`, new URL('growing-network.ts', import.meta.url), [mode], {
       execArgv: ['--expose-gc'],
       ipc: 'json',
       stderr: 'inherit',
@@ -45,11 +45,11 @@ class GrowingNetwork {
   }
 
   async ready(): Promise<void> {
-    await this.#process.waitForMessage()
+    await this.process.waitForMessage()
   }
 
   async call(request: Request): Promise<Reply> {
-    const reply = await this.#process.request<Reply>(request, undefined, Infinity)
+    const reply = await this.process.request<Reply>(request, undefined, Infinity)
     this.memory = reply.memoryMiB
     return reply
   }
@@ -60,8 +60,8 @@ class GrowingNetwork {
   }
 
   async stop(): Promise<void> {
-    this.#process.send({ do: 'end' } satisfies Request)
-    await this.#process.exited
+    this.process.send({ do: 'end' } satisfies Request)
+    await this.process.exited
   }
 }
 

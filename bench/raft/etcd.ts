@@ -38,11 +38,11 @@ export const putRequest = (key: string, value: Uint8Array): Uint8Array =>
 export const txnRequest = (puts: readonly Uint8Array[]): Uint8Array => Buffer.concat(puts.map((put) => field(2, field(2, put))))
 
 export class EtcdCluster {
-  readonly #children: Child[]
+  private readonly children: Child[]
   readonly clients: readonly GrpcClient[]
 
   private constructor(children: Child[], clients: readonly GrpcClient[]) {
-    this.#children = children
+    this.children = children
     this.clients = clients
   }
 
@@ -88,7 +88,7 @@ export class EtcdCluster {
       for (let i = 0; i < nodes; i++)
         clients.push(await connectWithRetry(client(i), { ca: ca.certificate, cert: certificate, key: privateKey! }))
       const cluster = new EtcdCluster(children, clients)
-      await cluster.#waitUntilServing()
+      await cluster.waitUntilServing()
       return cluster
     } catch (error) {
       await Promise.all(children.map((child) => child.kill()))
@@ -106,10 +106,10 @@ export class EtcdCluster {
 
   async stop(): Promise<void> {
     await Promise.all(this.clients.map((client) => client.close()))
-    await Promise.all(this.#children.map((child) => child.kill()))
+    await Promise.all(this.children.map((child) => child.kill()))
   }
 
-  async #waitUntilServing(): Promise<void> {
+  private async waitUntilServing(): Promise<void> {
     for (const end = performance.now() + START_TIMEOUT_MS; ; ) {
       try {
         for (let i = 0; i < this.clients.length; i++) await this.put(i, 'ready', Buffer.from('yes'))

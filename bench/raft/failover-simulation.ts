@@ -18,12 +18,12 @@ export interface FailoverTimes {
 /** A queue of events in virtual time. Simultaneous events run in insertion order. */
 class EventQueue {
   now = 0
-  readonly #heap: { readonly at: number; readonly order: number; readonly run: () => void }[] = []
-  #order = 0
+  private readonly heap: { readonly at: number; readonly order: number; readonly run: () => void }[] = []
+  private order = 0
 
   add(delay: number, run: () => void): void {
-    const heap = this.#heap
-    const item = { at: this.now + delay, order: this.#order++, run }
+    const heap = this.heap
+    const item = { at: this.now + delay, order: this.order++, run }
     let i = heap.push(item) - 1
     for (let parent = (i - 1) >> 1; i > 0 && before(item, heap[parent]!); parent = (i - 1) >> 1) {
       heap[i] = heap[parent]!
@@ -33,7 +33,7 @@ class EventQueue {
   }
 
   step(): void {
-    const heap = this.#heap
+    const heap = this.heap
     const first = heap[0]!
     const last = heap.pop()!
     if (heap.length > 0) {
@@ -82,7 +82,7 @@ export function failoverGap(random: Random, { electionTimeout, heartbeat }: Fail
 
   class Node {
     readonly core: RaftCore
-    #timerAt = Number.POSITIVE_INFINITY
+    private timerAt = Number.POSITIVE_INFINITY
 
     constructor(id: number) {
       const membership = { voters: MEMBERS, outgoing: [], learners: [] }
@@ -108,11 +108,11 @@ export function failoverGap(random: Random, { electionTimeout, heartbeat }: Fail
         if (last !== undefined) core.applied(last.index)
       }
       // A postponed deadline needs no new timer: the armed one fires early and is rearmed.
-      if (core.deadline < this.#timerAt) {
+      if (core.deadline < this.timerAt) {
         const deadline = core.deadline
-        this.#timerAt = deadline
+        this.timerAt = deadline
         this.later(Math.max(0, deadline - events.now), () => {
-          if (this.#timerAt === deadline) this.#timerAt = Number.POSITIVE_INFINITY
+          if (this.timerAt === deadline) this.timerAt = Number.POSITIVE_INFINITY
           core.tick(events.now)
         })
       }

@@ -11,10 +11,10 @@ export class GrpcFailure extends Error {
 
 /** A minimal client for unary gRPC calls over one HTTP/2 connection, for low-overhead load generation. */
 export class GrpcClient {
-  readonly #session: ClientHttp2Session
+  private readonly session: ClientHttp2Session
 
   private constructor(session: ClientHttp2Session) {
-    this.#session = session
+    this.session = session
   }
 
   static connect(url: string, tls: { readonly ca: string; readonly cert: string; readonly key: string }): Promise<GrpcClient> {
@@ -34,7 +34,7 @@ export class GrpcClient {
   /** Resolves to the response message. Rejects with GrpcFailure or the connection's error. */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      const stream = this.#session.request({
+      const stream = this.session.request({
         [constants.HTTP2_HEADER_METHOD]: 'POST',
         [constants.HTTP2_HEADER_PATH]: path,
         [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc',
@@ -65,7 +65,7 @@ export class GrpcClient {
 
   close(): Promise<void> {
     return new Promise((resolve) => {
-      this.#session.close(() => resolve())
+      this.session.close(() => resolve())
     })
   }
 }

@@ -18,55 +18,55 @@ const initialSnapshot: Snapshot = {
 
 /** The cores and a queue of the messages in flight between them. */
 class Cluster {
-  readonly #cores: readonly RaftCore[]
-  #queue: Message[] = []
-  #now = 0
-  #compacted = 0
+  private readonly cores: readonly RaftCore[]
+  private queue: Message[] = []
+  private now = 0
+  private compacted = 0
   messages = 0
   committed = 0
 
   constructor() {
-    this.#cores = IDS.map((id) => new RaftCore({ id, incarnation: id }, { snapshot: initialSnapshot }, () => id / 10, 0))
-    this.#now = 1_000
-    this.#cores[0]!.tick(this.#now)
+    this.cores = IDS.map((id) => new RaftCore({ id, incarnation: id }, { snapshot: initialSnapshot }, () => id / 10, 0))
+    this.now = 1_000
+    this.cores[0]!.tick(this.now)
     this.run()
     this.messages = 0
   }
 
   /** Makes one proposal at the leader and processes everything that follows from it. */
   round(payloads: readonly Uint8Array[]): void {
-    this.#now += 0.01
-    const leader = this.#cores[0]!
-    if (!leader.propose(payloads, this.#now).accepted) throw new Error('the proposal was rejected')
+    this.now += 0.01
+    const leader = this.cores[0]!
+    if (!leader.propose(payloads, this.now).accepted) throw new Error('the proposal was rejected')
     this.run()
-    if (this.committed - this.#compacted < 4096) return
-    this.#compacted = this.committed
-    this.#compact()
+    if (this.committed - this.compacted < 4096) return
+    this.compacted = this.committed
+    this.compact()
   }
 
-  #compact(): void {
-    for (const core of this.#cores) core.compact(core.snapshotAt(core.status.applied, new Uint8Array(0)), 100)
+  private compact(): void {
+    for (const core of this.cores) core.compact(core.snapshotAt(core.status.applied, new Uint8Array(0)), 100)
   }
 
   run(): void {
-    for (const core of this.#cores) this.#drain(core)
-    while (this.#queue.length > 0) {
-      const batch = this.#queue
-      this.#queue = []
+    for (const core of this.cores) this.drain(core)
+    while (this.queue.length > 0) {
+      const batch = this.queue
+      this.queue = []
       this.messages += batch.length
-      for (const message of batch) this.#cores[message.to - 1]!.receive(message, this.#now)
-      for (const core of this.#cores) this.#drain(core)
+      for (const message of batch) this.cores[message.to - 1]!.receive(message, this.now)
+      for (const core of this.cores) this.drain(core)
     }
   }
 
-  #drain(core: RaftCore): void {
-    for (let effects = core.take(this.#now); effects !== undefined; effects = core.take(this.#now)) {
-      for (const message of effects.messages) this.#queue.push(message)
-      if (effects.persist !== undefined) core.persisted(effects.persist.sequence, this.#now)
+  private drain(core: RaftCore): void {
+    for (let effects = core.take(this.now); effects !== undefined; effects = core.take(this.now)) {
+      for (const message of effects.messages) this.queue.push(message)
+      if (effects.persist !== undefined) core.persisted(effects.persist.sequence, this.now)
       const last = effects.committed[effects.committed.length - 1]
       if (last !== undefined) {
         core.applied(last.index)
-        if (core === this.#cores[0]) this.committed += effects.committed.length
+        if (core === this.cores[0]) this.committed += effects.committed.length
       }
     }
   }

@@ -15,7 +15,7 @@ type Spaces = Map<string, Map<string, VersionedValue>>
 class View implements StateSnapshot {
   readonly spaces: Spaces
   height: Height | undefined
-  #released = false
+  private released = false
 
   constructor(spaces: Spaces, height: Height | undefined) {
     this.spaces = spaces
@@ -23,7 +23,7 @@ class View implements StateSnapshot {
   }
 
   get(namespace: string, key: string): VersionedValue | undefined {
-    if (this.#released) throw new StateError('STATE_SNAPSHOT_RELEASED', 'the snapshot was released')
+    if (this.released) throw new StateError('STATE_SNAPSHOT_RELEASED', 'the snapshot was released')
     return this.spaces.get(namespace)?.get(key)
   }
 
@@ -45,7 +45,7 @@ class View implements StateSnapshot {
   }
 
   release(): void {
-    this.#released = true
+    this.released = true
   }
 }
 

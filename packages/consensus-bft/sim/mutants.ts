@@ -27,26 +27,26 @@ export const mutants: readonly Mutant[] = [
     // The host refuses the blocks of the previous mutant at once. This one collects enough seals, so only twins expose it.
     name: 'bft: quorum of 2f+1 at five consenters, except for seals',
     file: replica,
-    find: 'const { sealed } = this.#core',
-    replace: `Object.assign(this.#core.committee, { quorum: 2 * this.#core.committee.faults + 1 })
-      const sealed = this.#core.sealed?.seals.length >= this.#deps.host.config.quorum ? this.#core.sealed : undefined`,
+    find: 'const { sealed } = this.core',
+    replace: `Object.assign(this.core.committee, { quorum: 2 * this.core.committee.faults + 1 })
+      const sealed = this.core.sealed?.seals.length >= this.deps.host.config.quorum ? this.core.sealed : undefined`,
     focus: twins(5),
     seed: 4,
   },
   {
     name: 'bft: seal sent with the commit vote',
     file: instance,
-    find: "output.votes.push({ message: { type: 'commit', height, round, value } })\n  }\n\n  #decide",
+    find: "output.votes.push({ message: { type: 'commit', height, round, value } })\n  }\n\n  private decide",
     replace:
-      "output.votes.push({ message: { type: 'commit', height, round, value } }, { message: { type: 'seal', height, value, nonce: UNSIGNED, signature: UNSIGNED } })\n  }\n\n  #decide",
+      "output.votes.push({ message: { type: 'commit', height, round, value } }, { message: { type: 'seal', height, value, nonce: UNSIGNED, signature: UNSIGNED } })\n  }\n\n  private decide",
     focus: { nodes: 4, faults: ['honest', 'split'] },
     seed: 1,
   },
   {
     name: 'bft: decision on the seals of f consenters',
     file: instance,
-    find: '.length > this.#context.committee.faults) this.#decide',
-    replace: '.length >= this.#context.committee.faults) this.#decide',
+    find: '.length > this.context.committee.faults) this.decide',
+    replace: '.length >= this.context.committee.faults) this.decide',
     focus: attack('votes for an invented value'),
     seed: 0,
   },
@@ -61,8 +61,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft: lock not synced before the commit vote',
     file: replica,
-    find: 'Promise.all([signed, durable, this.#lastVote])',
-    replace: "Promise.all([signed, vote.message.type === 'commit' || durable, this.#lastVote])",
+    find: 'Promise.all([signed, durable, this.lastVote])',
+    replace: "Promise.all([signed, vote.message.type === 'commit' || durable, this.lastVote])",
     focus: crashes,
     seed: 7,
   },
@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft: lock left out of a round change',
     file: instance,
-    find: 'prepared: this.#lock,',
+    find: 'prepared: this.lock,',
     replace: 'prepared: undefined,',
     focus: twins(4),
     seed: 0,
@@ -133,8 +133,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft: proposals not validated',
     file: replica,
-    find: 'this.#core.validated(proposal, rejection === undefined)',
-    replace: 'this.#core.validated(proposal, true)',
+    find: 'this.core.validated(proposal, rejection === undefined)',
+    replace: 'this.core.validated(proposal, true)',
     focus: attack('forged envelope'),
     seed: 0,
   },
@@ -149,7 +149,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft: heartbeats count as progress',
     file: instance,
-    find: 'Math.max(this.#busyTicks, silentTicks) > timeout',
+    find: 'Math.max(this.busyTicks, silentTicks) > timeout',
     replace: 'silentTicks > timeout',
     focus: { ...attack('frozen leader'), options: { censorshipTimeout: 1_000_000 } },
     seed: 0,
@@ -157,7 +157,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft: early messages not limited',
     file: `${bft}/ordering/inbox.ts`,
-    find: 'this.#count < INBOX_MESSAGES &&',
+    find: 'this.heldCount < INBOX_MESSAGES &&',
     replace: '',
     focus: attack('flood from the future'),
     seed: 0,

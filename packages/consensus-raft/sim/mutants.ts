@@ -2,7 +2,7 @@ import type { Focus, Mutant } from '@heddle/testkit/simulator'
 
 const raft = 'packages/consensus-raft/src'
 const outbox = `${raft}/core/outbox.ts`
-const durabilityCheck = 'if (sequence <= this.#durable) {'
+const durabilityCheck = 'if (sequence <= this.durable) {'
 
 /** Leadership changes again before the previous leader has recovered. */
 const leaderChanges: Focus = {
@@ -18,19 +18,19 @@ export const mutants: readonly Mutant[] = [
     name: 'raft core: votes sent before they are durable',
     file: outbox,
     find: durabilityCheck,
-    replace: "if ((message.type === 'vote-result' && message.to !== this.#owner) || sequence <= this.#durable) {",
+    replace: "if ((message.type === 'vote-result' && message.to !== this.owner) || sequence <= this.durable) {",
   },
   {
     name: 'raft core: votes requested before the term is durable',
     file: outbox,
     find: durabilityCheck,
-    replace: "if (message.type === 'vote' || sequence <= this.#durable) {",
+    replace: "if (message.type === 'vote' || sequence <= this.durable) {",
   },
   {
     name: 'raft core: appends acknowledged before they are durable',
     file: outbox,
     find: durabilityCheck,
-    replace: "if (message.type === 'append-result' || sequence <= this.#durable) {",
+    replace: "if (message.type === 'append-result' || sequence <= this.durable) {",
   },
   {
     name: 'raft core: leader counts its entries before they are durable',
@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'raft core: no leadership transfer when the disk stalls',
     file: `${raft}/core/leader.ts`,
-    find: 'if (this.#isDiskStalled()) this.#transferLeadership()',
+    find: 'if (this.isDiskStalled()) this.transferLeadership()',
     replace: '',
   },
   {
@@ -137,7 +137,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'raft: entries applied again after a restart',
     file: `${raft}/ordering/applier.ts`,
-    find: 'if (index <= this.#appliedIndex) {',
+    find: 'if (index <= this.lastApplied) {',
     replace: 'if (index < 0) {',
   },
   {
@@ -169,8 +169,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'raft: config change without a barrier',
     file: `${raft}/ordering/leader-intake.ts`,
-    find: 'return this.#ready && !this.#configInFlight',
-    replace: 'return this.#ready',
+    find: 'return this.ready && !this.configInFlight',
+    replace: 'return this.ready',
     focus: { faults: ['config-update'] },
   },
   {

@@ -94,8 +94,8 @@ export class TradeChannel {
     const admin = { identity, mspId, sign: (data: Uint8Array) => signer!.sign(data) }
     const signatures = [await signConfigUpdate(bytes, admin, this.nonce())]
     const envelope = await configUpdateEnvelope(bytes, signatures, admin, { timestamp: Date.now(), nonce: this.nonce() })
-    const { blockNumber } = await services.broadcast(TRADE, new EnvelopeView(envelope))
-    return (await services.block(TRADE, blockNumber))!
+    const { blockNumber } = await api.broadcast(TRADE, new EnvelopeView(envelope))
+    return (await api.block(TRADE, blockNumber))!
   }
 
   /** Waits until an orderer is active and has the same blocks as the initial orderers. */

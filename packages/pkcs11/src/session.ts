@@ -29,17 +29,17 @@ const rejectedPins = new Map<string, { readonly pin: string; readonly error: Pkc
 
 /** A session with a token. It opens on first use and again after a failure. The caller runs one operation at a time. */
 export class Session {
-  readonly #access: () => TokenAccess
-  #open: OpenSession | undefined
+  private readonly access: () => TokenAccess
+  private open: OpenSession | undefined
 
   constructor(access: () => TokenAccess) {
-    this.#access = access
+    this.access = access
   }
 
   /** Generates a key that cannot leave the token, and returns its uncompressed point. */
   generateKey(label: string): Uint8Array {
     try {
-      const { api, handle } = this.#connect()
+      const { api, handle } = this.connect()
       const common = [
         { type: CK.A_TOKEN, value: true },
         { type: CK.A_LABEL, value: label },
@@ -59,32 +59,32 @@ export class Session {
       for (const key of [privateKey, publicKey]) api.C_SetAttributeValue(handle, key, [{ type: CK.A_ID, value: sha256(point) }])
       return point
     } catch (error) {
-      throw this.#failed(`generate a key for ${label}`, error)
+      throw this.failed(`generate a key for ${label}`, error)
     }
   }
 
   /** Signs on a thread of Node's pool. */
   async sign(key: KeyReference, message: Uint8Array): Promise<Uint8Array> {
     try {
-      const { api, handle } = this.#startSigning(key)
+      const { api, handle } = this.startSigning(key)
       return toLowS(encodeSignature(await api.C_SignAsync(handle, sha256(message), Buffer.alloc(SIGNATURE_BYTES))))
     } catch (error) {
-      throw this.#failed(`sign for ${key.owner}`, error)
+      throw this.failed(`sign for ${key.owner}`, error)
     }
   }
 
   signSync(key: KeyReference, message: Uint8Array): Uint8Array {
     try {
-      const { api, handle } = this.#startSigning(key)
+      const { api, handle } = this.startSigning(key)
       return toLowS(encodeSignature(api.C_Sign(handle, sha256(message), Buffer.alloc(SIGNATURE_BYTES))))
     } catch (error) {
-      throw this.#failed(`sign for ${key.owner}`, error)
+      throw this.failed(`sign for ${key.owner}`, error)
     }
   }
 
   close(): void {
-    const open = this.#open
-    this.#open = undefined
+    const open = this.open
+    this.open = undefined
     try {
       open?.api.C_CloseSession(open.handle)
     } catch {
@@ -92,8 +92,8 @@ export class Session {
     }
   }
 
-  #startSigning({ id, owner }: KeyReference): OpenSession {
-    const open = this.#connect()
+  private startSigning({ id, owner }: KeyReference): OpenSession {
+    const open = this.connect()
     const { api, handle, token, keys } = open
     let key = keys.get(id)
     if (key === undefined) {
@@ -113,31 +113,31 @@ export class Session {
     return open
   }
 
-  #connect(): OpenSession {
-    if (this.#open !== undefined) return this.#open
-    const { library, token, pin } = this.#access()
+  private connect(): OpenSession {
+    if (this.open !== undefined) return this.open
+    const { library, token, pin } = this.access()
     const tokenKey = `${library}\0${token}`
     const rejected = rejectedPins.get(tokenKey)
     if (rejected?.pin === pin) throw rejected.error
     const api = loadLibrary(library)
     const handle = api.C_OpenSession(slotOf(api, token), CK.F_SERIAL_SESSION | CK.F_RW_SESSION)
-    this.#open = { api, handle, token, keys: new Map() }
+    this.open = { api, handle, token, keys: new Map() }
     try {
       api.C_Login(handle, CK.U_USER, pin)
     } catch (cause) {
       const reason = reasonOf(cause)
       // All sessions of a process share one login.
-      if (reason === 'CKR_USER_ALREADY_LOGGED_IN') return this.#open
+      if (reason === 'CKR_USER_ALREADY_LOGGED_IN') return this.open
       if (!reason.startsWith('CKR_PIN_')) throw cause
       const error = new Pkcs11Error('PKCS11_PIN_REJECTED', `token '${token}' rejected the PIN (${reason})`, { token, reason })
       rejectedPins.set(tokenKey, { pin, error })
       throw error
     }
-    return this.#open
+    return this.open
   }
 
   /** Closes the session, whose state is unknown after a failure, and returns a typed error. */
-  #failed(action: string, cause: unknown): Pkcs11Error {
+  private failed(action: string, cause: unknown): Pkcs11Error {
     this.close()
     if (cause instanceof Pkcs11Error) return cause
     const reason = reasonOf(cause)

@@ -16,54 +16,54 @@ interface Slot {
 
 /** Finds, creates and replaces the databases of one peer. */
 export class CouchProvider implements StateDBProvider {
-  readonly #client: CouchClient
-  readonly #owner: StateOwner
+  private readonly client: CouchClient
+  private readonly owner: StateOwner
 
   constructor(client: CouchClient, owner: StateOwner) {
-    this.#client = client
-    this.#owner = owner
+    this.client = client
+    this.owner = owner
   }
 
   async open(channel: string): Promise<StateDB> {
-    const slots = await this.#slots(channel)
+    const slots = await this.slots(channel)
     const free = slots.find(({ ledger }) => ledger === undefined) ?? slots[0]!
-    const { name, ledger } = current(slots) ?? (await this.#create(free, channel, 0, false))
-    return CouchStateDB.open(this.#client, name, ledger!)
+    const { name, ledger } = current(slots) ?? (await this.create(free, channel, 0, false))
+    return CouchStateDB.open(this.client, name, ledger!)
   }
 
   async openStaging(channel: string): Promise<StateDB> {
-    const slots = await this.#slots(channel)
+    const slots = await this.slots(channel)
     const inUse = current(slots)
     const free = slots.find((slot) => slot !== inUse)!
-    const { name, ledger } = await this.#create(free, channel, (inUse?.ledger?.generation ?? 0) + 1, true)
-    return CouchStateDB.open(this.#client, name, ledger!)
+    const { name, ledger } = await this.create(free, channel, (inUse?.ledger?.generation ?? 0) + 1, true)
+    return CouchStateDB.open(this.client, name, ledger!)
   }
 
   async promoteStaging(channel: string): Promise<void> {
-    const slots = await this.#slots(channel)
+    const slots = await this.slots(channel)
     const staging = slots.find(({ ledger }) => ledger?.isStaging)
     if (staging === undefined) throw new StateError('STATE_DB_FAILED', `the rebuilt database of channel ${channel} is missing`)
-    await this.#client.request('PUT', `${staging.name}/${LEDGER_ID}`, { ...staging.ledger, isStaging: false })
-    for (const { name, ledger } of slots) if (ledger?.isStaging === false) await this.#client.request('DELETE', name)
+    await this.client.request('PUT', `${staging.name}/${LEDGER_ID}`, { ...staging.ledger, isStaging: false })
+    for (const { name, ledger } of slots) if (ledger?.isStaging === false) await this.client.request('DELETE', name)
   }
 
   async close(): Promise<void> {
-    this.#client.close()
+    this.client.close()
   }
 
   /** @throws StateError STATE_DB_FOREIGN, STATE_DB_FORMAT_UNKNOWN */
-  async #slots(channel: string): Promise<Slot[]> {
+  private async slots(channel: string): Promise<Slot[]> {
     const slots: Slot[] = []
     for (const suffix of SUFFIXES) {
-      const name = this.#owner.databaseName(channel) + suffix
-      const { status, body: info } = await this.#client.request<{ doc_count: number }>('GET', name, undefined, [404])
+      const name = this.owner.databaseName(channel) + suffix
+      const { status, body: info } = await this.client.request<{ doc_count: number }>('GET', name, undefined, [404])
       if (status === 404 || info.doc_count === 0) {
         slots.push({ name, ledger: undefined })
         continue
       }
-      const label = `the CouchDB database ${this.#client.url}/${name}`
-      const { body: ledger } = await this.#client.request<LedgerDocument>('GET', `${name}/${LEDGER_ID}`, undefined, [404])
-      this.#owner.check(label, channel, ledger.owner)
+      const label = `the CouchDB database ${this.client.url}/${name}`
+      const { body: ledger } = await this.client.request<LedgerDocument>('GET', `${name}/${LEDGER_ID}`, undefined, [404])
+      this.owner.check(label, channel, ledger.owner)
       if (ledger.format !== FORMAT)
         throw new StateError('STATE_DB_FORMAT_UNKNOWN', `${label} has format ${ledger.format}, not ${FORMAT}`)
       slots.push({ name, ledger })
@@ -72,12 +72,12 @@ export class CouchProvider implements StateDBProvider {
   }
 
   /** Creates the database of a slot. An empty one is kept, because an administrator may have created it with other settings. */
-  async #create({ name, ledger: leftover }: Slot, channel: string, generation: number, isStaging: boolean): Promise<Slot> {
-    if (leftover !== undefined) await this.#client.request('DELETE', name)
+  private async create({ name, ledger: leftover }: Slot, channel: string, generation: number, isStaging: boolean): Promise<Slot> {
+    if (leftover !== undefined) await this.client.request('DELETE', name)
     // One shard, because a peer writes one block at a time and each further shard adds to the cost of every request.
-    await this.#client.request('PUT', `${name}?q=1`, undefined, [412])
-    const ledger: LedgerDocument = { format: FORMAT, owner: this.#owner.label(channel), generation, isStaging }
-    await this.#client.request('PUT', `${name}/${LEDGER_ID}`, ledger)
+    await this.client.request('PUT', `${name}?q=1`, undefined, [412])
+    const ledger: LedgerDocument = { format: FORMAT, owner: this.owner.label(channel), generation, isStaging }
+    await this.client.request('PUT', `${name}/${LEDGER_ID}`, ledger)
     return { name, ledger }
   }
 }

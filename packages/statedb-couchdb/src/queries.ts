@@ -50,23 +50,23 @@ const fieldOf = (path: readonly string[]): string => ['value', ...path.map((name
 
 /** The Mango indexes of a database, and the queries that narrow a search in the server. */
 export class CouchQueries {
-  readonly #deps: QueryDeps
-  readonly #mutex = new Mutex()
+  private readonly deps: QueryDeps
+  private readonly mutex = new Mutex()
   /** The indexes that are built, by namespace. */
-  readonly #indexes = new Map<string, readonly OrderedIndex[]>()
+  private readonly indexes = new Map<string, readonly OrderedIndex[]>()
 
   constructor(deps: QueryDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   setIndexes(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
-    const { request } = this.#deps
-    return this.#mutex.run(async () => {
+    const { request } = this.deps
+    return this.mutex.run(async () => {
       const indexes = definitions.map((definition) => new OrderedIndex(definition))
       const names = indexes.map((index) => designName(namespace, index))
-      const built = (this.#indexes.get(namespace) ?? []).filter((index) => names.includes(designName(namespace, index)))
-      this.#indexes.set(namespace, built)
-      const obsolete = (await this.#designs()).filter((name) => name.startsWith(designPrefix(namespace)) && !names.includes(name))
+      const built = (this.indexes.get(namespace) ?? []).filter((index) => names.includes(designName(namespace, index)))
+      this.indexes.set(namespace, built)
+      const obsolete = (await this.designs()).filter((name) => name.startsWith(designPrefix(namespace)) && !names.includes(name))
       for (const name of obsolete) await request('DELETE', `_index/${name}/json/${VIEW}`)
       if (obsolete.length > 0) await request('POST', '_view_cleanup', {})
       for (const [i, each] of indexes.entries()) {
@@ -75,43 +75,43 @@ export class CouchQueries {
           partial_filter_selector: { namespace: namespaceField(namespace) },
         }
         await request('POST', '_index', couchJson({ ddoc: names[i]!, name: VIEW, type: 'json', index }))
-        await this.#awaitBuild(names[i]!)
+        await this.awaitBuild(names[i]!)
         built.push(each)
       }
-      this.#indexes.set(namespace, indexes)
+      this.indexes.set(namespace, indexes)
     })
   }
 
   /** Starts removing old entries from the files of the indexes. */
   async compact(): Promise<void> {
-    for (const name of await this.#designs()) {
-      await this.#awaitBuild(name)
-      await this.#deps.request('POST', `_compact/${name}`, {})
+    for (const name of await this.designs()) {
+      await this.awaitBuild(name)
+      await this.deps.request('POST', `_compact/${name}`, {})
     }
   }
 
   find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
-    const { getMany, range, oversized } = this.#deps
+    const { getMany, range, oversized } = this.deps
     // A Mango index omits a document that lacks any of its fields, so the query must require all of them.
     const required = new Set(query.conditions.map(({ path }) => fieldOf(path)))
-    const indexes = (this.#indexes.get(namespace) ?? []).filter(({ paths }) => {
+    const indexes = (this.indexes.get(namespace) ?? []).filter(({ paths }) => {
       const fields = paths.map(fieldOf)
       return new Set(fields).size === fields.length && fields.every((field) => required.has(field))
     })
     const source = {
       indexes,
-      scan: (index: OrderedIndex) => this.#scanIndex(namespace, index, query, after),
+      scan: (index: OrderedIndex) => this.scanIndex(namespace, index, query, after),
       getMany: (keys: readonly string[], maxBytes?: number) => getMany(namespace, keys, maxBytes),
       range: (start: string) => range(namespace, start),
     }
-    const found = findInIndexes(source, query, after) ?? this.#filter(namespace, query, after)
+    const found = findInIndexes(source, query, after) ?? this.filter(namespace, query, after)
     const prefix = statePath(namespace, '')
     const keys = [...oversized].flatMap((path) => (path.startsWith(prefix) ? path.slice(prefix.length) : []))
     return found === undefined || keys.length === 0 ? found : withKeys(found, keys, source.getMany)
   }
 
   /** Reads an index as a view, because `_find` cannot resume at a given row. */
-  #scanIndex(namespace: string, index: OrderedIndex, query: JsonQuery, after: QueryPosition | undefined): IndexScan {
+  private scanIndex(namespace: string, index: OrderedIndex, query: JsonQuery, after: QueryPosition | undefined): IndexScan {
     const { fixed, bounded, sorted, tiesByKey } = planQuery([index], query)!
     const { descending } = query
     const prefix = fixed.map(({ lower }) => lower!)
@@ -129,7 +129,7 @@ export class CouchQueries {
       const path = `_design/${designName(namespace, index)}/_view/${VIEW}`
       const { result, isCut } = await fitting(limit, (count, maxBytes) => {
         const body = couchJson({ ...range, limit: count + 1, reduce: false })
-        return this.#deps.request<{ rows?: ViewRow[]; reason?: string }>('POST', path, body, [400], maxBytes)
+        return this.deps.request<{ rows?: ViewRow[]; reason?: string }>('POST', path, body, [400], maxBytes)
       })
       const { rows, reason } = result
       // CouchDB refuses a range that ends before it starts.
@@ -145,7 +145,7 @@ export class CouchQueries {
   }
 
   /** Lets `_find` test every value of the namespace. It cannot start at a key, so the host scans for later pages in key order. */
-  #filter(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
+  private filter(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
     const tests = query.conditions
       .filter(({ path }) => path[0] !== '_id')
       .map(({ path, lower, upper }) => ({
@@ -158,7 +158,7 @@ export class CouchQueries {
       const { result, isCut } = await fitting(limit, (count, maxBytes) => {
         // CouchDB never chooses a partial index by itself, so it reads this range of IDs in order.
         const body = couchJson({ selector: { _id, $and: tests }, limit: count, ...(bookmark && { bookmark }) })
-        return this.#deps.request<{ docs?: ValueDocument[]; bookmark: string }>('POST', '_find', body, [400], maxBytes)
+        return this.deps.request<{ docs?: ValueDocument[]; bookmark: string }>('POST', '_find', body, [400], maxBytes)
       })
       if (result.docs === undefined) throw refused()
       bookmark = result.bookmark
@@ -167,21 +167,21 @@ export class CouchQueries {
     let documents: ValueDocument[] = []
     const next = async (count: number): Promise<StateEntry[]> => {
       if (documents.length === 0) documents = await pages.next(count)
-      const entries = await this.#deps.decode(documents.slice(0, count))
+      const entries = await this.deps.decode(documents.slice(0, count))
       documents.splice(0, entries.length)
       return entries
     }
     return { next, close: pages.close, order: 'key' }
   }
 
-  async #designs(): Promise<string[]> {
-    const { rows } = await this.#deps.request<{ rows: { id: string }[] }>('GET', '_design_docs')
+  private async designs(): Promise<string[]> {
+    const { rows } = await this.deps.request<{ rows: { id: string }[] }>('GET', '_design_docs')
     return rows.map(({ id }) => id.slice('_design/'.length))
   }
 
   /** CouchDB answers when the index is current. A long build outlasts many requests, which is no outage. */
-  async #awaitBuild(name: string): Promise<void> {
-    const { request } = this.#deps
+  private async awaitBuild(name: string): Promise<void> {
+    const { request } = this.deps
     for (;;) {
       try {
         return await request('GET', `_design/${name}/_view/${VIEW}?limit=1&reduce=false`)

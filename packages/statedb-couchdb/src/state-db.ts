@@ -58,53 +58,53 @@ const sizeOf = (entry: StateEntry | undefined): number => (entry?.value.length ?
  * before anything is read.
  */
 export class CouchStateDB extends RemoteStateDB {
-  readonly #client: CouchClient
-  readonly #name: string
-  readonly #queries: CouchQueries
+  private readonly client: CouchClient
+  private readonly name: string
+  private readonly queries: CouchQueries
   /** Serializes commits and recovery. */
-  readonly #mutex = new Mutex()
+  private readonly mutex = new Mutex()
   /** The revisions that reads and writes have seen. An update must name the current one. */
-  readonly #revisions = new BoundedMap<string, string>(MAX_CACHED_REVISIONS)
+  private readonly revisions = new BoundedMap<string, string>(MAX_CACHED_REVISIONS)
   /** The paths of the values that are too large for queries in the server. */
-  readonly #oversized = new Set<string>()
+  private readonly oversized = new Set<string>()
   /** The connections on which the save point has been checked. */
-  readonly #trusted = new WeakSet<object>()
-  #ledger: LedgerDocument
-  #needsRecovery = true
+  private readonly trusted = new WeakSet<object>()
+  private ledger: LedgerDocument
+  private needsRecovery = true
 
   private constructor(client: CouchClient, name: string, ledger: LedgerDocument) {
     super(`the CouchDB database ${client.url}/${name}`, ledger.savePoint)
-    this.#client = client
-    this.#name = name
-    this.#ledger = ledger
-    this.#queries = new CouchQueries({
+    this.client = client
+    this.name = name
+    this.ledger = ledger
+    this.queries = new CouchQueries({
       request: async (method, path, body, expected, maxBytes) => {
-        await this.#recovered()
-        return this.#request(method, path, body, expected, maxBytes)
+        await this.recovered()
+        return this.request(method, path, body, expected, maxBytes)
       },
-      decode: (documents) => this.#decodePage(documents),
+      decode: (documents) => this.decodePage(documents),
       getMany: (namespace, keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
       range: (namespace, start) => this.range(namespace, start, ''),
-      oversized: this.#oversized,
+      oversized: this.oversized,
     })
   }
 
   static async open(client: CouchClient, name: string, ledger: LedgerDocument): Promise<CouchStateDB> {
     const db = new CouchStateDB(client, name, ledger)
-    await db.#recovered()
+    await db.recovered()
     return db
   }
 
   async getMany(namespace: string, keys: readonly string[], maxBytes = Infinity): Promise<(StateEntry | undefined)[]> {
-    await this.#recovered()
-    const ledger = this.#ledger
+    await this.recovered()
+    const ledger = this.ledger
     const ids = keys.map((key) => VALUE_PREFIX + statePath(namespace, key))
     const entries: (StateEntry | undefined)[] = []
     let bytes = 0
-    for await (const row of this.#rows(ids, true)) {
+    for await (const row of this.rows(ids, true)) {
       // A revision from before a commit must not replace the one that the commit has cached.
-      if (ledger === this.#ledger) this.#remember(row.key, revisionOf(row))
-      entries.push(row.doc ? await this.#decode(row.doc) : undefined)
+      if (ledger === this.ledger) this.remember(row.key, revisionOf(row))
+      entries.push(row.doc ? await this.decode(row.doc) : undefined)
       bytes += sizeOf(entries.at(-1))
       if (bytes >= maxBytes) break
     }
@@ -112,126 +112,128 @@ export class CouchStateDB extends RemoteStateDB {
   }
 
   setIndexes(namespace: string, indexes: readonly IndexDefinition[]): Promise<void> {
-    return this.#queries.setIndexes(namespace, indexes)
+    return this.queries.setIndexes(namespace, indexes)
   }
 
   /** Drops the last batch and starts a compaction, which removes all old revisions in the background. */
   async erase(): Promise<void> {
-    await this.#mutex.run(async () => {
-      await this.#recover()
-      await this.#replaceLedger(this.#ledger.savePoint)
-      this.#needsRecovery = false
+    await this.mutex.run(async () => {
+      await this.recover()
+      await this.replaceLedger(this.ledger.savePoint)
+      this.needsRecovery = false
     })
-    await this.#request('POST', '_compact', {})
-    await this.#queries.compact()
+    await this.request('POST', '_compact', {})
+    await this.queries.compact()
   }
 
   protected async scan(from: string, to: string | undefined, limit: number): Promise<RowPage<StateEntry>> {
-    await this.#recovered()
-    const { rows, isCut } = await this.#range(VALUE_PREFIX + from, to === undefined ? VALUES_END : VALUE_PREFIX + to, limit)
-    const entries = await this.#decodePage(rows.map(({ doc }) => doc!))
+    await this.recovered()
+    const { rows, isCut } = await this.readRows(VALUE_PREFIX + from, to === undefined ? VALUES_END : VALUE_PREFIX + to, limit)
+    const entries = await this.decodePage(rows.map(({ doc }) => doc!))
     return { rows: entries, isCut: isCut || entries.length < rows.length }
   }
 
   protected find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates | undefined {
-    return this.#queries.find(namespace, query, after)
+    return this.queries.find(namespace, query, after)
   }
 
   protected readSavePoint(): Promise<Height | undefined> {
-    return this.#mutex.run(async () => {
-      await this.#recover()
-      return (await this.#readLedger()).savePoint
+    return this.mutex.run(async () => {
+      await this.recover()
+      return (await this.readLedger()).savePoint
     })
   }
 
   protected write(writes: ReadonlyMap<string, StateWrite>, savePoint: Height, previous: Height | undefined): Promise<void> {
-    return this.#mutex.run(async () => {
-      await this.#recover()
-      const { savePoint: stored } = this.#ledger
+    return this.mutex.run(async () => {
+      await this.recover()
+      const { savePoint: stored } = this.ledger
       if (stored?.blockNumber !== previous?.blockNumber || stored?.txNumber !== previous?.txNumber)
         throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
       try {
-        await this.#replaceLedger(savePoint, encodeBatch(writes))
-        for (const request of this.requestsOf(writes.values())) await this.#apply(request, new Map())
+        await this.replaceLedger(savePoint, encodeBatch(writes))
+        for (const request of this.requestsOf(writes.values())) await this.apply(request, new Map())
       } catch (cause) {
         if (!(cause instanceof StateError) || cause.duty !== 'retry') throw cause
         throw new StateError('STATE_DB_OUTCOME_UNKNOWN', cause.message, {}, { cause })
       }
       // Tells reads that overlapped this commit that their revisions may be old.
-      this.#ledger = { ...this.#ledger }
-      this.#needsRecovery = false
+      this.ledger = { ...this.ledger }
+      this.needsRecovery = false
     })
   }
 
-  /** Changes the ledger document. The caller clears `#needsRecovery` when the database agrees with it. */
-  async #replaceLedger(savePoint: Height | undefined, batch?: Uint8Array): Promise<void> {
-    const ledger = { ...this.#ledger, savePoint, _attachments: undefined }
+  /** Changes the ledger document. The caller clears `needsRecovery` when the database agrees with it. */
+  private async replaceLedger(savePoint: Height | undefined, batch?: Uint8Array): Promise<void> {
+    const ledger = { ...this.ledger, savePoint, _attachments: undefined }
     const sent = batch === undefined ? ledger : new Multipart(ledger, batch)
-    this.#needsRecovery = true
-    const { status, body } = await this.#client.request<{ rev: string }>('PUT', `${this.#name}/${LEDGER_ID}`, sent, [404, 409])
+    this.needsRecovery = true
+    const { status, body } = await this.client.request<{ rev: string }>('PUT', `${this.name}/${LEDGER_ID}`, sent, [404, 409])
     // Recovery finds out why: an earlier attempt arrived late, the server has lost data, or there is another writer.
     if (status >= 400) throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed unexpectedly`)
-    this.#ledger = { ...ledger, _rev: body.rev }
+    this.ledger = { ...ledger, _rev: body.rev }
   }
 
-  async #readLedger(): Promise<LedgerDocument> {
+  private async readLedger(): Promise<LedgerDocument> {
     this.assertOpen()
-    const { body } = await this.#client.request<LedgerDocument>('GET', `${this.#name}/${LEDGER_ID}`, undefined, [404])
-    if (body.owner === this.#ledger.owner) return body
+    const { body } = await this.client.request<LedgerDocument>('GET', `${this.name}/${LEDGER_ID}`, undefined, [404])
+    if (body.owner === this.ledger.owner) return body
     throw new StateError('STATE_DB_DIVERGED', `${this.label} was deleted or replaced; restart the peer`)
   }
 
   /** Waits for a commit in flight, and finishes one that was interrupted. */
-  async #recovered(): Promise<void> {
-    if (this.#needsRecovery) await this.#mutex.run(() => this.#recover())
+  private async recovered(): Promise<void> {
+    if (this.needsRecovery) await this.mutex.run(() => this.recover())
   }
 
-  async #recover(): Promise<void> {
-    if (!this.#needsRecovery) return
+  private async recover(): Promise<void> {
+    if (!this.needsRecovery) return
     let ledger!: LedgerDocument
     await this.checkSavePoint(async () => {
-      ledger = await this.#readLedger()
+      ledger = await this.readLedger()
       return ledger.savePoint
     })
-    this.#revisions.clear()
-    const markers = readPages<Row>((last, limit) => this.#range(last ? `${last.key}\0` : OVERSIZED_PREFIX, OVERSIZED_END, limit))
+    this.revisions.clear()
+    const markers = readPages<Row>((last, limit) =>
+      this.readRows(last ? `${last.key}\0` : OVERSIZED_PREFIX, OVERSIZED_END, limit),
+    )
     for (let page = await markers.next(Infinity); page.length > 0; page = await markers.next(Infinity))
-      for (const { key } of page) this.#oversized.add(key.slice(OVERSIZED_PREFIX.length))
+      for (const { key } of page) this.oversized.add(key.slice(OVERSIZED_PREFIX.length))
 
-    for (const request of this.requestsOf(await this.#lastBatch(ledger))) {
+    for (const request of this.requestsOf(await this.lastBatch(ledger))) {
       const ids = request.map(({ namespace, key }) => VALUE_PREFIX + statePath(namespace, key))
       const stored: { checksum: number | undefined; blockNumber: number | undefined }[] = []
       const revisions = new Map<string, string>()
-      for await (const row of this.#rows(ids, true)) {
+      for await (const row of this.rows(ids, true)) {
         stored.push({ checksum: row.doc?.checksum, blockNumber: row.doc?.version?.blockNumber })
         revisions.set(row.key, revisionOf(row))
       }
       // If another process has begun a later batch, these documents must not be reverted.
-      if ((await this.#readLedger())._rev !== ledger._rev) throw this.#changedDuring('recovery')
+      if ((await this.readLedger())._rev !== ledger._rev) throw this.changedDuring('recovery')
       const missing = request.filter(({ namespace, key, value, metadata, version }, i) => {
         const checksum = value && valueChecksum(namespace, key, value, metadata, version)
         return stored[i]!.checksum !== checksum || stored[i]!.blockNumber !== (value && version.blockNumber)
       })
-      await this.#apply(missing, revisions)
+      await this.apply(missing, revisions)
     }
-    this.#ledger = { ...ledger, _attachments: undefined }
-    this.#needsRecovery = false
+    this.ledger = { ...ledger, _attachments: undefined }
+    this.needsRecovery = false
   }
 
-  async #lastBatch({ _rev, _attachments }: LedgerDocument): Promise<Iterable<StateWrite>> {
+  private async lastBatch({ _rev, _attachments }: LedgerDocument): Promise<Iterable<StateWrite>> {
     if (_attachments === undefined) return []
-    const path = `${this.#name}/${LEDGER_ID}/bytes?rev=${_rev}`
-    const { status, body } = await this.#client.request<Buffer>('GET', path, undefined, [404])
-    if (status === 404) throw this.#changedDuring('recovery')
+    const path = `${this.name}/${LEDGER_ID}/bytes?rev=${_rev}`
+    const { status, body } = await this.client.request<Buffer>('GET', path, undefined, [404])
+    if (status === 404) throw this.changedDuring('recovery')
     return decodeBatch(body).values()
   }
 
-  #changedDuring(activity: string): StateError {
+  private changedDuring(activity: string): StateError {
     return new StateError('STATE_DB_UNAVAILABLE', `${this.label} has changed during ${activity}`)
   }
 
   /** Writes the documents of one element of `requestsOf`. */
-  async #apply(writes: readonly StateWrite[], revisions: Map<string, string>): Promise<void> {
+  private async apply(writes: readonly StateWrite[], revisions: Map<string, string>): Promise<void> {
     // By ID, the fields of a document, or undefined to delete it.
     const [marked, values, unmarked] = [1, 2, 3].map(() => new Map<string, string | undefined>())
     for (const write of writes) {
@@ -239,20 +241,20 @@ export class CouchStateDB extends RemoteStateDB {
       const { fields, isOversized = false } = write.value === undefined ? {} : encodeDocument(write as StateEntry)
       values!.set(VALUE_PREFIX + path, fields)
       if (isOversized) marked!.set(OVERSIZED_PREFIX + path, '"oversized":true')
-      else if (this.#oversized.has(path)) unmarked!.set(OVERSIZED_PREFIX + path, undefined)
+      else if (this.oversized.has(path)) unmarked!.set(OVERSIZED_PREFIX + path, undefined)
     }
     // In this order, an interruption never leaves an oversized value without its marker.
-    await this.#put(marked!, revisions)
-    for (const id of marked!.keys()) this.#oversized.add(id.slice(OVERSIZED_PREFIX.length))
-    await this.#put(values!, revisions)
-    await this.#put(unmarked!, revisions)
-    for (const id of unmarked!.keys()) this.#oversized.delete(id.slice(OVERSIZED_PREFIX.length))
+    await this.put(marked!, revisions)
+    for (const id of marked!.keys()) this.oversized.add(id.slice(OVERSIZED_PREFIX.length))
+    await this.put(values!, revisions)
+    await this.put(unmarked!, revisions)
+    for (const id of unmarked!.keys()) this.oversized.delete(id.slice(OVERSIZED_PREFIX.length))
   }
 
-  async #put(documents: ReadonlyMap<string, string | undefined>, revisions: Map<string, string>): Promise<void> {
-    for (const id of documents.keys()) if (this.#revisions.has(id)) revisions.set(id, this.#revisions.get(id)!)
+  private async put(documents: ReadonlyMap<string, string | undefined>, revisions: Map<string, string>): Promise<void> {
+    for (const id of documents.keys()) if (this.revisions.has(id)) revisions.set(id, this.revisions.get(id)!)
     const unknown = [...documents.keys()].filter((id) => !revisions.has(id))
-    for await (const row of this.#rows(unknown, false)) revisions.set(row.key, revisionOf(row))
+    for await (const row of this.rows(unknown, false)) revisions.set(row.key, revisionOf(row))
     const docs = [...documents].flatMap(([id, fields]) => {
       const revision = revisions.get(id)!
       if (fields === undefined && revision === ABSENT) return []
@@ -260,20 +262,20 @@ export class CouchStateDB extends RemoteStateDB {
     })
     if (docs.length === 0) return
     type Result = { id: string; rev: string; error?: string }
-    for (const { id, rev, error } of await this.#request<Result[]>('POST', '_bulk_docs', `{"docs":[${docs}]}`)) {
+    for (const { id, rev, error } of await this.request<Result[]>('POST', '_bulk_docs', `{"docs":[${docs}]}`)) {
       // After a conflict, recovery reads the revisions again.
       const code = error === 'forbidden' ? 'STATE_DB_FAILED' : 'STATE_DB_UNAVAILABLE'
       if (error !== undefined) throw new StateError(code, `${this.label} refused a document: ${errorName(error)}`)
-      this.#remember(id, documents.get(id) === undefined ? ABSENT : rev)
+      this.remember(id, documents.get(id) === undefined ? ABSENT : rev)
     }
   }
 
-  #remember(id: string, revision: string): void {
-    if (id.length <= MAX_CACHED_ID_LENGTH) this.#revisions.set(id, revision)
+  private remember(id: string, revision: string): void {
+    if (id.length <= MAX_CACHED_ID_LENGTH) this.revisions.set(id, revision)
   }
 
   /** Returns one row for each ID. IDs are always sent in a request's body, because the length of a URL is limited. */
-  async *#rows(ids: readonly string[], withDocuments: boolean, attachments = false): AsyncGenerator<Row, undefined> {
+  private async *rows(ids: readonly string[], withDocuments: boolean, attachments = false): AsyncGenerator<Row, undefined> {
     let limit = MAX_DOCUMENTS_PER_REQUEST
     for (let at = 0; at < ids.length; ) {
       let length = 0
@@ -284,7 +286,7 @@ export class CouchStateDB extends RemoteStateDB {
       const { result: rows, isCut } = await fitting(wanted.length, async (count, maxBytes) => {
         const keys = wanted.slice(0, count).map((id) => id.toWellFormed())
         const body = { keys, include_docs: withDocuments, attachments }
-        const { rows } = await this.#request<{ rows: Row[] }>('POST', '_all_docs', body, [], maxBytes)
+        const { rows } = await this.request<{ rows: Row[] }>('POST', '_all_docs', body, [], maxBytes)
         // A failed read must never pass for an absent key.
         if (rows.length !== count || rows.some(({ error }) => error !== undefined && error !== 'not_found'))
           throw new StateError('STATE_DB_UNAVAILABLE', `${this.label} did not return all requested documents`)
@@ -296,29 +298,29 @@ export class CouchStateDB extends RemoteStateDB {
     }
   }
 
-  async #range(from: string, to: string, limit: number): Promise<{ rows: Row[]; isCut: boolean }> {
+  private async readRows(from: string, to: string, limit: number): Promise<{ rows: Row[]; isCut: boolean }> {
     const range = { start_key: from.toWellFormed(), end_key: to.toWellFormed(), inclusive_end: false, include_docs: true }
     const { result, isCut } = await fitting(limit, (count, maxBytes) =>
-      this.#request<{ rows: Row[] }>('POST', '_all_docs', { ...range, limit: count }, [], maxBytes),
+      this.request<{ rows: Row[] }>('POST', '_all_docs', { ...range, limit: count }, [], maxBytes),
     )
     return { rows: result.rows, isCut: isCut && result.rows.length > 0 }
   }
 
   /** Decodes and verifies a document, and fetches its attachments for that. */
-  async #decode(found: ValueDocument): Promise<StateEntry> {
-    const document = found._attachments === undefined ? found : (await this.#rows([found._id], true, true).next()).value!.doc
-    if (!document) throw this.#changedDuring('a read')
+  private async decode(found: ValueDocument): Promise<StateEntry> {
+    const document = found._attachments === undefined ? found : (await this.rows([found._id], true, true).next()).value!.doc
+    if (!document) throw this.changedDuring('a read')
     return this.verified(decodeDocument(document), document.checksum)
   }
 
-  async #decodePage(documents: readonly ValueDocument[]): Promise<StateEntry[]> {
+  private async decodePage(documents: readonly ValueDocument[]): Promise<StateEntry[]> {
     const entries: StateEntry[] = []
     for (let bytes = 0; entries.length < documents.length && bytes < STATE_PAGE_BYTES; bytes += sizeOf(entries.at(-1)))
-      entries.push(await this.#decode(documents[entries.length]!))
+      entries.push(await this.decode(documents[entries.length]!))
     return entries
   }
 
-  async #request<T>(
+  private async request<T>(
     method: string,
     path: string,
     body?: object | string,
@@ -326,10 +328,10 @@ export class CouchStateDB extends RemoteStateDB {
     maxBytes?: number,
   ): Promise<T> {
     this.assertOpen()
-    const reply = await this.#client.request<T>(method, `${this.#name}/${path}`, body, expected, maxBytes)
-    if (!this.#trusted.has(reply.connection)) {
-      await this.checkSavePoint(async () => (await this.#readLedger()).savePoint)
-      this.#trusted.add(reply.connection)
+    const reply = await this.client.request<T>(method, `${this.name}/${path}`, body, expected, maxBytes)
+    if (!this.trusted.has(reply.connection)) {
+      await this.checkSavePoint(async () => (await this.readLedger()).savePoint)
+      this.trusted.add(reply.connection)
     }
     return reply.body
   }

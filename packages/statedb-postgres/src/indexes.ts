@@ -49,47 +49,47 @@ function idOf(namespace: string, { id }: OrderedIndex): string {
  * neither order JSON values as CouchDB does nor index a long one.
  */
 export class Indexes {
-  readonly #deps: IndexDeps
-  readonly #changes = new Mutex()
+  private readonly deps: IndexDeps
+  private readonly changes = new Mutex()
   /** The indexes that commits maintain, by namespace. */
-  readonly #byNamespace = new Map<string, Index[]>()
+  private readonly byNamespace = new Map<string, Index[]>()
 
   constructor(deps: IndexDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /** Adopts the indexes that are built. One in another encoding is marked as unbuilt, because commits will not maintain it. */
   async load(session: Session): Promise<void> {
-    const { schema } = this.#deps
+    const { schema } = this.deps
     type Row = { id: string; namespace: Buffer; definition: string }
     for (const row of await session.query<Row>(`SELECT * FROM ${schema}.indexes WHERE is_built`)) {
       const namespace = row.namespace.toString()
       const ordered = new OrderedIndex(JSON.parse(row.definition) as IndexDefinition)
       if (idOf(namespace, ordered) === row.id)
-        this.#byNamespace.set(namespace, [...this.#of(namespace), { id: row.id, ordered, isBuilt: true }])
+        this.byNamespace.set(namespace, [...this.of(namespace), { id: row.id, ordered, isBuilt: true }])
       else await session.query(`UPDATE ${schema}.indexes SET is_built = false WHERE id = $1`, [row.id])
     }
   }
 
   built(namespace: string): OrderedIndex[] {
-    return this.#of(namespace).flatMap(({ ordered, isBuilt }) => (isBuilt ? ordered : []))
+    return this.of(namespace).flatMap(({ ordered, isBuilt }) => (isBuilt ? ordered : []))
   }
 
   set(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
-    return this.#changes.run(async () => {
+    return this.changes.run(async () => {
       const wanted = new Map(definitions.map((each) => new OrderedIndex(each)).map((each) => [idOf(namespace, each), each]))
-      const kept = this.#of(namespace).filter(({ id, isBuilt }) => isBuilt && wanted.has(id))
-      const { schema } = this.#deps
+      const kept = this.of(namespace).filter(({ id, isBuilt }) => isBuilt && wanted.has(id))
+      const { schema } = this.deps
       // Obsolete indexes are marked as unbuilt first, in case the peer stops here.
-      const obsolete = await this.#query<{ id: string }>(
+      const obsolete = await this.query<{ id: string }>(
         `UPDATE ${schema}.indexes SET is_built = false WHERE namespace = $1 AND id <> ALL($2) RETURNING id`,
         [Buffer.from(namespace), kept.map(({ id }) => id)],
       )
-      await this.#deps.commits.run(() => this.#byNamespace.set(namespace, kept))
-      for (const { id } of obsolete) await this.#remove(id)
+      await this.deps.commits.run(() => this.byNamespace.set(namespace, kept))
+      for (const { id } of obsolete) await this.remove(id)
       for (const [id, ordered] of wanted) {
         const index = kept.find((each) => each.id === id)
-        if (index === undefined) await this.#build(namespace, { id, ordered, isBuilt: false })
+        if (index === undefined) await this.build(namespace, { id, ordered, isBuilt: false })
         else index.ordered = ordered
       }
     })
@@ -97,14 +97,14 @@ export class Indexes {
 
   /** Replaces the entries of written keys, in the transaction of their commit. */
   async update(session: Session, writes: readonly StateWrite[]): Promise<void> {
-    const indexed = writes.filter(({ namespace }) => this.#of(namespace).length > 0)
+    const indexed = writes.filter(({ namespace }) => this.of(namespace).length > 0)
     if (indexed.length === 0) return
     const paths = indexed.map(({ namespace, key }) => splitPath(statePath(namespace, key)))
     await session.query(
-      `DELETE FROM ${this.#deps.schema}.index_entries WHERE (head, tail_hash) IN (SELECT * FROM unnest($1::bytea[], $2::bytea[]))`,
+      `DELETE FROM ${this.deps.schema}.index_entries WHERE (head, tail_hash) IN (SELECT * FROM unnest($1::bytea[], $2::bytea[]))`,
       columnsOf(paths.map(({ head, tailHash }) => [head, tailHash])),
     )
-    await this.#insert(session, indexed, (namespace) => this.#of(namespace))
+    await this.insert(session, indexed, (namespace) => this.of(namespace))
   }
 
   scan(namespace: string, index: OrderedIndex, { from, to, descending, after }: IndexRange): IndexScan {
@@ -117,9 +117,9 @@ export class Indexes {
       const values =
         last === undefined ? [from, to].map(asBuffer) : [asBuffer(descending ? from : to), asBuffer(last.entry), head, tail]
       const columns = `entry ${order}, head ${order}, tail ${order}`
-      const query = `SELECT entry, head, tail FROM ${this.#deps.schema}.index_entries WHERE index_id = $1 AND ${bounds}
+      const query = `SELECT entry, head, tail FROM ${this.deps.schema}.index_entries WHERE index_id = $1 AND ${bounds}
         ORDER BY ${columns} LIMIT $2`
-      const found = await this.#query<PathColumns & Cut & { entry: Buffer }>(
+      const found = await this.query<PathColumns & Cut & { entry: Buffer }>(
         upToBytes(query, 'length(tail)', columns, String(STATE_PAGE_BYTES)),
         [idOf(namespace, index), limit, ...values],
       )
@@ -129,32 +129,32 @@ export class Indexes {
   }
 
   /** Indexes the existing values in short steps between commits. Commits maintain the index from the first step on. */
-  async #build(namespace: string, index: Index): Promise<void> {
-    const { schema, commits, range, use } = this.#deps
+  private async build(namespace: string, index: Index): Promise<void> {
+    const { schema, commits, range, use } = this.deps
     const definition = JSON.stringify(index.ordered.definition)
-    await this.#query(`INSERT INTO ${schema}.indexes VALUES ($1, $2, $3, false)`, [index.id, Buffer.from(namespace), definition])
-    await commits.run(() => this.#of(namespace).push(index))
+    await this.query(`INSERT INTO ${schema}.indexes VALUES ($1, $2, $3, false)`, [index.id, Buffer.from(namespace), definition])
+    await commits.run(() => this.of(namespace).push(index))
     for (let start: string | undefined = ''; start !== undefined; ) {
       start = await commits.run(async () => {
         const entries = await range(namespace, start!).next(BUILD_STEP)
         if (entries.length === 0) return undefined
-        await use((session) => this.#insert(session, entries as readonly StateEntry[], () => [index]))
+        await use((session) => this.insert(session, entries as readonly StateEntry[], () => [index]))
         return `${entries.at(-1)!.key}\0`
       })
     }
-    await this.#query(`UPDATE ${schema}.indexes SET is_built = true WHERE id = $1`, [index.id])
+    await this.query(`UPDATE ${schema}.indexes SET is_built = true WHERE id = $1`, [index.id])
     index.isBuilt = true
   }
 
-  async #remove(id: string): Promise<void> {
-    const { schema, commits } = this.#deps
+  private async remove(id: string): Promise<void> {
+    const { schema, commits } = this.deps
     const step = `DELETE FROM ${schema}.index_entries
       WHERE ctid = ANY(ARRAY(SELECT ctid FROM ${schema}.index_entries WHERE index_id = $1 LIMIT ${REMOVE_STEP})) RETURNING 1`
-    for (let deleted = 1; deleted > 0; ) deleted = (await commits.run(() => this.#query(step, [id]))).length
-    await this.#query(`DELETE FROM ${schema}.indexes WHERE id = $1`, [id])
+    for (let deleted = 1; deleted > 0; ) deleted = (await commits.run(() => this.query(step, [id]))).length
+    await this.query(`DELETE FROM ${schema}.indexes WHERE id = $1`, [id])
   }
 
-  async #insert(
+  private async insert(
     session: Session,
     writes: readonly StateWrite[],
     indexesOf: (namespace: string) => readonly Index[],
@@ -169,17 +169,17 @@ export class Indexes {
     })
     if (rows.length === 0) return
     await session.query(
-      `INSERT INTO ${this.#deps.schema}.index_entries
+      `INSERT INTO ${this.deps.schema}.index_entries
         SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[]) ON CONFLICT DO NOTHING`,
       columnsOf(rows),
     )
   }
 
-  #of(namespace: string): Index[] {
-    return this.#byNamespace.get(namespace) ?? []
+  private of(namespace: string): Index[] {
+    return this.byNamespace.get(namespace) ?? []
   }
 
-  #query<R>(text: string, values: readonly unknown[]): Promise<R[]> {
-    return this.#deps.use((session) => session.query<R>(text, values))
+  private query<R>(text: string, values: readonly unknown[]): Promise<R[]> {
+    return this.deps.use((session) => session.query<R>(text, values))
   }
 }

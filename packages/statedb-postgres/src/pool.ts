@@ -22,17 +22,17 @@ export interface Session {
 export class Pool {
   /** The database's URL without credentials. */
   readonly url: string
-  readonly #pool: pg.Pool
-  readonly #timeoutMs: number
-  readonly #configured = new WeakSet<object>()
-  readonly #busy = new Set<pg.PoolClient>()
-  #wasAccepted = false
+  private readonly pool: pg.Pool
+  private readonly timeoutMs: number
+  private readonly configured = new WeakSet<object>()
+  private readonly busy = new Set<pg.PoolClient>()
+  private wasAccepted = false
 
   constructor({ url, username, password, tls, connections, timeoutMs }: StateServer) {
     this.url = url.href
-    this.#timeoutMs = timeoutMs
+    this.timeoutMs = timeoutMs
     const host = decodeURIComponent(url.hostname).replace(/^\[|\]$/g, '')
-    this.#pool = new pg.Pool({
+    this.pool = new pg.Pool({
       host,
       port: Number(url.port || 5432),
       database: decodeURIComponent(url.pathname.slice(1)),
@@ -50,7 +50,7 @@ export class Pool {
       query_timeout: timeoutMs,
     })
     // A connection that fails is dropped from the pool, and its statement, if any, is rejected.
-    this.#pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}))
+    this.pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}))
   }
 
   /**
@@ -59,43 +59,43 @@ export class Pool {
    * @throws StateError STATE_DB_UNAVAILABLE, STATE_DB_ACCESS_DENIED, STATE_DB_FAILED
    */
   async use<T>(task: (session: Session) => Promise<T>): Promise<T> {
-    const client = await this.#pool.connect().catch(this.#fail)
+    const client = await this.pool.connect().catch(this.fail)
     const query: Session['query'] = async (text, values = [], options) => {
       const statement = { text, values: [...values], ...(options && { query_timeout: NO_TIMEOUT_MS }) }
-      return (await client.query(statement).catch(this.#fail)).rows
+      return (await client.query(statement).catch(this.fail)).rows
     }
     let hasFailed = true
-    this.#busy.add(client)
+    this.busy.add(client)
     try {
-      if (!this.#configured.has(client)) {
+      if (!this.configured.has(client)) {
         // Every statement has an index in the order that it needs. Without current statistics, as after a bulk load, the
         // planner would prefer to sort a whole range for each page.
         await query(`SET enable_seqscan = off; SET enable_bitmapscan = off; SET enable_sort = off; SET jit = off;
-          SET client_encoding = 'UTF8'; SET idle_in_transaction_session_timeout = ${this.#timeoutMs}`)
-        this.#configured.add(client)
+          SET client_encoding = 'UTF8'; SET idle_in_transaction_session_timeout = ${this.timeoutMs}`)
+        this.configured.add(client)
       }
       const result = await task({ id: client, query })
       hasFailed = false
-      this.#wasAccepted = true
+      this.wasAccepted = true
       return result
     } finally {
-      if (this.#busy.delete(client)) client.release(hasFailed)
+      if (this.busy.delete(client)) client.release(hasFailed)
     }
   }
 
   /** Closes all connections, including those with a statement in flight. */
   close(): Promise<void> {
-    for (const client of this.#busy) client.release(true)
-    this.#busy.clear()
-    return this.#pool.end()
+    for (const client of this.busy) client.release(true)
+    this.busy.clear()
+    return this.pool.end()
   }
 
-  readonly #fail = (cause: Error & { code?: string }): never => {
-    if (cause instanceof HeddleError && !this.#wasAccepted) throw cause
+  private readonly fail = (cause: Error & { code?: string }): never => {
+    if (cause instanceof HeddleError && !this.wasAccepted) throw cause
     const state = cause instanceof pg.DatabaseError ? (cause.code ?? '') : undefined
     const isDenied = state === undefined ? isTlsFailure(cause) || /support SSL|^SASL/.test(cause.message) : DENIED.test(state)
     // Credentials that have worked are probably being rotated, so the peer waits for the new ones.
-    const denied = this.#wasAccepted ? 'STATE_DB_UNAVAILABLE' : 'STATE_DB_ACCESS_DENIED'
+    const denied = this.wasAccepted ? 'STATE_DB_UNAVAILABLE' : 'STATE_DB_ACCESS_DENIED'
     const code = isDenied ? denied : state === undefined || TRANSIENT.test(state) ? 'STATE_DB_UNAVAILABLE' : 'STATE_DB_FAILED'
     const advice = isDenied ? ' (check url, username, password and tls in the options of stateDb)' : ''
     // The cause is omitted, because the details of a server's error may quote a value.

@@ -8,51 +8,51 @@ const STAGING_SUFFIX = '$new'
 
 /** Finds, creates and replaces the schemas of one peer. */
 export class PostgresProvider implements StateDBProvider {
-  readonly #pool: Pool
-  readonly #owner: StateOwner
+  private readonly pool: Pool
+  private readonly owner: StateOwner
 
   constructor(server: StateServer, owner: StateOwner) {
-    this.#pool = new Pool(server)
-    this.#owner = owner
+    this.pool = new Pool(server)
+    this.owner = owner
   }
 
   async open(channel: string): Promise<StateDB> {
-    const name = this.#owner.databaseName(channel)
-    await this.#change(channel, async (session) => {
-      if (!(await this.#exists(session, name, channel))) await this.#create(session, name, channel)
+    const name = this.owner.databaseName(channel)
+    await this.change(channel, async (session) => {
+      if (!(await this.exists(session, name, channel))) await this.create(session, name, channel)
     })
-    return PostgresStateDB.open(this.#pool, pg.escapeIdentifier(name), this.#label(name))
+    return PostgresStateDB.open(this.pool, pg.escapeIdentifier(name), this.label(name))
   }
 
   async openStaging(channel: string): Promise<StateDB> {
-    const current = this.#owner.databaseName(channel)
+    const current = this.owner.databaseName(channel)
     const name = current + STAGING_SUFFIX
-    await this.#change(channel, async (session) => {
+    await this.change(channel, async (session) => {
       // Refuses another peer's schema now rather than after the rebuild.
-      await this.#exists(session, current, channel)
-      await this.#drop(session, name, channel)
-      await this.#create(session, name, channel)
+      await this.exists(session, current, channel)
+      await this.drop(session, name, channel)
+      await this.create(session, name, channel)
     })
-    return PostgresStateDB.open(this.#pool, pg.escapeIdentifier(name), this.#label(name))
+    return PostgresStateDB.open(this.pool, pg.escapeIdentifier(name), this.label(name))
   }
 
   promoteStaging(channel: string): Promise<void> {
-    const name = this.#owner.databaseName(channel)
-    return this.#change(channel, async (session) => {
-      await this.#drop(session, name, channel)
+    const name = this.owner.databaseName(channel)
+    return this.change(channel, async (session) => {
+      await this.drop(session, name, channel)
       await session.query(`ALTER SCHEMA ${pg.escapeIdentifier(name + STAGING_SUFFIX)} RENAME TO ${pg.escapeIdentifier(name)}`)
     })
   }
 
   close(): Promise<void> {
-    return this.#pool.close()
+    return this.pool.close()
   }
 
   /** Runs a change to a channel's schemas in a transaction, apart from those of other processes. */
-  #change(channel: string, task: (session: Session) => Promise<void>): Promise<void> {
-    return this.#pool.use((session) =>
+  private change(channel: string, task: (session: Session) => Promise<void>): Promise<void> {
+    return this.pool.use((session) =>
       inTransaction(session, async () => {
-        await session.query('SELECT pg_advisory_xact_lock(hashtext($1))', [this.#owner.databaseName(channel)])
+        await session.query('SELECT pg_advisory_xact_lock(hashtext($1))', [this.owner.databaseName(channel)])
         await task(session)
       }),
     )
@@ -63,7 +63,7 @@ export class PostgresProvider implements StateDBProvider {
    *
    * @throws StateError STATE_DB_FOREIGN, STATE_DB_FORMAT_UNKNOWN
    */
-  async #exists(session: Session, name: string, channel: string): Promise<boolean> {
+  private async exists(session: Session, name: string, channel: string): Promise<boolean> {
     const schema = pg.escapeIdentifier(name)
     const tables = await session.query<{ relname: string }>(
       'SELECT relname FROM pg_class WHERE relnamespace = to_regnamespace($1)',
@@ -74,32 +74,32 @@ export class PostgresProvider implements StateDBProvider {
     const [ledger] = hasLedger
       ? await session.query<{ format?: number; owner?: string }>(`SELECT * FROM ${schema}.ledger LIMIT 1`)
       : []
-    this.#owner.check(this.#label(name), channel, ledger?.owner)
+    this.owner.check(this.label(name), channel, ledger?.owner)
     if (ledger!.format === FORMAT) return true
-    throw new StateError('STATE_DB_FORMAT_UNKNOWN', `${this.#label(name)} has format ${ledger!.format}, not ${FORMAT}`)
+    throw new StateError('STATE_DB_FORMAT_UNKNOWN', `${this.label(name)} has format ${ledger!.format}, not ${FORMAT}`)
   }
 
-  async #create(session: Session, name: string, channel: string): Promise<void> {
+  private async create(session: Session, name: string, channel: string): Promise<void> {
     const [database] = await session.query<{ server_encoding: string }>('SHOW server_encoding')
     if (database!.server_encoding !== 'UTF8') {
-      const message = `${this.#pool.url} has the encoding ${database!.server_encoding}; create the database with ENCODING 'UTF8'`
+      const message = `${this.pool.url} has the encoding ${database!.server_encoding}; create the database with ENCODING 'UTF8'`
       throw new StateError('STATE_DB_OPTIONS_WRONG', message)
     }
     const schema = pg.escapeIdentifier(name)
     await session.query(createSchema(schema))
-    await session.query(`INSERT INTO ${schema}.ledger (format, owner) VALUES ($1, $2)`, [FORMAT, this.#owner.label(channel)])
+    await session.query(`INSERT INTO ${schema}.ledger (format, owner) VALUES ($1, $2)`, [FORMAT, this.owner.label(channel)])
   }
 
   /** Drops a schema of this peer. Without CASCADE, this fails instead of dropping tables and views that others have added. */
-  async #drop(session: Session, name: string, channel: string): Promise<void> {
+  private async drop(session: Session, name: string, channel: string): Promise<void> {
     const schema = pg.escapeIdentifier(name)
     const tables = ['ledger', 'state', 'indexes', 'index_entries'].map((table) => `${schema}.${table}`)
-    if (await this.#exists(session, name, channel))
+    if (await this.exists(session, name, channel))
       await session.query(`DROP VIEW IF EXISTS ${schema}.documents; DROP TABLE IF EXISTS ${tables}`)
     await session.query(`DROP SCHEMA IF EXISTS ${schema}`)
   }
 
-  #label(name: string): string {
-    return `the schema ${name} in ${this.#pool.url}`
+  private label(name: string): string {
+    return `the schema ${name} in ${this.pool.url}`
   }
 }

@@ -30,21 +30,21 @@ const ROW_BYTES = 'length(tail) + length(value) + coalesce(length(metadata), 0)'
 
 /** The state of one channel in one schema. A commit is one transaction, which also updates the indexes and the save point. */
 export class PostgresStateDB extends RemoteStateDB {
-  readonly #pool: Pool
-  readonly #schema: string
-  readonly #indexes: Indexes
-  readonly #commits = new Mutex()
+  private readonly pool: Pool
+  private readonly schema: string
+  private readonly indexes: Indexes
+  private readonly commits = new Mutex()
   /** The connections on which the save point has been checked. */
-  readonly #trusted = new WeakSet<object>()
+  private readonly trusted = new WeakSet<object>()
   /** Whether the server may still be running a commit whose response was lost. */
-  #isInDoubt = false
+  private isInDoubt = false
 
   private constructor(pool: Pool, schema: string, label: string, savePoint: Height | undefined) {
     super(label, savePoint)
-    this.#pool = pool
-    this.#schema = schema
+    this.pool = pool
+    this.schema = schema
     const range = (namespace: string, start: string) => this.range(namespace, start, '')
-    this.#indexes = new Indexes({ schema, use: (task) => this.#use(task), range, commits: this.#commits })
+    this.indexes = new Indexes({ schema, use: (task) => this.use(task), range, commits: this.commits })
   }
 
   /** @param schema the quoted name of a schema that exists */
@@ -52,7 +52,7 @@ export class PostgresStateDB extends RemoteStateDB {
     return pool.use(async (session) => {
       // A killed peer may have left a commit running.
       const db = new PostgresStateDB(pool, schema, label, await savePointIn(session, schema, true))
-      await db.#indexes.load(session)
+      await db.indexes.load(session)
       return db
     })
   }
@@ -66,24 +66,22 @@ export class PostgresStateDB extends RemoteStateDB {
     const paths = keys.map((key) => splitPath(statePath(namespace, key))).map(({ head, tailHash }) => [head, tailHash])
     // The limit keeps the planner from joining in any other way than by one lookup for each key.
     const lookups = `SELECT n::int, ${COLUMNS} FROM unnest($1::bytea[], $2::bytea[]) WITH ORDINALITY AS keys (h, t, n),
-      LATERAL (SELECT * FROM ${this.#schema}.state WHERE head = h AND tail_hash = t LIMIT 1) AS found`
+      LATERAL (SELECT * FROM ${this.schema}.state WHERE head = h AND tail_hash = t LIMIT 1) AS found`
     const text = upToBytes(lookups, ROW_BYTES, 'n', '$3::bigint')
-    const rows = await this.#use((session) =>
-      session.query<StateRow & Cut & { n: number }>(text, [...columnsOf(paths), maxBytes]),
-    )
-    const found = new Map(rows.map((row) => [row.n - 1, this.#decode(row)]))
+    const rows = await this.use((session) => session.query<StateRow & Cut & { n: number }>(text, [...columnsOf(paths), maxBytes]))
+    const found = new Map(rows.map((row) => [row.n - 1, this.decode(row)]))
     const last = rows.at(-1)
     return Array.from({ length: last?.is_cut ? last.n : keys.length }, (_, i) => found.get(i))
   }
 
   setIndexes(namespace: string, indexes: readonly IndexDefinition[]): Promise<void> {
-    return this.#indexes.set(namespace, indexes)
+    return this.indexes.set(namespace, indexes)
   }
 
   /** Frees the space of dead rows for reuse. */
   async erase(): Promise<void> {
-    const tables = `${this.#schema}.state, ${this.#schema}.index_entries`
-    await this.#use((session) => session.query(`VACUUM ${tables}`, [], { hasTimeout: false }))
+    const tables = `${this.schema}.state, ${this.schema}.index_entries`
+    await this.use((session) => session.query(`VACUUM ${tables}`, [], { hasTimeout: false }))
   }
 
   protected async scan(
@@ -100,10 +98,10 @@ export class PostgresStateDB extends RemoteStateDB {
       return `head ${onHead} ${first} AND (head, tail) ${onPath} (${first}, ${bind(tail)})`
     }
     const tests = [bound(from, '>=', '>='), ...(to === undefined ? [] : [bound(to, '<=', '<')]), documentFilter(conditions, bind)]
-    const query = `SELECT ${COLUMNS} FROM ${this.#schema}.state WHERE ${tests.join(' AND ')} ORDER BY head, tail LIMIT ${bind(limit)}`
+    const query = `SELECT ${COLUMNS} FROM ${this.schema}.state WHERE ${tests.join(' AND ')} ORDER BY head, tail LIMIT ${bind(limit)}`
     const text = upToBytes(query, ROW_BYTES, 'head, tail', bind(STATE_PAGE_BYTES))
-    const rows = await this.#use((session) => session.query<StateRow & Cut>(text, values))
-    return { rows: rows.map((row) => this.#decode(row)), isCut: rows.at(-1)?.is_cut ?? false }
+    const rows = await this.use((session) => session.query<StateRow & Cut>(text, values))
+    return { rows: rows.map((row) => this.decode(row)), isCut: rows.at(-1)?.is_cut ?? false }
   }
 
   protected find(namespace: string, query: JsonQuery, after: QueryPosition | undefined): Candidates {
@@ -112,8 +110,8 @@ export class PostgresStateDB extends RemoteStateDB {
         this.scan(statePath(namespace, last ? `${last.key}\0` : start), statePathEnd(namespace), limit, query.conditions),
       )
     const source: IndexedSource = {
-      indexes: this.#indexes.built(namespace),
-      scan: (index, rows) => this.#indexes.scan(namespace, index, rows),
+      indexes: this.indexes.built(namespace),
+      scan: (index, rows) => this.indexes.scan(namespace, index, rows),
       getMany: (keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
       range: (start) => this.range(namespace, start, ''),
     }
@@ -123,32 +121,32 @@ export class PostgresStateDB extends RemoteStateDB {
 
   protected readSavePoint(): Promise<Height | undefined> {
     this.assertOpen()
-    return this.#pool.use((session) => savePointIn(session, this.#schema, this.#isInDoubt))
+    return this.pool.use((session) => savePointIn(session, this.schema, this.isInDoubt))
   }
 
   protected async write(writes: ReadonlyMap<string, StateWrite>, savePoint: Height, previous: Height | undefined): Promise<void> {
     const commit = async (session: Session): Promise<void> => {
       const updated = await session.query(
-        `UPDATE ${this.#schema}.ledger SET block = $1, tx = $2 WHERE (block, tx) IS NOT DISTINCT FROM ($3, $4) RETURNING 1`,
+        `UPDATE ${this.schema}.ledger SET block = $1, tx = $2 WHERE (block, tx) IS NOT DISTINCT FROM ($3, $4) RETURNING 1`,
         [savePoint.blockNumber, savePoint.txNumber, previous?.blockNumber, previous?.txNumber],
       )
       if (updated.length === 0) throw new StateError('STATE_DB_OUTCOME_UNKNOWN', `${this.label} has an unexpected save point`)
       for (const chunk of this.requestsOf(writes.values())) {
-        await this.#writeRows(session, chunk)
-        await this.#indexes.update(session, chunk)
+        await this.writeRows(session, chunk)
+        await this.indexes.update(session, chunk)
       }
     }
     try {
-      await this.#commits.run(() => this.#use((session) => inTransaction(session, () => commit(session))))
-      this.#isInDoubt = false
+      await this.commits.run(() => this.use((session) => inTransaction(session, () => commit(session))))
+      this.isInDoubt = false
     } catch (cause) {
-      this.#isInDoubt = true
+      this.isInDoubt = true
       if (!(cause instanceof StateError) || cause.duty !== 'retry') throw cause
       throw new StateError('STATE_DB_OUTCOME_UNKNOWN', cause.message, {}, { cause })
     }
   }
 
-  async #writeRows(session: Session, writes: readonly StateWrite[]): Promise<void> {
+  private async writeRows(session: Session, writes: readonly StateWrite[]): Promise<void> {
     const [deleted, written]: [unknown[][], unknown[][]] = [[], []]
     for (const write of writes) {
       const { namespace, key, value, metadata, version } = write
@@ -163,13 +161,13 @@ export class PostgresStateDB extends RemoteStateDB {
     }
     if (deleted.length > 0) {
       await session.query(
-        `DELETE FROM ${this.#schema}.state WHERE (head, tail_hash) IN (SELECT * FROM unnest($1::bytea[], $2::bytea[]))`,
+        `DELETE FROM ${this.schema}.state WHERE (head, tail_hash) IN (SELECT * FROM unnest($1::bytea[], $2::bytea[]))`,
         columnsOf(deleted),
       )
     }
     if (written.length === 0) return
     await session.query(
-      `INSERT INTO ${this.#schema}.state SELECT * FROM unnest($1::bytea[], $2::bytea[], $3::bytea[],
+      `INSERT INTO ${this.schema}.state SELECT * FROM unnest($1::bytea[], $2::bytea[], $3::bytea[],
           $4::bytea[], $5::bytea[], $6::bigint[], $7::bigint[], $8::bigint[], $9::jsonb[])
         ON CONFLICT (head, tail_hash) DO UPDATE SET (value, metadata, block, tx, checksum, document) =
           (excluded.value, excluded.metadata, excluded.block, excluded.tx, excluded.checksum, excluded.document)`,
@@ -177,16 +175,16 @@ export class PostgresStateDB extends RemoteStateDB {
     )
   }
 
-  #decode(row: StateRow): StateEntry {
+  private decode(row: StateRow): StateEntry {
     return this.verified(entryOf(row), Number(row.checksum))
   }
 
-  async #use<T>(task: (session: Session) => Promise<T>): Promise<T> {
+  private async use<T>(task: (session: Session) => Promise<T>): Promise<T> {
     this.assertOpen()
-    return this.#pool.use(async (session) => {
-      if (!this.#trusted.has(session.id)) {
-        await this.checkSavePoint(() => savePointIn(session, this.#schema, false))
-        this.#trusted.add(session.id)
+    return this.pool.use(async (session) => {
+      if (!this.trusted.has(session.id)) {
+        await this.checkSavePoint(() => savePointIn(session, this.schema, false))
+        this.trusted.add(session.id)
       }
       return task(session)
     })

@@ -39,9 +39,9 @@ export class Child {
   readonly exited: Promise<number | string>
   /** The last few thousand characters of standard error. */
   stderr = ''
-  readonly #process: ChildProcess
-  readonly #events = new EventEmitter().setMaxListeners(0)
-  #status: number | string | undefined
+  private readonly process: ChildProcess
+  private readonly events = new EventEmitter().setMaxListeners(0)
+  private status: number | string | undefined
 
   /** Starts a Node script with the Node of this process. */
   static node(name: string, script: string | URL, args: readonly string[] = [], options: NodeOptions = {}): Child {
@@ -58,59 +58,59 @@ export class Child {
       serialization: ipc,
       stdio: ['pipe', 'pipe', stderr === 'inherit' ? 'inherit' : 'pipe', ...(ipc === undefined ? [] : ['ipc' as const])],
     })
-    this.#process = child
+    this.process = child
     track(child)
     // A write to a child that has died fails; the exit is what gets reported.
     child.stdin!.on('error', () => {})
-    this.#readLines(child.stdout!)
-    if (stderr === 'lines') this.#readLines(child.stderr!)
+    this.readLines(child.stdout!)
+    if (stderr === 'lines') this.readLines(child.stderr!)
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.stderr = `${this.stderr}${text}`.slice(-STDERR_TAIL_CHARS)
     })
-    child.on('message', (message) => this.#events.emit('message', message))
+    child.on('message', (message) => this.events.emit('message', message))
     let spawnError: string | undefined
     child.on('error', (error) => {
       if (child.pid === undefined) spawnError = error.message
     })
     this.exited = new Promise((resolve) =>
       child.once('close', (code, signal) => {
-        this.#status = spawnError ?? signal ?? code!
-        this.#events.emit('exit')
-        resolve(this.#status)
+        this.status = spawnError ?? signal ?? code!
+        this.events.emit('exit')
+        resolve(this.status)
       }),
     )
   }
 
   get pid(): number | undefined {
-    return this.#process.pid
+    return this.process.pid
   }
 
   get isRunning(): boolean {
-    return this.#process.exitCode === null && this.#process.signalCode === null
+    return this.process.exitCode === null && this.process.signalCode === null
   }
 
   /** Describes how the child exited, with the end of its standard error. */
   describeExit(): string {
-    return `${this.name} exited with ${this.#status}${this.#stderrSuffix()}`
+    return `${this.name} exited with ${this.status}${this.stderrSuffix()}`
   }
 
   /** Calls the listener for each line of output. A last line without a newline is dropped, because a kill may have truncated it. */
   onLine(listener: (line: string) => void): void {
-    this.#events.on('line', listener)
+    this.events.on('line', listener)
   }
 
   onMessage<T>(listener: (message: T) => void): void {
-    this.#events.on('message', listener)
+    this.events.on('message', listener)
   }
 
   /** Resolves with the next line of output that matches. */
   waitForLine(matches: (line: string) => boolean = () => true, timeoutMs = WAIT_TIMEOUT_MS): Promise<string> {
-    return this.#wait('line', matches, timeoutMs)
+    return this.wait('line', matches, timeoutMs)
   }
 
   /** Resolves with the next IPC message that matches. */
   waitForMessage<T>(matches: (message: T) => boolean = () => true, timeoutMs = WAIT_TIMEOUT_MS): Promise<T> {
-    return this.#wait('message', matches, timeoutMs)
+    return this.wait('message', matches, timeoutMs)
   }
 
   /** Sends an IPC message and resolves with the next message that matches. */
@@ -121,11 +121,11 @@ export class Child {
 
   /** Sends an IPC message. It is lost if the child has exited. */
   send(message: unknown): void {
-    this.#process.send(message as Serializable, () => {})
+    this.process.send(message as Serializable, () => {})
   }
 
   writeLine(line: string): void {
-    this.#process.stdin!.write(`${line}\n`)
+    this.process.stdin!.write(`${line}\n`)
   }
 
   /** Waits for the child to exit and resolves with its lines of output. Rejects unless the exit code is 0. */
@@ -138,7 +138,7 @@ export class Child {
 
   /** Sends a signal and returns whether the child was still running. */
   signal(signal: NodeJS.Signals): boolean {
-    return this.#process.kill(signal)
+    return this.process.kill(signal)
   }
 
   /** Sends SIGKILL and waits for the exit. */
@@ -149,7 +149,7 @@ export class Child {
 
   /** Requests a graceful exit, by a signal or by closing standard input, and kills the child after the timeout. Resolves like `exited`. */
   stop(how: NodeJS.Signals | 'close-stdin' = 'SIGTERM', timeoutMs = STOP_TIMEOUT_MS): Promise<number | string> {
-    if (how === 'close-stdin') this.#process.stdin!.end()
+    if (how === 'close-stdin') this.process.stdin!.end()
     else this.signal(how)
     const timer = setTimeout(() => this.signal('SIGKILL'), timeoutMs)
     return this.exited.finally(() => clearTimeout(timer))
@@ -159,22 +159,22 @@ export class Child {
     return this.kill()
   }
 
-  #stderrSuffix(): string {
+  private stderrSuffix(): string {
     return this.stderr === '' ? '' : `:\n${this.stderr.trimEnd()}`
   }
 
-  #readLines(stream: Readable): void {
+  private readLines(stream: Readable): void {
     let partial = ''
     stream.setEncoding('utf8').on('data', (text: string) => {
       const lines = text.split('\n')
       lines[0] = partial + lines[0]
       partial = lines.pop()!
-      for (const line of lines) this.#events.emit('line', line)
+      for (const line of lines) this.events.emit('line', line)
     })
   }
 
-  async #wait<T>(event: 'line' | 'message', matches: (value: T) => boolean, timeoutMs: number): Promise<T> {
-    if (this.#status !== undefined) throw new Error(this.describeExit())
+  private async wait<T>(event: 'line' | 'message', matches: (value: T) => boolean, timeoutMs: number): Promise<T> {
+    if (this.status !== undefined) throw new Error(this.describeExit())
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const onValue = (value: T): void => {
       try {
@@ -184,14 +184,14 @@ export class Child {
       }
     }
     const onExit = (): void => reject(new Error(this.describeExit()))
-    const onTimeout = (): void => reject(new Error(`${this.name} did not respond within ${timeoutMs} ms${this.#stderrSuffix()}`))
+    const onTimeout = (): void => reject(new Error(`${this.name} did not respond within ${timeoutMs} ms${this.stderrSuffix()}`))
     const timer = Number.isFinite(timeoutMs) ? setTimeout(onTimeout, timeoutMs) : undefined
-    this.#events.on(event, onValue).on('exit', onExit)
+    this.events.on(event, onValue).on('exit', onExit)
     try {
       return await promise
     } finally {
       clearTimeout(timer)
-      this.#events.off(event, onValue).off('exit', onExit)
+      this.events.off(event, onValue).off('exit', onExit)
     }
   }
 }

@@ -8,16 +8,16 @@ const FRAGMENTS = [...'aAbB \u0000\u0001%_*\'"\\/:.$-\u00e9\u00df\uFFFD\u{10000}
 
 /** Reproducible test data. The bytes are incompressible, so a backend cannot hide a size limit by compressing them. */
 export class RandomData {
-  readonly #seed: string
-  #draws = 0
+  private readonly seed: string
+  private draws = 0
 
   constructor(seed: string) {
-    this.#seed = seed
+    this.seed = seed
   }
 
   bytes(length: number): Uint8Array {
     // SHAKE needs a positive output length.
-    const hash = createHash('shake128', { outputLength: length + 1 }).update(`${this.#seed} ${this.#draws++}`)
+    const hash = createHash('shake128', { outputLength: length + 1 }).update(`${this.seed} ${this.draws++}`)
     return new Uint8Array(hash.digest().subarray(1))
   }
 

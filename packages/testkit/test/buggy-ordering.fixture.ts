@@ -31,15 +31,15 @@ const NOTHING = new Uint8Array(0)
 /** Puts each envelope in its own block immediately. Nodes do not communicate. */
 class BuggyOrdering implements OrderingService {
   readonly failed: Promise<never>
-  readonly #host: ChannelHost
-  readonly #bug: Bug
-  readonly #failure = Promise.withResolvers<never>()
-  #count = 0
+  private readonly host: ChannelHost
+  private readonly bug: Bug
+  private readonly failure = Promise.withResolvers<never>()
+  private count = 0
 
   constructor(host: ChannelHost, bug: Bug) {
-    this.#host = host
-    this.#bug = bug
-    this.failed = this.#failure.promise
+    this.host = host
+    this.bug = bug
+    this.failed = this.failure.promise
     this.failed.catch(() => {})
   }
 
@@ -52,17 +52,17 @@ class BuggyOrdering implements OrderingService {
   }
 
   async submit(submission: Submission): Promise<Ordered> {
-    const host = this.#host
-    const bug = ++this.#count % 20 === 0 ? this.#bug : 'nothing'
+    const host = this.host
+    const bug = ++this.count % 20 === 0 ? this.bug : 'nothing'
     const { envelope } = submission
     if (bug === 'acknowledges what it never orders') return { blockNumber: 0 }
     if (bug === 'stops responding') return new Promise(() => {})
     if (bug === 'throws an untyped error') throw new TypeError('unexpected')
     if (bug === 'rejects valid envelopes') throw new OrderError('ORDER_FORBIDDEN', 'forbidden')
-    if (bug === 'halts for no reason') this.#failure.reject(new Error('halted'))
+    if (bug === 'halts for no reason') this.failure.reject(new Error('halted'))
     if (bug === 'leaves a rejection unhandled') void Promise.reject(new Error('unhandled'))
     if (bug === 'uses real randomness' && Math.random() < 0.5) throw new OrderError('ORDER_UNAVAILABLE', 'heads')
-    const ignores = this.#bug === 'ignores the configuration'
+    const ignores = this.bug === 'ignores the configuration'
     if (ignores) await new Promise<void>((resolve) => host.environment.clock.setTimer(10_000, resolve))
     const { envelope: checked } = ignores ? submission : await host.recheck(submission)
     const made = bug === 'orders a forged envelope' ? forged(envelope.bytes) : checked
@@ -75,9 +75,9 @@ class BuggyOrdering implements OrderingService {
   }
 
   async configure(submission: ConfigSubmission): Promise<Ordered> {
-    const current = await this.#host.recheckConfig(submission)
+    const current = await this.host.recheckConfig(submission)
     const batch = { envelopes: [current.envelope], isConfig: true }
-    const { number, durable } = this.#host.decide({ batch, consenterMetadata: NOTHING })
+    const { number, durable } = this.host.decide({ batch, consenterMetadata: NOTHING })
     await durable
     return { blockNumber: number }
   }

@@ -12,25 +12,25 @@ export function tenantOf({ mspId, name, isNode }: Admitted): Tenant {
 
 /** The memory that the connections of one transport share. */
 export class CallerBudgets {
-  readonly #partial: Readonly<Record<'maxClientPartialBytes' | 'maxNodePartialBytes', FairPool>>
-  readonly #requests: FairPool
-  readonly #responses: FairPool
-  readonly #metrics: Metrics
+  private readonly partial: Readonly<Record<'maxClientPartialBytes' | 'maxNodePartialBytes', FairPool>>
+  private readonly requests: FairPool
+  private readonly responses: FairPool
+  private readonly metrics: Metrics
 
   constructor(limits: TcpLimits, metrics: Metrics) {
-    this.#partial = {
+    this.partial = {
       maxClientPartialBytes: new FairPool(limits.maxClientPartialBytes),
       maxNodePartialBytes: new FairPool(limits.maxNodePartialBytes),
     }
-    this.#requests = new FairPool(limits.maxOpenRequestBytes)
-    this.#responses = new FairPool(limits.maxUnreadResponseBytes)
-    this.#metrics = metrics
+    this.requests = new FairPool(limits.maxOpenRequestBytes)
+    this.responses = new FairPool(limits.maxUnreadResponseBytes)
+    this.metrics = metrics
   }
 
   /** Returns one connection's budget for incomplete messages. */
   partialMessages(peer: Admitted): Budget {
     const limit = peer.isNode ? 'maxNodePartialBytes' : 'maxClientPartialBytes'
-    const pool = this.#partial[limit]
+    const pool = this.partial[limit]
     const tenant = tenantOf(peer)
     let lease: Lease | undefined
     return {
@@ -54,19 +54,19 @@ export class CallerBudgets {
 
   /** Returns the memory for a request or a stream, or undefined if the caller has used its share. */
   request(tenant: Tenant, bytes: number): Lease | undefined {
-    const lease = this.#requests.take(tenant, bytes + OPEN_REQUEST_BYTES)
+    const lease = this.requests.take(tenant, bytes + OPEN_REQUEST_BYTES)
     if (lease === undefined) this.refused('maxOpenRequestBytes')
     return lease
   }
 
   /** Returns the memory for a response, or undefined if the caller has used its share. */
   response(tenant: Tenant, bytes: number): Lease | undefined {
-    const lease = this.#responses.take(tenant, bytes)
+    const lease = this.responses.take(tenant, bytes)
     if (lease === undefined) this.refused('maxUnreadResponseBytes')
     return lease
   }
 
   refused(limit: keyof TcpLimits): void {
-    countRefusal(this.#metrics, `transport.${limit}`)
+    countRefusal(this.metrics, `transport.${limit}`)
   }
 }

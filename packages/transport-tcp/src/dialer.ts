@@ -38,53 +38,53 @@ export interface DialerDeps {
 
 /** Manages one outbound connection to another node. It connects on demand, and backs off exponentially after failures. */
 export class Dialer {
-  readonly #deps: DialerDeps
-  #link: Link | undefined
-  #dialing: Promise<Link> | undefined
-  #socket: TLSSocket | undefined
+  private readonly deps: DialerDeps
+  private currentLink: Link | undefined
+  private dialing: Promise<Link> | undefined
+  private socket: TLSSocket | undefined
   /** One-way messages queued while the connection is being established. */
-  #queued: { readonly route: RouteName; readonly message: Uint8Array }[] = []
-  #queuedBytes = 0
-  #failures = 0
-  #failure: TransportError | undefined
-  #notBefore = 0
-  #since = 0
-  #stopped = false
+  private queued: { readonly route: RouteName; readonly message: Uint8Array }[] = []
+  private queuedBytes = 0
+  private failures = 0
+  private failure: TransportError | undefined
+  private notBefore = 0
+  private since = 0
+  private stopped = false
   /** Whether the remote node has connected to this one since the current attempt started. */
-  #wasSeen = false
+  private wasSeen = false
   /** Whether the last connection or connection attempt timed out without a response. */
-  #isUnresponsive = false
+  private isUnresponsive = false
   /** The address at which the node was found last. */
-  #found: Endpoint | undefined
+  private found: Endpoint | undefined
 
   constructor(deps: DialerDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /** The connection, if it is established. */
   get link(): Link | undefined {
-    return this.#link
+    return this.currentLink
   }
 
   send(route: RouteName, message: Uint8Array): void {
-    if (this.#link !== undefined) {
-      this.#link.send(route, message)
+    if (this.currentLink !== undefined) {
+      this.currentLink.send(route, message)
       return
     }
-    if (this.#dialing === undefined) {
+    if (this.dialing === undefined) {
       // Drop messages during the backoff, because they would be stale by the next attempt.
-      if (this.#isBackingOff()) {
-        this.#deps.dropped(1)
+      if (this.isBackingOff()) {
+        this.deps.dropped(1)
         return
       }
-      this.#dial().catch(() => {})
+      this.dial().catch(() => {})
     }
-    const { maxQueue, maxQueueBytes } = this.#deps.limits
-    this.#queued.push({ route, message })
-    this.#queuedBytes += message.length
-    while (this.#queued.length > maxQueue || (this.#queuedBytes > maxQueueBytes && this.#queued.length > 1)) {
-      this.#queuedBytes -= this.#queued.shift()!.message.length
-      this.#deps.dropped(1)
+    const { maxQueue, maxQueueBytes } = this.deps.limits
+    this.queued.push({ route, message })
+    this.queuedBytes += message.length
+    while (this.queued.length > maxQueue || (this.queuedBytes > maxQueueBytes && this.queued.length > 1)) {
+      this.queuedBytes -= this.queued.shift()!.message.length
+      this.deps.dropped(1)
     }
   }
 
@@ -95,35 +95,35 @@ export class Dialer {
    * @throws TransportError TRANSPORT_UNREACHABLE, TRANSPORT_REFUSED, ...
    */
   connect(onUnresponsive?: () => void): Link | Promise<Link> {
-    if (this.#link !== undefined) return this.#link
-    if (this.#dialing === undefined && this.#isBackingOff()) throw this.#failure!
-    const dialing = this.#dialing ?? this.#dial()
-    if (onUnresponsive !== undefined) this.#notifyIfSlow(dialing, onUnresponsive)
-    return this.#isUnresponsive ? this.#withShortTimeout(dialing) : dialing
+    if (this.currentLink !== undefined) return this.currentLink
+    if (this.dialing === undefined && this.isBackingOff()) throw this.failure!
+    const dialing = this.dialing ?? this.dial()
+    if (onUnresponsive !== undefined) this.notifyIfSlow(dialing, onUnresponsive)
+    return this.isUnresponsive ? this.withShortTimeout(dialing) : dialing
   }
 
   /** Ends the backoff, because the remote node has connected to this one. */
   seen(): void {
-    this.#notBefore = 0
-    if (this.#dialing === undefined) return
-    this.#wasSeen = true
+    this.notBefore = 0
+    if (this.dialing === undefined) return
+    this.wasSeen = true
     // This attempt started while the host was down, and the kernel would take seconds to retransmit.
-    if (this.#socket?.connecting === true) this.#socket.destroy(new Error('restarting the connection attempt'))
+    if (this.socket?.connecting === true) this.socket.destroy(new Error('restarting the connection attempt'))
   }
 
   stop(reason: TransportError): void {
-    this.#stopped = true
-    this.#socket?.destroy(reason)
-    this.#link?.close(reason, 'STOPPING')
-    this.#dropQueued()
+    this.stopped = true
+    this.socket?.destroy(reason)
+    this.currentLink?.close(reason, 'STOPPING')
+    this.dropQueued()
   }
 
-  #notifyIfSlow(dialing: Promise<Link>, onUnresponsive: () => void): void {
-    if (this.#isUnresponsive) {
+  private notifyIfSlow(dialing: Promise<Link>, onUnresponsive: () => void): void {
+    if (this.isUnresponsive) {
       microtask(onUnresponsive)
       return
     }
-    const { clock, limits } = this.#deps
+    const { clock, limits } = this.deps
     const timer = clock.setTimer(UNRESPONSIVE_AFTER_INTERVALS * limits.heartbeatInterval, onUnresponsive)
     const settled = (): void => timer.cancel()
     dialing.then(settled, settled)
@@ -133,8 +133,8 @@ export class Dialer {
    * Limits the wait for a node that is known to hang. Otherwise, every caller would wait for the full timeout instead
    * of failing over.
    */
-  #withShortTimeout(dialing: Promise<Link>): Promise<Link> {
-    const { clock, limits, self, to } = this.#deps
+  private withShortTimeout(dialing: Promise<Link>): Promise<Link> {
+    const { clock, limits, self, to } = this.deps
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
         const message = `${self} cannot reach ${to}: it has been unresponsive`
@@ -145,63 +145,63 @@ export class Dialer {
     })
   }
 
-  #isBackingOff(): boolean {
-    return this.#failure !== undefined && this.#deps.clock.monotonic() < this.#notBefore
+  private isBackingOff(): boolean {
+    return this.failure !== undefined && this.deps.clock.monotonic() < this.notBefore
   }
 
-  #dial(): Promise<Link> {
-    const dialing = this.#attempts()
-    this.#dialing = dialing
+  private dial(): Promise<Link> {
+    const dialing = this.attempts()
+    this.dialing = dialing
     dialing.then(
       (link) => {
-        this.#dialing = undefined
-        if (link.closeReason !== undefined) return this.#dropQueued()
-        this.#link = link
-        this.#isUnresponsive = false
-        this.#since = this.#deps.clock.monotonic()
-        const early = this.#queued
-        this.#queued = []
-        this.#queuedBytes = 0
+        this.dialing = undefined
+        if (link.closeReason !== undefined) return this.dropQueued()
+        this.currentLink = link
+        this.isUnresponsive = false
+        this.since = this.deps.clock.monotonic()
+        const early = this.queued
+        this.queued = []
+        this.queuedBytes = 0
         for (const { route, message } of early) {
-          if (this.#deps.carries?.(route.channel) === false) this.#deps.dropped(1)
+          if (this.deps.carries?.(route.channel) === false) this.deps.dropped(1)
           else link.send(route, message)
         }
       },
       (error: TransportError) => {
-        this.#dialing = undefined
-        this.#dropQueued()
-        this.#backOff(error)
-        this.#deps.failed(error)
+        this.dialing = undefined
+        this.dropQueued()
+        this.backOff(error)
+        this.deps.failed(error)
       },
     )
     return dialing
   }
 
   /** Retries a failed attempt immediately if the remote node came back meanwhile. */
-  async #attempts(): Promise<Link> {
+  private async attempts(): Promise<Link> {
     for (;;) {
-      this.#wasSeen = false
+      this.wasSeen = false
       try {
-        return await this.#tryAddresses()
+        return await this.tryAddresses()
       } catch (error) {
-        if (!this.#wasSeen || this.#stopped) throw error
+        if (!this.wasSeen || this.stopped) throw error
       }
     }
   }
 
   /** Tries each address at which the node may be. Fails with the error of the most likely one, unless the node itself refused. */
-  async #tryAddresses(): Promise<Link> {
-    const { to, self, addressesOf } = this.#deps
-    const isFound = ({ host, port }: Endpoint): number => Number(host === this.#found?.host && port === this.#found.port)
+  private async tryAddresses(): Promise<Link> {
+    const { to, self, addressesOf } = this.deps
+    const isFound = ({ host, port }: Endpoint): number => Number(host === this.found?.host && port === this.found.port)
     let failure: TransportError | undefined
     for (const address of addressesOf(to).toSorted((a, b) => isFound(b) - isFound(a))) {
       try {
-        const link = await this.#attempt(address)
-        this.#found = address
+        const link = await this.attempt(address)
+        this.found = address
         return link
       } catch (error) {
-        if (this.#wasSeen || this.#stopped) throw error
-        if (isFound(address) === 1) this.#found = undefined
+        if (this.wasSeen || this.stopped) throw error
+        if (isFound(address) === 1) this.found = undefined
         if (failure === undefined || (error as TransportError).code === 'TRANSPORT_REFUSED') failure = error as TransportError
       }
     }
@@ -211,11 +211,11 @@ export class Dialer {
     )
   }
 
-  #attempt(address: Endpoint): Promise<Link> {
-    const { to, self, mspId, lane, channel, credentials, admission, clock, limits } = this.#deps
+  private attempt(address: Endpoint): Promise<Link> {
+    const { to, self, mspId, lane, channel, credentials, admission, clock, limits } = this.deps
     const unreachable = (why: string, cause?: unknown): TransportError =>
       new TransportError('TRANSPORT_UNREACHABLE', `${self} cannot reach ${to}: ${why}`, { from: self, to }, { cause })
-    if (this.#stopped) return Promise.reject(new TransportError('TRANSPORT_CLOSED', `${self} is stopped`, { node: self }))
+    if (this.stopped) return Promise.reject(new TransportError('TRANSPORT_CLOSED', `${self} is stopped`, { node: self }))
     return new Promise((resolve, reject) => {
       const socket = tls.connect({
         ...tlsOptions(credentials()),
@@ -225,9 +225,9 @@ export class Dialer {
         checkServerIdentity: () => undefined,
       })
       socket.setNoDelay(true)
-      this.#socket = socket
+      this.socket = socket
       const timer = clock.setTimer(limits.handshakeTimeout, () => {
-        this.#isUnresponsive = true
+        this.isUnresponsive = true
         reject(unreachable('the connection timed out'))
         socket.destroy()
       })
@@ -252,7 +252,7 @@ export class Dialer {
           dialed: { node: to, lane, channel },
           maxBytes: () => limits.maxMessageBytes,
           admitted: (peer, hello, frames) => {
-            const link = this.#deps.link(socket, peer, hello, frames, (reason) => this.#lost(reason))
+            const link = this.deps.link(socket, peer, hello, frames, (reason) => this.lost(reason))
             resolve(link)
             return link
           },
@@ -262,21 +262,21 @@ export class Dialer {
     })
   }
 
-  #lost(reason: TransportError): void {
-    const lived = this.#deps.clock.monotonic() - this.#since
-    const wasEstablished = this.#link !== undefined
-    this.#link = undefined
-    if (reason.data.reason === 'SILENT') this.#isUnresponsive = true
+  private lost(reason: TransportError): void {
+    const lived = this.deps.clock.monotonic() - this.since
+    const wasEstablished = this.currentLink !== undefined
+    this.currentLink = undefined
+    if (reason.data.reason === 'SILENT') this.isUnresponsive = true
     // After a long-lived connection, reconnect immediately. One that closes soon after opening counts as a failure.
-    if (wasEstablished && lived > this.#deps.limits.maxBackoff) this.#failures = 0
-    if (!wasEstablished || lived <= this.#deps.limits.maxBackoff || reason.code === 'TRANSPORT_REFUSED') this.#backOff(reason)
+    if (wasEstablished && lived > this.deps.limits.maxBackoff) this.failures = 0
+    if (!wasEstablished || lived <= this.deps.limits.maxBackoff || reason.code === 'TRANSPORT_REFUSED') this.backOff(reason)
   }
 
-  #backOff(error: TransportError): void {
-    const { clock, random, limits, self, to } = this.#deps
-    const backoff = backoffDelay(this.#failures, limits.initialBackoff, limits.maxBackoff)
-    this.#failures++
-    this.#failure =
+  private backOff(error: TransportError): void {
+    const { clock, random, limits, self, to } = this.deps
+    const backoff = backoffDelay(this.failures, limits.initialBackoff, limits.maxBackoff)
+    this.failures++
+    this.failure =
       error.code === 'TRANSPORT_CLOSED'
         ? new TransportError(
             'TRANSPORT_UNREACHABLE',
@@ -286,12 +286,12 @@ export class Dialer {
           )
         : error
     // Jitter keeps all nodes that lost the same peer from reconnecting at the same time.
-    this.#notBefore = clock.monotonic() + withJitter(backoff, random)
+    this.notBefore = clock.monotonic() + withJitter(backoff, random)
   }
 
-  #dropQueued(): void {
-    if (this.#queued.length > 0) this.#deps.dropped(this.#queued.length)
-    this.#queued = []
-    this.#queuedBytes = 0
+  private dropQueued(): void {
+    if (this.queued.length > 0) this.deps.dropped(this.queued.length)
+    this.queued = []
+    this.queuedBytes = 0
   }
 }

@@ -21,45 +21,45 @@ export interface FailureDetectorDeps {
  * meanwhile.
  */
 export class FailureDetector {
-  readonly #deps: FailureDetectorDeps
-  #silentIntervals = 0
-  #isChecking = false
+  private readonly deps: FailureDetectorDeps
+  private silentIntervals = 0
+  private isChecking = false
 
   constructor(deps: FailureDetectorDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /** Whether the remote side has not answered a ping and has sent nothing since. */
   get isUnresponsive(): boolean {
-    return this.#silentIntervals >= UNRESPONSIVE_AFTER_INTERVALS
+    return this.silentIntervals >= UNRESPONSIVE_AFTER_INTERVALS
   }
 
   /** Records that data was received. */
   onData(): void {
-    this.#silentIntervals = 0
+    this.silentIntervals = 0
   }
 
   /** Starts checking, because a caller is now waiting. */
   startChecking(): void {
-    if (!this.#isChecking) this.#scheduleCheck()
+    if (!this.isChecking) this.scheduleCheck()
   }
 
-  #scheduleCheck(): void {
-    const { clock, interval } = this.#deps
-    this.#isChecking = true
+  private scheduleCheck(): void {
+    const { clock, interval } = this.deps
+    this.isChecking = true
     const due = clock.monotonic() + interval
     clock.setTimer(interval, () => {
-      this.#isChecking = false
-      const { isAwaited, isSending, ping, notify } = this.#deps
+      this.isChecking = false
+      const { isAwaited, isSending, ping, notify } = this.deps
       if (!isAwaited()) return
       // After a pause of this process, timers run before the data that arrived meanwhile is read.
       const wasPaused = clock.monotonic() - due > interval / 2
-      if (!wasPaused && !isSending() && this.#silentIntervals < UNRESPONSIVE_AFTER_INTERVALS) {
-        this.#silentIntervals++
-        if (this.#silentIntervals === PING_AFTER_INTERVALS) ping()
-        else if (this.#silentIntervals === UNRESPONSIVE_AFTER_INTERVALS) notify()
+      if (!wasPaused && !isSending() && this.silentIntervals < UNRESPONSIVE_AFTER_INTERVALS) {
+        this.silentIntervals++
+        if (this.silentIntervals === PING_AFTER_INTERVALS) ping()
+        else if (this.silentIntervals === UNRESPONSIVE_AFTER_INTERVALS) notify()
       }
-      this.#scheduleCheck()
+      this.scheduleCheck()
     })
   }
 }

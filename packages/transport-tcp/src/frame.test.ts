@@ -23,12 +23,12 @@ const where = { to: 'b', service: 's', channel: 'c' }
 /** A socket that records writes, and completes them only when `drained` is called. */
 class Sink {
   readonly written: Uint8Array[] = []
-  #taken: (() => void)[] = []
+  private taken: (() => void)[] = []
 
   write(bytes: Uint8Array, taken: () => void): void {
     // Store the buffer without copying, to expose a writer that reuses it before the write completes.
     this.written.push(bytes)
-    this.#taken.push(taken)
+    this.taken.push(taken)
   }
 
   take(): Buffer {
@@ -36,7 +36,7 @@ class Sink {
   }
 
   drained(): void {
-    for (const taken of this.#taken.splice(0)) taken()
+    for (const taken of this.taken.splice(0)) taken()
   }
 }
 

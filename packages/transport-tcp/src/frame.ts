@@ -92,14 +92,14 @@ export function writeHeader(to: Buffer, at: number, type: number, flags: number,
 export class FrameReader {
   /** The maximum frame size, which is raised once the remote side is authenticated. */
   limit = MAX_HANDSHAKE_FRAME_BYTES
-  #held: Buffer[] = []
-  #heldBytes = 0
+  private held: Buffer[] = []
+  private heldBytes = 0
   /** The total size of the buffered frame, including its length field, or 0 while it is unknown. */
-  #wanted = 0
+  private wanted = 0
 
   /** The number of buffered bytes. */
   get pending(): number {
-    return this.#heldBytes
+    return this.heldBytes
   }
 
   /**
@@ -110,24 +110,24 @@ export class FrameReader {
    */
   push(data: Buffer, take: (frame: Frame) => boolean): void {
     let chunk = data
-    if (this.#heldBytes > 0) {
-      if (this.#wanted === 0 || this.#heldBytes + data.length < this.#wanted) {
-        this.#held.push(data)
-        this.#heldBytes += data.length
-        if (this.#wanted === 0 && this.#heldBytes >= 4) this.#measure()
+    if (this.heldBytes > 0) {
+      if (this.wanted === 0 || this.heldBytes + data.length < this.wanted) {
+        this.held.push(data)
+        this.heldBytes += data.length
+        if (this.wanted === 0 && this.heldBytes >= 4) this.measure()
         // Merge small chunks. A frame that arrives byte by byte would otherwise use a hundred times its size.
-        else if (this.#held.length >= 32) this.#held = [Buffer.concat(this.#held)]
-        if (this.#wanted === 0 || this.#heldBytes < this.#wanted) return
-        chunk = this.#release()
+        else if (this.held.length >= 32) this.held = [Buffer.concat(this.held)]
+        if (this.wanted === 0 || this.heldBytes < this.wanted) return
+        chunk = this.release()
       } else {
-        this.#held.push(data)
-        chunk = this.#release()
+        this.held.push(data)
+        chunk = this.release()
       }
     }
     let at = 0
     while (chunk.length - at >= 4) {
       const length = chunk.readUInt32BE(at)
-      this.#check(length)
+      this.check(length)
       if (chunk.length - at < length + 4) break
       const frame: Frame = {
         type: chunk[at + 4]!,
@@ -139,28 +139,28 @@ export class FrameReader {
       if (!take(frame)) break
     }
     if (at === chunk.length) return
-    this.#held = [at === 0 ? chunk : chunk.subarray(at)]
-    this.#heldBytes = chunk.length - at
-    if (this.#heldBytes >= 4) this.#wanted = this.#held[0]!.readUInt32BE(0) + 4
+    this.held = [at === 0 ? chunk : chunk.subarray(at)]
+    this.heldBytes = chunk.length - at
+    if (this.heldBytes >= 4) this.wanted = this.held[0]!.readUInt32BE(0) + 4
   }
 
-  #measure(): void {
-    const joined = Buffer.concat(this.#held)
-    this.#held = [joined]
+  private measure(): void {
+    const joined = Buffer.concat(this.held)
+    this.held = [joined]
     const length = joined.readUInt32BE(0)
-    this.#check(length)
-    this.#wanted = length + 4
+    this.check(length)
+    this.wanted = length + 4
   }
 
-  #release(): Buffer {
-    const joined = this.#held.length === 1 ? this.#held[0]! : Buffer.concat(this.#held)
-    this.#held = []
-    this.#heldBytes = 0
-    this.#wanted = 0
+  private release(): Buffer {
+    const joined = this.held.length === 1 ? this.held[0]! : Buffer.concat(this.held)
+    this.held = []
+    this.heldBytes = 0
+    this.wanted = 0
     return joined
   }
 
-  #check(length: number): void {
+  private check(length: number): void {
     if (length < HEADER_BYTES - 4 || length > this.limit)
       throw new FrameError(`a frame of ${length} bytes, but the current limit is ${this.limit}`)
   }

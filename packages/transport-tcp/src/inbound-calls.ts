@@ -39,31 +39,34 @@ const EMPTY = new Uint8Array(0)
 
 /** Handles the inbound messages, requests and streams of one connection, and sends the responses. */
 export class InboundCalls {
-  readonly #deps: InboundCallsDeps
-  readonly #outbox: Outbox
-  readonly #inbox: Inbox
-  readonly #tenant: Tenant
+  private readonly deps: InboundCallsDeps
+  private readonly outbox: Outbox
+  private readonly inbox: Inbox
+  private readonly tenant: Tenant
   /** The in-flight requests, each with its response once that is queued for sending. */
-  readonly #requests = new Map<number, QueuedResponse | undefined>()
+  private readonly requests = new Map<number, QueuedResponse | undefined>()
   /** The abort controllers of requests whose handler takes a signal. */
-  readonly #aborts = new InFlightMap<number, AbortController>()
-  readonly #sources = new Map<number, { readonly source: StreamSource; readonly channel: string; readonly mspId: string }>()
+  private readonly aborts = new InFlightMap<number, AbortController>()
+  private readonly sources = new Map<
+    number,
+    { readonly source: StreamSource; readonly channel: string; readonly mspId: string }
+  >()
   /** Who the caller is on each channel, or null if it is not a member. Cached until the membership changes. */
-  readonly #callers = new BoundedMap<string, Admitted | null>(MAX_CACHED_ADMISSIONS)
+  private readonly callers = new BoundedMap<string, Admitted | null>(MAX_CACHED_ADMISSIONS)
   /** The requests whose handler has not finished. A canceled one still counts, because the work goes on. */
-  #running = 0
+  private running = 0
   /** The size of the requests that wait for their turn. */
-  #waitingBytes = 0
-  #responseBytes = 0
-  #paused = false
-  #sourcesFull = false
-  #closed = false
+  private waitingBytes = 0
+  private responseBytes = 0
+  private paused = false
+  private sourcesFull = false
+  private closed = false
 
   constructor(deps: InboundCallsDeps) {
-    this.#deps = deps
-    this.#outbox = deps.outbox
-    this.#tenant = tenantOf(deps.peer)
-    this.#inbox = new Inbox(deps.maxRequestBytes, deps.budgets.partialMessages(deps.peer))
+    this.deps = deps
+    this.outbox = deps.outbox
+    this.tenant = tenantOf(deps.peer)
+    this.inbox = new Inbox(deps.maxRequestBytes, deps.budgets.partialMessages(deps.peer))
   }
 
   /**
@@ -76,23 +79,23 @@ export class InboundCalls {
       case FrameType.MESSAGE:
       case FrameType.REQUEST:
       case FrameType.STREAM: {
-        const arrived = this.#inbox.take(frame)
+        const arrived = this.inbox.take(frame)
         if (arrived === undefined) return
-        if (frame.type === FrameType.MESSAGE) this.#message(arrived)
-        else if (frame.type === FrameType.REQUEST) this.#request(arrived)
-        else this.#stream(arrived)
+        if (frame.type === FrameType.MESSAGE) this.message(arrived)
+        else if (frame.type === FrameType.REQUEST) this.request(arrived)
+        else this.stream(arrived)
         return
       }
       case FrameType.ROUTE:
-        this.#inbox.route(frame)
+        this.inbox.route(frame)
         return
       case FrameType.CANCEL:
-        this.#onCancel(frame.id)
+        this.onCancel(frame.id)
         return
       case FrameType.CREDIT: {
         if (frame.body.length !== 4) throw new FrameError('a malformed credit frame')
-        const source = this.#sources.get(frame.id)?.source
-        if (source !== undefined) this.#outbox.credit(source.flow, frame.body.readUInt32BE(0))
+        const source = this.sources.get(frame.id)?.source
+        if (source !== undefined) this.outbox.credit(source.flow, frame.body.readUInt32BE(0))
         return
       }
       default:
@@ -102,54 +105,54 @@ export class InboundCalls {
 
   /** Checks channel access again after a membership change, including for open streams. */
   recheck(): void {
-    this.#callers.clear()
-    for (const { source, channel, mspId } of [...this.#sources.values()])
-      if (this.#callerOn(channel)?.mspId !== mspId) source.fail(this.#notAdmitted(channel))
+    this.callers.clear()
+    for (const { source, channel, mspId } of [...this.sources.values()])
+      if (this.callerOn(channel)?.mspId !== mspId) source.fail(this.notAdmitted(channel))
   }
 
   /** Returns whether a client has left a message incomplete for too long. */
   isStalled(now: number): boolean {
-    const { peer, limits } = this.#deps
-    return !peer.isNode && this.#inbox.isStalled(now, limits.clientTransferTimeout)
+    const { peer, limits } = this.deps
+    return !peer.isNode && this.inbox.isStalled(now, limits.clientTransferTimeout)
   }
 
   close(reason: TransportError): void {
-    this.#closed = true
-    for (const { source } of this.#sources.values()) source.stop(reason)
-    this.#sources.clear()
-    for (const abort of this.#aborts.values()) abort.abort(reason)
-    this.#aborts.clear()
-    for (const response of this.#requests.values()) response?.memory?.release()
-    this.#requests.clear()
-    this.#inbox.close()
+    this.closed = true
+    for (const { source } of this.sources.values()) source.stop(reason)
+    this.sources.clear()
+    for (const abort of this.aborts.values()) abort.abort(reason)
+    this.aborts.clear()
+    for (const response of this.requests.values()) response?.memory?.release()
+    this.requests.clear()
+    this.inbox.close()
   }
 
-  #message({ route, data }: CompleteTransfer): void {
-    const handler = this.#deps.handlers.messages.get(route!.key)
-    const caller = handler && this.#callerOn(route!.channel)
+  private message({ route, data }: CompleteTransfer): void {
+    const handler = this.deps.handlers.messages.get(route!.key)
+    const caller = handler && this.callerOn(route!.channel)
     if (handler && caller) handler(caller, data)
   }
 
-  #request({ id, route, data }: CompleteTransfer): void {
-    this.#checkFree(id)
-    const { requests } = this.#deps.handlers
-    const memory = this.#admit(route!, requests, data)
+  private request({ id, route, data }: CompleteTransfer): void {
+    this.checkFree(id)
+    const { requests } = this.deps.handlers
+    const memory = this.admit(route!, requests, data)
     if (memory instanceof TransportError) {
-      this.#respond(id, undefined, memory)
+      this.respond(id, undefined, memory)
       return
     }
-    const caller = this.#callerOn(route!.channel)!
+    const caller = this.callerOn(route!.channel)!
     const handler = requests.get(route!.key)!
-    const signal = this.#signalFor(id, handler.length)
+    const signal = this.signalFor(id, handler.length)
     const finish = (bytes: Uint8Array | undefined, error?: unknown): void => {
-      this.#running--
+      this.running--
       memory.release()
-      this.#respond(id, bytes, error)
+      this.respond(id, bytes, error)
     }
-    this.#requests.set(id, undefined)
-    this.#running++
-    this.#inTurn(data, () => {
-      if (!this.#requests.has(id)) return finish(EMPTY)
+    this.requests.set(id, undefined)
+    this.running++
+    this.inTurn(data, () => {
+      if (!this.requests.has(id)) return finish(EMPTY)
       try {
         handler(caller, data, signal).then(finish, (error: unknown) =>
           finish(undefined, error ?? new Error('the request failed')),
@@ -161,129 +164,129 @@ export class InboundCalls {
   }
 
   /** Starts a call in the caller's turn. */
-  #inTurn({ length }: Uint8Array, start: () => void): void {
-    this.#waitingBytes += length
-    this.#throttle()
-    requestScheduler.run(this.#tenant, length, () => {
-      this.#waitingBytes -= length
-      this.#throttle()
+  private inTurn({ length }: Uint8Array, start: () => void): void {
+    this.waitingBytes += length
+    this.throttle()
+    requestScheduler.run(this.tenant, length, () => {
+      this.waitingBytes -= length
+      this.throttle()
       start()
     })
   }
 
   /** Creating a signal costs more than a small request, so only a handler that declares the parameter gets its own. */
-  #signalFor(id: number, parameters: number): AbortSignal {
+  private signalFor(id: number, parameters: number): AbortSignal {
     if (parameters < 3) return NEVER
     const abort = new AbortController()
-    this.#aborts.set(id, abort)
+    this.aborts.set(id, abort)
     return abort.signal
   }
 
-  #respond(id: number, bytes: Uint8Array | undefined, error: unknown): void {
-    this.#aborts.delete(id)
+  private respond(id: number, bytes: Uint8Array | undefined, error: unknown): void {
+    this.aborts.delete(id)
     // The caller canceled the request, or the connection is closed.
-    if (this.#closed || (bytes !== undefined && !this.#requests.has(id))) return
-    const { self, maxResponseBytes, budgets, limits } = this.#deps
+    if (this.closed || (bytes !== undefined && !this.requests.has(id))) return
+    const { self, maxResponseBytes, budgets, limits } = this.deps
     let failure = bytes !== undefined && bytes.length > maxResponseBytes ? tooLarge(bytes.length, maxResponseBytes) : error
     let memory: Lease | undefined
     if (failure === undefined && bytes!.length >= MIN_COUNTED_RESPONSE_BYTES) {
-      requestScheduler.charge(this.#tenant, bytes!.length)
-      memory = budgets.response(this.#tenant, bytes!.length)
+      requestScheduler.charge(this.tenant, bytes!.length)
+      memory = budgets.response(this.tenant, bytes!.length)
       if (memory === undefined) failure = overShare(self, limits, 'maxUnreadResponseBytes', 'unread responses')
     }
     const body = failure === undefined ? bytes! : encodeError(failure)
-    this.#put(FrameType.RESPONSE, id, body, failure !== undefined, memory)
+    this.put(FrameType.RESPONSE, id, body, failure !== undefined, memory)
   }
 
   /** Queues a response. It counts against the limits until it is sent. */
-  #put(type: number, id: number, body: Uint8Array, isError: boolean, memory?: Lease): void {
-    const response = { flow: this.#outbox.flow(), size: body.length, memory }
+  private put(type: number, id: number, body: Uint8Array, isError: boolean, memory?: Lease): void {
+    const response = { flow: this.outbox.flow(), size: body.length, memory }
     // A caller that reuses the ID of a canceled request gets two responses, and must not make the first one's memory leak.
-    this.#drop(this.#requests.get(id))
-    this.#requests.set(id, response)
-    this.#responseBytes += body.length
+    this.drop(this.requests.get(id))
+    this.requests.set(id, response)
+    this.responseBytes += body.length
     const onSent = (): void => {
-      this.#requests.delete(id)
-      this.#onResponseSent(response)
+      this.requests.delete(id)
+      this.onResponseSent(response)
     }
-    this.#outbox.put(response.flow, type, id, body, { flags: isError ? Flag.ERROR : 0, onSent })
-    this.#throttle()
+    this.outbox.put(response.flow, type, id, body, { flags: isError ? Flag.ERROR : 0, onSent })
+    this.throttle()
   }
 
-  #drop(response: QueuedResponse | undefined): void {
+  private drop(response: QueuedResponse | undefined): void {
     response?.memory?.release()
     if (response === undefined || response.flow.length === 0) return
-    this.#outbox.drop(response.flow)
-    this.#onResponseSent(response)
+    this.outbox.drop(response.flow)
+    this.onResponseSent(response)
   }
 
-  #onResponseSent({ size, memory }: QueuedResponse): void {
+  private onResponseSent({ size, memory }: QueuedResponse): void {
     memory?.release()
-    this.#responseBytes -= size
-    this.#throttle()
+    this.responseBytes -= size
+    this.throttle()
   }
 
   /** Stops reading from a caller that does not read its responses, or whose requests pile up. It resumes at half the limits. */
-  #throttle(): void {
-    const { maxRequests, limits } = this.#deps
-    const scale = this.#paused ? 0.5 : 1
+  private throttle(): void {
+    const { maxRequests, limits } = this.deps
+    const scale = this.paused ? 0.5 : 1
     const paused =
-      this.#responseBytes + this.#waitingBytes > limits.maxQueueBytes * scale || this.#requests.size > maxRequests * 2 * scale
-    if (paused === this.#paused || this.#closed) return
-    this.#paused = paused
-    this.#deps.pause(paused)
+      this.responseBytes + this.waitingBytes > limits.maxQueueBytes * scale || this.requests.size > maxRequests * 2 * scale
+    if (paused === this.paused || this.closed) return
+    this.paused = paused
+    this.deps.pause(paused)
   }
 
-  #stream({ id, route, data }: CompleteTransfer): void {
-    this.#checkFree(id)
-    const { handlers, limits, maxResponseBytes, streamWindow } = this.#deps
+  private stream({ id, route, data }: CompleteTransfer): void {
+    this.checkFree(id)
+    const { handlers, limits, maxResponseBytes, streamWindow } = this.deps
     const { channel } = route!
-    const memory = this.#admit(route!, handlers.streams, data)
+    const memory = this.admit(route!, handlers.streams, data)
     if (memory instanceof TransportError) {
-      this.#put(FrameType.END, id, encodeError(memory), true)
+      this.put(FrameType.END, id, encodeError(memory), true)
       return
     }
     const source = new StreamSource({
       id,
-      outbox: this.#outbox,
+      outbox: this.outbox,
       credit: Math.min(streamWindow, limits.streamWindow),
       maxBytes: maxResponseBytes,
       hasRoom: () => {
-        if (this.#outbox.itemBytes < limits.maxQueueBytes) return true
-        this.#sourcesFull = true
+        if (this.outbox.itemBytes < limits.maxQueueBytes) return true
+        this.sourcesFull = true
         return false
       },
       sent: (one) => {
         one.wake()
-        if (!this.#sourcesFull || this.#outbox.itemBytes >= limits.maxQueueBytes) return
-        this.#sourcesFull = false
-        for (const { source: each } of this.#sources.values()) each.wake()
+        if (!this.sourcesFull || this.outbox.itemBytes >= limits.maxQueueBytes) return
+        this.sourcesFull = false
+        for (const { source: each } of this.sources.values()) each.wake()
       },
       // A stream counts until its END frame is sent, so a caller that reads nothing cannot open more.
       onSent: (one) => {
-        if (this.#sources.get(id)?.source === one) this.#sources.delete(id)
+        if (this.sources.get(id)?.source === one) this.sources.delete(id)
       },
     })
     const handler = handlers.streams.get(route!.key)!
-    const caller = this.#callerOn(channel)!
-    this.#sources.set(id, { source, channel, mspId: caller.mspId })
-    this.#running++
-    this.#inTurn(data, () => {
-      this.#running--
+    const caller = this.callerOn(channel)!
+    this.sources.set(id, { source, channel, mspId: caller.mspId })
+    this.running++
+    this.inTurn(data, () => {
+      this.running--
       if (source.signal.aborted) memory.release()
       else void source.run(() => handler(caller, data, source.signal)).then(() => memory.release())
     })
   }
 
-  #checkFree(id: number): void {
-    if (this.#requests.has(id) || this.#sources.has(id)) throw new FrameError(`request ${id} is already in flight`)
+  private checkFree(id: number): void {
+    if (this.requests.has(id) || this.sources.has(id)) throw new FrameError(`request ${id} is already in flight`)
   }
 
   /** Returns the memory for a call, which it holds until its handler ends, or the reason for refusing it. */
-  #admit<H>(route: InboundRoute, handlers: ReadonlyMap<string, H>, data: Uint8Array): Lease | TransportError {
-    const { self, peer, maxRequests, budgets, limits } = this.#deps
+  private admit<H>(route: InboundRoute, handlers: ReadonlyMap<string, H>, data: Uint8Array): Lease | TransportError {
+    const { self, peer, maxRequests, budgets, limits } = this.deps
     const { service, channel, key } = route
-    const open = Math.max(this.#running, this.#requests.size + this.#sources.size)
+    const open = Math.max(this.running, this.requests.size + this.sources.size)
     if (open >= maxRequests) {
       budgets.refused(peer.isNode ? 'maxRequests' : 'maxClientRequests')
       const message = `${open} requests of ${peer.name} are in flight at ${self}`
@@ -293,39 +296,39 @@ export class InboundCalls {
       const message = `${self} does not serve ${service} of channel ${channel}`
       return new TransportError('TRANSPORT_NO_SERVICE', message, { to: self, service, channel })
     }
-    if (this.#callerOn(channel) === null) return this.#notAdmitted(channel)
-    return budgets.request(this.#tenant, data.length) ?? overShare(self, limits, 'maxOpenRequestBytes', 'open requests')
+    if (this.callerOn(channel) === null) return this.notAdmitted(channel)
+    return budgets.request(this.tenant, data.length) ?? overShare(self, limits, 'maxOpenRequestBytes', 'open requests')
   }
 
-  #notAdmitted(channel: string): TransportError {
-    const { name } = this.#deps.peer
+  private notAdmitted(channel: string): TransportError {
+    const { name } = this.deps.peer
     const data = { channel, reason: 'NO_MEMBER', node: name }
     return new TransportError('TRANSPORT_REFUSED', `${name} is not a member of channel ${channel}`, data)
   }
 
-  #callerOn(channel: string): Admitted | null {
-    let caller = this.#callers.get(channel)
+  private callerOn(channel: string): Admitted | null {
+    let caller = this.callers.get(channel)
     if (caller === undefined) {
-      caller = this.#deps.onChannel(this.#deps.peer, channel) ?? null
-      this.#callers.set(channel, caller)
+      caller = this.deps.onChannel(this.deps.peer, channel) ?? null
+      this.callers.set(channel, caller)
     }
     return caller
   }
 
-  #onCancel(id: number): void {
-    this.#inbox.forget(FrameType.REQUEST, id)
-    this.#inbox.forget(FrameType.STREAM, id)
-    const running = this.#sources.get(id)
+  private onCancel(id: number): void {
+    this.inbox.forget(FrameType.REQUEST, id)
+    this.inbox.forget(FrameType.STREAM, id)
+    const running = this.sources.get(id)
     if (running !== undefined) {
-      this.#sources.delete(id)
+      this.sources.delete(id)
       running.source.stop(new TransportError('TRANSPORT_ABORTED', 'the reader closed the stream'))
       return
     }
-    this.#aborts.get(id)?.abort(new TransportError('TRANSPORT_ABORTED', 'the caller canceled the request'))
-    this.#aborts.delete(id)
-    const response = this.#requests.get(id)
-    this.#requests.delete(id)
-    this.#drop(response)
+    this.aborts.get(id)?.abort(new TransportError('TRANSPORT_ABORTED', 'the caller canceled the request'))
+    this.aborts.delete(id)
+    const response = this.requests.get(id)
+    this.requests.delete(id)
+    this.drop(response)
   }
 }
 

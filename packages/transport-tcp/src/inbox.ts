@@ -45,29 +45,29 @@ const ROUTED: readonly number[] = [FrameType.MESSAGE, FrameType.REQUEST, FrameTy
 
 /** Reassembles transfers from frames, within the limits announced to the remote side. */
 export class Inbox {
-  readonly #maxBytes: number
-  readonly #budget: Budget
-  readonly #routes: (InboundRoute | undefined)[] = []
-  readonly #partials = new Map<number, PartialTransfer>()
+  private readonly maxBytes: number
+  private readonly budget: Budget
+  private readonly routes: (InboundRoute | undefined)[] = []
+  private readonly partialTransfers = new Map<number, PartialTransfer>()
   /** The total announced size of the incomplete large transfers. */
-  #reserved = 0
-  #held = 0
+  private reserved = 0
+  private held = 0
 
   constructor(maxBytes: number, budget: Budget) {
-    this.#maxBytes = maxBytes
-    this.#budget = budget
+    this.maxBytes = maxBytes
+    this.budget = budget
   }
 
   /** The number of incomplete transfers. */
   get partials(): number {
-    return this.#partials.size
+    return this.partialTransfers.size
   }
 
   /** @throws FrameError */
   route({ id, body }: Frame): void {
     if (id >= MAX_ROUTES) throw new FrameError(`route ${id}`)
     const { service, channel } = decodeRoute(body)
-    this.#routes[id] = { key: serviceKey(service, channel), service, channel }
+    this.routes[id] = { key: serviceKey(service, channel), service, channel }
   }
 
   /**
@@ -83,22 +83,22 @@ export class Inbox {
       let route: InboundRoute | undefined
       if (ROUTED.includes(type)) {
         if (body.length < 2) throw new FrameError('a transfer without a route')
-        route = this.#routes[body.readUInt16BE(0)]
+        route = this.routes[body.readUInt16BE(0)]
         if (route === undefined) throw new FrameError('a route that was not named')
         at = 2
       }
-      if (this.#partials.has(partialKey(type, id))) throw new FrameError('a transfer that starts within another')
+      if (this.partialTransfers.has(partialKey(type, id))) throw new FrameError('a transfer that starts within another')
       if (last) return { type, flags, id, route, data: own(body.subarray(at)) }
       if (body.length < at + 4) throw new FrameError('a transfer without a length')
-      this.#begin(type, id, route, body.readUInt32BE(at), body.subarray(at + 4))
+      this.begin(type, id, route, body.readUInt32BE(at), body.subarray(at + 4))
       return undefined
     }
     const key = partialKey(type, id)
-    const partial = this.#partials.get(key)
+    const partial = this.partialTransfers.get(key)
     if (partial === undefined) throw new FrameError('a transfer without a first frame')
     if (body.length === 0 || partial.received + body.length > partial.total)
       throw new FrameError('a transfer with a wrong length')
-    this.#hold(partial, body)
+    this.hold(partial, body)
     if (!last) {
       if (partial.received === partial.total) throw new FrameError('a transfer without a last frame')
       return undefined
@@ -111,21 +111,21 @@ export class Inbox {
   /** Discards the received part of a transfer that is no longer needed. */
   forget(type: number, id: number): void {
     const key = partialKey(type, id)
-    const partial = this.#partials.get(key)
+    const partial = this.partialTransfers.get(key)
     if (partial === undefined) return
-    this.#partials.delete(key)
-    if (partial.total > CHUNK_BYTES) this.#reserved -= partial.total
-    this.#held -= partial.received
-    this.#budget.release(partial.received)
+    this.partialTransfers.delete(key)
+    if (partial.total > CHUNK_BYTES) this.reserved -= partial.total
+    this.held -= partial.received
+    this.budget.release(partial.received)
   }
 
   has(type: number, id: number): boolean {
-    return this.#partials.has(partialKey(type, id))
+    return this.partialTransfers.has(partialKey(type, id))
   }
 
   /** Returns whether a transfer has been incomplete for more than `limit` milliseconds. Call it every few seconds. */
   isStalled(now: number, limit: number): boolean {
-    for (const partial of this.#partials.values()) {
+    for (const partial of this.partialTransfers.values()) {
       partial.since ??= now
       if (now - partial.since > limit) return true
     }
@@ -133,30 +133,29 @@ export class Inbox {
   }
 
   close(): void {
-    this.#partials.clear()
-    this.#budget.release(this.#held)
-    this.#held = 0
+    this.partialTransfers.clear()
+    this.budget.release(this.held)
+    this.held = 0
   }
 
-  #begin(type: number, id: number, route: InboundRoute | undefined, total: number, chunk: Buffer): void {
-    if (total > this.#maxBytes) throw new FrameError(`a transfer of ${total} bytes, but the limit is ${this.#maxBytes}`)
+  private begin(type: number, id: number, route: InboundRoute | undefined, total: number, chunk: Buffer): void {
+    if (total > this.maxBytes) throw new FrameError(`a transfer of ${total} bytes, but the limit is ${this.maxBytes}`)
     if (chunk.length === 0 || chunk.length >= total) throw new FrameError('a transfer with a wrong length')
     // Only stream items may be split although they are small, because their credit is counted in bytes.
     if (total <= CHUNK_BYTES && type !== FrameType.ITEM) throw new FrameError('a small transfer in several frames')
     if (total > CHUNK_BYTES) {
-      if (this.#reserved > 0 && this.#reserved + total > this.#maxBytes)
-        throw new FrameError('too many concurrent large transfers')
-      this.#reserved += total
+      if (this.reserved > 0 && this.reserved + total > this.maxBytes) throw new FrameError('too many concurrent large transfers')
+      this.reserved += total
     }
     // The buffer grows as data arrives, so that an announcement alone costs little.
     const size = Math.min(total, INITIAL_TRANSFER_BUFFER_BYTES)
     const partial: PartialTransfer = { route, total, buffer: Buffer.allocUnsafeSlow(size), received: 0, since: undefined }
-    this.#partials.set(partialKey(type, id), partial)
-    this.#hold(partial, chunk)
+    this.partialTransfers.set(partialKey(type, id), partial)
+    this.hold(partial, chunk)
   }
 
-  #hold(partial: PartialTransfer, chunk: Buffer): void {
-    if (!this.#budget.take(chunk.length)) throw new FrameError('more incomplete messages than the memory budget allows')
+  private hold(partial: PartialTransfer, chunk: Buffer): void {
+    if (!this.budget.take(chunk.length)) throw new FrameError('more incomplete messages than the memory budget allows')
     const end = partial.received + chunk.length
     if (end > partial.buffer.length) {
       const larger = Buffer.allocUnsafeSlow(Math.min(partial.total, Math.max(end, partial.buffer.length * 2)))
@@ -165,7 +164,7 @@ export class Inbox {
     }
     partial.buffer.set(chunk, partial.received)
     partial.received = end
-    this.#held += chunk.length
+    this.held += chunk.length
   }
 }
 

@@ -43,84 +43,84 @@ export interface LinkCounts {
 /** One mutually authenticated connection. */
 export class Link {
   readonly peer: Admitted
-  readonly #deps: LinkDeps
-  readonly #socket: TLSSocket
-  readonly #outbox: Outbox
-  readonly #frames: FrameReader
-  readonly #outbound: OutboundCalls | undefined
-  readonly #inbound: InboundCalls | undefined
-  readonly #failureDetector: FailureDetector
-  readonly #maxMessage: number
-  #paused = false
+  private readonly deps: LinkDeps
+  private readonly socket: TLSSocket
+  private readonly outbox: Outbox
+  private readonly frames: FrameReader
+  private readonly outbound: OutboundCalls | undefined
+  private readonly inbound: InboundCalls | undefined
+  private readonly failureDetector: FailureDetector
+  private readonly maxMessage: number
+  private paused = false
   /** The frames that may be handled before the connection's next turn. */
-  #framesLeft = FRAMES_PER_TURN
+  private framesLeft = FRAMES_PER_TURN
   /** When data was last received. */
-  #lastReceived: number
+  private lastReceived: number
   /** When a call was last made or seen in flight. */
-  #lastUsed: number
-  #pinged = false
-  #written = 0
-  #writtenAt: number
+  private lastUsed: number
+  private pinged = false
+  private written = 0
+  private writtenAt: number
   /** How long this process has been paused since the connection opened, in milliseconds. */
-  #pausedMs = 0
-  #timer: Timer | undefined
-  #closed: TransportError | undefined
+  private pausedMs = 0
+  private timer: Timer | undefined
+  private closed: TransportError | undefined
 
   /** @param frames the reader used for the handshake, which may already hold further data */
   constructor(deps: LinkDeps, frames: FrameReader) {
     const { self, socket, peer, limits, hello, maxBytes } = deps
-    this.#deps = deps
+    this.deps = deps
     this.peer = peer
-    this.#socket = socket
-    this.#frames = frames
+    this.socket = socket
+    this.frames = frames
     frames.limit = MAX_FRAME_BYTES
-    this.#maxMessage = Math.min(hello.maxMessageBytes, limits.maxMessageBytes)
-    this.#outbox = new Outbox(socket, {
+    this.maxMessage = Math.min(hello.maxMessageBytes, limits.maxMessageBytes)
+    this.outbox = new Outbox(socket, {
       maxQueue: limits.maxQueue,
       maxQueueBytes: limits.maxQueueBytes,
       maxPartialBytes: hello.maxMessageBytes,
       dropped: () => deps.counts.dropped(),
     })
-    const outbox = this.#outbox
+    const outbox = this.outbox
     const { maxRequests, streamWindow } = limits
     if (deps.isDialer)
-      this.#outbound = new OutboundCalls({
+      this.outbound = new OutboundCalls({
         self,
         to: peer.name,
         outbox,
-        maxRequestBytes: this.#maxMessage,
+        maxRequestBytes: this.maxMessage,
         maxResponseBytes: maxBytes,
         maxRequests,
         streamWindow,
         budget: deps.budgets.partialMessages(peer),
       })
     else
-      this.#inbound = new InboundCalls({
+      this.inbound = new InboundCalls({
         ...deps,
         maxRequests: peer.isNode ? limits.maxRequests : limits.maxClientRequests,
         outbox,
         maxRequestBytes: maxBytes,
-        maxResponseBytes: this.#maxMessage,
+        maxResponseBytes: this.maxMessage,
         streamWindow: hello.streamWindow,
-        pause: (paused) => this.#pause(paused),
+        pause: (paused) => this.pause(paused),
       })
     let written = 0
-    this.#failureDetector = new FailureDetector({
+    this.failureDetector = new FailureDetector({
       clock: deps.clock,
       interval: limits.heartbeatInterval,
-      isAwaited: () => this.#closed === undefined && this.#outbound?.isAwaited === true,
+      isAwaited: () => this.closed === undefined && this.outbound?.isAwaited === true,
       isSending: () => {
         const before = written
         written = socket.bytesWritten
         return socket.writableLength > 0 && written !== before
       },
-      ping: () => this.#ping(),
-      notify: () => this.#outbound?.notifyUnresponsive(),
+      ping: () => this.ping(),
+      notify: () => this.outbound?.notifyUnresponsive(),
     })
-    this.#lastReceived = deps.clock.monotonic()
-    this.#writtenAt = this.#lastReceived
-    this.#lastUsed = this.#lastReceived
-    this.#scheduleHealthCheck()
+    this.lastReceived = deps.clock.monotonic()
+    this.writtenAt = this.lastReceived
+    this.lastUsed = this.lastReceived
+    this.scheduleHealthCheck()
   }
 
   /** Processes any data that arrived right after the handshake. */
@@ -130,12 +130,12 @@ export class Link {
 
   /** The reason why the link closed, or undefined while it is open. */
   get closeReason(): TransportError | undefined {
-    return this.#closed
+    return this.closed
   }
 
   send(route: RouteName, message: Uint8Array): void {
-    if (message.length > this.#maxMessage) this.#deps.counts.dropped()
-    else this.#outbox.message(route, message)
+    if (message.length > this.maxMessage) this.deps.counts.dropped()
+    else this.outbox.message(route, message)
   }
 
   request(
@@ -145,10 +145,10 @@ export class Link {
     aborted: () => TransportError,
     onUnresponsive: (() => void) | undefined,
   ): Promise<Uint8Array> {
-    if (this.#closed !== undefined) return Promise.reject(unsent(this.#closed))
-    this.#lastUsed = this.#deps.clock.monotonic()
-    const response = this.#outbound!.request(route, message, signal, aborted, onUnresponsive)
-    this.#awaited()
+    if (this.closed !== undefined) return Promise.reject(unsent(this.closed))
+    this.lastUsed = this.deps.clock.monotonic()
+    const response = this.outbound!.request(route, message, signal, aborted, onUnresponsive)
+    this.awaited()
     return response
   }
 
@@ -158,34 +158,34 @@ export class Link {
     message: Uint8Array,
     onUnresponsive: (() => void) | undefined,
   ): { readonly reader: StreamReader; cancel(reason: Error): void } {
-    if (this.#closed !== undefined) throw unsent(this.#closed)
-    this.#lastUsed = this.#deps.clock.monotonic()
-    const reading = this.#outbound!.stream(route, message, onUnresponsive)
-    this.#awaited()
+    if (this.closed !== undefined) throw unsent(this.closed)
+    this.lastUsed = this.deps.clock.monotonic()
+    const reading = this.outbound!.stream(route, message, onUnresponsive)
+    this.awaited()
     return reading
   }
 
   /** Checks channel access again after a membership change. */
   recheck(): void {
-    this.#inbound?.recheck()
+    this.inbound?.recheck()
   }
 
   /** Processes received bytes. */
   received(data: Buffer): void {
-    if (this.#closed !== undefined) return
-    this.#lastReceived = this.#deps.clock.monotonic()
-    this.#pinged = false
-    this.#failureDetector.onData()
-    this.#deps.counts.received(data.length)
+    if (this.closed !== undefined) return
+    this.lastReceived = this.deps.clock.monotonic()
+    this.pinged = false
+    this.failureDetector.onData()
+    this.deps.counts.received(data.length)
     try {
-      this.#frames.push(data, (frame) => {
-        this.#handleFrame(frame)
-        if (--this.#framesLeft === 0) this.#awaitTurn()
-        return this.#isReading
+      this.frames.push(data, (frame) => {
+        this.handleFrame(frame)
+        if (--this.framesLeft === 0) this.awaitTurn()
+        return this.isReading
       })
     } catch (error) {
       // Whatever the remote side's bytes cause, also in the handler of a message, ends only its connection.
-      this.#deps.counts.violation(this.peer, error)
+      this.deps.counts.violation(this.peer, error)
       const message = `${this.peer.name} violated the protocol: ${messageOf(error)}`
       this.close(new TransportError('TRANSPORT_PROTOCOL', message, { node: this.peer.name }), 'PROTOCOL')
     }
@@ -198,136 +198,136 @@ export class Link {
    * @param byeReason the reason sent to the remote side, or undefined if it cannot receive it
    */
   close(reason: TransportError, byeReason?: string): void {
-    if (this.#closed !== undefined) return
-    this.#closed = reason
-    this.#timer?.cancel()
+    if (this.closed !== undefined) return
+    this.closed = reason
+    this.timer?.cancel()
     if (byeReason !== undefined) {
       // Flush the queued responses, which may still reach the remote side.
-      this.#outbox.flushLast()
-      this.#socket.write(encodeFrame(FrameType.BYE, 0, 0, Buffer.from(byeReason)))
-      this.#socket.end()
-      this.#socket.resume()
-      this.#deps.clock.setTimer(LINGER_MS, () => this.#socket.destroy())
+      this.outbox.flushLast()
+      this.socket.write(encodeFrame(FrameType.BYE, 0, 0, Buffer.from(byeReason)))
+      this.socket.end()
+      this.socket.resume()
+      this.deps.clock.setTimer(LINGER_MS, () => this.socket.destroy())
     }
-    this.#outbound?.close(reason, unsent(reason))
-    this.#inbound?.close(reason)
-    this.#outbox.close()
-    this.#deps.closed(reason)
+    this.outbound?.close(reason, unsent(reason))
+    this.inbound?.close(reason)
+    this.outbox.close()
+    this.deps.closed(reason)
   }
 
-  #handleFrame(frame: Frame): void {
+  private handleFrame(frame: Frame): void {
     const { type, id } = frame
     if (type === FrameType.PING) {
       // A remote side that floods pings and reads no pongs would otherwise exhaust memory.
-      if (this.#outbox.controls >= MAX_QUEUED_PONGS) throw new FrameError('too many pings')
-      this.#outbox.control(FrameType.PONG, 0, id)
-    } else if (type === FrameType.BYE) this.#onBye(frame.body)
-    else if (type !== FrameType.PONG) (this.#outbound ?? this.#inbound)!.handleFrame(frame)
+      if (this.outbox.controls >= MAX_QUEUED_PONGS) throw new FrameError('too many pings')
+      this.outbox.control(FrameType.PONG, 0, id)
+    } else if (type === FrameType.BYE) this.onBye(frame.body)
+    else if (type !== FrameType.PONG) (this.outbound ?? this.inbound)!.handleFrame(frame)
   }
 
-  #onBye(body: Buffer): void {
+  private onBye(body: Buffer): void {
     const reason = body.toString('latin1', 0, 64).replace(/[^A-Z0-9_]/g, '?')
     const { name } = this.peer
     const data = { node: name, reason }
     if (reason === 'STOPPING') this.close(new TransportError('TRANSPORT_CLOSED', `${name} stopped`, data))
     else this.close(new TransportError('TRANSPORT_REFUSED', `${name} closed the connection: ${reason}`, data))
-    this.#socket.end()
+    this.socket.end()
   }
 
-  #pause(paused: boolean): void {
-    this.#paused = paused
+  private pause(paused: boolean): void {
+    this.paused = paused
     if (paused) {
-      this.#socket.pause()
+      this.socket.pause()
       return
     }
-    setImmediate(() => this.#resume())
+    setImmediate(() => this.resume())
   }
 
   /** Stops reading for a moment. Any frame takes time, also one that starts no request. */
-  #awaitTurn(): void {
+  private awaitTurn(): void {
     const resume = (): void => {
-      this.#framesLeft = FRAMES_PER_TURN
-      this.#resume()
+      this.framesLeft = FRAMES_PER_TURN
+      this.resume()
     }
-    this.#socket.pause()
+    this.socket.pause()
     // Responses and consensus messages do not wait behind clients.
-    if (this.#deps.isDialer || this.peer.isOrderer) setImmediate(resume)
+    if (this.deps.isDialer || this.peer.isOrderer) setImmediate(resume)
     else requestScheduler.run(tenantOf(this.peer), FRAMES_PER_TURN * FRAME_COST_BYTES, resume)
   }
 
-  get #isReading(): boolean {
-    return this.#closed === undefined && !this.#paused && this.#framesLeft > 0
+  private get isReading(): boolean {
+    return this.closed === undefined && !this.paused && this.framesLeft > 0
   }
 
-  #resume(): void {
+  private resume(): void {
     // First process the data that was buffered before the pause.
-    if (this.#isReading) this.received(EMPTY)
-    if (this.#isReading) this.#socket.resume()
+    if (this.isReading) this.received(EMPTY)
+    if (this.isReading) this.socket.resume()
   }
 
   /** Runs the periodic health check: certificate expiry, stalled transfers, idleness and heartbeats. */
-  #scheduleHealthCheck(): void {
-    const { clock, limits } = this.#deps
+  private scheduleHealthCheck(): void {
+    const { clock, limits } = this.deps
     const due = clock.monotonic() + limits.pingInterval
-    this.#timer = clock.setTimer(limits.pingInterval, () => {
-      if (this.#closed !== undefined) return
+    this.timer = clock.setTimer(limits.pingInterval, () => {
+      if (this.closed !== undefined) return
       // Time during which this process was paused does not count, because incoming data could not be read.
       const now = clock.monotonic()
       const delay = now - due
       // Cap at the current time, because that data may have been read before this timer ran.
-      this.#lastReceived = Math.min(now, this.#lastReceived + delay)
-      this.#writtenAt += delay
-      this.#pausedMs += delay
+      this.lastReceived = Math.min(now, this.lastReceived + delay)
+      this.writtenAt += delay
+      this.pausedMs += delay
       const { name, expiresAt } = this.peer
       if (clock.now() >= expiresAt) {
         const data = { node: name, reason: 'EXPIRED' }
         this.close(new TransportError('TRANSPORT_PEER_REFUSED', `the certificate of ${name} has expired`, data), 'EXPIRED')
         return
       }
-      if (this.#inbound?.isStalled(now - this.#pausedMs) === true) {
+      if (this.inbound?.isStalled(now - this.pausedMs) === true) {
         const error = new FrameError('a transfer that timed out')
-        this.#deps.counts.violation(this.peer, error)
+        this.deps.counts.violation(this.peer, error)
         this.close(new TransportError('TRANSPORT_PROTOCOL', `${name}: ${error.message}`, { node: name }), 'PROTOCOL')
         return
       }
-      if (this.#isIdle()) {
+      if (this.isIdle()) {
         const message = `the connection to ${name} was idle`
         this.close(new TransportError('TRANSPORT_CLOSED', message, { node: name, reason: 'IDLE' }), 'STOPPING')
         return
       }
-      if (this.#isSilent()) {
+      if (this.isSilent()) {
         this.close(new TransportError('TRANSPORT_CLOSED', `${name} is unresponsive`, { node: name, reason: 'SILENT' }))
-        this.#socket.destroy()
+        this.socket.destroy()
         return
       }
-      this.#scheduleHealthCheck()
+      this.scheduleHealthCheck()
     })
   }
 
-  #isIdle(): boolean {
-    const { isCaller, clock, limits } = this.#deps
+  private isIdle(): boolean {
+    const { isCaller, clock, limits } = this.deps
     if (!isCaller) return false
     const now = clock.monotonic()
-    if (this.#outbound!.open > 0) this.#lastUsed = now
-    return now - this.#lastUsed >= limits.callerIdleTimeout
+    if (this.outbound!.open > 0) this.lastUsed = now
+    return now - this.lastUsed >= limits.callerIdleTimeout
   }
 
   /** Returns whether nothing was received, or no pending write made progress, for too long. It pings an idle connection. */
-  #isSilent(): boolean {
-    const { clock, limits } = this.#deps
+  private isSilent(): boolean {
+    const { clock, limits } = this.deps
     const { pingInterval, pingTimeout } = limits
     const now = clock.monotonic()
-    const { bytesWritten, writableLength } = this.#socket
-    if (bytesWritten !== this.#written || writableLength === 0) {
-      this.#written = bytesWritten
-      this.#writtenAt = now
+    const { bytesWritten, writableLength } = this.socket
+    if (bytesWritten !== this.written || writableLength === 0) {
+      this.written = bytesWritten
+      this.writtenAt = now
     }
-    if (now - this.#writtenAt >= pingInterval + pingTimeout) return true
-    if (this.#paused) return false
-    if (this.#pinged && now - this.#lastReceived >= pingInterval + pingTimeout) return true
-    if (!this.#pinged && now - this.#lastReceived >= pingInterval) {
-      this.#pinged = true
-      this.#ping()
+    if (now - this.writtenAt >= pingInterval + pingTimeout) return true
+    if (this.paused) return false
+    if (this.pinged && now - this.lastReceived >= pingInterval + pingTimeout) return true
+    if (!this.pinged && now - this.lastReceived >= pingInterval) {
+      this.pinged = true
+      this.ping()
     }
     return false
   }
@@ -336,13 +336,13 @@ export class Link {
    * Starts failure detection for a new call. If the remote side is already known to be unresponsive, the caller is
    * notified immediately.
    */
-  #awaited(): void {
-    this.#failureDetector.startChecking()
-    if (this.#failureDetector.isUnresponsive) microtask(() => this.#outbound!.notifyUnresponsive())
+  private awaited(): void {
+    this.failureDetector.startChecking()
+    if (this.failureDetector.isUnresponsive) microtask(() => this.outbound!.notifyUnresponsive())
   }
 
-  #ping(): void {
-    this.#outbox.control(FrameType.PING, 0, 0)
+  private ping(): void {
+    this.outbox.control(FrameType.PING, 0, 0)
   }
 }
 

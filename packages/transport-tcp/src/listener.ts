@@ -45,22 +45,22 @@ export function tlsOptions({ certificates, privateKey }: Credentials) {
 
 /** Accepts connections, and limits the number, lifetime and cost of unauthenticated ones. */
 export class Listener {
-  readonly #deps: ListenerDeps
-  readonly #server: net.Server
-  #context: tls.SecureContext
+  private readonly deps: ListenerDeps
+  private readonly server: net.Server
+  private context: tls.SecureContext
   /** The unauthenticated connections, oldest first. */
-  readonly #pending = new Map<TLSSocket, string>()
-  readonly #sockets = new Set<TLSSocket>()
-  readonly #perAddress = new Map<string, number>()
-  #failures = new Map<string, number>()
-  #failuresSince = 0
+  private readonly pending = new Map<TLSSocket, string>()
+  private readonly sockets = new Set<TLSSocket>()
+  private readonly perAddress = new Map<string, number>()
+  private failures = new Map<string, number>()
+  private failuresSince = 0
   /** Resolves when the attempt to listen has succeeded or failed. */
-  #starting: Promise<void> = Promise.resolve()
+  private starting: Promise<void> = Promise.resolve()
 
   constructor(deps: ListenerDeps) {
-    this.#deps = deps
-    this.#context = serverContext(deps.credentials)
-    this.#server = net.createServer({ noDelay: true }, (socket) => this.#accept(socket))
+    this.deps = deps
+    this.context = serverContext(deps.credentials)
+    this.server = net.createServer({ noDelay: true }, (socket) => this.accept(socket))
   }
 
   /**
@@ -69,25 +69,25 @@ export class Listener {
    * @throws TransportError TRANSPORT_LISTEN_FAILED
    */
   start(): Promise<Endpoint> {
-    const { host, port } = this.#deps.at
+    const { host, port } = this.deps.at
     const started = new Promise<Endpoint>((resolve, reject) => {
       const failed = (cause: Error): void =>
         reject(
           new TransportError(
             'TRANSPORT_LISTEN_FAILED',
-            `${this.#deps.self} cannot listen on ${host}:${port}: ${cause.message}`,
-            { node: this.#deps.self, host, port },
+            `${this.deps.self} cannot listen on ${host}:${port}: ${cause.message}`,
+            { node: this.deps.self, host, port },
             { cause },
           ),
         )
-      this.#server.once('error', failed)
-      this.#server.listen({ host, port, backlog: 511 }, () => {
-        this.#server.off('error', failed)
-        this.#server.on('error', () => {})
-        resolve({ host, port: (this.#server.address() as net.AddressInfo).port })
+      this.server.once('error', failed)
+      this.server.listen({ host, port, backlog: 511 }, () => {
+        this.server.off('error', failed)
+        this.server.on('error', () => {})
+        resolve({ host, port: (this.server.address() as net.AddressInfo).port })
       })
     })
-    this.#starting = started.then(
+    this.starting = started.then(
       () => {},
       () => {},
     )
@@ -96,89 +96,89 @@ export class Listener {
 
   /** Uses these credentials for new connections. */
   rotate(credentials: Credentials): void {
-    this.#context = serverContext(credentials)
+    this.context = serverContext(credentials)
   }
 
   /** Stops accepting connections, and closes the unauthenticated ones. */
   async stop(): Promise<void> {
     // Wait for a pending start, which would otherwise keep listening and hold the port.
-    await this.#starting
-    for (const socket of this.#pending.keys()) socket.destroy()
-    if (!this.#server.listening) return
+    await this.starting
+    for (const socket of this.pending.keys()) socket.destroy()
+    if (!this.server.listening) return
     await new Promise<void>((resolve) => {
       // Established connections were already asked to close. Destroy those that do not.
       const timer = setTimeout(() => {
-        for (const socket of this.#sockets) socket.destroy()
+        for (const socket of this.sockets) socket.destroy()
       }, LINGER_MS)
-      this.#server.close(() => {
+      this.server.close(() => {
         clearTimeout(timer)
         resolve()
       })
     })
   }
 
-  #accept(raw: net.Socket): void {
-    const { limits, clock, connected, dropped } = this.#deps
+  private accept(raw: net.Socket): void {
+    const { limits, clock, connected, dropped } = this.deps
     const address = raw.remoteAddress ?? ''
     raw.on('error', () => {})
-    const before = this.#perAddress.get(address) ?? 0
-    const isFailing = this.#failuresOf(address) >= limits.maxFailuresPerAddress
+    const before = this.perAddress.get(address) ?? 0
+    const isFailing = this.failuresOf(address) >= limits.maxFailuresPerAddress
     if (isFailing || before >= limits.maxPendingPerAddress) {
       dropped(isFailing ? 'TOO_MANY_FAILURES' : 'TOO_MANY_FROM_ADDRESS', address)
       raw.destroy()
       return
     }
-    if (this.#pending.size >= limits.maxPending) {
+    if (this.pending.size >= limits.maxPending) {
       // Members authenticate within milliseconds, so the oldest pending connection is probably not one.
-      const [oldest] = this.#pending.keys()
+      const [oldest] = this.pending.keys()
       oldest?.destroy()
     }
     // From here on, use only the TLS socket, which owns the raw one.
     const socket = new tls.TLSSocket(raw, {
       isServer: true,
-      secureContext: this.#context,
+      secureContext: this.context,
       requestCert: true,
       rejectUnauthorized: false,
       ALPNProtocols: [ALPN],
     })
-    this.#sockets.add(socket)
-    this.#pending.set(socket, address)
-    this.#perAddress.set(address, before + 1)
+    this.sockets.add(socket)
+    this.pending.set(socket, address)
+    this.perAddress.set(address, before + 1)
     const timer = clock.setTimer(limits.handshakeTimeout, () => socket.destroy())
     socket.on('error', () => socket.destroy())
     socket.once('close', () => {
       timer.cancel()
-      this.#sockets.delete(socket)
-      if (!this.#forget(socket)) return
-      this.#failed(address)
+      this.sockets.delete(socket)
+      if (!this.forget(socket)) return
+      this.failed(address)
       dropped('NOT_GREETED', address)
     })
     socket.once('secure', () => {
       timer.cancel()
-      connected(socket, () => this.#forget(socket))
+      connected(socket, () => this.forget(socket))
     })
   }
 
-  #forget(socket: TLSSocket): boolean {
-    const address = this.#pending.get(socket)
+  private forget(socket: TLSSocket): boolean {
+    const address = this.pending.get(socket)
     if (address === undefined) return false
-    this.#pending.delete(socket)
-    const left = (this.#perAddress.get(address) ?? 1) - 1
-    if (left === 0) this.#perAddress.delete(address)
-    else this.#perAddress.set(address, left)
+    this.pending.delete(socket)
+    const left = (this.perAddress.get(address) ?? 1) - 1
+    if (left === 0) this.perAddress.delete(address)
+    else this.perAddress.set(address, left)
     return true
   }
 
-  #failuresOf(address: string): number {
-    const now = this.#deps.clock.monotonic()
-    if (now - this.#failuresSince > FAILURE_WINDOW_MS || this.#failures.size > MAX_TRACKED_ADDRESSES) {
-      this.#failures = new Map()
-      this.#failuresSince = now
+  private failuresOf(address: string): number {
+    const now = this.deps.clock.monotonic()
+    if (now - this.failuresSince > FAILURE_WINDOW_MS || this.failures.size > MAX_TRACKED_ADDRESSES) {
+      this.failures = new Map()
+      this.failuresSince = now
     }
-    return this.#failures.get(address) ?? 0
+    return this.failures.get(address) ?? 0
   }
 
-  #failed(address: string): void {
-    this.#failures.set(address, this.#failuresOf(address) + 1)
+  private failed(address: string): void {
+    this.failures.set(address, this.failuresOf(address) + 1)
   }
 }

@@ -37,39 +37,39 @@ interface OpenStream {
 
 /** Sends the requests and streams of one connection, and dispatches their responses. */
 export class OutboundCalls {
-  readonly #deps: OutboundCallsDeps
-  readonly #outbox: Outbox
-  readonly #inbox: Inbox
-  readonly #waiting = new InFlightMap<number, PendingRequest>()
-  readonly #reading = new Map<number, OpenStream>()
-  #ids = 0
+  private readonly deps: OutboundCallsDeps
+  private readonly outbox: Outbox
+  private readonly inbox: Inbox
+  private readonly waiting = new InFlightMap<number, PendingRequest>()
+  private readonly reading = new Map<number, OpenStream>()
+  private ids = 0
 
   constructor(deps: OutboundCallsDeps) {
-    this.#deps = deps
-    this.#outbox = deps.outbox
-    this.#inbox = new Inbox(deps.maxResponseBytes, deps.budget)
+    this.deps = deps
+    this.outbox = deps.outbox
+    this.inbox = new Inbox(deps.maxResponseBytes, deps.budget)
   }
 
   /** The number of in-flight requests and streams. */
   get open(): number {
-    return this.#waiting.size + this.#reading.size
+    return this.waiting.size + this.reading.size
   }
 
   /** Whether a request is in flight, or a stream's reader wants to know when the remote side is unresponsive. */
   get isAwaited(): boolean {
-    if (this.#waiting.size > 0) return true
-    for (const { onUnresponsive } of this.#reading.values()) if (onUnresponsive !== undefined) return true
+    if (this.waiting.size > 0) return true
+    for (const { onUnresponsive } of this.reading.values()) if (onUnresponsive !== undefined) return true
     return false
   }
 
   /** Reports that the remote side is unresponsive: once per request, and every time to stream readers. */
   notifyUnresponsive(): void {
-    for (const waiting of this.#waiting.values()) {
+    for (const waiting of this.waiting.values()) {
       const { onUnresponsive } = waiting
       waiting.onUnresponsive = undefined
       onUnresponsive?.()
     }
-    for (const { onUnresponsive } of [...this.#reading.values()]) onUnresponsive?.()
+    for (const { onUnresponsive } of [...this.reading.values()]) onUnresponsive?.()
   }
 
   /** Settles with the response, or rejects with `aborted()` if the signal aborts first. */
@@ -81,15 +81,15 @@ export class OutboundCalls {
     onUnresponsive: (() => void) | undefined,
   ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      const id = this.#nextId(route, message)
-      const flow = this.#outbox.flow()
+      const id = this.nextId(route, message)
+      const flow = this.outbox.flow()
       const onAbort = (): void => {
-        this.#waiting.delete(id)
-        this.#cancel(id, flow, FrameType.RESPONSE)
+        this.waiting.delete(id)
+        this.cancel(id, flow, FrameType.RESPONSE)
         reject(aborted())
       }
       const settled = (): void => signal?.removeEventListener('abort', onAbort)
-      this.#waiting.set(id, {
+      this.waiting.set(id, {
         route,
         flow,
         onUnresponsive,
@@ -103,7 +103,7 @@ export class OutboundCalls {
         },
       })
       signal?.addEventListener('abort', onAbort, { once: true })
-      this.#outbox.put(flow, FrameType.REQUEST, id, message, { route })
+      this.outbox.put(flow, FrameType.REQUEST, id, message, { route })
     })
   }
 
@@ -113,20 +113,20 @@ export class OutboundCalls {
     message: Uint8Array,
     onUnresponsive: (() => void) | undefined,
   ): { readonly reader: StreamReader; cancel(reason: Error): void } {
-    const id = this.#nextId(route, message)
-    const flow = this.#outbox.flow()
-    const reader = new StreamReader(this.#deps.streamWindow, (bytes) => {
+    const id = this.nextId(route, message)
+    const flow = this.outbox.flow()
+    const reader = new StreamReader(this.deps.streamWindow, (bytes) => {
       const body = Buffer.allocUnsafe(4)
       body.writeUInt32BE(bytes)
-      this.#outbox.control(FrameType.CREDIT, 0, id, body)
+      this.outbox.control(FrameType.CREDIT, 0, id, body)
     })
-    this.#reading.set(id, { route, flow, reader, onUnresponsive })
-    this.#outbox.put(flow, FrameType.STREAM, id, message, { route })
+    this.reading.set(id, { route, flow, reader, onUnresponsive })
+    this.outbox.put(flow, FrameType.STREAM, id, message, { route })
     return {
       reader,
       cancel: (reason) => {
         reader.fail(reason)
-        if (this.#reading.delete(id)) this.#cancel(id, flow, FrameType.ITEM)
+        if (this.reading.delete(id)) this.cancel(id, flow, FrameType.ITEM)
       },
     }
   }
@@ -138,9 +138,9 @@ export class OutboundCalls {
    */
   handleFrame(frame: Frame): void {
     const { type } = frame
-    if (type === FrameType.RESPONSE) this.#onResponse(frame)
-    else if (type === FrameType.ITEM) this.#item(frame)
-    else if (type === FrameType.END) this.#end(frame)
+    if (type === FrameType.RESPONSE) this.onResponse(frame)
+    else if (type === FrameType.ITEM) this.item(frame)
+    else if (type === FrameType.END) this.end(frame)
     else throw new FrameError(`a frame of type ${type} from the responding side`)
   }
 
@@ -150,15 +150,15 @@ export class OutboundCalls {
    * @param unsent the error for requests that had not started sending, which are safe to retry elsewhere
    */
   close(reason: TransportError, unsent: TransportError): void {
-    for (const { flow, reject } of this.#waiting.values()) reject(flow.length > 0 && this.#outbox.drop(flow) ? unsent : reason)
-    this.#waiting.clear()
-    for (const { reader } of this.#reading.values()) reader.fail(reason)
-    this.#reading.clear()
-    this.#inbox.close()
+    for (const { flow, reject } of this.waiting.values()) reject(flow.length > 0 && this.outbox.drop(flow) ? unsent : reason)
+    this.waiting.clear()
+    for (const { reader } of this.reading.values()) reader.fail(reason)
+    this.reading.clear()
+    this.inbox.close()
   }
 
-  #nextId(route: RouteName, message: Uint8Array): number {
-    const { self, to, maxRequestBytes, maxRequests } = this.#deps
+  private nextId(route: RouteName, message: Uint8Array): number {
+    const { self, to, maxRequestBytes, maxRequests } = this.deps
     if (message.length > maxRequestBytes)
       throw new TransportError(
         'TRANSPORT_TOO_LARGE',
@@ -174,50 +174,50 @@ export class OutboundCalls {
         to,
         service: route.service,
       })
-    do this.#ids = (this.#ids + 1) >>> 0
-    while (this.#waiting.has(this.#ids) || this.#reading.has(this.#ids))
-    return this.#ids
+    do this.ids = (this.ids + 1) >>> 0
+    while (this.waiting.has(this.ids) || this.reading.has(this.ids))
+    return this.ids
   }
 
   /** Cancels a call on the remote side. A request that had not started sending is simply dropped. */
-  #cancel(id: number, flow: Flow, responseType: number): void {
-    const unknown = flow.length > 0 && this.#outbox.drop(flow)
-    this.#inbox.forget(responseType, id)
-    if (!unknown) this.#outbox.control(FrameType.CANCEL, 0, id)
+  private cancel(id: number, flow: Flow, responseType: number): void {
+    const unknown = flow.length > 0 && this.outbox.drop(flow)
+    this.inbox.forget(responseType, id)
+    if (!unknown) this.outbox.control(FrameType.CANCEL, 0, id)
   }
 
-  #onResponse(frame: Frame): void {
+  private onResponse(frame: Frame): void {
     const { flags, id } = frame
-    const waiting = this.#waiting.get(id)
+    const waiting = this.waiting.get(id)
     // The request was canceled while its response was in transit.
     if (waiting === undefined) return
-    const arrived = this.#inbox.take(frame)
+    const arrived = this.inbox.take(frame)
     if (arrived === undefined) return
-    this.#waiting.delete(id)
+    this.waiting.delete(id)
     if ((flags & Flag.ERROR) === 0) waiting.resolve(arrived.data)
-    else waiting.reject(decodeError(arrived.data, { to: this.#deps.to, ...waiting.route }))
+    else waiting.reject(decodeError(arrived.data, { to: this.deps.to, ...waiting.route }))
   }
 
-  #item(frame: Frame): void {
+  private item(frame: Frame): void {
     const { flags, id, body } = frame
-    const reading = this.#reading.get(id)
+    const reading = this.reading.get(id)
     if (reading === undefined) return
     const hasLength = (flags & Flag.FIRST) !== 0 && (flags & Flag.LAST) === 0
-    const arrived = this.#inbox.take(frame)
+    const arrived = this.inbox.take(frame)
     if (!reading.reader.arrived(body.length - (hasLength ? 4 : 0))) throw new FrameError('stream data beyond the granted credit')
     if (arrived !== undefined) reading.reader.item(arrived.data)
   }
 
-  #end(frame: Frame): void {
+  private end(frame: Frame): void {
     const { flags, id } = frame
-    const reading = this.#reading.get(id)
+    const reading = this.reading.get(id)
     if (reading === undefined) return
-    const arrived = this.#inbox.take(frame)
+    const arrived = this.inbox.take(frame)
     const failed = (flags & Flag.ERROR) !== 0
-    if (arrived === undefined || (!failed && this.#inbox.has(FrameType.ITEM, id)))
+    if (arrived === undefined || (!failed && this.inbox.has(FrameType.ITEM, id)))
       throw new FrameError('a stream that ends in the middle of an item')
-    this.#inbox.forget(FrameType.ITEM, id)
-    this.#reading.delete(id)
-    reading.reader.end(failed ? decodeError(arrived.data, { to: this.#deps.to, ...reading.route }) : undefined)
+    this.inbox.forget(FrameType.ITEM, id)
+    this.reading.delete(id)
+    reading.reader.end(failed ? decodeError(arrived.data, { to: this.deps.to, ...reading.route }) : undefined)
   }
 }

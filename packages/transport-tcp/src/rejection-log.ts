@@ -8,22 +8,22 @@ import { MAX_TRACKED_REJECTIONS, REJECTION_LOG_INTERVAL_MS } from './limits.ts'
  * logged immediately and then once a minute.
  */
 export class RejectionLog {
-  readonly #clock: Clock
-  readonly #logged = new BoundedMap<string, { readonly at: number; again: number }>(MAX_TRACKED_REJECTIONS)
+  private readonly clock: Clock
+  private readonly logged = new BoundedMap<string, { readonly at: number; again: number }>(MAX_TRACKED_REJECTIONS)
 
   constructor(clock: Clock) {
-    this.#clock = clock
+    this.clock = clock
   }
 
   /** Returns the number of repeats since this rejection was last logged, or undefined if it should not be logged now. */
   due(what: string): number | undefined {
-    const now = this.#clock.monotonic()
-    const known = this.#logged.get(what)
+    const now = this.clock.monotonic()
+    const known = this.logged.get(what)
     if (known !== undefined && now - known.at < REJECTION_LOG_INTERVAL_MS) {
       known.again++
       return undefined
     }
-    this.#logged.set(what, { at: now, again: 0 })
+    this.logged.set(what, { at: now, again: 0 })
     return known?.again ?? 0
   }
 }

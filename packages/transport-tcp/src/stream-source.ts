@@ -22,99 +22,99 @@ export interface StreamSourceOptions {
 /** The sending side of one stream. It pulls the next item from the handler only when there is room. */
 export class StreamSource {
   readonly flow: Flow
-  readonly #id: number
-  readonly #outbox: Outbox
-  readonly #abort = new AbortController()
-  readonly #maxBytes: number
-  readonly #hasRoom: () => boolean
-  readonly #sent: (source: StreamSource) => void
-  readonly #gone: (source: StreamSource) => void
-  #iterator: AsyncIterator<Uint8Array> | undefined
-  #wake: (() => void) | undefined
-  #ended = false
+  private readonly id: number
+  private readonly outbox: Outbox
+  private readonly abort = new AbortController()
+  private readonly maxBytes: number
+  private readonly hasRoom: () => boolean
+  private readonly sent: (source: StreamSource) => void
+  private readonly gone: (source: StreamSource) => void
+  private iterator: AsyncIterator<Uint8Array> | undefined
+  private onWake: (() => void) | undefined
+  private ended = false
 
   constructor({ id, outbox, credit, maxBytes, hasRoom, sent, onSent }: StreamSourceOptions) {
-    this.#id = id
-    this.#outbox = outbox
-    this.#maxBytes = maxBytes
-    this.#hasRoom = hasRoom
-    this.#sent = sent
-    this.#gone = onSent
+    this.id = id
+    this.outbox = outbox
+    this.maxBytes = maxBytes
+    this.hasRoom = hasRoom
+    this.sent = sent
+    this.gone = onSent
     this.flow = outbox.flow(credit)
   }
 
   get signal(): AbortSignal {
-    return this.#abort.signal
+    return this.abort.signal
   }
 
   /** Runs until the handler finishes, the reader cancels or the connection closes. Never rejects. */
   async run(answers: () => AsyncIterable<Uint8Array>): Promise<void> {
     let error: unknown
     try {
-      this.#iterator = answers()[Symbol.asyncIterator]()
+      this.iterator = answers()[Symbol.asyncIterator]()
       for (;;) {
-        while (!this.#ended && (this.flow.bytes >= STREAM_READ_AHEAD_BYTES || !this.#hasRoom()))
+        while (!this.ended && (this.flow.bytes >= STREAM_READ_AHEAD_BYTES || !this.hasRoom()))
           await new Promise<void>((resolve) => {
-            this.#wake = resolve
+            this.onWake = resolve
           })
-        if (this.#ended) return
-        const { done, value } = await this.#iterator.next()
-        if (this.#ended) return
+        if (this.ended) return
+        const { done, value } = await this.iterator.next()
+        if (this.ended) return
         if (done === true) break
-        if (value.length > this.#maxBytes)
+        if (value.length > this.maxBytes)
           throw new TransportError(
             'TRANSPORT_TOO_LARGE',
-            `a response of ${value.length} bytes exceeds the limit of ${this.#maxBytes}`,
+            `a response of ${value.length} bytes exceeds the limit of ${this.maxBytes}`,
             {
               bytes: value.length,
-              limit: this.#maxBytes,
+              limit: this.maxBytes,
             },
           )
-        this.#outbox.put(this.flow, FrameType.ITEM, this.#id, value, { onSent: () => this.#sent(this) })
+        this.outbox.put(this.flow, FrameType.ITEM, this.id, value, { onSent: () => this.sent(this) })
       }
     } catch (caught) {
       error = caught ?? new Error('the stream failed')
     }
-    this.#end(error)
+    this.end(error)
   }
 
   /** Ends the stream with an error before its handler finishes. Unsent items are dropped. */
   fail(error: Error): void {
-    this.#outbox.drop(this.flow)
-    this.#end(error)
-    this.#abort.abort(error)
+    this.outbox.drop(this.flow)
+    this.end(error)
+    this.abort.abort(error)
     this.wake()
   }
 
-  #end(error: unknown): void {
-    if (this.#ended) return
-    this.#ended = true
+  private end(error: unknown): void {
+    if (this.ended) return
+    this.ended = true
     const body = error === undefined ? new Uint8Array(0) : encodeError(error)
-    this.#outbox.put(this.flow, FrameType.END, this.#id, body, {
+    this.outbox.put(this.flow, FrameType.END, this.id, body, {
       flags: error === undefined ? 0 : Flag.ERROR,
-      onSent: () => this.#gone(this),
+      onSent: () => this.gone(this),
     })
-    if (error !== undefined) this.#leave()
+    if (error !== undefined) this.leave()
   }
 
   /** Wakes the source, because there may be room again. */
   wake(): void {
-    const wake = this.#wake
-    this.#wake = undefined
+    const wake = this.onWake
+    this.onWake = undefined
     wake?.()
   }
 
   /** Stops the stream because it has no reader. */
   stop(reason: Error): void {
-    this.#outbox.drop(this.flow)
-    if (!this.#ended) this.#leave()
-    this.#ended = true
-    this.#abort.abort(reason)
+    this.outbox.drop(this.flow)
+    if (!this.ended) this.leave()
+    this.ended = true
+    this.abort.abort(reason)
     this.wake()
   }
 
-  #leave(): void {
+  private leave(): void {
     // Not awaited, so that a handler that ignores the signal cannot block the connection.
-    this.#iterator?.return?.().catch(() => {})
+    this.iterator?.return?.().catch(() => {})
   }
 }

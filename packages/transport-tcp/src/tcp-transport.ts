@@ -41,125 +41,125 @@ export interface TcpTransportOptions extends TransportOptions {
  */
 export class TcpTransport implements RemoteTransport {
   readonly self: string
-  readonly #mspId: string
+  private readonly mspId: string
   readonly #options: TcpTransportOptions
-  readonly #limits: TcpLimits
-  readonly #handlers: Handlers
+  private readonly limits: TcpLimits
+  private readonly handlers: Handlers
   /** The transport for the node's messages to itself. */
-  readonly #local: Transport
-  readonly #dialers: DialerPool
+  private readonly local: Transport
+  private readonly dialers: DialerPool
   /** The inbound connections. */
-  readonly #links = new Set<Link>()
-  readonly #perPeer = new Map<string, Set<Link>>()
-  readonly #routes = new Map<string, Map<string, RouteName>>()
+  private readonly links = new Set<Link>()
+  private readonly perPeer = new Map<string, Set<Link>>()
+  private readonly routes = new Map<string, Map<string, RouteName>>()
   /** The same routes with separate queues for urgent messages, because transfers on one route are sent in order. */
-  readonly #urgentRoutes = new Map<string, Map<string, RouteName>>()
-  readonly #budgets: CallerBudgets
-  readonly #counts: LinkCounts
-  readonly #stopWatching: () => void
-  readonly #clients: FairPool<Link>
-  readonly #rejections: RejectionLog
+  private readonly urgentRoutes = new Map<string, Map<string, RouteName>>()
+  private readonly budgets: CallerBudgets
+  private readonly counts: LinkCounts
+  private readonly stopWatching: () => void
+  private readonly clients: FairPool<Link>
+  private readonly rejections: RejectionLog
   #credentials: Credentials
-  #listener: Listener | undefined
-  #endpoint: Endpoint | undefined
-  #state: 'new' | 'started' | 'stopped' = 'new'
+  private listener: Listener | undefined
+  private bound: Endpoint | undefined
+  private state: 'new' | 'started' | 'stopped' = 'new'
 
   constructor(options: TcpTransportOptions) {
     this.self = options.self
-    this.#mspId = SerializedIdentity.decode(options.identity).mspid
+    this.mspId = SerializedIdentity.decode(options.identity).mspid
     this.#options = options
-    this.#limits = { ...TCP_LIMITS, ...options.limits }
+    this.limits = { ...TCP_LIMITS, ...options.limits }
     this.#credentials = options.credentials
-    this.#handlers = new Handlers(options.self)
-    this.#rejections = new RejectionLog(options.clock)
-    const { maxMessageBytes, maxQueue, maxRequests } = this.#limits
+    this.handlers = new Handlers(options.self)
+    this.rejections = new RejectionLog(options.clock)
+    const { maxMessageBytes, maxQueue, maxRequests } = this.limits
     const self = { name: options.self, identity: options.identity }
-    this.#local = inProcessHub({ maxMessageBytes, maxQueue, maxRequests }).connect(self, noMetrics, this.#handlers)
-    this.#budgets = new CallerBudgets(this.#limits, withLabels(options.metrics, { node: options.self }))
-    this.#clients = new FairPool(this.#limits.maxConnections)
-    this.#counts = linkCounts(options.self, options.metrics, options.logger)
-    this.#dialers = this.#createDialers()
-    this.#stopWatching = options.admission.onChange(() => this.recheck())
+    this.local = inProcessHub({ maxMessageBytes, maxQueue, maxRequests }).connect(self, noMetrics, this.handlers)
+    this.budgets = new CallerBudgets(this.limits, withLabels(options.metrics, { node: options.self }))
+    this.clients = new FairPool(this.limits.maxConnections)
+    this.counts = linkCounts(options.self, options.metrics, options.logger)
+    this.dialers = this.createDialers()
+    this.stopWatching = options.admission.onChange(() => this.recheck())
   }
 
   /** The bound address, including a port chosen by the system. Undefined before `start`, or without `listen`. */
   get endpoint(): Endpoint | undefined {
-    return this.#endpoint
+    return this.bound
   }
 
   async start(): Promise<void> {
-    if (this.#state === 'started') return
-    this.#state = 'started'
-    await this.#local.start()
+    if (this.state === 'started') return
+    this.state = 'started'
+    await this.local.start()
     const { listen, clock } = this.#options
     if (listen === undefined) return
-    this.#assertStarted()
-    this.#listener = new Listener({
+    this.assertStarted()
+    this.listener = new Listener({
       at: listen,
       self: this.self,
       credentials: this.#credentials,
       clock,
-      limits: this.#limits,
-      connected: (socket, known) => this.#accept(socket, known),
-      dropped: (reason, address) => this.#refused('incoming', reason, { address }),
+      limits: this.limits,
+      connected: (socket, known) => this.accept(socket, known),
+      dropped: (reason, address) => this.refused('incoming', reason, { address }),
     })
-    this.#endpoint = await this.#listener.start()
-    this.#assertStarted()
+    this.bound = await this.listener.start()
+    this.assertStarted()
   }
 
   async stop(): Promise<void> {
-    if (this.#state !== 'started') return
-    this.#state = 'stopped'
-    this.#stopWatching()
-    const reason = this.#stopped()
-    this.#dialers.stop(reason)
-    for (const link of [...this.#links]) link.close(reason, 'STOPPING')
-    await this.#listener?.stop()
-    await this.#local.stop()
+    if (this.state !== 'started') return
+    this.state = 'stopped'
+    this.stopWatching()
+    const reason = this.stopped()
+    this.dialers.stop(reason)
+    for (const link of [...this.links]) link.close(reason, 'STOPPING')
+    await this.listener?.stop()
+    await this.local.stop()
   }
 
   /** Uses these credentials for new connections. Established connections continue. */
   rotate(credentials: Credentials): void {
     this.#credentials = credentials
-    this.#listener?.rotate(credentials)
+    this.listener?.rotate(credentials)
   }
 
   /** Authenticates all connections again, and closes those whose certificate has expired or is no longer accepted. */
   recheck(): void {
-    for (const link of [...this.#links, ...this.#dialers.links]) this.#reauthenticate(link)
-    this.#dialers.recheck()
+    for (const link of [...this.links, ...this.dialers.links]) this.reauthenticate(link)
+    this.dialers.recheck()
   }
 
   send(route: Route, message: Uint8Array): void {
-    this.#checkSize(message)
-    if (this.#state !== 'started') return
-    if (route.to === this.self) this.#local.send(route, message)
-    else this.#dialers.dialer(route.to, route.channel, 'messages')?.send(this.#routeName(route), message)
+    this.checkSize(message)
+    if (this.state !== 'started') return
+    if (route.to === this.self) this.local.send(route, message)
+    else this.dialers.dialer(route.to, route.channel, 'messages')?.send(this.routeName(route), message)
   }
 
   onMessage(service: string, channel: string, handler: MessageHandler): void {
-    this.#handlers.register(this.#handlers.messages, service, channel, handler)
+    this.handlers.register(this.handlers.messages, service, channel, handler)
   }
 
   async request(route: Route, message: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void): Promise<Uint8Array> {
-    if (route.to === this.self) return this.#local.request(route, message, signal)
-    const link = await this.#linkFor('messages', route, message, signal, onUnresponsive)
+    if (route.to === this.self) return this.local.request(route, message, signal)
+    const link = await this.linkFor('messages', route, message, signal, onUnresponsive)
     assertNotAborted(route, signal)
-    return link.request(this.#routeName(route), message, signal, () => aborted(route, signal), onUnresponsive)
+    return link.request(this.routeName(route), message, signal, () => aborted(route, signal), onUnresponsive)
   }
 
   onRequest(service: string, channel: string, handler: RequestHandler): void {
-    this.#handlers.register(this.#handlers.requests, service, channel, handler)
+    this.handlers.register(this.handlers.requests, service, channel, handler)
   }
 
   async *stream(route: Route, message: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void): AsyncIterable<Uint8Array> {
     if (route.to === this.self) {
-      yield* this.#local.stream(route, message, signal)
+      yield* this.local.stream(route, message, signal)
       return
     }
-    const link = await this.#linkFor('streams', route, message, signal, onUnresponsive)
+    const link = await this.linkFor('streams', route, message, signal, onUnresponsive)
     assertNotAborted(route, signal)
-    const { reader, cancel } = link.stream(this.#routeName(route), message, onUnresponsive)
+    const { reader, cancel } = link.stream(this.routeName(route), message, onUnresponsive)
     const onAbort = (): void => cancel(aborted(route, signal))
     signal?.addEventListener('abort', onAbort, { once: true })
     try {
@@ -175,25 +175,25 @@ export class TcpTransport implements RemoteTransport {
   }
 
   onStream(service: string, channel: string, handler: StreamHandler): void {
-    this.#handlers.register(this.#handlers.streams, service, channel, handler)
+    this.handlers.register(this.handlers.streams, service, channel, handler)
   }
 
   withdraw(service: string, channel: string): void {
-    this.#handlers.withdraw(service, channel)
+    this.handlers.withdraw(service, channel)
   }
 
-  #linkFor(
+  private linkFor(
     lane: Lane,
     { to, service, channel }: Route,
     message: Uint8Array,
     signal: AbortSignal | undefined,
     onUnresponsive?: () => void,
   ): Link | Promise<Link> {
-    this.#checkSize(message)
-    this.#assertStarted()
+    this.checkSize(message)
+    this.assertStarted()
     const route = { to, service, channel }
     assertNotAborted(route, signal)
-    const connected = this.#connect(route, lane, onUnresponsive)
+    const connected = this.connect(route, lane, onUnresponsive)
     if (signal === undefined || !(connected instanceof Promise)) return connected
     return new Promise((resolve, reject) => {
       const onAbort = (): void => reject(aborted(route, signal))
@@ -203,86 +203,86 @@ export class TcpTransport implements RemoteTransport {
     })
   }
 
-  #connect(route: Route, lane: Lane, onUnresponsive: (() => void) | undefined): Link | Promise<Link> {
-    const dialer = this.#dialer(route, lane)
+  private connect(route: Route, lane: Lane, onUnresponsive: (() => void) | undefined): Link | Promise<Link> {
+    const dialer = this.dialer(route, lane)
     const connected = dialer.connect(onUnresponsive)
     if (!(connected instanceof Promise)) return connected
     // The channel moves to another dialer if it does not accept the node that responded.
-    return connected.then((link) => (this.#dialer(route, lane) === dialer ? link : this.#connect(route, lane, onUnresponsive)))
+    return connected.then((link) => (this.dialer(route, lane) === dialer ? link : this.connect(route, lane, onUnresponsive)))
   }
 
-  #dialer({ to, channel }: Route, lane: Lane): Dialer {
-    const dialer = this.#dialers.dialer(to, channel, lane)
+  private dialer({ to, channel }: Route, lane: Lane): Dialer {
+    const dialer = this.dialers.dialer(to, channel, lane)
     if (dialer !== undefined) return dialer
     throw new TransportError('TRANSPORT_UNREACHABLE', `${this.self} has no address for ${to}`, { from: this.self, to })
   }
 
-  #createDialers(): DialerPool {
+  private createDialers(): DialerPool {
     const { self, addressesOf, admission, clock, random, logger } = this.#options
     return new DialerPool({
       self,
-      mspId: this.#mspId,
+      mspId: this.mspId,
       addressesOf,
       credentials: () => this.#credentials,
       admission,
       clock,
       random,
-      limits: this.#limits,
-      link: (socket, peer, hello, frames, closed) => this.#link(socket, peer, hello, frames, true, closed),
+      limits: this.limits,
+      link: (socket, peer, hello, frames, closed) => this.link(socket, peer, hello, frames, true, closed),
       dropped: (count) => {
-        for (let i = 0; i < count; i++) this.#counts.dropped()
+        for (let i = 0; i < count; i++) this.counts.dropped()
       },
       failed: (error, to, lane) => {
         if (error.code === 'TRANSPORT_UNREACHABLE') return logger.debug({ err: error, to, lane }, 'node is unreachable')
-        this.#refused('outgoing', String(error.data.reason ?? error.code), { to, err: error })
+        this.refused('outgoing', String(error.data.reason ?? error.code), { to, err: error })
       },
     })
   }
 
   /** Handles an inbound connection. */
-  #accept(socket: TLSSocket, known: () => void): void {
+  private accept(socket: TLSSocket, known: () => void): void {
     const { self, admission, clock } = this.#options
-    const limits = this.#limits
+    const limits = this.limits
     handshake({
       socket,
       self,
-      mspId: this.#mspId,
+      mspId: this.mspId,
       admission,
       clock,
       limits,
       dialed: undefined,
       maxBytes: (peer) => (peer.isNode ? limits.maxMessageBytes : limits.maxClientMessageBytes),
       admitted: (peer, hello, frames) => {
-        const full = this.#makeRoom(peer, hello.lane)
+        const full = this.makeRoom(peer, hello.lane)
         if (full) return 'BUSY'
         known()
-        return this.#addInbound(socket, peer, hello, frames)
+        return this.addInbound(socket, peer, hello, frames)
       },
       failed: (error, isMisdirected) => {
         // A member that expected another node is not at fault. Any organization can list its nodes at this node's address.
         if (isMisdirected) known()
         if (error.code !== 'TRANSPORT_UNREACHABLE')
-          this.#refused('incoming', String(error.data.reason ?? error.code), { address: socket.remoteAddress, err: error })
+          this.refused('incoming', String(error.data.reason ?? error.code), { address: socket.remoteAddress, err: error })
       },
     })
   }
 
-  #addInbound(socket: TLSSocket, peer: Admitted, hello: Hello, frames: FrameReader): Link {
+  private addInbound(socket: TLSSocket, peer: Admitted, hello: Hello, frames: FrameReader): Link {
     const key = peerKey(peer, hello.lane)
-    const link = this.#link(socket, peer, hello, frames, false, () => {
-      this.#links.delete(link)
-      const mine = this.#perPeer.get(key)
+    const link = this.link(socket, peer, hello, frames, false, () => {
+      this.links.delete(link)
+      const mine = this.perPeer.get(key)
       mine?.delete(link)
-      if (mine?.size === 0) this.#perPeer.delete(key)
+      if (mine?.size === 0) this.perPeer.delete(key)
       slot?.release()
-      this.#connections()
+      this.connections()
     })
-    this.#links.add(link)
-    const mine = this.#perPeer.get(key) ?? new Set()
-    this.#perPeer.set(key, mine.add(link))
-    const slot = peer.isNode ? undefined : this.#clients.add(tenantOf(peer), 1, link)
-    this.#connections()
-    if (peer.isNode) this.#dialers.seen(peer)
+    this.links.add(link)
+    const mine = this.perPeer.get(key) ?? new Set()
+    this.perPeer.set(key, mine.add(link))
+    const slot = peer.isNode ? undefined : this.clients.add(tenantOf(peer), 1, link)
+    this.connections()
+    if (peer.isNode) this.dialers.seen(peer)
     return link
   }
 
@@ -290,15 +290,14 @@ export class TcpTransport implements RemoteTransport {
    * Makes room for a connection, and returns true if there is none. Clients never evict nodes, and no organization can
    * take all slots.
    */
-  #makeRoom(peer: Admitted, lane: Lane): boolean {
-    const { maxConnections, maxConnectionsPerClient } = this.#limits
-    const mine = this.#perPeer.get(peerKey(peer, lane))
+  private makeRoom(peer: Admitted, lane: Lane): boolean {
+    const { maxConnections, maxConnectionsPerClient } = this.limits
+    const mine = this.perPeer.get(peerKey(peer, lane))
     if (!peer.isNode) {
       if ((mine?.size ?? 0) >= maxConnectionsPerClient) return true
-      if (this.#clients.used < maxConnections) return false
-      const evictable = this.#clients.largest()[0]?.holder
-      if (evictable === undefined || this.#clients.usedBy(evictable.peer.mspId) <= this.#clients.usedBy(peer.mspId) + 1)
-        return true
+      if (this.clients.used < maxConnections) return false
+      const evictable = this.clients.largest()[0]?.holder
+      if (evictable === undefined || this.clients.usedBy(evictable.peer.mspId) <= this.clients.usedBy(peer.mspId) + 1) return true
       evictable.close(new TransportError('TRANSPORT_CLOSED', 'evicted in favor of another organization', {}), 'STOPPING')
       return false
     }
@@ -309,7 +308,7 @@ export class TcpTransport implements RemoteTransport {
     return false
   }
 
-  #link(
+  private link(
     socket: TLSSocket,
     peer: Admitted,
     hello: Hello,
@@ -318,7 +317,7 @@ export class TcpTransport implements RemoteTransport {
     closed: (reason: TransportError) => void,
   ): Link {
     const { clock, admission } = this.#options
-    const limits = this.#limits
+    const limits = this.limits
     return new Link(
       {
         self: this.self,
@@ -329,18 +328,18 @@ export class TcpTransport implements RemoteTransport {
         hello,
         limits,
         maxBytes: isDialer || peer.isNode ? limits.maxMessageBytes : limits.maxClientMessageBytes,
-        budgets: this.#budgets,
-        handlers: this.#handlers,
+        budgets: this.budgets,
+        handlers: this.handlers,
         onChannel: (remote, channel) => admission.onChannel(remote, channel),
         clock,
-        counts: this.#counts,
+        counts: this.counts,
         closed,
       },
       frames,
     )
   }
 
-  #reauthenticate(link: Link): void {
+  private reauthenticate(link: Link): void {
     try {
       const { name } = this.#options.admission.authenticate(link.peer.certificate, link.peer.claim)
       if (name !== link.peer.name)
@@ -349,13 +348,13 @@ export class TcpTransport implements RemoteTransport {
     } catch (error) {
       if (!(error instanceof TransportError)) throw error
       const reason = String(error.data.reason)
-      this.#refused('living', reason, { node: link.peer.name, err: error })
+      this.refused('living', reason, { node: link.peer.name, err: error })
       link.close(error as TransportError, reason)
     }
   }
 
-  #routeName({ service, channel, urgent = false }: Route): RouteName {
-    const routes = urgent ? this.#urgentRoutes : this.#routes
+  private routeName({ service, channel, urgent = false }: Route): RouteName {
+    const routes = urgent ? this.urgentRoutes : this.routes
     let channels = routes.get(service)
     if (channels === undefined) {
       channels = new Map()
@@ -375,8 +374,8 @@ export class TcpTransport implements RemoteTransport {
     return name
   }
 
-  #checkSize(message: Uint8Array): void {
-    const { maxMessageBytes } = this.#limits
+  private checkSize(message: Uint8Array): void {
+    const { maxMessageBytes } = this.limits
     if (message.length <= maxMessageBytes) return
     const data = { bytes: message.length, limit: maxMessageBytes }
     throw new TransportError(
@@ -386,15 +385,15 @@ export class TcpTransport implements RemoteTransport {
     )
   }
 
-  #assertStarted(): void {
-    if (this.#state !== 'started') throw this.#stopped()
+  private assertStarted(): void {
+    if (this.state !== 'started') throw this.stopped()
   }
 
-  #stopped(): TransportError {
+  private stopped(): TransportError {
     return new TransportError('TRANSPORT_CLOSED', `${this.self} is stopped`, { node: this.self })
   }
 
-  #refused(
+  private refused(
     side: 'incoming' | 'outgoing' | 'living',
     reason: string,
     { err, ...remote }: { readonly err?: unknown; readonly [remote: string]: unknown },
@@ -403,16 +402,16 @@ export class TcpTransport implements RemoteTransport {
     const help =
       'Connections rejected by this node (incoming, living), and outbound connections rejected by either side (outgoing).'
     metrics.counter('heddle_transport_refused_total', help, { node: this.self, side, reason: knownReason(reason) }).add()
-    const again = this.#rejections.due([side, reason, ...Object.values(remote), messageOf(err)].join(' '))
+    const again = this.rejections.due([side, reason, ...Object.values(remote), messageOf(err)].join(' '))
     if (again === undefined) return
     const more = again === 0 ? {} : { again }
     logger.warn({ ...remote, ...(err === undefined ? {} : { err }), side, reason, ...more }, 'connection rejected')
   }
 
-  #connections(): void {
+  private connections(): void {
     this.#options.metrics
       .gauge('heddle_transport_connections', 'Inbound connections to this node.', { node: this.self })
-      .set(this.#links.size)
+      .set(this.links.size)
   }
 }
 

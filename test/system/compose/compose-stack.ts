@@ -44,34 +44,34 @@ let hosts = 0
 
 /** A running Compose project. The process must have its own network, mount and PID namespaces, and plays the Docker host. */
 export class ComposeStack {
-  readonly #services: ComposeServices
-  readonly #folder: string
-  readonly #publicNames: readonly string[]
+  private readonly services: ComposeServices
+  private readonly folder: string
+  private readonly publicNames: readonly string[]
   /** The first three bytes of each network's addresses. */
-  readonly #subnets = new Map<string, string>()
-  readonly #namespaces = new Map<string, string>()
-  readonly #children = new Map<string, Child>()
-  readonly #proxies: Server[] = []
+  private readonly subnets = new Map<string, string>()
+  private readonly namespaces = new Map<string, string>()
+  private readonly children = new Map<string, Child>()
+  private readonly proxies: Server[] = []
 
   /** @param publicNames the names that DNS resolves to the Docker host */
   constructor(services: ComposeServices, folder: string, publicNames: readonly string[] = []) {
-    this.#services = services
-    this.#folder = folder
-    this.#publicNames = publicNames
+    this.services = services
+    this.folder = folder
+    this.publicNames = publicNames
     const commands: string[] = []
     for (const [name, { networks }] of Object.entries(services)) {
       const namespace = `host${++hosts}`
-      this.#namespaces.set(name, namespace)
+      this.namespaces.set(name, namespace)
       commands.push(`ip netns add ${namespace}`, `ip -n ${namespace} link set lo up`)
       for (const [index, network] of Object.keys(networks).entries()) {
-        if (!this.#subnets.has(network)) {
+        if (!this.subnets.has(network)) {
           const subnet = `10.0.${++subnets}`
-          this.#subnets.set(network, subnet)
+          this.subnets.set(network, subnet)
           commands.push(`ip link add b${subnet} up type bridge`, `ip address add ${subnet}.1/24 dev b${subnet}`)
         }
         commands.push(
-          `ip link add ${namespace}-${index} up master b${this.#subnets.get(network)} type veth peer name eth${index} netns ${namespace}`,
-          `ip -n ${namespace} address add ${this.#address(name, network)}/24 dev eth${index}`,
+          `ip link add ${namespace}-${index} up master b${this.subnets.get(network)} type veth peer name eth${index} netns ${namespace}`,
+          `ip -n ${namespace} address add ${this.address(name, network)}/24 dev eth${index}`,
           `ip -n ${namespace} link set eth${index} up`,
         )
       }
@@ -81,19 +81,19 @@ export class ComposeStack {
 
   /** Publishes the ports and starts all services in the order of their dependencies. Resolves when each is healthy or has finished. */
   async up(): Promise<void> {
-    for (const [name, { ports = [] }] of Object.entries(this.#services))
+    for (const [name, { ports = [] }] of Object.entries(this.services))
       for (const { host_ip: host = '0.0.0.0', published, target } of ports) {
         const proxy = createServer((client) => {
-          const upstream = connect(target, this.#address(name, 'default'))
+          const upstream = connect(target, this.address(name, 'default'))
           for (const socket of [client, upstream]) socket.on('error', () => [client, upstream].map((each) => each.destroy()))
           client.pipe(upstream).pipe(client)
         })
-        this.#proxies.push(proxy)
+        this.proxies.push(proxy)
         await once(proxy.listen(Number(published), host), 'listening')
       }
     const started = new Map<string, Promise<void>>()
     const start = (name: string): Promise<void> => {
-      const dependencies = () => Object.keys(this.#services[name]!.depends_on ?? {}).map(start)
+      const dependencies = () => Object.keys(this.services[name]!.depends_on ?? {}).map(start)
       if (!started.has(name))
         started.set(
           name,
@@ -101,15 +101,15 @@ export class ComposeStack {
         )
       return started.get(name)!
     }
-    await Promise.all(Object.keys(this.#services).map(start))
+    await Promise.all(Object.keys(this.services).map(start))
   }
 
   /** Starts a service in a new container, and waits until its health check passes or, for a one-time task, until it succeeds. */
   async start(name: string): Promise<void> {
-    const service = this.#services[name]!
+    const service = this.services[name]!
     const { command, readyLine } = imageOf(service)
-    const child = this.#spawn(name, command)
-    this.#children.set(name, child)
+    const child = this.spawn(name, command)
+    this.children.set(name, child)
     if (readyLine === undefined) return void (await child.output())
     await child.waitForLine((line) => readyLine.test(line), Number.POSITIVE_INFINITY)
     const test = service.healthcheck?.test
@@ -118,49 +118,49 @@ export class ComposeStack {
 
   /** Stops a service as Docker does, and returns its exit status. */
   stop(name: string): Promise<number | string> {
-    return this.#children.get(name)!.stop('SIGTERM', 120_000)
+    return this.children.get(name)!.stop('SIGTERM', 120_000)
   }
 
   /** Runs a command with a service's network, mounts and user, and returns its output. */
   exec(name: string, ...command: string[]): Promise<string> {
-    return this.#spawn(name, command).output()
+    return this.spawn(name, command).output()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const proxy of this.#proxies) proxy.close()
-    await Promise.all([...this.#children.values()].map((child) => child.stop('SIGINT', 1000)))
+    for (const proxy of this.proxies) proxy.close()
+    await Promise.all([...this.children.values()].map((child) => child.stop('SIGINT', 1000)))
   }
 
-  #address(name: string, network: string): string {
-    return `${this.#subnets.get(network)}.${Object.keys(this.#services).indexOf(name) + 2}`
+  private address(name: string, network: string): string {
+    return `${this.subnets.get(network)}.${Object.keys(this.services).indexOf(name) + 2}`
   }
 
   /** Returns what Docker's DNS and `extra_hosts` give to a service. */
-  #hostsFile(name: string): string {
-    const { networks, extra_hosts: extra = [] } = this.#services[name]!
+  private hostsFile(name: string): string {
+    const { networks, extra_hosts: extra = [] } = this.services[name]!
     const entries = new Map<string, string>()
-    const gateway = `${this.#subnets.get('default')}.1`
-    for (const host of this.#publicNames) entries.set(host, gateway)
-    for (const [other, service] of Object.entries(this.#services))
+    const gateway = `${this.subnets.get('default')}.1`
+    for (const host of this.publicNames) entries.set(host, gateway)
+    for (const [other, service] of Object.entries(this.services))
       for (const network of Object.keys(networks).filter((each) => each in service.networks))
         for (const alias of [other, ...(service.networks[network]?.aliases ?? [])])
-          entries.set(alias, this.#address(other, network))
+          entries.set(alias, this.address(other, network))
     for (const entry of extra) entries.set(entry.replace(/[:=]host-gateway$/, ''), gateway)
     return `127.0.0.1 localhost\n${[...entries].map(([host, address]) => `${address} ${host}\n`).join('')}`
   }
 
-  #spawn(name: string, command: readonly string[]): Child {
-    const service = this.#services[name]!
+  private spawn(name: string, command: readonly string[]): Child {
+    const service = this.services[name]!
     const image = imageOf(service)
     const [uid, gid] = (service.user ?? '65534:65534').split(':').map(Number) as [number, number]
     const own = (path: string): string => {
-      mkdirSync(join(this.#folder, path), { recursive: true })
-      chownSync(join(this.#folder, path), uid, gid)
-      return join(this.#folder, path)
+      mkdirSync(join(this.folder, path), { recursive: true })
+      chownSync(join(this.folder, path), uid, gid)
+      return join(this.folder, path)
     }
     const root = own(join(name, 'root'))
     const hostsFile = join(root, '../hosts')
-    writeFileSync(hostsFile, this.#hostsFile(name))
+    writeFileSync(hostsFile, this.hostsFile(name))
     const bind = (source: string, target: string, isReadOnly: boolean): [string, string] => {
       const at = quoted(root + target)
       const create = statSync(source).isDirectory()
@@ -203,7 +203,7 @@ export class ComposeStack {
       `exec ${quoted('chroot', root, 'setpriv', ...user, 'env', '-i', ...environment, ...command)}`,
     ]
     // `ip netns exec` also creates a mount namespace.
-    return new Child(name, 'ip', ['netns', 'exec', this.#namespaces.get(name)!, 'sh', '-ec', script.join('\n')], {
+    return new Child(name, 'ip', ['netns', 'exec', this.namespaces.get(name)!, 'sh', '-ec', script.join('\n')], {
       stderr: 'lines',
     })
   }

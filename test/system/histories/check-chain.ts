@@ -69,26 +69,26 @@ export function checkChain(
 }
 
 class Replay {
-  readonly #attempts: readonly Attempt[]
-  readonly #known: ReadonlyMap<string, Attempt>
-  readonly #rules: Rules
-  readonly #pastStates: PastStates
-  readonly #model = new ChannelModel()
-  readonly #states: ChannelModel[] = []
-  readonly #events = new Map<string, SeenEvent[]>()
-  readonly #complaints: string[] = []
-  readonly #codes = new Map<number, number>()
+  private readonly attempts: readonly Attempt[]
+  private readonly known: ReadonlyMap<string, Attempt>
+  private readonly rules: Rules
+  private readonly pastStates: PastStates
+  private readonly model = new ChannelModel()
+  private readonly states: ChannelModel[] = []
+  private readonly events = new Map<string, SeenEvent[]>()
+  private readonly complaints: string[] = []
+  private readonly codes = new Map<number, number>()
   /** The first occurrence of each transaction. */
-  readonly #positions = new Map<string, { readonly block: number; readonly code: number }>()
-  /** The writes of valid transactions. `#defined` is the last block with a chaincode definition. */
-  readonly #written: { readonly namespace: string; readonly key: string; readonly at: Height }[] = []
-  #defined = -1
+  private readonly positions = new Map<string, { readonly block: number; readonly code: number }>()
+  /** The writes of valid transactions. `defined` is the last block with a chaincode definition. */
+  private readonly written: { readonly namespace: string; readonly key: string; readonly at: Height }[] = []
+  private defined = -1
 
   constructor(attempts: readonly Attempt[], rules: Rules, pastStates: PastStates) {
-    this.#attempts = attempts
-    this.#known = new Map(attempts.filter(({ txId }) => txId !== '').map((attempt) => [attempt.txId, attempt]))
-    this.#rules = rules
-    this.#pastStates = pastStates
+    this.attempts = attempts
+    this.known = new Map(attempts.filter(({ txId }) => txId !== '').map((attempt) => [attempt.txId, attempt]))
+    this.rules = rules
+    this.pastStates = pastStates
   }
 
   block({ number, transactions }: SeenBlock): void {
@@ -98,111 +98,108 @@ class Replay {
     const changed = new Set<string>()
     const first = new Set<string>()
     for (const [i, { txId }] of transactions.entries()) {
-      const attempt = this.#known.get(txId)
+      const attempt = this.known.get(txId)
       if (attempt === undefined) continue
-      const effects = this.#run(attempt)
-      if (this.#positions.has(txId)) verdicts.set(i, DUPLICATE)
-      else if (!this.#isEndorsed(attempt, effects, changed)) verdicts.set(i, POLICY_FAILURE)
+      const effects = this.run(attempt)
+      if (this.positions.has(txId)) verdicts.set(i, DUPLICATE)
+      else if (!this.isEndorsed(attempt, effects, changed)) verdicts.set(i, POLICY_FAILURE)
       else if (first.has(txId)) verdicts.set(i, DUPLICATE)
       else first.add(txId)
     }
     for (const [i, { txId, code }] of transactions.entries()) {
-      this.#codes.set(code, (this.#codes.get(code) ?? 0) + 1)
-      const attempt = this.#known.get(txId)
-      const isRepeat = this.#positions.has(txId) || transactions.findIndex((each) => each.txId === txId) < i
-      if (attempt === undefined) this.#foreign(number, txId, code, isRepeat)
-      else this.#transaction({ block: number, tx: i }, attempt, code, verdicts.get(i))
+      this.codes.set(code, (this.codes.get(code) ?? 0) + 1)
+      const attempt = this.known.get(txId)
+      const isRepeat = this.positions.has(txId) || transactions.findIndex((each) => each.txId === txId) < i
+      if (attempt === undefined) this.foreign(number, txId, code, isRepeat)
+      else this.transaction({ block: number, tx: i }, attempt, code, verdicts.get(i))
     }
     for (const { txId, code } of transactions) {
-      const known = this.#positions.get(txId)
+      const known = this.positions.get(txId)
       // Among copies in one block, the first that is not a duplicate counts.
       if (known === undefined || (known.block === number && known.code === DUPLICATE))
-        this.#positions.set(txId, { block: number, code })
+        this.positions.set(txId, { block: number, code })
     }
-    for (const expired of this.#model.expire(number))
-      this.#written.push({ ...expired, at: { block: number, tx: transactions.length } })
-    this.#states[number] = this.#model.clone()
+    for (const expired of this.model.expire(number))
+      this.written.push({ ...expired, at: { block: number, tx: transactions.length } })
+    this.states[number] = this.model.clone()
   }
 
   end(height: number): ChainReport {
-    for (const attempt of this.#attempts) {
-      this.#checkSnapshot(attempt, height)
-      const position = this.#positions.get(attempt.txId)
-      if (attempt.ordered && position === undefined) this.#complain(attempt, 'was acknowledged as ordered but is missing')
+    for (const attempt of this.attempts) {
+      this.checkSnapshot(attempt, height)
+      const position = this.positions.get(attempt.txId)
+      if (attempt.ordered && position === undefined) this.complain(attempt, 'was acknowledged as ordered but is missing')
       const { status } = attempt
       if (status === undefined || (position?.block === status.block && position.code === status.code)) continue
-      this.#complain(
+      this.complain(
         attempt,
         `was reported as code ${status.code} in block ${status.block}, the chain has ${JSON.stringify(position)}`,
       )
     }
     return {
-      model: this.#model,
-      states: this.#states,
-      events: this.#events,
-      complaints: this.#complaints,
-      codes: this.#codes,
+      model: this.model,
+      states: this.states,
+      events: this.events,
+      complaints: this.complaints,
+      codes: this.codes,
     }
   }
 
   /** Checks a chaincode definition or config update. */
-  #foreign(block: number, txId: string, code: number, isRepeat: boolean): void {
-    if (code === VALID) this.#defined = block
+  private foreign(block: number, txId: string, code: number, isRepeat: boolean): void {
+    if (code === VALID) this.defined = block
     // An administrator's gateway also resends a transaction when an orderer fails before responding, and a retried
     // deployment can conflict with the writes of its first attempt.
     else if (code !== MVCC && (code !== DUPLICATE || !isRepeat))
-      this.#note(`${txId} in block ${block}, which no client sent, is code ${code}`)
+      this.note(`${txId} in block ${block}, which no client sent, is code ${code}`)
   }
 
-  #transaction(at: Height, attempt: Attempt, code: number, expected: number | undefined): void {
+  private transaction(at: Height, attempt: Attempt, code: number, expected: number | undefined): void {
     if (expected !== undefined) {
-      if (code !== expected) this.#complain(attempt, `is code ${code} in block ${at.block}, but should be ${expected}`)
+      if (code !== expected) this.complain(attempt, `is code ${code} in block ${at.block}, but should be ${expected}`)
       if (code !== VALID) return
     }
-    const effects = this.#run(attempt)
+    const effects = this.run(attempt)
     if (code === MVCC || code === PHANTOM) {
-      if (!this.#mayConflict(attempt, effects))
-        this.#complain(attempt, `is code ${code} in block ${at.block}, but its reads are unchanged`)
+      if (!this.mayConflict(attempt, effects))
+        this.complain(attempt, `is code ${code} in block ${at.block}, but its reads are unchanged`)
       return
     }
     if (code !== VALID) {
-      this.#complain(attempt, `is code ${code} in block ${at.block}`)
+      this.complain(attempt, `is code ${code} in block ${at.block}`)
       return
     }
-    if (effects.thrown) this.#complain(attempt, `is valid in block ${at.block}, but threw`)
+    if (effects.thrown) this.complain(attempt, `is valid in block ${at.block}, but threw`)
     else if (!matches(effects.seen, attempt.seen))
-      this.#complain(
-        attempt,
-        `is valid in block ${at.block}, but read the wrong state: ${difference(effects.seen, attempt.seen)}`,
-      )
-    const stale = this.#staleRead(attempt, effects)
+      this.complain(attempt, `is valid in block ${at.block}, but read the wrong state: ${difference(effects.seen, attempt.seen)}`)
+    const stale = this.staleRead(attempt, effects)
     if (stale !== undefined)
-      this.#complain(attempt, `is valid in block ${at.block}, but ${stale} had changed since it was endorsed`)
-    this.#model.apply(effects, at, attempt.txId)
+      this.complain(attempt, `is valid in block ${at.block}, but ${stale} had changed since it was endorsed`)
+    this.model.apply(effects, at, attempt.txId)
     for (const changes of [effects.writes, effects.policies])
-      for (const [namespace, keys] of changes) for (const key of keys.keys()) this.#written.push({ namespace, key, at })
+      for (const [namespace, keys] of changes) for (const key of keys.keys()) this.written.push({ namespace, key, at })
     if (effects.event === undefined) return
     const [name, payload] = effects.event
-    if (!this.#events.has(attempt.chaincode)) this.#events.set(attempt.chaincode, [])
-    this.#events.get(attempt.chaincode)!.push({ block: at.block, txId: attempt.txId, name, payload })
+    if (!this.events.has(attempt.chaincode)) this.events.set(attempt.chaincode, [])
+    this.events.get(attempt.chaincode)!.push({ block: at.block, txId: attempt.txId, name, payload })
   }
 
-  #run({ chaincode, steps }: Attempt): Effects {
-    return this.#model.run(chaincode, steps, 'valid', this.#pastStates)
+  private run({ chaincode, steps }: Attempt): Effects {
+    return this.model.run(chaincode, steps, 'valid', this.pastStates)
   }
 
-  #isEndorsed({ chaincode, endorsers }: Attempt, { writes, policies }: Effects, changed: Set<string>): boolean {
+  private isEndorsed({ chaincode, endorsers }: Attempt, { writes, policies }: Effects, changed: Set<string>): boolean {
     const endorsed = (ways: Endorsement): boolean => ways.some((all) => all.every((mspId) => endorsers.includes(mspId)))
     const namespaces = [...new Set([...writes.keys(), ...policies.keys()])]
     for (const name of new Set([chaincode, ...namespaces.map((namespace) => scopeOf(namespace).chaincode)])) {
-      const ofChaincode = this.#rules.endorsement.get(name)!
+      const ofChaincode = this.rules.endorsement.get(name)!
       const written = namespaces.filter((namespace) => scopeOf(namespace).chaincode === name)
       // A written key needs its own policy, else that of its collection, else that of the chaincode.
       const holds = (namespace: string, key: string): boolean => {
         if (changed.has(JSON.stringify([namespace, key]))) return false
-        const policy = this.#model.get(namespace, key)?.policy ?? ''
+        const policy = this.model.get(namespace, key)?.policy ?? ''
         const endorser = scopeOf(namespace).collection?.endorser
-        return endorsed(policy !== '' ? [this.#rules.policies.get(policy)!] : endorser === undefined ? ofChaincode : [[endorser]])
+        return endorsed(policy !== '' ? [this.rules.policies.get(policy)!] : endorser === undefined ? ofChaincode : [[endorser]])
       }
       if (written.length === 0 && !endorsed(ofChaincode)) return false
       for (const namespace of written)
@@ -215,9 +212,9 @@ class Replay {
   }
 
   /** Returns whether anything it read was written after the oldest state on which it can have been simulated. */
-  #mayConflict({ from }: Attempt, { reads, ranges, queried }: Effects): boolean {
-    if (this.#defined >= from) return true
-    return this.#written.some(
+  private mayConflict({ from }: Attempt, { reads, ranges, queried }: Effects): boolean {
+    if (this.defined >= from) return true
+    return this.written.some(
       ({ namespace, key, at }) =>
         at.block >= from &&
         (reads.get(namespace)?.has(key) === true ||
@@ -227,40 +224,40 @@ class Replay {
   }
 
   /** Returns a key that it read and that was written after the newest state on which it can have been simulated. */
-  #staleRead({ to }: Attempt, { reads, ranges }: Effects): string | undefined {
-    const isNew = (namespace: string, key: string): boolean => (this.#model.get(namespace, key)?.at.block ?? -1) >= to
+  private staleRead({ to }: Attempt, { reads, ranges }: Effects): string | undefined {
+    const isNew = (namespace: string, key: string): boolean => (this.model.get(namespace, key)?.at.block ?? -1) >= to
     for (const [namespace, keys] of reads) for (const key of keys) if (isNew(namespace, key)) return JSON.stringify(key)
     for (const { namespace, start, end, isComplete } of ranges)
       if (isComplete)
-        for (const [key] of this.#model.range(namespace, start, end)) if (isNew(namespace, key)) return JSON.stringify(key)
+        for (const [key] of this.model.range(namespace, start, end)) if (isNew(namespace, key)) return JSON.stringify(key)
     return undefined
   }
 
   /** Checks that a transaction, valid or not, saw the state at a single block boundary. */
-  #checkSnapshot(attempt: Attempt, height: number): void {
+  private checkSnapshot(attempt: Attempt, height: number): void {
     const { from, to } = attempt
     const [first, last] = [Math.max(from, 1), Math.min(to, height)]
-    const saw = (blocks: number): string | undefined => this.#differenceFrom(attempt, blocks)
+    const saw = (blocks: number): string | undefined => this.differenceFrom(attempt, blocks)
     for (let blocks = first; blocks <= last; blocks++) if (saw(blocks) === undefined) return
     const others = Array.from({ length: height }, (_, i) => i + 1).filter((blocks) => saw(blocks) === undefined)
     const where = others.length === 0 ? 'nor at any other height' : `but matches height ${others.join()}`
-    this.#complain(attempt, `matches no state at heights ${from} to ${to}, ${where}: ${saw(first)}, or ${saw(last)}`)
+    this.complain(attempt, `matches no state at heights ${from} to ${to}, ${where}: ${saw(first)}, or ${saw(last)}`)
   }
 
-  #differenceFrom({ chaincode, steps, seen }: Attempt, blocks: number): string | undefined {
-    const effects = this.#states[blocks - 1]!.run(chaincode, steps, 'snapshot', this.#pastStates)
+  private differenceFrom({ chaincode, steps, seen }: Attempt, blocks: number): string | undefined {
+    const effects = this.states[blocks - 1]!.run(chaincode, steps, 'snapshot', this.pastStates)
     if (effects.thrown) return 'it throws'
     return matches(effects.seen, seen) ? undefined : difference(effects.seen, seen)
   }
 
-  #complain({ txId, client, chaincode, steps }: Attempt, what: string): void {
-    this.#note(
+  private complain({ txId, client, chaincode, steps }: Attempt, what: string): void {
+    this.note(
       `${txId === '' ? 'an evaluation' : txId.slice(0, 8)} of ${client} ${what}\n    ${chaincode} ${JSON.stringify(steps)}`,
     )
   }
 
-  #note(complaint: string): void {
-    if (this.#complaints.length < MAX_COMPLAINTS) this.#complaints.push(complaint)
+  private note(complaint: string): void {
+    if (this.complaints.length < MAX_COMPLAINTS) this.complaints.push(complaint)
   }
 }
 

@@ -7,36 +7,36 @@ import { writeBehindDisk } from '@heddle/testkit'
  * loses its unsynced data.
  */
 export class Machine {
-  readonly #disk: () => Disk
-  readonly #slowness: number
-  #left = Number.POSITIVE_INFINITY
-  #isOff = false
+  private readonly disk: () => Disk
+  private readonly slowness: number
+  private left = Number.POSITIVE_INFINITY
+  private isPoweredOff = false
 
   /** @param slowness Extra milliseconds per sync. */
   constructor(disk: () => Disk, slowness: number) {
-    this.#disk = disk
-    this.#slowness = slowness
+    this.disk = disk
+    this.slowness = slowness
   }
 
   /** Cuts the power after this many more operations that modify the disk. */
   failAfter(operations: number): void {
-    this.#left = operations
+    this.left = operations
   }
 
   get isOff(): boolean {
-    return this.#isOff
+    return this.isPoweredOff
   }
 
   boot(): Disk {
-    this.#left = Number.POSITIVE_INFINITY
-    this.#isOff = false
-    const disk = writeBehindDisk(this.#disk())
-    const slowness = this.#slowness
+    this.left = Number.POSITIVE_INFINITY
+    this.isPoweredOff = false
+    const disk = writeBehindDisk(this.disk())
+    const slowness = this.slowness
     let isDead = false
     const step = (path: string): void => {
-      if (!isDead && this.#left-- <= 0) {
+      if (!isDead && this.left-- <= 0) {
         isDead = true
-        this.#isOff = true
+        this.isPoweredOff = true
       }
       if (isDead) throw new DiskError('DISK_FAILED', 'the machine is off', { path })
     }

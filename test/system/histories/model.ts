@@ -91,18 +91,16 @@ export function scopeOf(namespace: string) {
 export type PastStates = (channel: string) => readonly ChannelModel[]
 
 export class ChannelModel {
-  readonly #namespaces: Map<string, Map<string, Entry>>
+  private readonly namespaces: Map<string, Map<string, Entry>>
   /** The keys in byte order, cached until a key is added or removed. */
-  readonly #sorted: Map<string, readonly string[]>
-  readonly #history = new Map<string, Change[]>()
+  private readonly sorted: Map<string, readonly string[]>
+  private readonly changesByKey = new Map<string, Change[]>()
   /** The latest version of each chaincode that was observed. */
   readonly versions = new Map<string, number>()
 
   constructor(other?: ChannelModel) {
-    this.#namespaces = new Map(
-      other === undefined ? [] : [...other.#namespaces].map(([name, entries]) => [name, new Map(entries)]),
-    )
-    this.#sorted = new Map(other === undefined ? [] : other.#sorted)
+    this.namespaces = new Map(other === undefined ? [] : [...other.namespaces].map(([name, entries]) => [name, new Map(entries)]))
+    this.sorted = new Map(other === undefined ? [] : other.sorted)
   }
 
   /** Returns a copy of the state without its history. */
@@ -111,14 +109,14 @@ export class ChannelModel {
   }
 
   get(namespace: string, key: string): Entry | undefined {
-    return this.#namespaces.get(namespace)?.get(key)
+    return this.namespaces.get(namespace)?.get(key)
   }
 
   keys(namespace: string): readonly string[] {
-    let keys = this.#sorted.get(namespace)
+    let keys = this.sorted.get(namespace)
     if (keys === undefined) {
-      keys = [...(this.#namespaces.get(namespace)?.keys() ?? [])].sort(compareKeys)
-      this.#sorted.set(namespace, keys)
+      keys = [...(this.namespaces.get(namespace)?.keys() ?? [])].sort(compareKeys)
+      this.sorted.set(namespace, keys)
     }
     return keys
   }
@@ -131,7 +129,7 @@ export class ChannelModel {
 
   /** Returns the changes of a key, newest first. */
   history(namespace: string, key: string): readonly Change[] {
-    return this.#history.get(JSON.stringify([namespace, key])) ?? []
+    return this.changesByKey.get(JSON.stringify([namespace, key])) ?? []
   }
 
   /** Runs a transaction. Its writes are invisible, even to itself, until they are applied. */
@@ -144,11 +142,14 @@ export class ChannelModel {
     for (const [namespace, keys] of writes) {
       for (const [key, value] of keys) {
         const name = JSON.stringify([namespace, key])
-        this.#history.set(name, [[txId, show(value ?? Buffer.alloc(0)), value === undefined], ...this.history(namespace, key)])
-        const entries = this.#entries(namespace)
+        this.changesByKey.set(name, [
+          [txId, show(value ?? Buffer.alloc(0)), value === undefined],
+          ...this.history(namespace, key),
+        ])
+        const entries = this.entries(namespace)
         const before = entries.get(key)
         const policy = policies.get(namespace)?.get(key)
-        if ((before === undefined) !== (value === undefined)) this.#sorted.delete(namespace)
+        if ((before === undefined) !== (value === undefined)) this.sorted.delete(namespace)
         if (value === undefined) entries.delete(key)
         else entries.set(key, { value, at, ...withPolicy(policy, before) })
       }
@@ -157,18 +158,18 @@ export class ChannelModel {
       for (const [key, policy] of keys) {
         const before = this.get(namespace, key)
         if (before === undefined || writes.get(namespace)?.has(key) === true) continue
-        this.#entries(namespace).set(key, { value: before.value, at, ...withPolicy(policy, before) })
+        this.entries(namespace).set(key, { value: before.value, at, ...withPolicy(policy, before) })
       }
     }
   }
 
   /** Ends a block: removes the private values whose `blockToLive` has passed, and returns their keys. */
   expire(block: number): { readonly namespace: string; readonly key: string }[] {
-    return [...this.#namespaces].flatMap(([namespace, entries]) => {
+    return [...this.namespaces].flatMap(([namespace, entries]) => {
       const blockToLive = scopeOf(namespace).collection?.blockToLive || Number.POSITIVE_INFINITY
       const expired = [...entries].filter(([, { at }]) => at.block + blockToLive < block)
       for (const [key] of expired) entries.delete(key)
-      if (expired.length > 0) this.#sorted.delete(namespace)
+      if (expired.length > 0) this.sorted.delete(namespace)
       return expired.map(([key]) => ({ namespace, key }))
     })
   }
@@ -184,7 +185,7 @@ export class ChannelModel {
       length.writeUInt32BE(part.length)
       hash.update(length).update(part)
     }
-    for (const namespace of [...this.#namespaces.keys()].sort(compareKeys)) {
+    for (const namespace of [...this.namespaces.keys()].sort(compareKeys)) {
       if (scopeOf(namespace).collection !== undefined) continue
       for (const key of this.keys(namespace)) {
         const { value, metadata } = this.get(namespace, key)!
@@ -194,11 +195,11 @@ export class ChannelModel {
     return hash.digest('hex')
   }
 
-  #entries(namespace: string): Map<string, Entry> {
-    let entries = this.#namespaces.get(namespace)
+  private entries(namespace: string): Map<string, Entry> {
+    let entries = this.namespaces.get(namespace)
     if (entries === undefined) {
       entries = new Map()
-      this.#namespaces.set(namespace, entries)
+      this.namespaces.set(namespace, entries)
     }
     return entries
   }
@@ -217,10 +218,10 @@ function withPolicy(policy: string | undefined, before: Entry | undefined): Pick
 }
 
 class Run {
-  readonly #state: ChannelModel
-  readonly #strictness: Strictness
-  readonly #pastStates: PastStates
-  readonly #effects: Omit<Effects, 'seen' | 'thrown'> = {
+  private readonly state: ChannelModel
+  private readonly strictness: Strictness
+  private readonly pastStates: PastStates
+  private readonly effects: Omit<Effects, 'seen' | 'thrown'> = {
     writes: new Map(),
     policies: new Map(),
     reads: new Map(),
@@ -228,90 +229,90 @@ class Run {
     queried: new Set(),
     event: undefined,
   }
-  #wrote = false
-  #paged = false
+  private wrote = false
+  private paged = false
 
   constructor(state: ChannelModel, strictness: Strictness, pastStates: PastStates) {
-    this.#state = state
-    this.#strictness = strictness
-    this.#pastStates = pastStates
+    this.state = state
+    this.strictness = strictness
+    this.pastStates = pastStates
   }
 
   all(chaincode: string, steps: readonly Step[]): Effects {
     try {
-      const seen = steps.map((step) => this.#step(chaincode, step, true))
-      return { ...this.#effects, seen, thrown: false }
+      const seen = steps.map((step) => this.step(chaincode, step, true))
+      return { ...this.effects, seen, thrown: false }
     } catch (error) {
-      if (error instanceof Thrown) return { ...this.#effects, seen: [], thrown: true }
+      if (error instanceof Thrown) return { ...this.effects, seen: [], thrown: true }
       throw error
     }
   }
 
-  #step(namespace: string, [what, ...args]: Step, isOuter: boolean): unknown {
+  private step(namespace: string, [what, ...args]: Step, isOuter: boolean): unknown {
     const [first, second, third] = args as unknown as [string, string, string]
     switch (what) {
       case 'get':
-        return this.#read(namespace, first)
+        return this.read(namespace, first)
       case 'many': {
         const keys = args[0] as string[]
-        return keys.every((key) => key.isWellFormed()) ? keys.map((key) => this.#read(namespace, key)) : REJECTED
+        return keys.every((key) => key.isWellFormed()) ? keys.map((key) => this.read(namespace, key)) : REJECTED
       }
       case 'put':
-        return this.#write(namespace, first, Buffer.from(expand(second)))
+        return this.write(namespace, first, Buffer.from(expand(second)))
       case 'delete':
-        return this.#write(namespace, first, undefined)
+        return this.write(namespace, first, undefined)
       case 'add': {
-        const seen = this.#read(namespace, first)
+        const seen = this.read(namespace, first)
         if (seen === REJECTED) return REJECTED
         const sum = numberIn(seen as string) + Number(second)
-        return this.#write(namespace, first, Buffer.from(String(sum))) ?? sum
+        return this.write(namespace, first, Buffer.from(String(sum))) ?? sum
       }
       case 'range':
-        return this.#range(namespace, first, second, Number(third))
+        return this.range(namespace, first, second, Number(third))
       case 'digest': {
-        const found = this.#range(namespace, first, second, Number.POSITIVE_INFINITY)
+        const found = this.range(namespace, first, second, Number.POSITIVE_INFINITY)
         if (found === REJECTED) return REJECTED
         const seen = digest(found)
-        return this.#write(namespace, third, Buffer.from(seen)) ?? seen
+        return this.write(namespace, third, Buffer.from(seen)) ?? seen
       }
       case 'pages':
         if (first.startsWith('\0') || second.startsWith('\0')) return REJECTED
-        return this.#pages(namespace, first || '\u0001', second, Number(third))
+        return this.pages(namespace, first || '\u0001', second, Number(third))
       case 'put composite':
         return isComposite(first, args[1] as string[])
-          ? this.#write(namespace, composite(first, args[1] as string[]), Buffer.from(expand(third)))
+          ? this.write(namespace, composite(first, args[1] as string[]), Buffer.from(expand(third)))
           : REJECTED
       case 'composites': {
         if (!isComposite(first, args[1] as string[])) return REJECTED
         const prefix = composite(first, args[1] as string[])
-        return this.#entries(namespace, prefix, `${prefix}\u{10ffff}`, Number.POSITIVE_INFINITY)
+        return this.entries(namespace, prefix, `${prefix}\u{10ffff}`, Number.POSITIVE_INFINITY)
       }
       case 'composite pages': {
         if (!isComposite(first, args[1] as string[])) return REJECTED
         const prefix = composite(first, args[1] as string[])
-        return this.#pages(namespace, prefix, `${prefix}\u{10ffff}`, Number(third))
+        return this.pages(namespace, prefix, `${prefix}\u{10ffff}`, Number(third))
       }
       case 'set policy': {
-        if (this.#rejectsWrite(first)) return REJECTED
-        setIn(this.#effects.policies, namespace, first, second ?? '')
+        if (this.rejectsWrite(first)) return REJECTED
+        setIn(this.effects.policies, namespace, first, second ?? '')
         return null
       }
       case 'policy': {
-        if (this.#read(namespace, first) === REJECTED) return REJECTED
-        return this.#state.get(namespace, first)?.policy ?? ''
+        if (this.read(namespace, first) === REJECTED) return REJECTED
+        return this.state.get(namespace, first)?.policy ?? ''
       }
       case 'event':
         if (first === '') return REJECTED
-        if (isOuter) this.#effects.event = [first, second]
+        if (isOuter) this.effects.event = [first, second]
         return null
       case 'history':
-        return this.#history(namespace, first)
+        return this.history(namespace, first)
       case 'find':
-        return this.#find(namespace, first)
+        return this.find(namespace, first)
       case 'find pages': {
-        if (this.#wrote) return REJECTED
-        this.#paged = true
-        const found = this.#find(namespace, first)
+        if (this.wrote) return REJECTED
+        this.paged = true
+        const found = this.find(namespace, first)
         // Only the page size is specified. The bookmarks are up to the state database.
         return new Rule(found, (seen) => {
           if (!Array.isArray(seen)) return false
@@ -324,32 +325,32 @@ class Run {
         })
       }
       case 'private put':
-        return this.#write(privateScope(namespace, first), second, Buffer.from(expand(third)))
+        return this.write(privateScope(namespace, first), second, Buffer.from(expand(third)))
       case 'private purge':
-        return this.#write(privateScope(namespace, first), second, undefined)
+        return this.write(privateScope(namespace, first), second, undefined)
       case 'private set policy':
-        return this.#step(privateScope(namespace, first), ['set policy', second, third], isOuter)
+        return this.step(privateScope(namespace, first), ['set policy', second, third], isOuter)
       case 'private hash': {
-        if (this.#read(privateScope(namespace, first), second) === REJECTED) return REJECTED
-        const entry = this.#state.get(privateScope(namespace, first), second)
+        if (this.read(privateScope(namespace, first), second) === REJECTED) return REJECTED
+        const entry = this.state.get(privateScope(namespace, first), second)
         return entry === undefined ? '' : createHash('sha256').update(entry.value).digest('hex')
       }
       case 'private get': {
         // A peer may lack a value, but must not return a stale one, or report an existing key as absent.
-        const value = this.#read(privateScope(namespace, first), second)
+        const value = this.read(privateScope(namespace, first), second)
         return value === '' || value === REJECTED ? value : new Rule(value, (seen) => seen === value || REJECTED.holds(seen))
       }
       case 'private range':
-        return someOf(this.#entries(privateScope(namespace, first), '\u0001', '', Number.POSITIVE_INFINITY))
+        return someOf(this.entries(privateScope(namespace, first), '\u0001', '', Number.POSITIVE_INFINITY))
       case 'call':
-        return this.#call(first, second, args[2] as unknown as Step[])
+        return this.call(first, second, args[2] as unknown as Step[])
       case 'together':
-        return (args[0] as unknown as Step[]).map((each) => this.#step(namespace, each, isOuter))
+        return (args[0] as unknown as Step[]).map((each) => this.step(namespace, each, isOuter))
       case 'version':
         return new Rule('a version not older than the last', (seen) => {
           const version = Number(seen)
-          if (!(version >= (this.#state.versions.get(namespace) ?? 1))) return false
-          if (this.#strictness === 'valid') this.#state.versions.set(namespace, version)
+          if (!(version >= (this.state.versions.get(namespace) ?? 1))) return false
+          if (this.strictness === 'valid') this.state.versions.set(namespace, version)
           return true
         })
       case 'throw':
@@ -357,43 +358,43 @@ class Run {
     }
   }
 
-  #read(namespace: string, key: string): string | Rule {
+  private read(namespace: string, key: string): string | Rule {
     if (!key.isWellFormed()) return REJECTED
-    const { reads } = this.#effects
+    const { reads } = this.effects
     if (!reads.has(namespace)) reads.set(namespace, new Set())
     reads.get(namespace)!.add(key)
-    return show(this.#state.get(namespace, key)?.value ?? Buffer.alloc(0))
+    return show(this.state.get(namespace, key)?.value ?? Buffer.alloc(0))
   }
 
-  #rejectsWrite(key: string): boolean {
-    if (this.#paged || key === '' || !key.isWellFormed()) return true
-    this.#wrote = true
+  private rejectsWrite(key: string): boolean {
+    if (this.paged || key === '' || !key.isWellFormed()) return true
+    this.wrote = true
     return false
   }
 
-  #write(namespace: string, key: string, value: Buffer | undefined): Rule | null {
-    if (this.#rejectsWrite(key)) return REJECTED
-    setIn(this.#effects.writes, namespace, key, value === undefined || value.length === 0 ? undefined : value)
+  private write(namespace: string, key: string, value: Buffer | undefined): Rule | null {
+    if (this.rejectsWrite(key)) return REJECTED
+    setIn(this.effects.writes, namespace, key, value === undefined || value.length === 0 ? undefined : value)
     return null
   }
 
-  #range(namespace: string, start: string, end: string, limit: number): readonly Seen[] | Rule {
+  private range(namespace: string, start: string, end: string, limit: number): readonly Seen[] | Rule {
     if (start.startsWith('\0') || end.startsWith('\0') || !start.isWellFormed() || !end.isWellFormed()) return REJECTED
-    return this.#entries(namespace, start || '\u0001', end, limit)
+    return this.entries(namespace, start || '\u0001', end, limit)
   }
 
-  #entries(namespace: string, start: string, end: string, limit: number): readonly Seen[] {
-    const found = this.#state.range(namespace, start, end).map(([key, { value }]): Seen => [key, show(value)])
-    this.#effects.ranges.push({ namespace, start, end, isComplete: limit > found.length })
+  private entries(namespace: string, start: string, end: string, limit: number): readonly Seen[] {
+    const found = this.state.range(namespace, start, end).map(([key, { value }]): Seen => [key, show(value)])
+    this.effects.ranges.push({ namespace, start, end, isComplete: limit > found.length })
     return found.slice(0, limit)
   }
 
-  #pages(namespace: string, start: string, end: string, size: number): unknown {
-    if (this.#wrote || !start.isWellFormed() || !end.isWellFormed()) return REJECTED
-    this.#paged = true
-    this.#effects.ranges.push({ namespace, start, end, isComplete: false })
+  private pages(namespace: string, start: string, end: string, size: number): unknown {
+    if (this.wrote || !start.isWellFormed() || !end.isWellFormed()) return REJECTED
+    this.paged = true
+    this.effects.ranges.push({ namespace, start, end, isComplete: false })
     const page = (from: string): readonly [readonly Seen[], number, string] => {
-      const entries = this.#state.range(namespace, from, end)
+      const entries = this.state.range(namespace, from, end)
       const found = entries.slice(0, size).map(([key, { value }]): Seen => [key, show(value)])
       return [found, found.length, entries[size]?.[0] ?? '']
     }
@@ -406,7 +407,7 @@ class Run {
         const [entries, count, bookmark] = each as typeof expected
         if (!matches(expected[0], entries) || count !== expected[1]) return false
         // Neither page protects the keys between two pages.
-        if (bookmark !== expected[2] && (this.#strictness !== 'valid' || count < size)) return false
+        if (bookmark !== expected[2] && (this.strictness !== 'valid' || count < size)) return false
         if (bookmark === '') return i === seen.length - 1
         from = bookmark
       }
@@ -414,27 +415,27 @@ class Run {
     })
   }
 
-  #history(namespace: string, key: string): unknown {
+  private history(namespace: string, key: string): unknown {
     if (!key.isWellFormed()) return REJECTED
-    if (this.#strictness === 'snapshot') return new Rule('a history', Array.isArray)
-    const changes = this.#state.history(namespace, key)
-    if (this.#strictness === 'exact') return changes
+    if (this.strictness === 'snapshot') return new Rule('a history', Array.isArray)
+    const changes = this.state.history(namespace, key)
+    if (this.strictness === 'exact') return changes
     return new Rule(changes, (seen) => Array.isArray(seen) && matches(changes.slice(changes.length - seen.length), seen))
   }
 
-  #find(namespace: string, color: string): unknown {
-    this.#effects.queried.add(namespace)
-    const found = this.#state
+  private find(namespace: string, color: string): unknown {
+    this.effects.queried.add(namespace)
+    const found = this.state
       .range(namespace, '', '')
       .filter(([, { value }]) => colorOf(value) === color)
       .map(([key, { value }]): Seen => [key, show(value)])
-    return this.#strictness === 'valid' ? someOf(found) : found
+    return this.strictness === 'valid' ? someOf(found) : found
   }
 
-  #call(chaincode: string, channel: string, steps: readonly Step[]): unknown {
+  private call(chaincode: string, channel: string, steps: readonly Step[]): unknown {
     if (channel !== '') {
       // The call reads any past state of the other channel, and that read is not validated.
-      const states = this.#pastStates(channel)
+      const states = this.pastStates(channel)
       return new Rule(`a state of ${channel}`, (seen) =>
         states.some((state) => {
           const { seen: expected, thrown } = state.run(chaincode, steps, 'exact', () => [])
@@ -443,7 +444,7 @@ class Run {
       )
     }
     try {
-      return [200, steps.map((each) => this.#step(chaincode, each, false))]
+      return [200, steps.map((each) => this.step(chaincode, each, false))]
     } catch (error) {
       // Its earlier writes stay in the transaction, as on Fabric's peers.
       if (error instanceof Thrown) return new Rule('a failure', isFailure)

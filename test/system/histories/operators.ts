@@ -8,47 +8,47 @@ export class Operators {
   readonly done: Record<string, number> = {}
   /** Whether a node is down or has recently been. */
   hasOutage = false
-  readonly #world: TestNetwork
-  readonly #workload: Workload
-  readonly #hasFaults: boolean
-  readonly #isHard: boolean
+  private readonly world: TestNetwork
+  private readonly workload: Workload
+  private readonly hasFaults: boolean
+  private readonly isHard: boolean
   /** The nodes that are being stopped or started. */
-  readonly #busy = new Set<string>()
+  private readonly busy = new Set<string>()
 
   /** @param isHard Whether nodes fail two at a time, concurrently with operator actions. Otherwise actions are serial. */
   constructor(world: TestNetwork, workload: Workload, hasFaults: boolean, isHard: boolean) {
-    this.#world = world
-    this.#workload = workload
-    this.#hasFaults = hasFaults
-    this.#isHard = isHard
+    this.world = world
+    this.workload = workload
+    this.hasFaults = hasFaults
+    this.isHard = isHard
   }
 
   async work(isOver: () => boolean, refused: (error: unknown) => void): Promise<void> {
     const repeat = async (act: () => Promise<void>): Promise<void> => {
       while (!isOver()) {
-        await pause(this.#workload.below(90))
+        await pause(this.workload.below(90))
         if (!isOver()) await act().catch(refused)
       }
     }
-    const crashes = (this.#world.plan.servers?.crashes ?? []).map((crash) => this.#crashServer(crash).catch(refused))
-    if (!this.#isHard) {
+    const crashes = (this.world.plan.servers?.crashes ?? []).map((crash) => this.crashServer(crash).catch(refused))
+    if (!this.isHard) {
       await Promise.all([
-        repeat(() => (this.#hasFaults && this.#workload.chance(0.5) ? this.#fail() : this.#administer())),
+        repeat(() => (this.hasFaults && this.workload.chance(0.5) ? this.fail() : this.administer())),
         ...crashes,
       ])
       return
     }
-    const failures = this.#hasFaults ? [repeat(() => this.#fail()), repeat(() => this.#fail())] : []
-    await Promise.all([repeat(() => this.#administer()), ...failures, ...crashes])
+    const failures = this.hasFaults ? [repeat(() => this.fail()), repeat(() => this.fail())] : []
+    await Promise.all([repeat(() => this.administer()), ...failures, ...crashes])
   }
 
   note(what: string): void {
     this.done[what] = (this.done[what] ?? 0) + 1
   }
 
-  async #administer(): Promise<void> {
-    const workload = this.#workload
-    const world = this.#world
+  private async administer(): Promise<void> {
+    const workload = this.workload
+    const world = this.world
     const kind = workload.random.float()
     if (kind < 0.3) {
       this.note('config update')
@@ -71,21 +71,21 @@ export class Operators {
     }
   }
 
-  async #crashServer(crash: () => Promise<void> | void): Promise<void> {
-    await pause(this.#workload.below(1000))
+  private async crashServer(crash: () => Promise<void> | void): Promise<void> {
+    await pause(this.workload.below(1000))
     this.hasOutage = true
     this.note('server crashed')
     await crash()
   }
 
-  async #fail(): Promise<void> {
-    const workload = this.#workload
-    const world = this.#world
+  private async fail(): Promise<void> {
+    const workload = this.workload
+    const world = this.world
     const isPeer = workload.chance(0.75)
     const { name } = workload.pick<{ readonly name: string }>(isPeer ? world.network.peers : world.network.orderers)
-    if (workload.chance(0.3) || this.#busy.has(name)) return
+    if (workload.chance(0.3) || this.busy.has(name)) return
     this.hasOutage = true
-    this.#busy.add(name)
+    this.busy.add(name)
     const wait = (): Promise<void> => pause(workload.below(50))
     try {
       if (isPeer && workload.chance(0.5)) {
@@ -103,7 +103,7 @@ export class Operators {
         await world.crash(name, workload.below(60), wait)
       }
     } finally {
-      this.#busy.delete(name)
+      this.busy.delete(name)
     }
   }
 }

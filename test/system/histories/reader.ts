@@ -8,40 +8,40 @@ export class EventReader {
   /** The number of times it has connected. */
   connections = 0
   readonly chaincode: string
-  readonly #checkpoint: Checkpointer
-  readonly #eventsPerConnection: () => number
-  #abort = new AbortController()
-  #reading: Promise<void> = Promise.resolve()
+  private readonly checkpoint: Checkpointer
+  private readonly eventsPerConnection: () => number
+  private abort = new AbortController()
+  private reading: Promise<void> = Promise.resolve()
 
   /** @param eventsPerConnection Returns the number of events to read before the next disconnect. */
   constructor(chaincode: string, checkpoint: Checkpointer, eventsPerConnection: () => number) {
     this.chaincode = chaincode
-    this.#checkpoint = checkpoint
-    this.#eventsPerConnection = eventsPerConnection
+    this.checkpoint = checkpoint
+    this.eventsPerConnection = eventsPerConnection
   }
 
   start(gateway: Gateway, channel: string): void {
-    this.#abort = new AbortController()
-    this.#reading = this.#read(gateway, channel, this.#abort.signal)
+    this.abort = new AbortController()
+    this.reading = this.read(gateway, channel, this.abort.signal)
   }
 
   async stop(): Promise<void> {
-    this.#abort.abort()
-    await this.#reading
+    this.abort.abort()
+    await this.reading
   }
 
-  async #read(gateway: Gateway, channel: string, signal: AbortSignal): Promise<void> {
+  private async read(gateway: Gateway, channel: string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       this.connections++
       try {
-        let left = this.#eventsPerConnection()
+        let left = this.eventsPerConnection()
         const events = gateway
           .channel(channel)
-          .chaincodeEvents(this.chaincode, { startBlock: 0, checkpoint: this.#checkpoint, signal })
+          .chaincodeEvents(this.chaincode, { startBlock: 0, checkpoint: this.checkpoint, signal })
         for await (const event of events) {
           const { blockNumber: block, transactionId: txId, eventName: name, payload } = event
           this.seen.push({ block, txId, name, payload: Buffer.from(payload).toString() })
-          await this.#checkpoint.checkpointChaincodeEvent(event)
+          await this.checkpoint.checkpointChaincodeEvent(event)
           if (--left === 0) break
         }
       } catch {

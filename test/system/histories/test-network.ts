@@ -87,23 +87,23 @@ export class TestNetwork {
    */
   isChanging = false
   /** Whether an upgrade may be incomplete. */
-  #isUpgrading = false
-  #network: Network | undefined
+  private isUpgrading = false
+  private running: Network | undefined
   /** The last known height of each peer. */
-  readonly #heights = new Map<string, number>()
+  private readonly peerHeights = new Map<string, number>()
 
   constructor(plan: NetworkPlan) {
     this.plan = plan
   }
 
   get network(): Network {
-    return this.#network!
+    return this.running!
   }
 
   async start(): Promise<void> {
     const { folder, peers, batches, orderers, servers } = this.plan
-    const before = this.#network?.peers
-    this.#network = await createNetwork({
+    const before = this.running?.peers
+    this.running = await createNetwork({
       organizations: ORGANIZATIONS.map((name) => {
         const own = before?.filter(({ organization }) => organization === name)
         // The organization's name is appended to each peer name. Full names would create new, empty peers.
@@ -122,7 +122,7 @@ export class TestNetwork {
       stateDbByPeer: servers?.stateDbByPeer ?? {},
       overrides: {
         node: async (container, { name, role, mspId }) => {
-          if (folder !== undefined) container.registerInstance(Tokens.Disk, this.#machine(folder, name).boot())
+          if (folder !== undefined) container.registerInstance(Tokens.Disk, this.machine(folder, name).boot())
           const kind = peers[name]
           if (role !== 'peer' || kind === undefined) return
           const context = (): PluginContext => ({
@@ -164,9 +164,9 @@ export class TestNetwork {
   /** Upgrades both chaincodes on all channels. */
   async upgrade(): Promise<void> {
     this.version++
-    this.#isUpgrading = true
+    this.isUpgrading = true
     this.isChanging = true
-    await this.#deploy()
+    await this.deploy()
   }
 
   async addPeer(organization: string, name: string): Promise<void> {
@@ -174,7 +174,7 @@ export class TestNetwork {
     await this.network.organization(organization).addPeer(name)
   }
 
-  async #deploy(): Promise<void> {
+  private async deploy(): Promise<void> {
     for (const channel of CHANNELS)
       for (const name of ['desk', 'vault'] as const) await this.network.channel(channel).deploy(name, this.chaincode(name))
   }
@@ -185,20 +185,20 @@ export class TestNetwork {
       const position = `${peer.name}/${channel}`
       if (peer.running) {
         try {
-          this.#heights.set(position, peer.height(channel))
+          this.peerHeights.set(position, peer.height(channel))
         } catch {
           // The peer has not joined the channel yet.
         }
       }
-      return this.#heights.get(position) ?? 0
+      return this.peerHeights.get(position) ?? 0
     })
     return { min: Math.min(...heights), max: Math.max(...heights) }
   }
 
   /** Resets what is known about the peers, after a revert. */
   forget(): void {
-    this.#isUpgrading = false
-    this.#heights.clear()
+    this.isUpgrading = false
+    this.peerHeights.clear()
   }
 
   /** Cuts a node's power at one of its next disk operations, and then restarts it. */
@@ -220,8 +220,8 @@ export class TestNetwork {
     const { network } = this
     for (const node of [...network.orderers, ...network.peers]) if (!node.running) await node.start()
     // Part of the upgrade may have failed, and organizations that were down have not approved it.
-    if (this.#isUpgrading) await this.#deploy()
-    this.#isUpgrading = false
+    if (this.isUpgrading) await this.deploy()
+    this.isUpgrading = false
     for (const channel of CHANNELS) {
       const height = Math.max(...network.orderers.map((orderer) => orderer.height(channel) ?? 0))
       await Promise.all(network.peers.map((peer) => peer.reach(channel, height)))
@@ -248,7 +248,7 @@ export class TestNetwork {
     }
   }
 
-  #machine(folder: string, name: string): Machine {
+  private machine(folder: string, name: string): Machine {
     let machine = this.machines.get(name)
     if (machine === undefined) {
       machine = new Machine(() => fileDisk(join(folder, 'nodes', name)), name === this.plan.slow ? SLOW_SYNC_MS : 0)

@@ -40,40 +40,40 @@ export class Attacker {
   readonly received: Uint8Array[] = []
   /** A client key that Buyer, which runs orderers, has lost to the attacker. It may read what any of Buyer's clients may. */
   readonly stolen: Key
-  readonly #consortium: Consortium
-  readonly #rng: Rng
-  readonly #open: { close(): unknown }[] = []
+  private readonly consortium: Consortium
+  private readonly rng: Rng
+  private readonly open: { close(): unknown }[] = []
 
   constructor(consortium: Consortium, rng: Rng) {
-    this.#consortium = consortium
-    this.#rng = rng
+    this.consortium = consortium
+    this.rng = rng
     this.stolen = keyOf(consortium.honest[0].network.organization('Buyer').identity('stolen'))
   }
 
   get admin(): Key {
-    return keyOf(this.#consortium.mallory.network.organization('Mallory').identity('admin'))
+    return keyOf(this.consortium.mallory.network.organization('Mallory').identity('admin'))
   }
 
   /** Returns the key of one of Mallory's nodes or users in a role. */
   async key(role: Role): Promise<Key> {
-    const { nodes, network } = this.#consortium.mallory
+    const { nodes, network } = this.consortium.mallory
     const name = [...nodes.keys()].find((node) => node.startsWith(role)) ?? role
     return keyOf(await network.organization('Mallory').enroll(name, { role }))
   }
 
   /** Issues a certificate with any name and role from Mallory's CA. */
   forge(name: string, role: Role): { readonly certificate: string; readonly privateKey: string } {
-    const { authority } = this.#consortium.mallory.network.organization('Mallory')
+    const { authority } = this.consortium.mallory.network.organization('Mallory')
     const { certificate, privateKey } = authority.issue({ enrollmentId: name, role })
     return { certificate, privateKey: privateKey! }
   }
 
   envelope(type: number, channel: string, data: Uint8Array, key: Key): Promise<Uint8Array> {
-    return signedEnvelope(type, channel, data, key, { timestamp: Date.now(), nonce: this.#rng.bytes(24) })
+    return signedEnvelope(type, channel, data, key, { timestamp: Date.now(), nonce: this.rng.bytes(24) })
   }
 
   async proposal(key: Key, channel: string, chaincode: string, name: string, ...args: string[]): Promise<Uint8Array> {
-    const contract = this.#consortium.mallory.network.gateway(key.user).channel(channel).contract(chaincode)
+    const contract = this.consortium.mallory.network.gateway(key.user).channel(channel).contract(chaincode)
     const { proposalBytes } = ProposedTransaction.decode(contract.newProposal(name, ...args).getBytes()).proposal!
     return SignedProposal.encode({ proposalBytes, signature: await key.sign(proposalBytes) })
   }
@@ -83,7 +83,7 @@ export class Attacker {
     { certificate, privateKey }: { certificate: string; privateKey: string },
     mspId: string,
   ): Promise<TcpTransport> {
-    const { honest } = this.#consortium
+    const { honest } = this.consortium
     const nodes = honest.flatMap((member) => [...member.nodes].map(([name, address]) => ({ name, address, mspId: member.mspId })))
     const transport = new TcpTransport({
       self: 'attacker',
@@ -96,11 +96,11 @@ export class Attacker {
         nodes: (name) => nodes.flatMap((node) => (node.name === name ? { ...node, role: roleOf(name) } : [])),
       }),
       clock: systemClock,
-      random: this.#rng.fork('transport'),
+      random: this.rng.fork('transport'),
       metrics: noMetrics,
       logger: silentLogger,
     })
-    this.#open.push({ close: () => transport.stop() })
+    this.open.push({ close: () => transport.stop() })
     await transport.start()
     return transport
   }
@@ -114,7 +114,7 @@ export class Attacker {
 
   session(member: Member, node: string): ClientHttp2Session {
     const session = connect(`http://${member.services.address(node)}`, { maxSessionMemory: 500 }).on('error', () => {})
-    this.#open.push({ close: () => session.destroy() })
+    this.open.push({ close: () => session.destroy() })
     return session
   }
 
@@ -137,7 +137,7 @@ export class Attacker {
   }
 
   async disconnect(): Promise<void> {
-    for (const each of this.#open.splice(0)) await each.close()
+    for (const each of this.open.splice(0)) await each.close()
   }
 }
 

@@ -63,14 +63,14 @@ export class Member {
   endorsing: 'honest' | 'false results' | 'errors' | 'silence' = 'honest'
   network!: Network
   services!: FabricServices
-  readonly #plan: Plan
-  #caPort = 0
+  private readonly plan: Plan
+  private caPort = 0
 
   constructor(name: Member['name'], root: string, plan: Plan) {
     this.name = name
     this.mspId = `${name}MSP`
     this.folder = join(root, name)
-    this.#plan = plan
+    this.plan = plan
   }
 
   get peer(): Peer {
@@ -79,7 +79,7 @@ export class Member {
 
   get config(): NetworkConfig {
     const { name } = this
-    const { ordering, dissemination } = this.#plan
+    const { ordering, dissemination } = this.plan
     const orderers = ORDERERS[ordering][name]
     const collection = { name: COLLECTION, policy: "OR('BuyerMSP.member', 'SellerMSP.member')", memberOnlyRead: true }
     const isServing = name === 'Buyer'
@@ -87,7 +87,7 @@ export class Member {
       {
         consortium: true,
         organizations: [
-          { name, clients: ['client', 'stolen'], ...(isServing && { ca: { address: `127.0.0.1:${this.#caPort}` } }) },
+          { name, clients: ['client', 'stolen'], ...(isServing && { ca: { address: `127.0.0.1:${this.caPort}` } }) },
         ],
         ...(orderers > 0 && { orderers: { organization: name, nodes: orderers } }),
         ordering,
@@ -98,18 +98,18 @@ export class Member {
         },
         ...(isServing && { peerServices: { rest: { use: 'rest', options: { anonymous: 'client', port: 0 } } } }),
         storage: { folder: this.folder },
-        log: { level: this.#plan.logLevel },
+        log: { level: this.plan.logLevel },
       },
       { from: 'code', base: import.meta.url },
     )
   }
 
   async prepare(): Promise<void> {
-    const labels = ['peer0', ...Array.from({ length: ORDERERS[this.#plan.ordering][this.name] }, (_, i) => `orderer${i}`)]
+    const labels = ['peer0', ...Array.from({ length: ORDERERS[this.plan.ordering][this.name] }, (_, i) => `orderer${i}`)]
     const ports = await freePorts(labels.length + 1)
     for (const [i, label] of labels.entries())
       this.nodes.set(`${label}.${this.name.toLowerCase()}`, { host: '127.0.0.1', port: ports[i]! })
-    this.#caPort = ports.at(-1)!
+    this.caPort = ports.at(-1)!
     await prepareNetwork(this.config)
   }
 

@@ -76,7 +76,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'budgets: rich queries are not charged for their steps',
     file: `${core}/adapters/state-db/rich-query/step-meter.ts`,
-    find: 'if (this.#current > MAX_STEPS_AT_ONCE)',
+    find: 'if (this.current > MAX_STEPS_AT_ONCE)',
     replace: 'if (false)',
     isExposedBy: after('expensiveQueries'),
   },

@@ -29,24 +29,24 @@ export const PACKAGES: readonly Package[] = readdirSync(join(root, 'packages')).
 
 /** A temporary folder with the packed packages, and the projects that use them. */
 export class Workspace {
-  #folder: string | undefined
+  private folder: string | undefined
 
   /** The folder of the archives, which the READMEs call CLONE. */
   get archives(): string {
-    return join(this.#folder!, 'archives')
+    return join(this.folder!, 'archives')
   }
 
   /** Packs every package. */
   async open(): Promise<void> {
-    this.#folder = realpathSync(mkdtempSync(join(tmpdir(), 'heddle-packages-')))
-    if (keepsFolders) console.log(`the projects are in ${this.#folder}`)
+    this.folder = realpathSync(mkdtempSync(join(tmpdir(), 'heddle-packages-')))
+    if (keepsFolders) console.log(`the projects are in ${this.folder}`)
     atExit(() => this.close())
     await shell(root, `npm pack -w packages --pack-destination '${this.project('archives')}'`)
   }
 
   /** Creates a folder with these files, by name. No folder above it has a node_modules. */
   project(name: string, files: Readonly<Record<string, string>> = {}): string {
-    const folder = join(this.#folder!, name)
+    const folder = join(this.folder!, name)
     mkdirSync(folder, { recursive: true })
     for (const [file, text] of Object.entries(files)) writeFileSync(join(folder, file), text)
     return folder
@@ -54,7 +54,7 @@ export class Workspace {
 
   close(): void {
     groups.forEach(killGroup)
-    if (!keepsFolders) rmSync(this.#folder!, { recursive: true, force: true, maxRetries: 3 })
+    if (!keepsFolders) rmSync(this.folder!, { recursive: true, force: true, maxRetries: 3 })
   }
 }
 

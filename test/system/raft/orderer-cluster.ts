@@ -21,53 +21,53 @@ export interface OrdererState {
 export class OrdererCluster {
   readonly plan: ClusterPlan
   readonly names: readonly string[]
-  readonly #folder: string
-  readonly #disk: OrdererConfig['disk']
-  readonly #children = new Map<string, Child>()
-  readonly #client: Transport
-  readonly #broadcasters = new Map<string, Broadcaster>()
-  readonly #closeClient: () => Promise<void>
+  private readonly folder: string
+  private readonly disk: OrdererConfig['disk']
+  private readonly children = new Map<string, Child>()
+  private readonly clientTransport: Transport
+  private readonly broadcasters = new Map<string, Broadcaster>()
+  private readonly closeClient: () => Promise<void>
 
   constructor(plan: ClusterPlan, folder: string, disk: OrdererConfig['disk'] = 'real') {
     this.plan = plan
     this.names = plan.orderers.map(({ name }) => name)
-    this.#folder = folder
-    this.#disk = disk
+    this.folder = folder
+    this.disk = disk
     const { transport, pool } = connect(plan, `${plan.client.mspId}/load`, plan.client)
-    this.#client = transport
-    this.#closeClient = async () => {
+    this.clientTransport = transport
+    this.closeClient = async () => {
       await transport.stop()
       await pool.close()
     }
   }
 
   async start(): Promise<void> {
-    await this.#client.start()
+    await this.clientTransport.start()
     await Promise.all(this.names.map((name) => this.startOne(name)))
   }
 
   /** Starts an orderer and resolves when it is serving. */
   async startOne(name: string): Promise<void> {
-    mkdirSync(this.#folder, { recursive: true })
-    const file = join(this.#folder, `${name}.json`)
-    const config: OrdererConfig = { plan: this.plan, name, folder: this.#folder, disk: this.#disk }
+    mkdirSync(this.folder, { recursive: true })
+    const file = join(this.folder, `${name}.json`)
+    const config: OrdererConfig = { plan: this.plan, name, folder: this.folder, disk: this.disk }
     writeFileSync(file, JSON.stringify(config))
     const child = Child.node(name, PROGRAM, [file], { execArgv: process.execArgv, stderr: 'inherit' })
-    this.#children.set(name, child)
+    this.children.set(name, child)
     await child.waitForLine()
   }
 
   /** Kills an orderer and waits for its exit. */
   async kill(name: string): Promise<void> {
-    await this.#children.get(name)?.kill()
+    await this.children.get(name)?.kill()
   }
 
   isUp(name: string): boolean {
-    return this.#children.get(name)?.isRunning === true
+    return this.children.get(name)?.isRunning === true
   }
 
   get client(): Transport {
-    return this.#client
+    return this.clientTransport
   }
 
   /** Submits envelopes to one orderer with the production client. Resolves to the highest block number once all are ordered. */
@@ -77,23 +77,23 @@ export class OrdererCluster {
     envelopes: readonly Uint8Array[],
     signal?: AbortSignal,
   ): Promise<number> {
-    const broadcaster = this.#broadcaster(to, service)
+    const broadcaster = this.broadcaster(to, service)
     const ordered = await Promise.all(envelopes.map((envelope) => broadcaster.broadcast(envelope, signal)))
     return Math.max(...ordered.map(({ blockNumber }) => blockNumber))
   }
 
-  #broadcaster(node: string, service: string): Broadcaster {
+  private broadcaster(node: string, service: string): Broadcaster {
     const key = `${service} ${node}`
-    let known = this.#broadcasters.get(key)
+    let known = this.broadcasters.get(key)
     if (known === undefined) {
-      known = new Broadcaster({ node, service, channel: CHANNEL, via: () => this.#client })
-      this.#broadcasters.set(key, known)
+      known = new Broadcaster({ node, service, channel: CHANNEL, via: () => this.clientTransport })
+      this.broadcasters.set(key, known)
     }
     return known
   }
 
   async state(name: string): Promise<OrdererState> {
-    const response = await this.#client.request(
+    const response = await this.clientTransport.request(
       { to: name, service: 'status', channel: CHANNEL },
       new Uint8Array(1),
       AbortSignal.timeout(5000),
@@ -119,7 +119,7 @@ export class OrdererCluster {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.#children.values()].map((child) => child.stop('close-stdin', 10_000)))
-    await this.#closeClient()
+    await Promise.all([...this.children.values()].map((child) => child.stop('close-stdin', 10_000)))
+    await this.closeClient()
   }
 }

@@ -41,29 +41,29 @@ export const SERVER_TLS = { certificate: issued.certificate, key: issued.private
 
 /** A server on a loopback port, with its data in a temporary folder. It never outlives this process. */
 export class ServerProcess {
-  readonly #launch: (started: (child: Child) => void) => Promise<void>
-  readonly #crashSignal: NodeJS.Signals
-  #child: Child | undefined
+  private readonly launch: (started: (child: Child) => void) => Promise<void>
+  private readonly crashSignal: NodeJS.Signals
+  private child: Child | undefined
 
   constructor(launch: (started: (child: Child) => void) => Promise<void>, crashSignal: NodeJS.Signals) {
-    this.#launch = launch
-    this.#crashSignal = crashSignal
+    this.launch = launch
+    this.crashSignal = crashSignal
   }
 
   /** Resolves when the server accepts requests. */
   start(): Promise<void> {
-    return this.#launch((child) => {
-      this.#child = child
+    return this.launch((child) => {
+      this.child = child
     })
   }
 
   /** Ends the server without letting it write anything. */
   async kill(): Promise<void> {
-    await this.#child?.stop(this.#crashSignal)
+    await this.child?.stop(this.crashSignal)
   }
 
   /** Returns the CPU time of the server and its child processes, in milliseconds. It needs Linux. */
-  cpuMs(pid = this.#child!.pid!): number {
+  cpuMs(pid = this.child!.pid!): number {
     const read = (file: string): string[] => {
       try {
         return readFileSync(`/proc/${pid}/${file}`, 'utf8')

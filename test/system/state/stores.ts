@@ -147,48 +147,48 @@ export class Relay {
   failsAt: ((data: Buffer) => boolean) | undefined
   /** The bytes that clients have been sent. */
   received = 0
-  readonly #sockets = new Set<Socket>()
-  readonly #listener = createServer({ noDelay: true })
-  #isDown = false
+  private readonly sockets = new Set<Socket>()
+  private readonly listener = createServer({ noDelay: true })
+  private isDown = false
 
   static async to(serverUrl: string): Promise<Relay> {
     const relay = new Relay()
     const url = new URL(serverUrl)
     const target = { host: url.hostname, port: Number(url.port || (url.protocol === 'http:' ? 80 : 5432)), noDelay: true }
-    relay.#listener.on('connection', (client) => (relay.#isDown ? client.destroy() : relay.#join(client, connect(target))))
-    await new Promise<void>((resolve) => relay.#listener.listen(0, '127.0.0.1', resolve))
-    url.host = `127.0.0.1:${(relay.#listener.address() as AddressInfo).port}`
+    relay.listener.on('connection', (client) => (relay.isDown ? client.destroy() : relay.join(client, connect(target))))
+    await new Promise<void>((resolve) => relay.listener.listen(0, '127.0.0.1', resolve))
+    url.host = `127.0.0.1:${(relay.listener.address() as AddressInfo).port}`
     relay.url = url.href
     return relay
   }
 
   /** Cuts all connections and refuses new ones until `reconnect`. */
   disconnect(): void {
-    this.#isDown = true
-    for (const socket of this.#sockets) socket.destroy()
+    this.isDown = true
+    for (const socket of this.sockets) socket.destroy()
   }
 
   reconnect(): void {
-    this.#isDown = false
+    this.isDown = false
     this.failsAt = undefined
   }
 
   [Symbol.dispose](): void {
     this.disconnect()
-    this.#listener.close()
+    this.listener.close()
   }
 
-  #join(client: Socket, server: Socket): void {
+  private join(client: Socket, server: Socket): void {
     client.on('data', (data: Buffer) => (this.failsAt?.(data) ? this.disconnect() : server.write(data)))
     server.on('data', (data: Buffer) => (this.received += client.writable ? data.length : 0)).pipe(client)
     for (const [socket, other] of [
       [client, server],
       [server, client],
     ] as const) {
-      this.#sockets.add(socket)
+      this.sockets.add(socket)
       socket.on('error', () => {})
       socket.on('close', () => {
-        this.#sockets.delete(socket)
+        this.sockets.delete(socket)
         other.end()
       })
     }

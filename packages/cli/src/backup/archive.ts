@@ -30,19 +30,19 @@ export interface OpenArchive {
 /** Computes the content of the checksum file while the files pass through. */
 class Checksums {
   text = ''
-  #bytes = 0
-  readonly #onProgress: OnProgress
+  private bytes = 0
+  private readonly onProgress: OnProgress
 
   constructor(onProgress: OnProgress) {
-    this.#onProgress = onProgress
+    this.onProgress = onProgress
   }
 
   async *of(name: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncIterable<Uint8Array> {
     const hash = createHash('sha256')
     for await (const chunk of content) {
       hash.update(chunk)
-      this.#bytes += chunk.length
-      this.#onProgress(this.#bytes)
+      this.bytes += chunk.length
+      this.onProgress(this.bytes)
       yield chunk
     }
     this.text += `${hash.digest('hex')}  ${name}\n`

@@ -30,55 +30,55 @@ export interface CoreOptions {
  */
 export class BftCore {
   readonly committee: Committee
-  readonly #context: InstanceContext
-  readonly #output: Output = { records: [], votes: [], messages: [], validations: [], equivocations: [] }
-  #records: readonly VoteRecord[]
-  #first: Instance
-  #second: Instance | undefined
+  private readonly context: InstanceContext
+  private readonly output: Output = { records: [], votes: [], messages: [], validations: [], equivocations: [] }
+  private records: readonly VoteRecord[]
+  private first: Instance
+  private second: Instance | undefined
   /** Ticks since the last message from each other consenter. */
-  readonly #silence = new Map<number, number>()
-  #censor: number | undefined
+  private readonly silence = new Map<number, number>()
+  private censor: number | undefined
 
   constructor({ self, consenters, timeoutTicks, tip, records }: CoreOptions) {
     this.committee = new Committee(consenters)
-    this.#context = { self, committee: this.committee, timeoutTicks, output: this.#output }
-    this.#records = records
-    for (const id of consenters) if (id !== self) this.#silence.set(id, 0)
-    this.#first = this.#open(tip, undefined)
+    this.context = { self, committee: this.committee, timeoutTicks, output: this.output }
+    this.records = records
+    for (const id of consenters) if (id !== self) this.silence.set(id, 0)
+    this.first = this.open(tip, undefined)
   }
 
   /** The highest open height. */
   get height(): number {
-    return this.#latest.height
+    return this.latest.height
   }
 
   get round(): number {
-    return this.#latest.round
+    return this.latest.round
   }
 
   get leader(): number {
-    return this.#latest.leader
+    return this.latest.leader
   }
 
   /** Whether `propose` would propose a batch for `height`. */
   get canPropose(): boolean {
-    return this.#latest.canPropose
+    return this.latest.canPropose
   }
 
   /** Whether a value is being decided or sealed. */
   get isActive(): boolean {
-    return this.#first.isActive
+    return this.first.isActive
   }
 
   /** The decided block between the tip and `height`, if there is one. */
   get unsealed(): { readonly value: Value; readonly batch: Batch } | undefined {
-    const { decision } = this.#first
-    return this.#second && decision?.batch && { value: decision.value, batch: decision.batch }
+    const { decision } = this.first
+    return this.second && decision?.batch && { value: decision.value, batch: decision.batch }
   }
 
   /** The block after the tip, once it is complete. */
   get sealed(): SealedBlock | undefined {
-    return this.#first.sealed
+    return this.first.sealed
   }
 
   /** The number of consenters, including this one, that were heard within the round timeout. */
@@ -87,12 +87,12 @@ export class BftCore {
   }
 
   isReachable(consenter: number): boolean {
-    return (this.#silence.get(consenter) ?? 0) <= this.#context.timeoutTicks
+    return (this.silence.get(consenter) ?? 0) <= this.context.timeoutTicks
   }
 
   /** Returns why `step` would ignore a message, so that the driver need not verify its signatures. */
   screen(from: number, message: Message): DropReason | undefined {
-    const instance = this.#route(from, message)
+    const instance = this.route(from, message)
     return typeof instance === 'string' ? instance : instance.screen(from, message)
   }
 
@@ -101,26 +101,26 @@ export class BftCore {
    * verified every signature in the message, and checked that a batch in it matches its value.
    */
   step(from: number, message: Message): DropReason | undefined {
-    const instance = this.#route(from, message)
+    const instance = this.route(from, message)
     if (typeof instance === 'string') return instance
     const dropped = instance.step(from, message)
-    this.#overlap()
+    this.overlap()
     return dropped
   }
 
   /** Proposes a valid batch for `height`, if `canPropose` is true. */
   propose(digest: string, isConfig: boolean, batch: Batch): void {
-    this.#latest.propose(digest, isConfig, batch)
+    this.latest.propose(digest, isConfig, batch)
   }
 
   /** Reports the result for a proposal from `Output.validations`. */
   validated(proposal: Proposal, isValid: boolean): void {
-    this.#at(proposal.height)?.validated(proposal, isValid)
+    this.at(proposal.height)?.validated(proposal, isValid)
   }
 
   /** Records a heartbeat. It shows that a consenter runs, and never counts as progress. */
   heard(from: number): void {
-    if (this.#silence.has(from)) this.#silence.set(from, 0)
+    if (this.silence.has(from)) this.silence.set(from, 0)
   }
 
   /**
@@ -129,31 +129,31 @@ export class BftCore {
    * @param hasWork whether envelopes are waiting to be ordered
    */
   tick(hasWork: boolean): void {
-    for (const [id, ticks] of this.#silence) this.#silence.set(id, ticks + 1)
-    this.#first.tick(hasWork, this.#silence.get(this.#first.leader) ?? 0)
+    for (const [id, ticks] of this.silence) this.silence.set(id, ticks + 1)
+    this.first.tick(hasWork, this.silence.get(this.first.leader) ?? 0)
   }
 
   /** Names a consenter that keeps leaving out a valid envelope, or none. This consenter opposes it at every height that it leads. */
   suspect(censor: number | undefined): void {
-    this.#censor = censor === this.#context.self ? undefined : censor
-    if (this.#latest.leaderOf(0) === this.#censor) this.#latest.skipTo(1)
+    this.censor = censor === this.context.self ? undefined : censor
+    if (this.latest.leaderOf(0) === this.censor) this.latest.skipTo(1)
   }
 
   /** Gives up the lead, so that the others need not wait for a timeout. */
   resign(): void {
-    if (this.leader === this.#context.self) this.#latest.skipTo(this.round + 1)
+    if (this.leader === this.context.self) this.latest.skipTo(this.round + 1)
   }
 
   /** Continues after a new tip, which was sealed here or fetched from another node. */
   advance(tip: ChainEnd): void {
-    if (tip.number < this.#first.height) return
-    this.#first = this.#at(tip.number + 1) ?? this.#open(tip, this.#at(tip.number))
-    this.#second = undefined
-    this.#overlap()
+    if (tip.number < this.first.height) return
+    this.first = this.at(tip.number + 1) ?? this.open(tip, this.at(tip.number))
+    this.second = undefined
+    this.overlap()
   }
 
   takeOutput(): Output {
-    const { records, votes, messages, validations, equivocations } = this.#output
+    const { records, votes, messages, validations, equivocations } = this.output
     return {
       records: records.splice(0),
       votes: votes.splice(0),
@@ -163,38 +163,38 @@ export class BftCore {
     }
   }
 
-  get #latest(): Instance {
-    return this.#second ?? this.#first
+  private get latest(): Instance {
+    return this.second ?? this.first
   }
 
-  #at(height: number): Instance | undefined {
-    if (height === this.#first.height) return this.#first
-    return height === this.#second?.height ? this.#second : undefined
+  private at(height: number): Instance | undefined {
+    if (height === this.first.height) return this.first
+    return height === this.second?.height ? this.second : undefined
   }
 
-  #route(from: number, { height }: Message): Instance | DropReason {
+  private route(from: number, { height }: Message): Instance | DropReason {
     if (!this.committee.has(from)) return 'not-consenter'
-    if (height < this.#first.height) return 'late'
-    return this.#at(height) ?? (height > this.height + MAX_HEIGHTS_AHEAD ? 'far-future' : 'early')
+    if (height < this.first.height) return 'late'
+    return this.at(height) ?? (height > this.height + MAX_HEIGHTS_AHEAD ? 'far-future' : 'early')
   }
 
   /** Opens the next height before the seals arrive. The batch is needed to detect replays, and a config block changes the voters. */
-  #overlap(): void {
-    const { height, decision } = this.#first
-    if (this.#second !== undefined || decision?.batch === undefined || decision.value.isConfig) return
-    this.#second = this.#open({ number: height, proposer: decision.value.proposer }, this.#first)
+  private overlap(): void {
+    const { height, decision } = this.first
+    if (this.second !== undefined || decision?.batch === undefined || decision.value.isConfig) return
+    this.second = this.open({ number: height, proposer: decision.value.proposer }, this.first)
   }
 
-  #open(parent: ChainEnd, previous: Instance | undefined): Instance {
+  private open(parent: ChainEnd, previous: Instance | undefined): Instance {
     const height = parent.number + 1
     const leader = this.committee.after(parent.proposer, 0)
-    const records = this.#records.filter((record) => record.height === height)
-    this.#records = this.#records.filter((record) => record.height > height)
-    const instance = new Instance(this.#context, height, leader, records)
+    const records = this.records.filter((record) => record.height === height)
+    this.records = this.records.filter((record) => record.height > height)
+    const instance = new Instance(this.context, height, leader, records)
     // If a later leader had to finish the parent, the parent's proposer has been replaced already.
     const round = previous?.decision?.round
     if (round !== undefined) instance.skipTo(this.committee.distance(leader, previous!.leaderOf(round)))
-    if (leader === this.#censor) instance.skipTo(1)
+    if (leader === this.censor) instance.skipTo(1)
     return instance
   }
 }

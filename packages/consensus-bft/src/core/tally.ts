@@ -6,15 +6,15 @@ const roundOf = (vote: Vote): number => (vote.type === 'seal' ? 0 : vote.round)
 
 /** The latest vote of one type from each consenter at one height. Its size does not depend on what consenters send. */
 export class Tally<V extends Vote> {
-  readonly #votes = new Map<number, V>()
+  private readonly votes = new Map<number, V>()
 
   get(voter: number): V | undefined {
-    return this.#votes.get(voter)
+    return this.votes.get(voter)
   }
 
   /** Returns why a vote adds nothing, or undefined if it is new or contradicts the voter's earlier one. */
   redundancy(voter: number, vote: V): 'late' | 'duplicate' | undefined {
-    const held = this.#votes.get(voter)
+    const held = this.votes.get(voter)
     if (held === undefined || roundOf(vote) > roundOf(held)) return undefined
     if (roundOf(vote) < roundOf(held)) return 'late'
     return sameValue(held.value, vote.value) ? 'duplicate' : undefined
@@ -22,18 +22,18 @@ export class Tally<V extends Vote> {
 
   /** Returns the voter's vote for another value in the same round, if there is one. */
   conflict(voter: number, vote: V): V | undefined {
-    const held = this.#votes.get(voter)
+    const held = this.votes.get(voter)
     return held !== undefined && roundOf(held) === roundOf(vote) && !sameValue(held.value, vote.value) ? held : undefined
   }
 
   /** Stores a vote, unless the voter already has one in this round or a later one. */
   add(voter: number, vote: V): void {
-    const held = this.#votes.get(voter)
-    if (held === undefined || roundOf(vote) > roundOf(held)) this.#votes.set(voter, vote)
+    const held = this.votes.get(voter)
+    if (held === undefined || roundOf(vote) > roundOf(held)) this.votes.set(voter, vote)
   }
 
   /** Returns the voters and their votes for a value in a round. Seals have no round. */
   votesFor(value: Value, round = 0): [voter: number, vote: V][] {
-    return [...this.#votes].filter(([, vote]) => roundOf(vote) === round && sameValue(vote.value, value))
+    return [...this.votes].filter(([, vote]) => roundOf(vote) === round && sameValue(vote.value, value))
   }
 }

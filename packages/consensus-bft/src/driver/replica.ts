@@ -31,179 +31,179 @@ export interface ReplicaDeps {
 /** Runs a core under one channel configuration, and meets the obligations of its output. */
 export class Replica {
   readonly self: number
-  readonly #deps: ReplicaDeps
-  readonly #core: BftCore
-  readonly #signer: MessageSigner
-  #tip: Tip
+  private readonly deps: ReplicaDeps
+  private readonly core: BftCore
+  private readonly signer: MessageSigner
+  private tip: Tip
   /** The decided block after the tip, if the next height is open already. */
-  #unsealed: { readonly batch: Batch; readonly block: Parent; readonly keys: ReadonlySet<string> } | undefined
+  private unsealed: { readonly batch: Batch; readonly block: Parent; readonly keys: ReadonlySet<string> } | undefined
   /** Resolves when all votes so far are sent. Votes leave in the order in which the core cast them. */
-  #lastVote: Promise<unknown> = Promise.resolve()
-  #isFlushing = false
-  #isStopped = false
+  private lastVote: Promise<unknown> = Promise.resolve()
+  private isFlushing = false
+  private isStopped = false
 
   constructor(deps: ReplicaDeps) {
     const { host, self, timeoutTicks, records } = deps
     this.self = self
-    this.#deps = deps
-    this.#signer = new MessageSigner(host)
-    this.#tip = host.tip
+    this.deps = deps
+    this.signer = new MessageSigner(host)
+    this.tip = host.tip
     const consenters = host.config.consenters.map(({ id }) => id)
-    this.#core = new BftCore({ self, consenters, timeoutTicks, records, tip: chainEnd(host.tip) })
+    this.core = new BftCore({ self, consenters, timeoutTicks, records, tip: chainEnd(host.tip) })
   }
 
   get state(): Pick<
     BftCore,
     'height' | 'round' | 'leader' | 'canPropose' | 'isActive' | 'reachable' | 'isReachable' | 'committee'
   > {
-    return this.#core
+    return this.core
   }
 
   /** The consenter that leads round 0 after the tip. */
   get incumbent(): number {
-    return this.#core.committee.after(chainEnd(this.#tip).proposer, 0)
+    return this.core.committee.after(chainEnd(this.tip).proposer, 0)
   }
 
   /** Repeats the votes that were restored from the log. */
   start(): void {
-    this.#flush()
+    this.flush()
   }
 
   /** Votes that are being signed or synced are still sent. */
   stop(): void {
-    this.#isStopped = true
+    this.isStopped = true
   }
 
   screen(from: number, message: Message): DropReason | undefined {
-    return this.#core.screen(from, message)
+    return this.core.screen(from, message)
   }
 
   /** Authenticates and handles a message that has just passed `screen`. Resolves with the reason if it was dropped. */
   async receive(from: number, message: Message): Promise<DropReason | 'forged' | undefined> {
-    if (!(await this.#signer.isAuthentic(this.#parentOf(message.height), from, message))) return 'forged'
-    if (this.#isStopped) return 'late'
-    const dropped = this.#core.step(from, message)
-    this.#flush()
+    if (!(await this.signer.isAuthentic(this.parentOf(message.height), from, message))) return 'forged'
+    if (this.isStopped) return 'late'
+    const dropped = this.core.step(from, message)
+    this.flush()
     return dropped
   }
 
   propose(viewed: ViewedBatch): void {
-    const { batch, digest } = this.#signer.prepareBatch(this.#parentOf(this.#core.height), viewed)
-    this.#core.propose(digest, viewed.isConfig, batch)
-    this.#flush()
+    const { batch, digest } = this.signer.prepareBatch(this.parentOf(this.core.height), viewed)
+    this.core.propose(digest, viewed.isConfig, batch)
+    this.flush()
   }
 
   heard(from: number): void {
-    this.#core.heard(from)
+    this.core.heard(from)
   }
 
   /** @param isCensored whether the incumbent has left out an envelope for too long */
   tick(hasWork: boolean, isCensored: boolean): void {
-    this.#core.suspect(isCensored ? this.incumbent : undefined)
-    this.#core.tick(hasWork)
-    this.#flush()
+    this.core.suspect(isCensored ? this.incumbent : undefined)
+    this.core.tick(hasWork)
+    this.flush()
   }
 
   resign(): void {
-    this.#core.resign()
-    this.#flush()
+    this.core.resign()
+    this.flush()
   }
 
   /** Continues after a block that is not a config block. */
   advance(tip: Tip): void {
-    this.#tip = tip
-    this.#unsealed = undefined
-    this.#core.advance(chainEnd(tip))
-    this.#flush()
+    this.tip = tip
+    this.unsealed = undefined
+    this.core.advance(chainEnd(tip))
+    this.flush()
   }
 
-  #parentOf(height: number): Parent {
-    const parent = height === this.#tip.number + 1 ? this.#tip : this.#unsealed?.block
-    if (parent?.number !== height - 1) throw new Error(`height ${height} is not open after block ${this.#tip.number}`)
+  private parentOf(height: number): Parent {
+    const parent = height === this.tip.number + 1 ? this.tip : this.unsealed?.block
+    if (parent?.number !== height - 1) throw new Error(`height ${height} is not open after block ${this.tip.number}`)
     return parent
   }
 
-  #flush(): void {
-    if (this.#isFlushing || this.#isStopped) return
-    this.#isFlushing = true
+  private flush(): void {
+    if (this.isFlushing || this.isStopped) return
+    this.isFlushing = true
     try {
-      while (!this.#isStopped) {
-        this.#noteUnsealed()
-        this.#handleOutput()
-        const { sealed } = this.#core
+      while (!this.isStopped) {
+        this.noteUnsealed()
+        this.handleOutput()
+        const { sealed } = this.core
         if (sealed === undefined) break
-        this.#store(sealed)
+        this.store(sealed)
       }
     } catch (error) {
-      this.#deps.events.failed(error)
+      this.deps.events.failed(error)
     } finally {
-      this.#isFlushing = false
+      this.isFlushing = false
     }
-    if (!this.#isStopped) this.#deps.events.changed()
+    if (!this.isStopped) this.deps.events.changed()
   }
 
-  #noteUnsealed(): void {
-    const { unsealed } = this.#core
-    if (unsealed === undefined || unsealed.batch === this.#unsealed?.batch) return
-    const { header, headerHash } = this.#signer.draft(this.#tip, unsealed.value)
-    const keys = new Set(this.#signer.viewed(unsealed.batch, false).envelopes.map(replayKey))
-    this.#unsealed = { batch: unsealed.batch, block: { number: header.number, headerHash }, keys }
-    this.#deps.events.decided(keys)
+  private noteUnsealed(): void {
+    const { unsealed } = this.core
+    if (unsealed === undefined || unsealed.batch === this.unsealed?.batch) return
+    const { header, headerHash } = this.signer.draft(this.tip, unsealed.value)
+    const keys = new Set(this.signer.viewed(unsealed.batch, false).envelopes.map(replayKey))
+    this.unsealed = { batch: unsealed.batch, block: { number: header.number, headerHash }, keys }
+    this.deps.events.decided(keys)
   }
 
-  #handleOutput(): void {
-    const { log, events } = this.#deps
-    const { records, votes, messages, validations, equivocations } = this.#core.takeOutput()
+  private handleOutput(): void {
+    const { log, events } = this.deps
+    const { records, votes, messages, validations, equivocations } = this.core.takeOutput()
     const durable = log.append(records)
     if (records.length > 0) durable.catch(events.failed)
     for (const vote of votes) {
       // Signing overlaps the sync. The signature does not leave this node before both are done.
-      const signed = this.#signer.sign(this.#parentOf(vote.message.height), vote.message)
+      const signed = this.signer.sign(this.parentOf(vote.message.height), vote.message)
       const isSeal = vote.message.type === 'seal'
-      const ready = isSeal ? signed : Promise.all([signed, durable, this.#lastVote]).then(([message]) => message)
-      const sent = ready.then((message) => this.#cast({ ...vote, message }))
+      const ready = isSeal ? signed : Promise.all([signed, durable, this.lastVote]).then(([message]) => message)
+      const sent = ready.then((message) => this.cast({ ...vote, message }))
       sent.catch(events.failed)
-      if (!isSeal) this.#lastVote = sent
+      if (!isSeal) this.lastVote = sent
     }
     for (const outgoing of messages) events.send(outgoing)
-    for (const proposal of validations) this.#validate(proposal).catch(events.failed)
+    for (const proposal of validations) this.validate(proposal).catch(events.failed)
     for (const equivocation of equivocations) events.equivocated(equivocation)
   }
 
-  #cast(vote: Outgoing): void {
-    this.#deps.events.send(vote)
-    if (this.#isStopped) return
-    this.#core.step(this.self, vote.message)
-    this.#flush()
+  private cast(vote: Outgoing): void {
+    this.deps.events.send(vote)
+    if (this.isStopped) return
+    this.core.step(this.self, vote.message)
+    this.flush()
   }
 
-  async #validate(proposal: Proposal): Promise<void> {
-    const { host, events } = this.#deps
+  private async validate(proposal: Proposal): Promise<void> {
+    const { host, events } = this.deps
     // The host knows only the chain, which the parent may join at any time during the check.
-    const parentKeys = proposal.height > this.#tip.number + 1 ? this.#unsealed?.keys : undefined
+    const parentKeys = proposal.height > this.tip.number + 1 ? this.unsealed?.keys : undefined
     let rejection: OrderError | undefined
     try {
-      const submissions = await host.verify(this.#signer.viewed(proposal.batch, proposal.value.isConfig))
+      const submissions = await host.verify(this.signer.viewed(proposal.batch, proposal.value.isConfig))
       if (parentKeys !== undefined && submissions.some(({ envelope }) => parentKeys.has(replayKey(envelope))))
         rejection = new OrderError('ORDER_DUPLICATE_TRANSACTION', 'the batch repeats a transaction of the previous block')
     } catch (cause) {
       // Whatever a faulty leader's batch causes must not stop this node.
       rejection = cause instanceof OrderError ? cause : new OrderError('ORDER_UNAVAILABLE', String(cause), {}, { cause })
     }
-    if (this.#isStopped || proposal.height <= this.#tip.number) return
+    if (this.isStopped || proposal.height <= this.tip.number) return
     if (rejection !== undefined) events.rejected(proposal, rejection)
-    this.#core.validated(proposal, rejection === undefined)
-    this.#flush()
+    this.core.validated(proposal, rejection === undefined)
+    this.flush()
   }
 
-  #store({ height, value, batch, seals }: SealedBlock): void {
-    const decided = this.#deps.host.decide({
+  private store({ height, value, batch, seals }: SealedBlock): void {
+    const decided = this.deps.host.decide({
       number: height,
-      batch: this.#signer.viewed(batch, value.isConfig),
+      batch: this.signer.viewed(batch, value.isConfig),
       consenterMetadata: consenterMetadata(value.proposer),
       signatures: seals,
     })
-    this.#deps.events.stored(decided)
+    this.deps.events.stored(decided)
   }
 }
 

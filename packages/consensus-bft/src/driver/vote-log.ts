@@ -52,19 +52,19 @@ interface Segment {
 
 /** The votes of one consenter on one channel, kept until the blocks that they led to are durable. */
 export class VoteLog {
-  readonly #options: VoteLogOptions
-  readonly #mutex = new Mutex()
-  /** The segments, oldest first. `#current` is the file of the last one. */
-  readonly #segments: Segment[] = []
-  #current: SegmentFile | undefined
+  private readonly options: VoteLogOptions
+  private readonly mutex = new Mutex()
+  /** The segments, oldest first. `current` is the file of the last one. */
+  private readonly segments: Segment[] = []
+  private current: SegmentFile | undefined
   /** One more than the highest height of any record. */
-  #nextBase = 0
-  #queued: VoteRecord[] = []
-  #flushed: Promise<void> = Promise.resolve()
-  #failure: { readonly error: unknown } | undefined
+  private nextBase = 0
+  private queued: VoteRecord[] = []
+  private flushed: Promise<void> = Promise.resolve()
+  private failure: { readonly error: unknown } | undefined
 
   private constructor(options: VoteLogOptions) {
-    this.#options = options
+    this.options = options
   }
 
   /**
@@ -78,7 +78,7 @@ export class VoteLog {
     const indexes = names.flatMap((name) => SEGMENT_NAME.exec(name)?.[1] ?? []).map(Number)
     const records: VoteRecord[] = []
     try {
-      for (const index of indexes) await log.#replay(index, index === indexes.at(-1), records)
+      for (const index of indexes) await log.replay(index, index === indexes.at(-1), records)
       // A process crash may have left the last segment's name unsynced. A power failure would then remove all its votes.
       if (indexes.length > 0) await options.environment.disk.syncFolder(options.folder)
     } catch (error) {
@@ -90,70 +90,70 @@ export class VoteLog {
 
   /** The lowest height for which the log has all votes. It exceeds the next block only after lost blocks or a restore. */
   get firstHeight(): number {
-    return this.#segments[0]?.base ?? 0
+    return this.segments[0]?.base ?? 0
   }
 
   /** Resolves when these records and all earlier ones are durable. After one failure, every call rejects. */
   append(records: readonly VoteRecord[]): Promise<void> {
-    if (records.length === 0) return this.#flushed
+    if (records.length === 0) return this.flushed
     // Records that arrive during a sync share the next one.
-    if (this.#queued.length === 0) this.#flushed = this.#mutex.run(() => this.#flush())
-    this.#queued.push(...records)
-    return this.#flushed
+    if (this.queued.length === 0) this.flushed = this.mutex.run(() => this.flush())
+    this.queued.push(...records)
+    return this.flushed
   }
 
   /** Replaces the log with an empty one that knows nothing below `height`. A crash meanwhile may leave no log at all. */
   startAt(height: number): Promise<void> {
-    return this.#mutex.run(async () => {
-      await this.#closeSegment()
-      for (const { index } of this.#segments.splice(0)) await this.#options.environment.disk.remove(this.#path(index))
-      this.#nextBase = height
-      await this.#rotate()
+    return this.mutex.run(async () => {
+      await this.closeSegment()
+      for (const { index } of this.segments.splice(0)) await this.options.environment.disk.remove(this.path(index))
+      this.nextBase = height
+      await this.rotate()
     })
   }
 
   close(): Promise<void> {
-    return this.#mutex.run(async () => {
-      this.#failure ??= { error: new BftError('BFT_NODE_FAILED', 'the vote log is closed') }
-      await this.#closeSegment()
+    return this.mutex.run(async () => {
+      this.failure ??= { error: new BftError('BFT_NODE_FAILED', 'the vote log is closed') }
+      await this.closeSegment()
     })
   }
 
-  async #flush(): Promise<void> {
-    const records = this.#queued.splice(0)
-    if (this.#failure !== undefined) throw this.#failure.error
+  private async flush(): Promise<void> {
+    const records = this.queued.splice(0)
+    if (this.failure !== undefined) throw this.failure.error
     try {
-      if (this.#current === undefined || this.#current.file.size >= this.#options.segmentBytes) await this.#rotate()
-      const { file, salt } = this.#current!
-      for (const { height } of records) this.#nextBase = Math.max(this.#nextBase, height + 1)
+      if (this.current === undefined || this.current.file.size >= this.options.segmentBytes) await this.rotate()
+      const { file, salt } = this.current!
+      for (const { height } of records) this.nextBase = Math.max(this.nextBase, height + 1)
       await file.append(records.flatMap((record) => frame(encodeRecord(record), file.size, salt)))
       await file.datasync()
     } catch (error) {
-      this.#failure = { error }
+      this.failure = { error }
       throw error
     }
   }
 
-  async #rotate(): Promise<void> {
-    const { environment, durableTip } = this.#options
-    await this.#closeSegment()
-    const index = (this.#segments.at(-1)?.index ?? 0) + 1
-    this.#current = await createSegmentFile(environment.disk, this.#path(index), FORMAT, this.#nextBase, environment.random)
-    this.#segments.push({ index, base: this.#nextBase })
-    while (this.#segments.length > 1 && this.#segments[1]!.base <= durableTip() + 1) {
-      await environment.disk.remove(this.#path(this.#segments.shift()!.index))
+  private async rotate(): Promise<void> {
+    const { environment, durableTip } = this.options
+    await this.closeSegment()
+    const index = (this.segments.at(-1)?.index ?? 0) + 1
+    this.current = await createSegmentFile(environment.disk, this.path(index), FORMAT, this.nextBase, environment.random)
+    this.segments.push({ index, base: this.nextBase })
+    while (this.segments.length > 1 && this.segments[1]!.base <= durableTip() + 1) {
+      await environment.disk.remove(this.path(this.segments.shift()!.index))
     }
   }
 
-  async #closeSegment(): Promise<void> {
-    const current = this.#current
-    this.#current = undefined
+  private async closeSegment(): Promise<void> {
+    const current = this.current
+    this.current = undefined
     await current?.file.close()
   }
 
-  async #replay(index: number, isLast: boolean, records: VoteRecord[]): Promise<void> {
-    const { disk } = this.#options.environment
-    const path = this.#path(index)
+  private async replay(index: number, isLast: boolean, records: VoteRecord[]): Promise<void> {
+    const { disk } = this.options.environment
+    const path = this.path(index)
     const corrupt = (offset: number): BftError => {
       const data = { path: displayPath(disk, path), offset }
       return new BftError('BFT_VOTE_LOG_CORRUPT', `${data.path} is corrupt at offset ${offset}`, data)
@@ -161,21 +161,21 @@ export class VoteLog {
     const segment = await openSegmentFile(disk, path, FORMAT, displayPath(disk, path))
     if (segment === 'torn' && isLast) return disk.remove(path)
     if (typeof segment === 'string') throw corrupt(0)
-    await this.#closeSegment()
-    this.#current = segment
+    await this.closeSegment()
+    this.current = segment
     // After a gap, which an interrupted cleanup can leave, only the later segments are complete.
-    if (this.#segments.at(-1)?.index !== index - 1) {
-      for (const old of this.#segments.splice(0)) await disk.remove(this.#path(old.index))
+    if (this.segments.at(-1)?.index !== index - 1) {
+      for (const old of this.segments.splice(0)) await disk.remove(this.path(old.index))
     }
-    this.#segments.push({ index, base: segment.base })
-    this.#nextBase = Math.max(this.#nextBase, segment.base)
+    this.segments.push({ index, base: segment.base })
+    this.nextBase = Math.max(this.nextBase, segment.base)
     const { file } = segment
     const layout = frameLayout(segment.salt)
     let end = SEGMENT_HEADER_BYTES
     for await (const each of scanFrames(file, layout, end)) {
       const record = decodeRecord(each.body)
-      this.#nextBase = Math.max(this.#nextBase, record.height + 1)
-      if (record.height > this.#options.durableTip()) records.push(record)
+      this.nextBase = Math.max(this.nextBase, record.height + 1)
+      if (record.height > this.options.durableTip()) records.push(record)
       end = each.end
     }
     const tail = await classifyTail(file, layout, end, end)
@@ -185,8 +185,8 @@ export class VoteLog {
     await file.datasync()
   }
 
-  #path(index: number): string {
-    return `${this.#options.folder}/votes-${String(index).padStart(10, '0')}`
+  private path(index: number): string {
+    return `${this.options.folder}/votes-${String(index).padStart(10, '0')}`
   }
 }
 

@@ -11,14 +11,14 @@ export class BftMetrics {
   readonly isLeader: Gauge
   readonly reachable: Gauge
   readonly poolSize: Gauge
-  readonly #metrics: Metrics
-  readonly #channel: string
-  readonly #dropped = new Map<string, Counter>()
+  private readonly metrics: Metrics
+  private readonly channel: string
+  private readonly drops = new Map<string, Counter>()
 
   constructor(metrics: Metrics, channel: string) {
     const labels = { channel }
-    this.#metrics = metrics
-    this.#channel = channel
+    this.metrics = metrics
+    this.channel = channel
     this.proposals = metrics.counter('heddle_bft_proposals_total', 'New batches that this node proposed', labels)
     this.rejectedProposals = metrics.counter('heddle_bft_rejected_proposals_total', 'Proposals with an invalid batch', labels)
     this.forwarded = metrics.counter('heddle_bft_forwarded_envelopes_total', 'Waiting envelopes that this node forwarded', labels)
@@ -36,17 +36,17 @@ export class BftMetrics {
   }
 
   dropped(reason: string): void {
-    let counter = this.#dropped.get(reason)
+    let counter = this.drops.get(reason)
     if (counter === undefined) {
-      const labels = { channel: this.#channel, reason }
-      counter = this.#metrics.counter('heddle_bft_dropped_messages_total', 'Dropped cluster messages, by reason', labels)
-      this.#dropped.set(reason, counter)
+      const labels = { channel: this.channel, reason }
+      counter = this.metrics.counter('heddle_bft_dropped_messages_total', 'Dropped cluster messages, by reason', labels)
+      this.drops.set(reason, counter)
     }
     counter.add()
   }
 
   equivocated(consenter: number): void {
-    const labels = { channel: this.#channel, consenter: String(consenter) }
-    this.#metrics.counter('heddle_bft_equivocations_total', 'Heights at which a consenter contradicted itself', labels).add()
+    const labels = { channel: this.channel, consenter: String(consenter) }
+    this.metrics.counter('heddle_bft_equivocations_total', 'Heights at which a consenter contradicted itself', labels).add()
   }
 }

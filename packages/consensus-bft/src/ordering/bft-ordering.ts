@@ -35,28 +35,28 @@ import { firstSafeHeight } from './restore.ts'
 /** Orders one channel on one node: as a consenter if the configuration lists the node, and otherwise as a chain follower. */
 export class BftOrdering implements OrderingService {
   readonly failed: Promise<never>
-  readonly #failure = Promise.withResolvers<never>()
-  readonly #host: ChannelHost
-  readonly #clock: Clock
-  readonly #logger: Logger
-  readonly #metrics: BftMetrics
-  readonly #pool: EnvelopePool
-  readonly #proposer: Proposer
-  readonly #monitor: CensorshipMonitor
-  readonly #fetcher: BlockFetcher
-  readonly #link: ClusterLink
-  /** The configuration for which `#timeouts` and `#replica` were made. */
-  #config: OrderingConfig
-  #timeouts: BftTimeouts
-  #log: VoteLog | undefined
+  private readonly failure = Promise.withResolvers<never>()
+  private readonly host: ChannelHost
+  private readonly clock: Clock
+  private readonly logger: Logger
+  private readonly metrics: BftMetrics
+  private readonly pool: EnvelopePool
+  private readonly proposer: Proposer
+  private readonly monitor: CensorshipMonitor
+  private readonly fetcher: BlockFetcher
+  private readonly link: ClusterLink
+  /** The configuration for which `timeouts` and `replica` were made. */
+  private config: OrderingConfig
+  private timeouts: BftTimeouts
+  private log: VoteLog | undefined
   /** The votes from before the restart, for heights that the chain has not reached. */
-  #records: readonly VoteRecord[] = []
-  #replica: Replica | undefined
-  #leader: number | undefined
-  #timer: Timer | undefined
-  readonly #stopping = new AbortController()
-  #recovering: Promise<void> | undefined
-  #state: 'new' | 'serving' | 'stopped' = 'new'
+  private records: readonly VoteRecord[] = []
+  private replica: Replica | undefined
+  private leader: number | undefined
+  private timer: Timer | undefined
+  private readonly stopping = new AbortController()
+  private recovering: Promise<void> | undefined
+  private state: 'new' | 'serving' | 'stopped' = 'new'
 
   constructor(host: ChannelHost, batching: BatchingOptions) {
     const { environment, channel } = host
@@ -64,33 +64,33 @@ export class BftOrdering implements OrderingService {
     const clock = environment.clock.manual === true ? systemClock : environment.clock
     const logger = environment.logger.child({ subsystem: 'bft', channel })
     const metrics = new BftMetrics(environment.metrics, channel)
-    const pool = new EnvelopePool(host, clock, () => this.#proposer.arrived())
-    const intake = new ForwardIntake({ host, clock, pool, signal: this.#stopping.signal })
-    const replica = (): Replica | undefined => this.#replica
-    this.failed = this.#failure.promise
+    const pool = new EnvelopePool(host, clock, () => this.proposer.arrived())
+    const intake = new ForwardIntake({ host, clock, pool, signal: this.stopping.signal })
+    const replica = (): Replica | undefined => this.replica
+    this.failed = this.failure.promise
     this.failed.catch(() => {})
-    this.#host = host
-    this.#clock = clock
-    this.#logger = logger
-    this.#metrics = metrics
-    this.#pool = pool
-    this.#config = host.config
-    this.#timeouts = readTimeouts(host.config.consensusMetadata)
-    this.#proposer = new Proposer({ host, clock, batching, pool, metrics, replica, failed: (error) => this.#fail(error) })
-    this.#monitor = new CensorshipMonitor(pool)
-    this.#fetcher = new BlockFetcher(host, clock, logger)
-    this.#link = new ClusterLink({
+    this.host = host
+    this.clock = clock
+    this.logger = logger
+    this.metrics = metrics
+    this.pool = pool
+    this.config = host.config
+    this.timeouts = readTimeouts(host.config.consensusMetadata)
+    this.proposer = new Proposer({ host, clock, batching, pool, metrics, replica, failed: (error) => this.fail(error) })
+    this.monitor = new CensorshipMonitor(pool)
+    this.fetcher = new BlockFetcher(host, clock, logger)
+    this.link = new ClusterLink({
       host,
       logger,
       metrics,
       replica,
-      claimed: (node, height) => this.#fetcher.claimed(node, height),
+      claimed: (node, height) => this.fetcher.claimed(node, height),
       admit: (from, envelope, sequence) => intake.admit(from, envelope, sequence),
     })
   }
 
   async start(): Promise<void> {
-    const { environment, channel, genesisHash } = this.#host
+    const { environment, channel, genesisHash } = this.host
     const [parent, name] = [`${VOTES_FOLDER}/${channel}`, asBuffer(genesisHash).toString('hex', 0, 8)]
     // A channel that migrated away and back has a new genesis hash, and its old votes mean nothing.
     for (const other of await environment.disk.list(parent))
@@ -99,36 +99,36 @@ export class BftOrdering implements OrderingService {
       environment,
       folder: `${parent}/${name}`,
       segmentBytes: VOTE_SEGMENT_BYTES,
-      durableTip: () => this.#host.tip.number - this.#host.load.blocks,
+      durableTip: () => this.host.tip.number - this.host.load.blocks,
     })
-    if (this.#state === 'stopped') return log.close()
-    this.#log = log
-    this.#records = records
-    this.#state = 'serving'
-    const { recovery } = this.#host
-    if (recovery !== undefined) this.#recovering = this.#recover(recovery, log).catch((error) => this.#fail(error))
-    else if (log.firstHeight > this.#host.tip.number + 1)
-      this.#logger.warn(
+    if (this.state === 'stopped') return log.close()
+    this.log = log
+    this.records = records
+    this.state = 'serving'
+    const { recovery } = this.host
+    if (recovery !== undefined) this.recovering = this.recover(recovery, log).catch((error) => this.fail(error))
+    else if (log.firstHeight > this.host.tip.number + 1)
+      this.logger.warn(
         { height: log.firstHeight },
         'this consenter may have voted on blocks that its chain lacks; it does not vote before it has them',
       )
-    this.#follow(this.#host.tip)
-    this.#tick()
+    this.follow(this.host.tip)
+    this.tick()
   }
 
   async stop(): Promise<void> {
-    this.#replica?.resign()
-    this.#shutDown('the orderer stopped before the envelope was ordered')
-    await this.#fetcher.stop()
-    await this.#recovering
-    await this.#log?.close()
+    this.replica?.resign()
+    this.shutDown('the orderer stopped before the envelope was ordered')
+    await this.fetcher.stop()
+    await this.recovering
+    await this.log?.close()
   }
 
   submit(submission: Submission): Promise<Ordered> {
-    if (this.#replica === undefined) return Promise.reject(new OrderError('ORDER_UNAVAILABLE', this.#inactiveReason))
+    if (this.replica === undefined) return Promise.reject(new OrderError('ORDER_UNAVAILABLE', this.inactiveReason))
     // The caller's answer may depend on a timeout.
-    if (this.#pool.size === 0) this.#timer?.hold?.(true)
-    return this.#pool.submit(submission)
+    if (this.pool.size === 0) this.timer?.hold?.(true)
+    return this.pool.submit(submission)
   }
 
   configure(submission: Submission): Promise<Ordered> {
@@ -136,50 +136,50 @@ export class BftOrdering implements OrderingService {
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
-    if (this.#state === 'serving') this.#link.receive(from, bytes, identity)
+    if (this.state === 'serving') this.link.receive(from, bytes, identity)
   }
 
   adopted(tip: Tip, block: Block, durable: Promise<void>): void {
-    if (this.#state !== 'serving') return
+    if (this.state !== 'serving') return
     try {
-      this.#pool.settle(block, durable)
-      this.#proposer.stored(block.number)
-      this.#monitor.active(this.#clock.monotonic())
-      this.#follow(tip)
+      this.pool.settle(block, durable)
+      this.proposer.stored(block.number)
+      this.monitor.active(this.clock.monotonic())
+      this.follow(tip)
       durable.then(
-        () => this.#proposer.reconsider(),
+        () => this.proposer.reconsider(),
         // The host halts the channel.
         () => {},
       )
     } catch (error) {
-      this.#fail(error)
+      this.fail(error)
     }
   }
 
   /** A node that is not a consenter only follows the chain and is always ready. */
   get notReadyReason(): string | undefined {
-    if (this.#ownId === undefined) return undefined
-    if (this.#replica === undefined) return this.#inactiveReason
-    const { reachable, committee } = this.#replica.state
+    if (this.ownId === undefined) return undefined
+    if (this.replica === undefined) return this.inactiveReason
+    const { reachable, committee } = this.replica.state
     return reachable < committee.quorum
       ? `only ${reachable} consenters are reachable, and a block needs ${committee.quorum}`
       : undefined
   }
 
   status(): Readonly<Record<string, unknown>> {
-    const host = this.#host
-    const state = this.#replica?.state
+    const host = this.host
+    const state = this.replica?.state
     const leader = host.config.consenters.find(({ id }) => id === state?.leader)
     return {
-      node: this.#ownId ?? 0,
-      role: state === undefined ? 'none' : state.leader === this.#ownId ? 'leader' : 'follower',
+      node: this.ownId ?? 0,
+      role: state === undefined ? 'none' : state.leader === this.ownId ? 'leader' : 'follower',
       leader: leader?.id ?? 0,
       leaderNode: (leader && host.nodeOf(leader)) ?? null,
       height: state?.height ?? host.tip.number + 1,
       round: state?.round ?? 0,
       quorum: host.config.quorum,
-      pending: this.#pool.size,
-      buffered: this.#link.buffered,
+      pending: this.pool.size,
+      buffered: this.link.buffered,
       members: host.config.consenters.map(({ id, host }) => ({
         id,
         host,
@@ -189,95 +189,95 @@ export class BftOrdering implements OrderingService {
     }
   }
 
-  get #ownId(): number | undefined {
-    return findConsenter(this.#host.config, this.#host.identity)?.id
+  private get ownId(): number | undefined {
+    return findConsenter(this.host.config, this.host.identity)?.id
   }
 
-  get #inactiveReason(): string {
-    if (this.#state !== 'serving') return 'the orderer is stopped'
-    if (this.#ownId === undefined) return 'this orderer is not a consenter of the channel'
-    const { recovery } = this.#host
+  private get inactiveReason(): string {
+    if (this.state !== 'serving') return 'the orderer is stopped'
+    if (this.ownId === undefined) return 'this orderer is not a consenter of the channel'
+    const { recovery } = this.host
     if (recovery !== undefined) return `this orderer is recovering, and waits for the blocks of ${recovery.waitingFor.join(', ')}`
-    return `this orderer has lost blocks or votes, and votes again from block ${this.#log!.firstHeight}`
+    return `this orderer has lost blocks or votes, and votes again from block ${this.log!.firstHeight}`
   }
 
-  async #recover(recovery: Recovery, log: VoteLog): Promise<void> {
-    const height = await firstSafeHeight(this.#host, recovery, this.#stopping.signal)
-    if (this.#state !== 'serving') return
+  private async recover(recovery: Recovery, log: VoteLog): Promise<void> {
+    const height = await firstSafeHeight(this.host, recovery, this.stopping.signal)
+    if (this.state !== 'serving') return
     // A consenter that has all its votes keeps them.
-    if (recovery.isRestored || log.firstHeight > this.#host.tip.number + 1) {
-      this.#records = []
+    if (recovery.isRestored || log.firstHeight > this.host.tip.number + 1) {
+      this.records = []
       await log.startAt(height)
-      this.#logger.info({ height }, 'this consenter has caught up, and votes from the given height')
+      this.logger.info({ height }, 'this consenter has caught up, and votes from the given height')
     }
     await recovery.complete()
-    if (this.#state === 'serving') this.#follow(this.#host.tip)
+    if (this.state === 'serving') this.follow(this.host.tip)
   }
 
   /** Continues after a new tip, with a new replica if the configuration has changed. */
-  #follow(tip: Tip): void {
-    const { config } = this.#host
-    this.#records = this.#records.filter(({ height }) => height > tip.number)
-    if (config.sequence === this.#config.sequence && this.#replica !== undefined) {
-      this.#replica.advance(tip)
+  private follow(tip: Tip): void {
+    const { config } = this.host
+    this.records = this.records.filter(({ height }) => height > tip.number)
+    if (config.sequence === this.config.sequence && this.replica !== undefined) {
+      this.replica.advance(tip)
       return
     }
-    const wasVoting = this.#replica !== undefined
-    this.#replica?.stop()
-    this.#replica = undefined
-    if (config !== this.#config) this.#timeouts = readTimeouts(config.consensusMetadata)
-    this.#config = config
-    const self = this.#ownId
-    if (self === undefined || this.#host.recovery !== undefined || this.#log!.firstHeight > tip.number + 1) {
-      if (wasVoting) this.#logger.warn({ block: tip.number }, 'this node is no longer a consenter; following the chain')
-      this.#pool.abandonAll('this orderer is no longer a consenter of the channel')
-      this.#metrics.isLeader.set(0)
-      this.#link.resume()
+    const wasVoting = this.replica !== undefined
+    this.replica?.stop()
+    this.replica = undefined
+    if (config !== this.config) this.timeouts = readTimeouts(config.consensusMetadata)
+    this.config = config
+    const self = this.ownId
+    if (self === undefined || this.host.recovery !== undefined || this.log!.firstHeight > tip.number + 1) {
+      if (wasVoting) this.logger.warn({ block: tip.number }, 'this node is no longer a consenter; following the chain')
+      this.pool.abandonAll('this orderer is no longer a consenter of the channel')
+      this.metrics.isLeader.set(0)
+      this.link.resume()
       return
     }
-    if (!wasVoting) this.#logger.info({ consenter: self, block: tip.number }, 'started as a consenter')
-    this.#pool.recheckAll()
-    const timeoutTicks = Math.ceil(this.#timeouts.roundTimeout / this.#timeouts.heartbeat)
-    const events = this.#events(config.sequence)
-    this.#replica = new Replica({ host: this.#host, log: this.#log!, self, timeoutTicks, records: this.#records, events })
-    this.#replica.start()
+    if (!wasVoting) this.logger.info({ consenter: self, block: tip.number }, 'started as a consenter')
+    this.pool.recheckAll()
+    const timeoutTicks = Math.ceil(this.timeouts.roundTimeout / this.timeouts.heartbeat)
+    const events = this.events(config.sequence)
+    this.replica = new Replica({ host: this.host, log: this.log!, self, timeoutTicks, records: this.records, events })
+    this.replica.start()
   }
 
-  #events(sequence: number): ReplicaEvents {
+  private events(sequence: number): ReplicaEvents {
     return {
       send: ({ message, to }) => {
-        if (this.#state === 'serving') this.#link.send(message, to, sequence)
+        if (this.state === 'serving') this.link.send(message, to, sequence)
       },
-      decided: (keys) => this.#pool.markDecided(keys),
-      stored: ({ block, durable }) => this.adopted(this.#host.tip, block!, durable),
-      changed: () => this.#changed(),
+      decided: (keys) => this.pool.markDecided(keys),
+      stored: ({ block, durable }) => this.adopted(this.host.tip, block!, durable),
+      changed: () => this.changed(),
       rejected: ({ height, round, value }, err) => {
-        this.#metrics.rejectedProposals.add()
-        this.#logger.warn({ err, height, round, consenter: value.proposer }, 'rejected the batch that the leader proposed')
+        this.metrics.rejectedProposals.add()
+        this.logger.warn({ err, height, round, consenter: value.proposer }, 'rejected the batch that the leader proposed')
       },
-      equivocated: (equivocation) => this.#equivocated(equivocation, sequence),
-      failed: (error) => this.#fail(error),
+      equivocated: (equivocation) => this.equivocated(equivocation, sequence),
+      failed: (error) => this.fail(error),
     }
   }
 
-  #changed(): void {
-    const { self, state } = this.#replica!
+  private changed(): void {
+    const { self, state } = this.replica!
     const { leader, height, round } = state
-    if (leader !== this.#leader) {
-      if (this.#leader !== undefined) this.#metrics.leaderChanges.add()
-      this.#leader = leader
-      this.#logger.info({ leader, height, round }, 'the leader has changed')
+    if (leader !== this.leader) {
+      if (this.leader !== undefined) this.metrics.leaderChanges.add()
+      this.leader = leader
+      this.logger.info({ leader, height, round }, 'the leader has changed')
     }
-    this.#metrics.isLeader.set(leader === self ? 1 : 0)
-    this.#metrics.round.set(round)
-    this.#link.resume()
-    this.#proposer.reconsider()
+    this.metrics.isLeader.set(leader === self ? 1 : 0)
+    this.metrics.round.set(round)
+    this.link.resume()
+    this.proposer.reconsider()
   }
 
-  #equivocated({ consenter, evidence }: Equivocation, sequence: number): void {
-    const { genesisHash, config } = this.#host
-    this.#metrics.equivocated(consenter)
-    this.#logger.error(
+  private equivocated({ consenter, evidence }: Equivocation, sequence: number): void {
+    const { genesisHash, config } = this.host
+    this.metrics.equivocated(consenter)
+    this.logger.error(
       {
         consenter,
         mspId: config.consenters.find(({ id }) => id === consenter)?.mspId,
@@ -295,47 +295,46 @@ export class BftOrdering implements OrderingService {
     )
   }
 
-  #tick(): void {
-    if (this.#state !== 'serving') return
+  private tick(): void {
+    if (this.state !== 'serving') return
     try {
-      const replica = this.#replica
-      this.#link.sendHeartbeat(replica === undefined || this.notReadyReason !== undefined)
-      this.#fetcher.check(replica !== undefined)
-      if (replica !== undefined) this.#watchLeader(replica)
-      this.#metrics.poolSize.set(this.#pool.size)
+      const replica = this.replica
+      this.link.sendHeartbeat(replica === undefined || this.notReadyReason !== undefined)
+      this.fetcher.check(replica !== undefined)
+      if (replica !== undefined) this.watchLeader(replica)
+      this.metrics.poolSize.set(this.pool.size)
     } catch (error) {
-      this.#fail(error)
+      this.fail(error)
     }
-    if (this.#state === 'serving')
-      this.#timer = this.#clock.setTimer(this.#timeouts.heartbeat, () => this.#tick(), this.#pool.size > 0)
+    if (this.state === 'serving') this.timer = this.clock.setTimer(this.timeouts.heartbeat, () => this.tick(), this.pool.size > 0)
   }
 
-  #watchLeader(replica: Replica): void {
-    const now = this.#clock.monotonic()
+  private watchLeader(replica: Replica): void {
+    const now = this.clock.monotonic()
     const { state } = replica
-    if (state.isActive) this.#monitor.active(now)
-    const { toLeader, toAll, isCensored } = this.#monitor.check(now, replica.incumbent, this.#timeouts)
-    if (state.leader !== replica.self) this.#link.forward(toLeader, state.leader)
-    this.#link.forward(toAll)
-    this.#metrics.reachable.set(state.reachable)
-    replica.tick(this.#pool.queue.size > 0, isCensored)
+    if (state.isActive) this.monitor.active(now)
+    const { toLeader, toAll, isCensored } = this.monitor.check(now, replica.incumbent, this.timeouts)
+    if (state.leader !== replica.self) this.link.forward(toLeader, state.leader)
+    this.link.forward(toAll)
+    this.metrics.reachable.set(state.reachable)
+    replica.tick(this.pool.queue.size > 0, isCensored)
   }
 
-  #fail(cause: unknown): void {
-    if (this.#state === 'stopped') return
-    const message = `ordering of ${this.#host.channel} stopped: ${cause instanceof Error ? cause.message : String(cause)}`
-    this.#shutDown(message)
-    void this.#fetcher.stop()
-    this.#failure.reject(new BftError('BFT_NODE_FAILED', message, {}, { cause }))
+  private fail(cause: unknown): void {
+    if (this.state === 'stopped') return
+    const message = `ordering of ${this.host.channel} stopped: ${cause instanceof Error ? cause.message : String(cause)}`
+    this.shutDown(message)
+    void this.fetcher.stop()
+    this.failure.reject(new BftError('BFT_NODE_FAILED', message, {}, { cause }))
   }
 
-  #shutDown(reason: string): void {
-    this.#state = 'stopped'
-    this.#stopping.abort()
-    this.#timer?.cancel()
-    this.#replica?.stop()
-    this.#replica = undefined
-    this.#proposer.stop()
-    this.#pool.close(reason)
+  private shutDown(reason: string): void {
+    this.state = 'stopped'
+    this.stopping.abort()
+    this.timer?.cancel()
+    this.replica?.stop()
+    this.replica = undefined
+    this.proposer.stop()
+    this.pool.close(reason)
   }
 }

@@ -17,39 +17,39 @@ export interface Escalation {
  * ones is not forwarded early; that would multiply the traffic of a loaded channel.
  */
 export class CensorshipMonitor {
-  readonly #pool: EnvelopePool
-  #incumbent: number | undefined
-  #incumbentSince = 0
-  #lastActive = Number.NEGATIVE_INFINITY
+  private readonly pool: EnvelopePool
+  private incumbent: number | undefined
+  private incumbentSince = 0
+  private lastActive = Number.NEGATIVE_INFINITY
 
   constructor(pool: EnvelopePool) {
-    this.#pool = pool
+    this.pool = pool
   }
 
   /** Records that a block is being decided. */
   active(now: number): void {
-    this.#lastActive = now
+    this.lastActive = now
   }
 
   /** Drops the envelopes that have expired, and returns what to do about the others. */
   check(now: number, incumbent: number, timeouts: BftTimeouts): Escalation {
     const { forwardDelay, roundTimeout, censorshipTimeout, outcomeTimeout } = timeouts
-    if (incumbent !== this.#incumbent) this.#incumbentSince = now
-    this.#incumbent = incumbent
-    const isIdle = now - this.#lastActive >= forwardDelay
+    if (incumbent !== this.incumbent) this.incumbentSince = now
+    this.incumbent = incumbent
+    const isIdle = now - this.lastActive >= forwardDelay
     const toLeader: Uint8Array[] = []
     const toAll: Uint8Array[] = []
     let isCensored = false
     let budget = FORWARD_BYTES_PER_TICK
-    for (const entry of this.#pool.queue) {
+    for (const entry of this.pool.queue) {
       const waited = now - entry.arrivedAt
       if (waited < forwardDelay) break
       if (waited >= outcomeTimeout) {
-        this.#pool.abandon(entry, `the envelope was not ordered within ${outcomeTimeout} ms`)
+        this.pool.abandon(entry, `the envelope was not ordered within ${outcomeTimeout} ms`)
         continue
       }
-      isCensored ||= Math.min(waited, now - this.#incumbentSince) >= censorshipTimeout
-      const isPassedOver = isIdle || this.#pool.newestOrdered - entry.arrivedAt >= forwardDelay
+      isCensored ||= Math.min(waited, now - this.incumbentSince) >= censorshipTimeout
+      const isPassedOver = isIdle || this.pool.newestOrdered - entry.arrivedAt >= forwardDelay
       // Each repetition waits twice as long, so that an outage does not fill the network with copies.
       const shareAfter =
         (Math.min(isPassedOver ? roundTimeout : Infinity, censorshipTimeout) / 2) * 2 ** Math.max(entry.forwards - 1, 0)

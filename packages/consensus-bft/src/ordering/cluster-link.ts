@@ -19,17 +19,17 @@ export interface ClusterLinkDeps {
 
 /** Sends the channel's messages, and filters, bounds and routes those that arrive. */
 export class ClusterLink {
-  readonly #deps: ClusterLinkDeps
+  private readonly deps: ClusterLinkDeps
   /** By consenter id. */
-  readonly #inboxes = new Map<number, Inbox>()
+  private readonly inboxes = new Map<number, Inbox>()
 
   constructor(deps: ClusterLinkDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /** The messages that wait for verification or for their height. */
   get buffered(): { readonly messages: number; readonly bytes: number } {
-    const inboxes = [...this.#inboxes.values()]
+    const inboxes = [...this.inboxes.values()]
     return {
       messages: inboxes.reduce((sum, { count }) => sum + count, 0),
       bytes: inboxes.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -37,10 +37,10 @@ export class ClusterLink {
   }
 
   /** Sends a message to one consenter, or to all others. */
-  send(message: WireMessage, to?: number, sequence = this.#deps.host.config.sequence): void {
-    const { host } = this.#deps
+  send(message: WireMessage, to?: number, sequence = this.deps.host.config.sequence): void {
+    const { host } = this.deps
     const consenters = host.config.consenters.filter(({ id }) => (to ?? id) === id)
-    this.#sendTo(
+    this.sendTo(
       consenters.map((each) => host.nodeOf(each)),
       message,
       sequence,
@@ -49,7 +49,7 @@ export class ClusterLink {
 
   /** Sends envelopes to one consenter or to all others, in messages no larger than a proposal. */
   forward(envelopes: Batch, to?: number): void {
-    const { host, metrics } = this.#deps
+    const { host, metrics } = this.deps
     if (envelopes.length === 0) return
     metrics.forwarded.add(envelopes.length)
     const cutter = host.cutter<Uint8Array>()
@@ -60,98 +60,98 @@ export class ClusterLink {
 
   /** @param toAllOrderers includes those that are not consenters, because this node's configuration may be outdated */
   sendHeartbeat(toAllOrderers: boolean): void {
-    const { host } = this.#deps
+    const { host } = this.deps
     const consenters = host.config.consenters.map((each) => host.nodeOf(each))
-    this.#sendTo(toAllOrderers ? new Set([...consenters, ...host.members]) : consenters, this.#heartbeat())
+    this.sendTo(toAllOrderers ? new Set([...consenters, ...host.members]) : consenters, this.heartbeat())
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
-    this.#count(this.#dispatch(from, bytes, identity))
+    this.count(this.dispatch(from, bytes, identity))
   }
 
   /** Offers the early messages whose height is open now. */
   resume(): void {
-    for (const inbox of this.#inboxes.values()) {
-      for (const received of inbox.takeUpTo(this.#openHeight)) this.#count(this.#offer(received))
+    for (const inbox of this.inboxes.values()) {
+      for (const received of inbox.takeUpTo(this.openHeight)) this.count(this.offer(received))
     }
   }
 
-  get #openHeight(): number {
-    return this.#deps.replica()?.state.height ?? this.#deps.host.tip.number + 1
+  private get openHeight(): number {
+    return this.deps.replica()?.state.height ?? this.deps.host.tip.number + 1
   }
 
-  get #maxMessageBytes(): number {
-    const { maxMessageCount, absoluteMaxBytes, preferredMaxBytes } = this.#deps.host.config.batchSize
+  private get maxMessageBytes(): number {
+    const { maxMessageCount, absoluteMaxBytes, preferredMaxBytes } = this.deps.host.config.batchSize
     return Math.max(absoluteMaxBytes, preferredMaxBytes) + maxMessageCount * ENVELOPE_OVERHEAD_BYTES + MESSAGE_OVERHEAD_BYTES
   }
 
-  #heartbeat(): WireMessage & { readonly height: number } {
-    const { tip, load } = this.#deps.host
+  private heartbeat(): WireMessage & { readonly height: number } {
+    const { tip, load } = this.deps.host
     return { type: 'heartbeat', height: tip.number + 1 - load.blocks }
   }
 
-  #sendTo(nodes: Iterable<string | undefined>, message: WireMessage, sequence = this.#deps.host.config.sequence): void {
-    const { host, logger } = this.#deps
+  private sendTo(nodes: Iterable<string | undefined>, message: WireMessage, sequence = this.deps.host.config.sequence): void {
+    const { host, logger } = this.deps
     // Votes and heartbeats must not wait behind megabytes of envelopes.
     const hasBatch =
       message.type === 'proposal' || message.type === 'forward' || ('prepared' in message && message.prepared !== undefined)
     let bytes: Uint8Array | undefined
     for (const node of nodes) {
-      if (node === undefined) this.#count('no-address')
+      if (node === undefined) this.count('no-address')
       if (node === undefined || node === host.node) continue
       bytes ??= encodeMessage({ genesisHash: host.genesisHash, sequence }, message)
       try {
         host.send(node, bytes, !hasBatch)
       } catch (err) {
-        this.#count('not-sent')
+        this.count('not-sent')
         logger.warn({ err, to: node }, 'failed to send a message')
       }
     }
   }
 
-  #dispatch(node: string, bytes: Uint8Array, identity: Uint8Array): string | undefined {
-    const { host, claimed, admit } = this.#deps
+  private dispatch(node: string, bytes: Uint8Array, identity: Uint8Array): string | undefined {
+    const { host, claimed, admit } = this.deps
     // A config transaction may exceed absoluteMaxBytes.
     const allowance = (MAX_CONFIG_SIZE_FACTOR - 1) * host.config.batchSize.absoluteMaxBytes
-    if (bytes.length > this.#maxMessageBytes + allowance) return 'oversized'
+    if (bytes.length > this.maxMessageBytes + allowance) return 'oversized'
     const decoded = decodeMessage(host.genesisHash, bytes, host.config.batchSize.maxMessageCount)
     if (typeof decoded === 'string') return decoded
     const { sequence, message } = decoded
     const sender = findConsenter(host.config, identity)
-    const replica = this.#deps.replica()
+    const replica = this.deps.replica()
     if (sender !== undefined) replica?.heard(sender.id)
     if (message.type === 'heartbeat') {
       claimed(node, message.height)
       // Only consenters get heartbeats unasked. Of two nodes, at most one is ahead, so replies cannot loop.
-      if (sender === undefined && message.height < this.#heartbeat().height) this.#sendTo([node], this.#heartbeat())
+      if (sender === undefined && message.height < this.heartbeat().height) this.sendTo([node], this.heartbeat())
       return undefined
     }
-    if (message.type !== 'forward') return this.#offer({ identity, sequence, message, size: bytes.length })
+    if (message.type !== 'forward') return this.offer({ identity, sequence, message, size: bytes.length })
     if (sender === undefined) return 'not-consenter'
     if (replica === undefined) return 'not-voting'
-    for (const envelope of message.envelopes) void admit(sender.id, envelope, sequence).then((dropped) => this.#count(dropped))
+    for (const envelope of message.envelopes) void admit(sender.id, envelope, sequence).then((dropped) => this.count(dropped))
     return undefined
   }
 
-  #offer(received: Received): string | undefined {
-    const { host, logger } = this.#deps
+  private offer(received: Received): string | undefined {
+    const { host, logger } = this.deps
     const { sequence, message } = received
-    const replica = this.#deps.replica()
+    const replica = this.deps.replica()
     const from = findConsenter(host.config, received.identity)?.id
     if (from === undefined) return 'not-consenter'
     if (from === replica?.self) return 'own-key'
     if (message.height <= host.tip.number) return 'late'
     // A later height may follow a config block that this node does not have yet.
-    const isEarly = message.height > this.#openHeight
+    const isEarly = message.height > this.openHeight
     if (isEarly ? sequence < host.config.sequence : sequence !== host.config.sequence) return 'wrong-config'
-    if (message.height > this.#openHeight + MAX_HEIGHTS_AHEAD) return 'far-future'
+    if (message.height > this.openHeight + MAX_HEIGHTS_AHEAD) return 'far-future'
     const dropped = isEarly ? undefined : replica === undefined ? 'not-voting' : replica.screen(from, message)
     if (dropped !== undefined) return dropped
-    const inbox = this.#inboxes.get(from) ?? new Inbox()
-    this.#inboxes.set(from, inbox)
-    while (!inbox.hasRoom(received, this.#maxMessageBytes)) {
+    const inbox = this.inboxes.get(from) ?? new Inbox()
+    this.inboxes.set(from, inbox)
+    while (!inbox.hasRoom(received, this.maxMessageBytes)) {
       if (!inbox.evict()) return 'overflow'
-      this.#count('overflow')
+      this.count('overflow')
     }
     if (isEarly) {
       inbox.defer(received)
@@ -166,12 +166,12 @@ export class ClusterLink {
       })
       .then((reason) => {
         inbox.release(received)
-        this.#count(reason)
+        this.count(reason)
       })
     return undefined
   }
 
-  #count(dropped: string | undefined): void {
-    if (dropped !== undefined) this.#deps.metrics.dropped(dropped)
+  private count(dropped: string | undefined): void {
+    if (dropped !== undefined) this.deps.metrics.dropped(dropped)
   }
 }

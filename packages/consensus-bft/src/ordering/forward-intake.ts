@@ -19,12 +19,12 @@ type Dropped = 'duplicate' | 'overflow' | 'invalid-envelope' | 'wrong-config'
  * wait instead of being dropped, because a sender complains about a leader that leaves out a valid one.
  */
 export class ForwardIntake {
-  readonly #deps: ForwardIntakeDeps
-  readonly #quotas = new Map<number, { envelopes: number; bytes: number }>()
-  readonly #configTurns = new KeyedMutex()
+  private readonly deps: ForwardIntakeDeps
+  private readonly quotas = new Map<number, { envelopes: number; bytes: number }>()
+  private readonly configTurns = new KeyedMutex()
 
   constructor(deps: ForwardIntakeDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /**
@@ -33,21 +33,21 @@ export class ForwardIntake {
    * @param sequence the sender's config sequence
    */
   async admit(from: number, bytes: Uint8Array, sequence: number): Promise<Dropped | undefined> {
-    const quota = this.#quotas.get(from) ?? { envelopes: 0, bytes: 0 }
+    const quota = this.quotas.get(from) ?? { envelopes: 0, bytes: 0 }
     const { length } = bytes
     if (quota.envelopes >= FORWARDED_ENVELOPES || quota.bytes >= FORWARDED_BYTES) return 'overflow'
     const charge = (sign: 1 | -1): void => {
       quota.envelopes += sign
       quota.bytes += sign * length
     }
-    this.#quotas.set(from, quota)
+    this.quotas.set(from, quota)
     charge(1)
     const release = (): void => charge(-1)
     let dropped: Dropped | undefined
     try {
       // The copy lets the rest of the message be collected.
       const envelope = new EnvelopeView(new Uint8Array(bytes))
-      dropped = await (isConfig(envelope) ? this.#addInTurn(from, envelope, sequence, release) : this.#add(envelope, release))
+      dropped = await (isConfig(envelope) ? this.addInTurn(from, envelope, sequence, release) : this.add(envelope, release))
     } catch {
       dropped = 'invalid-envelope'
     }
@@ -55,15 +55,15 @@ export class ForwardIntake {
     return dropped
   }
 
-  #addInTurn(from: number, envelope: EnvelopeView, sequence: number, release: () => void): Promise<Dropped | undefined> {
-    const { host, clock, signal } = this.#deps
+  private addInTurn(from: number, envelope: EnvelopeView, sequence: number, release: () => void): Promise<Dropped | undefined> {
+    const { host, clock, signal } = this.deps
     return new Promise((resolve) => {
-      void this.#configTurns.run(`${from}`, async () => {
+      void this.configTurns.run(`${from}`, async () => {
         // It is valid under one configuration only. The sender computes it again and forwards the result.
         if (sequence !== host.config.sequence || signal.aborted) return resolve('wrong-config')
         const left = Promise.withResolvers<void>()
         const startedAt = clock.monotonic()
-        const dropped = await this.#add(envelope, left.resolve)
+        const dropped = await this.add(envelope, left.resolve)
         const restMs = CONFIG_REST_FACTOR * (clock.monotonic() - startedAt)
         resolve(dropped)
         if (dropped === undefined) await left.promise.then(release)
@@ -74,8 +74,8 @@ export class ForwardIntake {
   }
 
   /** Never rejects. */
-  async #add(envelope: EnvelopeView, release: () => void): Promise<Dropped | undefined> {
-    const { host, pool } = this.#deps
+  private async add(envelope: EnvelopeView, release: () => void): Promise<Dropped | undefined> {
+    const { host, pool } = this.deps
     try {
       const key = replayKey(envelope)
       if (pool.has(key)) return 'duplicate'

@@ -16,61 +16,61 @@ export interface ProposerDeps {
 
 /** Decides when the leader proposes. Envelopes that arrive while a block is being decided form the next batch. */
 export class Proposer {
-  readonly #deps: ProposerDeps
-  readonly #pacer: BatchPacer
+  private readonly deps: ProposerDeps
+  private readonly pacer: BatchPacer
   /** The heights and times of this node's proposals that have no block yet. */
-  #proposed: { readonly height: number; readonly at: number }[] = []
+  private proposed: { readonly height: number; readonly at: number }[] = []
 
   constructor(deps: ProposerDeps) {
     const { host, clock, batching, pool } = deps
-    this.#deps = deps
-    this.#pacer = new BatchPacer({
+    this.deps = deps
+    this.pacer = new BatchPacer({
       clock,
       batching,
       load: () => host.load,
       batchTimeout: () => host.config.batchTimeout,
-      pending: () => (this.#mayPropose ? pool.queue.size : 0),
-      cut: () => this.#propose(),
+      pending: () => (this.mayPropose ? pool.queue.size : 0),
+      cut: () => this.propose(),
     })
   }
 
   arrived(): void {
-    this.#pacer.count()
+    this.pacer.count()
     this.reconsider()
   }
 
   /** Proposes now or schedules a proposal, if this node leads and has envelopes. */
   reconsider(): void {
-    const { pool, clock, batching } = this.#deps
+    const { pool, clock, batching } = this.deps
     const oldest = pool.queue.oldest?.entry
-    if (oldest === undefined || !this.#mayPropose) return
+    if (oldest === undefined || !this.mayPropose) return
     // The pacer counts only from now, but these envelopes may have waited for the previous block.
-    if (pool.hasFullBatch || clock.monotonic() - oldest.arrivedAt >= batching.maxDelay) this.#propose()
-    else this.#pacer.released()
+    if (pool.hasFullBatch || clock.monotonic() - oldest.arrivedAt >= batching.maxDelay) this.propose()
+    else this.pacer.released()
   }
 
   stored(number: number): void {
-    const { clock, metrics } = this.#deps
-    const own = this.#proposed.find(({ height }) => height === number)
+    const { clock, metrics } = this.deps
+    const own = this.proposed.find(({ height }) => height === number)
     if (own !== undefined) metrics.consensusSeconds.observe((clock.monotonic() - own.at) / 1000)
-    this.#proposed = this.#proposed.filter(({ height }) => height > number)
+    this.proposed = this.proposed.filter(({ height }) => height > number)
   }
 
   stop(): void {
-    this.#pacer.stop()
+    this.pacer.stop()
   }
 
-  get #mayPropose(): boolean {
-    return this.#deps.replica()?.state.canPropose === true && this.#deps.host.load.blocks <= MAX_PENDING_BLOCKS
+  private get mayPropose(): boolean {
+    return this.deps.replica()?.state.canPropose === true && this.deps.host.load.blocks <= MAX_PENDING_BLOCKS
   }
 
-  #propose(): void {
-    const { pool, clock, metrics, failed } = this.#deps
-    const replica = this.#deps.replica()!
-    this.#pacer.wasCut()
+  private propose(): void {
+    const { pool, clock, metrics, failed } = this.deps
+    const replica = this.deps.replica()!
+    this.pacer.wasCut()
     metrics.proposals.add()
     const { height } = replica.state
-    this.#proposed = [...this.#proposed.filter((each) => each.height !== height), { height, at: clock.monotonic() }]
+    this.proposed = [...this.proposed.filter((each) => each.height !== height), { height, at: clock.monotonic() }]
     try {
       replica.propose(pool.nextBatch())
     } catch (error) {

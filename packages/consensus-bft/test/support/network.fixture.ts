@@ -43,8 +43,8 @@ export class BftNetwork {
   network!: Network
   /** Returns whether a message between orderers is lost. */
   isLost: (from: string, to: string, message: WireMessage) => boolean = () => false
-  readonly #probes = new Map<string, Probe>()
-  #nonces = 0
+  private readonly probes = new Map<string, Probe>()
+  private nonces = 0
 
   static async start(options: BftOptions, config: Partial<Parameters<typeof createNetwork>[0]> = {}): Promise<BftNetwork> {
     const running = new BftNetwork()
@@ -52,7 +52,7 @@ export class BftNetwork {
       ...bft,
       async create(context, given) {
         const consenter = await bft.create(context, given)
-        return { ...consenter, join: (host) => running.#join(host, consenter.join) }
+        return { ...consenter, join: (host) => running.join(host, consenter.join) }
       },
     })
     const chaincodes = { counter: { chaincode: counter } }
@@ -71,7 +71,7 @@ export class BftNetwork {
   }
 
   probe(name: string): Probe {
-    return this.#probes.get(name)!
+    return this.probes.get(name)!
   }
 
   status(name: string): BftStatus {
@@ -91,7 +91,7 @@ export class BftNetwork {
 
   async envelope(text: string): Promise<Uint8Array> {
     const { identity, mspId, signer } = this.network.organization('Org1').identity('client')
-    return plainEnvelope({ identity, mspId, sign: (data) => signer!.sign(data) }, 'main', ++this.#nonces, text, 0)
+    return plainEnvelope({ identity, mspId, sign: (data) => signer!.sign(data) }, 'main', ++this.nonces, text, 0)
   }
 
   /** Sends an envelope to one orderer only, and returns the number of its block. */
@@ -114,7 +114,7 @@ export class BftNetwork {
     return this.network.stop()
   }
 
-  #join(host: ChannelHost, join: (host: ChannelHost) => OrderingService): OrderingService {
+  private join(host: ChannelHost, join: (host: ChannelHost) => OrderingService): OrderingService {
     const metrics = new MemoryMetrics()
     const errors: Probe['errors'] = []
     const logger: Logger = {
@@ -137,7 +137,7 @@ export class BftNetwork {
       },
     })
     const service = join(observed)
-    this.#probes.set(host.node, { host, service, metrics, errors })
+    this.probes.set(host.node, { host, service, metrics, errors })
     return service
   }
 }

@@ -19,43 +19,43 @@ export const isProbe = ({ type }: Message): boolean => PROBE_TYPES.has(type)
  * that is now lost.
  */
 export class Admission {
-  readonly #node: NodeState
-  readonly #isUrgent: boolean
-  readonly #bootstrapProbe: BootstrapProbe | undefined
+  private readonly node: NodeState
+  private readonly isUrgent: boolean
+  private readonly bootstrapProbe: BootstrapProbe | undefined
   /** Set until the other members have reported what this node may have lost. */
-  #restartProbe: RestartProbe | undefined
+  private restartProbe: RestartProbe | undefined
 
   /** @throws RaftOptionsError */
   constructor(node: NodeState, restored: Restored) {
-    this.#node = node
-    this.#isUrgent = restored.isUrgent === true
+    this.node = node
+    this.isUrgent = restored.isUrgent === true
     const isNew = restored.hardState === undefined && node.log.last === (restored.snapshot?.index ?? 0)
     if (restored.bootstrap === 'probe' && (isNew || (node.term === 0 && node.log.last === 0))) {
       if (!node.log.mayVote(node.id)) throw new RaftOptionsError('only an initial voter can run a bootstrap probe')
       // Created even if this node's own probe is finished: other members may still be probing and need its answers.
-      this.#bootstrapProbe = new BootstrapProbe(node, restored.fingerprint ?? 0)
-      if (restored.hardState === undefined && !this.#bootstrapProbe.isDone) node.silent = 'survey'
+      this.bootstrapProbe = new BootstrapProbe(node, restored.fingerprint ?? 0)
+      if (restored.hardState === undefined && !this.bootstrapProbe.isDone) node.silent = 'survey'
     }
     if (restored.restarted !== true || node.silent !== 'no') return
     const probe = new RestartProbe(node)
     if (probe.isDone) return
-    this.#restartProbe = probe
+    this.restartProbe = probe
     node.silent = 'returning'
   }
 
   /** When `tick` is next due, in core time. */
   get deadline(): number {
-    if (this.#node.silent === 'survey') return this.#bootstrapProbe!.sendAt
-    return this.#restartProbe?.sendAt ?? Number.POSITIVE_INFINITY
+    if (this.node.silent === 'survey') return this.bootstrapProbe!.sendAt
+    return this.restartProbe?.sendAt ?? Number.POSITIVE_INFINITY
   }
 
   tick(): void {
-    const node = this.#node
+    const node = this.node
     if (node.silent === 'survey') {
-      if (node.clock.isDue(this.#bootstrapProbe!.sendAt)) this.#bootstrapProbe!.send()
+      if (node.clock.isDue(this.bootstrapProbe!.sendAt)) this.bootstrapProbe!.send()
       return
     }
-    const probe = this.#restartProbe
+    const probe = this.restartProbe
     if (probe === undefined || !node.clock.isDue(probe.sendAt)) return
     if (!probe.mustWait && node.silent === 'returning') node.silent = 'no'
     if (!probe.isDone) {
@@ -63,7 +63,7 @@ export class Admission {
       return
     }
     node.clearReportedEnd()
-    this.#restartProbe = undefined
+    this.restartProbe = undefined
   }
 
   /**
@@ -72,15 +72,15 @@ export class Admission {
    * @param onRestart notifies this node's leader role of a restarted member; returns that member's match index, or 0
    */
   handle(message: Message, onRestart: (id: MemberId) => number): DropReason | 'disowned' | undefined {
-    const node = this.#node
+    const node = this.node
     const { type, from } = message
     switch (type) {
       case 'bootstrap-probe':
-        if (this.#bootstrapProbe !== undefined) this.#bootstrapProbe.handleRequest(message)
+        if (this.bootstrapProbe !== undefined) this.bootstrapProbe.handleRequest(message)
         else node.send('bootstrap-probe-result', from, { index: node.log.last })
         return undefined
       case 'bootstrap-probe-result':
-        return this.#handleBootstrapResponse(message)
+        return this.handleBootstrapResponse(message)
       case 'restart-probe':
         // A node that may have lost its own disk cannot answer reliably.
         if (node.silent === 'survey') return 'silent'
@@ -92,18 +92,18 @@ export class Admission {
         })
         return undefined
       default:
-        return this.#handleRestartResponse(message)
+        return this.handleRestartResponse(message)
     }
   }
 
   /** Whether the bootstrap probe has waited too long for a member. The node can still join under a new id. */
   get isOverdue(): boolean {
-    return this.#node.silent === 'survey' && this.#bootstrapProbe!.isOverdue
+    return this.node.silent === 'survey' && this.bootstrapProbe!.isOverdue
   }
 
-  #handleBootstrapResponse(message: Message): DropReason | 'disowned' | undefined {
-    const node = this.#node
-    const probe = this.#bootstrapProbe
+  private handleBootstrapResponse(message: Message): DropReason | 'disowned' | undefined {
+    const node = this.node
+    const probe = this.bootstrapProbe
     if (probe === undefined || node.silent !== 'survey') return 'unexpected'
     if (probe.handleResponse(message)) return 'disowned'
     if (!probe.isDone) return undefined
@@ -112,13 +112,13 @@ export class Admission {
     node.outbox.rewriteHardState()
     node.restartElectionTimer()
     // The other members finish within a heartbeat of this one.
-    if (this.#isUrgent) node.expediteElection(2 * node.options.heartbeat)
+    if (this.isUrgent) node.expediteElection(2 * node.options.heartbeat)
     return undefined
   }
 
-  #handleRestartResponse(message: Message): DropReason | 'disowned' | undefined {
-    const node = this.#node
-    const probe = this.#restartProbe
+  private handleRestartResponse(message: Message): DropReason | 'disowned' | undefined {
+    const node = this.node
+    const probe = this.restartProbe
     if (probe === undefined) return 'unexpected'
     if (!probe.handleResponse(message)) return 'disowned'
     if (!probe.mustWait && node.silent === 'returning') node.silent = 'no'

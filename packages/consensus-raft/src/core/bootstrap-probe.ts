@@ -17,31 +17,31 @@ import type { MemberId, Message } from './types.ts'
  * After a majority of logs is lost, members can also bootstrap from a snapshot of their state instead of an empty log.
  */
 export class BootstrapProbe {
-  readonly #node: NodeState
-  readonly #others: readonly MemberId[]
+  private readonly node: NodeState
+  private readonly others: readonly MemberId[]
   /** Incarnations seen while this node had no history. */
-  readonly #known = new Map<MemberId, number>()
-  readonly #confirmed = new Set<MemberId>()
+  private readonly known = new Map<MemberId, number>()
+  private readonly confirmed = new Set<MemberId>()
   sendAt = 0
-  readonly #startedAt: number
+  private readonly startedAt: number
   /** The position at which all initial members start. */
-  readonly #start: { readonly term: number; readonly index: number }
-  readonly #fingerprint: number
+  private readonly start: { readonly term: number; readonly index: number }
+  private readonly fingerprint: number
 
   constructor(node: NodeState, fingerprint: number) {
-    this.#node = node
-    this.#start = { term: node.term, index: node.log.last }
-    this.#fingerprint = fingerprint
-    this.#startedAt = node.now
-    this.#others = node.log.membership.voters.filter((id) => id !== node.id)
+    this.node = node
+    this.start = { term: node.term, index: node.log.last }
+    this.fingerprint = fingerprint
+    this.startedAt = node.now
+    this.others = node.log.membership.voters.filter((id) => id !== node.id)
   }
 
   get isDone(): boolean {
-    return this.#confirmed.size === this.#others.length
+    return this.confirmed.size === this.others.length
   }
 
-  get #hasNoHistory(): boolean {
-    return this.#node.term === this.#start.term && this.#node.log.last === this.#start.index
+  private get hasNoHistory(): boolean {
+    return this.node.term === this.start.term && this.node.log.last === this.start.index
   }
 
   /**
@@ -49,34 +49,34 @@ export class BootstrapProbe {
    * from a leader it rejoins under a new id instead, which is always safe.
    */
   get isOverdue(): boolean {
-    return this.#node.now - this.#startedAt > BOOTSTRAP_PROBE_TIMEOUTS * this.#node.options.electionTimeout
+    return this.node.now - this.startedAt > BOOTSTRAP_PROBE_TIMEOUTS * this.node.options.electionTimeout
   }
 
   send(): void {
-    const node = this.#node
+    const node = this.node
     this.sendAt = node.now + node.options.heartbeat
-    for (const id of this.#others) if (!this.#confirmed.has(id)) node.send('bootstrap-probe', id, { hint: this.#fingerprint })
+    for (const id of this.others) if (!this.confirmed.has(id)) node.send('bootstrap-probe', id, { hint: this.fingerprint })
   }
 
   handleRequest(message: Message): void {
-    this.#recordIncarnation(message)
-    const node = this.#node
-    const context = this.#known.get(message.from) ?? 0
-    node.send('bootstrap-probe-result', message.from, { index: node.log.last, context, hint: this.#fingerprint })
+    this.recordIncarnation(message)
+    const node = this.node
+    const context = this.known.get(message.from) ?? 0
+    node.send('bootstrap-probe-result', message.from, { index: node.log.last, context, hint: this.fingerprint })
   }
 
   /** Handles a response. Returns true if it disowns this node. */
   handleResponse(message: Message): boolean {
-    if (!this.#others.includes(message.from)) return false
-    this.#recordIncarnation(message)
+    if (!this.others.includes(message.from)) return false
+    this.recordIncarnation(message)
     // A member without history records the probing incarnation and echoes it, so any other value means it had history.
-    if (message.context !== this.#node.incarnation) return true
-    if (message.hint === this.#fingerprint) this.#confirmed.add(message.from)
+    if (message.context !== this.node.incarnation) return true
+    if (message.hint === this.fingerprint) this.confirmed.add(message.from)
     return false
   }
 
-  #recordIncarnation(message: Message): void {
-    if (this.#hasNoHistory && this.#others.includes(message.from) && !this.#known.has(message.from))
-      this.#known.set(message.from, message.incarnation)
+  private recordIncarnation(message: Message): void {
+    if (this.hasNoHistory && this.others.includes(message.from) && !this.known.has(message.from))
+      this.known.set(message.from, message.incarnation)
   }
 }

@@ -5,30 +5,30 @@ const ROUNDING_MS = 0.01
  * elections. A forward jump fires timers early, which costs at most one election. Safety never depends on time.
  */
 export class MonotonicClock {
-  #driverTime: number
-  #elapsed = 0
+  private driverTime: number
+  private elapsedTime = 0
 
   constructor(now: number) {
-    this.#driverTime = Number.isFinite(now) ? now : 0
+    this.driverTime = Number.isFinite(now) ? now : 0
   }
 
   get elapsed(): number {
-    return this.#elapsed
+    return this.elapsedTime
   }
 
   /** Whether a deadline has passed. Allows for floating-point error, so a timer that fires exactly on time is not early. */
   isDue(elapsed: number): boolean {
-    return this.#elapsed >= elapsed - ROUNDING_MS
+    return this.elapsedTime >= elapsed - ROUNDING_MS
   }
 
   advance(now: number): void {
     if (!Number.isFinite(now)) return
-    if (now > this.#driverTime) this.#elapsed += now - this.#driverTime
-    this.#driverTime = now
+    if (now > this.driverTime) this.elapsedTime += now - this.driverTime
+    this.driverTime = now
   }
 
   /** Converts a core time to the driver's clock. */
   toDriverTime(elapsed: number): number {
-    return this.#driverTime + (elapsed - this.#elapsed)
+    return this.driverTime + (elapsed - this.elapsedTime)
   }
 }

@@ -7,25 +7,25 @@ import { isLeased, mayVote } from './votes.ts'
 
 /** Leader election (5.2, 5.4.1) with pre-vote (dissertation 9.6): requests, counts and grants votes. */
 export class Election {
-  readonly #node: NodeState
-  readonly #votes = new Map<MemberId, boolean>()
+  private readonly node: NodeState
+  private readonly votes = new Map<MemberId, boolean>()
 
   constructor(node: NodeState) {
-    this.#node = node
+    this.node = node
   }
 
   clear(): void {
-    this.#votes.clear()
+    this.votes.clear()
   }
 
   /** Starts a pre-vote round without incrementing the term. A single voter wins immediately. */
   preCampaign(): Tally {
-    const node = this.#node
+    const node = this.node
     node.role = 'pre-candidate'
     node.leader = 0
-    this.#reset(PRE_VOTE_RETRY_FRACTION * node.options.electionTimeout)
-    this.#requestVotes('pre-vote', node.term + 1, false)
-    return this.#recordVote(node.id, true)
+    this.reset(PRE_VOTE_RETRY_FRACTION * node.options.electionTimeout)
+    this.requestVotes('pre-vote', node.term + 1, false)
+    return this.recordVote(node.id, true)
   }
 
   /**
@@ -34,24 +34,24 @@ export class Election {
    * The node's own vote returns to it as a message once it is durable.
    */
   campaign(isTransfer: boolean): void {
-    const node = this.#node
+    const node = this.node
     node.role = 'candidate'
     node.leader = 0
     node.term++
     node.vote = node.id
     node.elections++
-    this.#reset(node.options.electionTimeout)
-    this.#requestVotes('vote', node.term, isTransfer)
+    this.reset(node.options.electionTimeout)
+    this.requestVotes('vote', node.term, isTransfer)
     node.sendDurably('vote-result', node.id, {})
   }
 
-  #reset(timeout: number): void {
-    this.#votes.clear()
-    this.#node.resetElectionTimer(timeout)
+  private reset(timeout: number): void {
+    this.votes.clear()
+    this.node.resetElectionTimer(timeout)
   }
 
-  #requestVotes(type: 'vote' | 'pre-vote', term: number, isTransfer: boolean): void {
-    const node = this.#node
+  private requestVotes(type: 'vote' | 'pre-vote', term: number, isTransfer: boolean): void {
+    const node = this.node
     const { log } = node
     const fields = { index: log.last, logTerm: log.lastTerm, context: isTransfer ? 1 : 0 }
     for (const id of allMembers(log.membership)) {
@@ -61,15 +61,15 @@ export class Election {
     }
   }
 
-  #recordVote(from: MemberId, granted: boolean): Tally {
+  private recordVote(from: MemberId, granted: boolean): Tally {
     // Only the first response counts, so a duplicate cannot change it.
-    if (!this.#votes.has(from)) this.#votes.set(from, granted)
-    return tally(this.#node.log.membership, this.#votes)
+    if (!this.votes.has(from)) this.votes.set(from, granted)
+    return tally(this.node.log.membership, this.votes)
   }
 
   /** Handles a response to this node's vote or pre-vote request. */
   handleResponse(message: Message): Tally | DropReason {
-    const node = this.#node
+    const node = this.node
     const expectedType = node.role === 'pre-candidate' ? 'pre-vote-result' : node.role === 'candidate' ? 'vote-result' : undefined
     if (message.type !== expectedType) return 'unexpected'
     // A pre-vote is granted for the requested term, so a grant for an earlier request does not count.
@@ -79,12 +79,12 @@ export class Election {
     // node with a short log could disrupt the others indefinitely.
     if (message.reject && node.role === 'candidate' && node.options.preVote)
       node.expediteElection(SPLIT_VOTE_RETRY_FRACTION * node.options.electionTimeout)
-    return this.#recordVote(message.from, !message.reject)
+    return this.recordVote(message.from, !message.reject)
   }
 
   /** Whether a request for a later term is ignored because this node has a current leader or is the leader. */
   isLeased(message: Message): boolean {
-    const { options, leader, role, now, contactAt } = this.#node
+    const { options, leader, role, now, contactAt } = this.node
     const since = role === 'leader' ? 0 : now - contactAt
     return isLeased(options.checkQuorum, leader, since, options.electionTimeout, message.context === 1)
   }
@@ -94,7 +94,7 @@ export class Election {
    * entry that the learner has not received may have promoted it, and its vote may be needed to elect a leader.
    */
   handleRequest(message: Message): void {
-    const node = this.#node
+    const node = this.node
     const preVote = message.type === 'pre-vote'
     const responseType = preVote ? 'pre-vote-result' : 'vote-result'
     const { index, logTerm } = message

@@ -4,17 +4,17 @@ import type { DropReason, Message, Snapshot } from './types.ts'
 
 /** The follower side of log replication (5.3) and snapshots (7). The caller has checked that messages are from the leader. */
 export class Follower {
-  readonly #node: NodeState
+  private readonly node: NodeState
   /** The snapshot that the state machine is installing. */
-  #installing: Snapshot | undefined
-  #installIssued = false
+  private installing: Snapshot | undefined
+  private installIssued = false
 
   constructor(node: NodeState) {
-    this.#node = node
+    this.node = node
   }
 
   handleAppend(message: Message): void {
-    const node = this.#node
+    const node = this.node
     const { log, outbox } = node
     if (message.index < log.commit) {
       // The append is stale. Committed entries match the log of every later leader.
@@ -22,7 +22,7 @@ export class Follower {
       return
     }
     if (log.termAt(message.index) !== message.logTerm) {
-      this.#rejectAppend(message)
+      this.rejectAppend(message)
       return
     }
     const truncated = log.merge(message.entries)
@@ -33,24 +33,24 @@ export class Follower {
   }
 
   /** Rejects an append. The hint is the last local index whose term is not above the term that failed to match. */
-  #rejectAppend(message: Message): void {
-    const { log } = this.#node
+  private rejectAppend(message: Message): void {
+    const { log } = this.node
     const hint = log.findConflictByTerm(message.index, message.logTerm)
     const fields = { index: message.index, reject: true, hint, logTerm: Math.max(log.termAt(hint), 0) }
-    this.#node.sendDurably('append-result', message.from, fields)
+    this.node.sendDurably('append-result', message.from, fields)
   }
 
   /** Rejects a commit index beyond the log. The leader sends only acknowledged indexes, so this node has lost entries. */
   handleHeartbeat(message: Message): DropReason | undefined {
-    const { log } = this.#node
+    const { log } = this.node
     if (message.commit > log.last) return 'impossible-index'
     log.commitTo(message.commit)
-    this.#node.send('heartbeat-result', message.from, { context: message.context })
+    this.node.send('heartbeat-result', message.from, { context: message.context })
     return undefined
   }
 
   snapshot(message: Message): void {
-    const node = this.#node
+    const node = this.node
     const { log, outbox } = node
     const snapshot = message.snapshot!
     if (snapshot.index <= log.commit) {
@@ -59,28 +59,28 @@ export class Follower {
       // The log already contains everything in the snapshot.
       log.commitTo(snapshot.index)
       outbox.hold(appendAccepted(node, message.from, snapshot.index), node.term, node.vote)
-    } else if (this.#installing === undefined) {
+    } else if (this.installing === undefined) {
       // Install one snapshot at a time. Switching to a newer one would discard progress, and a busy channel always has
       // one.
-      this.#installing = snapshot
-      this.#installIssued = false
+      this.installing = snapshot
+      this.installIssued = false
     }
   }
 
   /** Returns the snapshot to install, only once. */
   takeInstall(): Snapshot | undefined {
-    if (this.#installing === undefined || this.#installIssued) return undefined
-    this.#installIssued = true
-    return this.#installing
+    if (this.installing === undefined || this.installIssued) return undefined
+    this.installIssued = true
+    return this.installing
   }
 
   /** Replaces the log with the installed snapshot, unless the log has caught up in the meantime. */
   installed(index: number): void {
-    const node = this.#node
+    const node = this.node
     const { log, outbox } = node
-    const snapshot = this.#installing
+    const snapshot = this.installing
     if (snapshot === undefined || snapshot.index !== index) return
-    this.#installing = undefined
+    this.installing = undefined
     if (node.role === 'leader' || snapshot.index <= log.commit) return
     if (log.termAt(snapshot.index) === snapshot.term) {
       log.commitTo(snapshot.index)
@@ -92,6 +92,6 @@ export class Follower {
   }
 
   installFailed(index: number): void {
-    if (this.#installing?.index === index) this.#installing = undefined
+    if (this.installing?.index === index) this.installing = undefined
   }
 }

@@ -3,72 +3,72 @@
  * byte limit is soft: the message that crosses it is admitted, so an oversized message can still be sent.
  */
 export class Inflights {
-  readonly #limit: number
-  readonly #byteLimit: number
-  #indexes: number[] = []
-  #sizes: number[] = []
-  #start = 0
-  #count = 0
-  #bytes = 0
+  private readonly limit: number
+  private readonly byteLimit: number
+  private indexes: number[] = []
+  private sizes: number[] = []
+  private start = 0
+  private sentCount = 0
+  private sentBytes = 0
 
   constructor(limit: number, byteLimit: number) {
-    this.#limit = limit
-    this.#byteLimit = byteLimit
+    this.limit = limit
+    this.byteLimit = byteLimit
   }
 
   get count(): number {
-    return this.#count
+    return this.sentCount
   }
 
   get bytes(): number {
-    return this.#bytes
+    return this.sentBytes
   }
 
   get full(): boolean {
-    return this.#count >= this.#limit || this.#bytes >= this.#byteLimit
+    return this.sentCount >= this.limit || this.sentBytes >= this.byteLimit
   }
 
   /** Records a sent message that ends at `lastIndex`. Indexes must ascend and the window must not be full. */
   add(lastIndex: number, bytes: number): void {
-    if (this.#count === this.#indexes.length) this.#grow()
-    const at = (this.#start + this.#count) % this.#indexes.length
-    this.#indexes[at] = lastIndex
-    this.#sizes[at] = bytes
-    this.#count++
-    this.#bytes += bytes
+    if (this.sentCount === this.indexes.length) this.grow()
+    const at = (this.start + this.sentCount) % this.indexes.length
+    this.indexes[at] = lastIndex
+    this.sizes[at] = bytes
+    this.sentCount++
+    this.sentBytes += bytes
   }
 
   /** Frees the messages acknowledged up to `index`. */
   freeUpTo(index: number): void {
-    while (this.#count > 0 && this.#indexes[this.#start]! <= index) {
-      this.#bytes -= this.#sizes[this.#start]!
-      this.#start = (this.#start + 1) % this.#indexes.length
-      this.#count--
+    while (this.sentCount > 0 && this.indexes[this.start]! <= index) {
+      this.sentBytes -= this.sizes[this.start]!
+      this.start = (this.start + 1) % this.indexes.length
+      this.sentCount--
     }
   }
 
   clear(): void {
-    this.#start = 0
-    this.#count = 0
-    this.#bytes = 0
+    this.start = 0
+    this.sentCount = 0
+    this.sentBytes = 0
   }
 
   /** Grows the buffer on demand, because most windows never fill and a process may host many channels. */
-  #grow(): void {
+  private grow(): void {
     const indexes: number[] = []
     const sizes: number[] = []
-    for (let i = 0; i < this.#count; i++) {
-      const at = (this.#start + i) % this.#indexes.length
-      indexes.push(this.#indexes[at]!)
-      sizes.push(this.#sizes[at]!)
+    for (let i = 0; i < this.sentCount; i++) {
+      const at = (this.start + i) % this.indexes.length
+      indexes.push(this.indexes[at]!)
+      sizes.push(this.sizes[at]!)
     }
-    const size = Math.min(this.#limit, Math.max(8, this.#count * 2))
+    const size = Math.min(this.limit, Math.max(8, this.sentCount * 2))
     while (indexes.length < size) {
       indexes.push(0)
       sizes.push(0)
     }
-    this.#indexes = indexes
-    this.#sizes = sizes
-    this.#start = 0
+    this.indexes = indexes
+    this.sizes = sizes
+    this.start = 0
   }
 }

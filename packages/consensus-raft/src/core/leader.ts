@@ -22,279 +22,278 @@ const NO_BYTES = new Uint8Array(0)
  * when the node wins an election and discarded when the node steps down.
  */
 export class Leader {
-  readonly #node: NodeState
-  readonly #replication: Replication
-  readonly #reads = new ReadQueue(MAX_PENDING_READS)
-  readonly #stepDown: () => void
+  private readonly node: NodeState
+  private readonly replication: Replication
+  private readonly reads = new ReadQueue(MAX_PENDING_READS)
+  private readonly stepDown: () => void
   /** Index of the first entry of this term. Once it is committed, all earlier entries are known to be committed. */
-  readonly #termStart: number
-  #heartbeatAt: number
-  #quorumCheckAt: number
-  #transferTo: MemberId = 0
-  #transferAt = 0
+  private readonly termStart: number
+  private heartbeatAt: number
+  private quorumCheckAt: number
+  private transferee: MemberId = 0
+  private transferAt = 0
   /** Whether this leader, which is being removed, has already tried to transfer leadership before leaving joint consensus. */
-  #triedTransfer = false
+  private triedTransfer = false
   /** The commit index and the local stable index at the last quorum check. */
-  #previousCommit = 0
-  #previousStable = 0
+  private previousCommit = 0
+  private previousStable = 0
 
   /** @param stepDown makes the node a follower without a leader in the same term; this object is not used afterward */
   constructor(node: NodeState, stepDown: () => void) {
-    this.#node = node
-    this.#stepDown = stepDown
-    this.#replication = new Replication(node)
-    this.#quorumCheckAt = node.now + node.options.electionTimeout
-    this.#heartbeatAt = node.now + node.options.heartbeat
+    this.node = node
+    this.stepDown = stepDown
+    this.replication = new Replication(node)
+    this.quorumCheckAt = node.now + node.options.electionTimeout
+    this.heartbeatAt = node.now + node.options.heartbeat
     // The no-op entry commits all earlier ones, since only entries of the current term are committed by counting
     // (5.4.2). The first entry of the log carries the initial membership, for members that join later and receive only
     // the log.
     const { id, incarnation, incarnations } = node
     const initialMembership = (): Membership =>
       withIncarnations(node.log.membership, (each) => (each === id ? incarnation : incarnations.get(each)))
-    this.#termStart = this.#append('empty', NO_BYTES, node.log.last === 0 ? initialMembership() : undefined)
+    this.termStart = this.append('empty', NO_BYTES, node.log.last === 0 ? initialMembership() : undefined)
   }
 
   get deadline(): number {
-    let at = this.#replication.hasFollowers ? this.#heartbeatAt : this.#quorumCheckAt
-    if (this.#node.options.checkQuorum && this.#quorumCheckAt < at) at = this.#quorumCheckAt
-    if (this.#transferTo !== 0 && this.#transferAt < at) at = this.#transferAt
+    let at = this.replication.hasFollowers ? this.heartbeatAt : this.quorumCheckAt
+    if (this.node.options.checkQuorum && this.quorumCheckAt < at) at = this.quorumCheckAt
+    if (this.transferee !== 0 && this.transferAt < at) at = this.transferAt
     return at
   }
 
   get transferTo(): MemberId {
-    return this.#transferTo
+    return this.transferee
   }
 
   get uncommittedBytes(): number {
-    return this.#replication.uncommittedBytes
+    return this.replication.uncommittedBytes
   }
 
   get peers(): PeerStatus[] {
-    return this.#replication.status()
+    return this.replication.status()
   }
 
   /** Records that a member has restarted. Returns its match index in this term, or 0. */
   markRestarted(id: MemberId): number {
-    const progress = this.#replication.peer(id)
+    const progress = this.replication.peer(id)
     if (progress === undefined) return 0
     progress.isRestarting = true
     return progress.match
   }
 
   /** Whether an entry of this term is committed. */
-  get #hasCommittedInTerm(): boolean {
-    return this.#node.log.commit >= this.#termStart
+  private get hasCommittedInTerm(): boolean {
+    return this.node.log.commit >= this.termStart
   }
 
   tick(): void {
-    const { now, options, clock } = this.#node
-    if (clock.isDue(this.#quorumCheckAt)) {
-      this.#quorumCheckAt = now + options.electionTimeout
-      if (this.#isDiskStalled()) this.#transferLeadership()
-      if (options.checkQuorum && !this.#replication.checkQuorum()) {
-        this.#stepDown()
+    const { now, options, clock } = this.node
+    if (clock.isDue(this.quorumCheckAt)) {
+      this.quorumCheckAt = now + options.electionTimeout
+      if (this.isDiskStalled()) this.transferLeadership()
+      if (options.checkQuorum && !this.replication.checkQuorum()) {
+        this.stepDown()
         return
       }
     }
-    if (this.#transferTo !== 0 && clock.isDue(this.#transferAt)) {
-      this.#transferTo = 0
-      this.#leaveJoint()
+    if (this.transferee !== 0 && clock.isDue(this.transferAt)) {
+      this.transferee = 0
+      this.leaveJoint()
     }
-    if (clock.isDue(this.#heartbeatAt)) this.#heartbeat()
+    if (clock.isDue(this.heartbeatAt)) this.heartbeat()
   }
 
   /**
    * Whether the local disk has stalled: for a full T it persisted none of the entries that a quorum has committed.
    * Heartbeats need no disk, so followers would not notice, and a leader that applies nothing soon stops proposing.
    */
-  #isDiskStalled(): boolean {
-    const { commit, stable } = this.#node.log
-    const isStalled = stable === this.#previousStable && this.#previousCommit > stable
-    this.#previousCommit = commit
-    this.#previousStable = stable
+  private isDiskStalled(): boolean {
+    const { commit, stable } = this.node.log
+    const isStalled = stable === this.previousStable && this.previousCommit > stable
+    this.previousCommit = commit
+    this.previousStable = stable
     return isStalled
   }
 
   /** Transfers leadership to the most up-to-date voter, unless a transfer is in progress. */
-  #transferLeadership(): void {
-    const transferee = this.#transferTo === 0 ? this.#replication.pickTransferee() : 0
-    if (transferee !== 0) this.#startTransfer(transferee)
+  private transferLeadership(): void {
+    const transferee = this.transferee === 0 ? this.replication.pickTransferee() : 0
+    if (transferee !== 0) this.startTransfer(transferee)
   }
 
-  #heartbeat(): void {
-    this.#heartbeatAt = this.#node.now + this.#node.options.heartbeat
-    this.#reads.markSent()
-    this.#replication.heartbeat(this.#reads.round)
+  private heartbeat(): void {
+    this.heartbeatAt = this.node.now + this.node.options.heartbeat
+    this.reads.markSent()
+    this.replication.heartbeat(this.reads.round)
   }
 
   /** Handles a response to an append or a heartbeat. */
   handleResponse(message: Message): DropReason | undefined {
-    const progress = this.#replication.peer(message.from)
+    const progress = this.replication.peer(message.from)
     if (progress === undefined) return 'unknown-sender'
     if (message.type === 'heartbeat-result') {
-      this.#replication.handleHeartbeatResponse(progress, message.context)
-      this.#confirmReads()
+      this.replication.handleHeartbeatResponse(progress, message.context)
+      this.confirmReads()
       return undefined
     }
-    const outcome = this.#replication.handleAppendResponse(progress, message)
+    const outcome = this.replication.handleAppendResponse(progress, message)
     if (typeof outcome === 'string') return outcome
     if (outcome) {
-      if (this.#transferTo === message.from) this.#advanceTransfer()
-      this.#advanceCommit()
+      if (this.transferee === message.from) this.advanceTransfer()
+      this.advanceCommit()
     }
     return undefined
   }
 
   /** Called when more of the leader's own log is durable. */
   persisted(): void {
-    this.#replication.updateOwnMatch()
-    this.#advanceCommit()
+    this.replication.updateOwnMatch()
+    this.advanceCommit()
   }
 
   /** Sends pending appends and read confirmations. */
   flush(): void {
-    this.#replication.flush()
-    if (!this.#reads.hasUnsentRound) return
-    this.#heartbeat()
+    this.replication.flush()
+    if (!this.reads.hasUnsentRound) return
+    this.heartbeat()
     // A single voter is its own quorum.
-    this.#confirmReads()
+    this.confirmReads()
   }
 
   unreachable(id: MemberId): void {
-    this.#replication.unreachable(id)
+    this.replication.unreachable(id)
   }
 
-  #append(kind: EntryKind, payload: Uint8Array, membership: Membership | undefined): number {
-    const { log, term } = this.#node
+  private append(kind: EntryKind, payload: Uint8Array, membership: Membership | undefined): number {
+    const { log, term } = this.node
     const index = log.last + 1
-    this.#replication.append({ index, term, kind, payload, membership })
-    if (membership !== undefined && !membership.voters.includes(this.#transferTo)) this.#transferTo = 0
+    this.replication.append({ index, term, kind, payload, membership })
+    if (membership !== undefined && !membership.voters.includes(this.transferee)) this.transferee = 0
     return index
   }
 
-  #advanceCommit(): void {
-    if (!this.#replication.advanceCommit()) return
-    this.#reads.startPostponed(this.#node.log.commit)
-    this.#leaveJoint()
-    this.#stepDownIfRemoved()
+  private advanceCommit(): void {
+    if (!this.replication.advanceCommit()) return
+    this.reads.startPostponed(this.node.log.commit)
+    this.leaveJoint()
+    this.stepDownIfRemoved()
   }
 
   /**
    * Leaves the joint configuration once it is committed. A leader that is being removed first transfers leadership, so
    * that a remaining member appends the entry. If the transfer times out, it appends the entry itself.
    */
-  #leaveJoint(): void {
-    const { log, id } = this.#node
+  private leaveJoint(): void {
+    const { log, id } = this.node
     const { index, membership } = log.membershipAt
-    if (!isJoint(membership) || index > log.commit || !this.#hasCommittedInTerm || this.#transferTo !== 0) return
-    if (!membership.voters.includes(id) && !this.#triedTransfer) {
-      this.#triedTransfer = true
-      const transferee = this.#replication.pickTransferee()
+    if (!isJoint(membership) || index > log.commit || !this.hasCommittedInTerm || this.transferee !== 0) return
+    if (!membership.voters.includes(id) && !this.triedTransfer) {
+      this.triedTransfer = true
+      const transferee = this.replication.pickTransferee()
       if (transferee !== 0) {
-        this.#startTransfer(transferee)
+        this.startTransfer(transferee)
         return
       }
     }
-    this.#append('empty', NO_BYTES, leaveJoint(membership))
+    this.append('empty', NO_BYTES, leaveJoint(membership))
   }
 
   /** Steps down once this leader's removal is committed (section 6), and has the most up-to-date voter campaign. */
-  #stepDownIfRemoved(): void {
-    const { log, id } = this.#node
+  private stepDownIfRemoved(): void {
+    const { log, id } = this.node
     const { index, membership } = log.membershipAt
     if (isJoint(membership) || membership.voters.includes(id) || index > log.commit) return
     // Send the commit index first, because the remaining members may not know it yet.
-    this.#replication.flush()
-    const transferee = this.#replication.pickTransferee()
-    if (transferee !== 0) this.#node.send('timeout-now', transferee, {})
-    this.#stepDown()
+    this.replication.flush()
+    const transferee = this.replication.pickTransferee()
+    if (transferee !== 0) this.node.send('timeout-now', transferee, {})
+    this.stepDown()
   }
 
-  #reject(reason: RejectionReason): ProposeResult {
-    return { accepted: false, reason, leader: this.#node.id }
+  private reject(reason: RejectionReason): ProposeResult {
+    return { accepted: false, reason, leader: this.node.id }
   }
 
   /** Returns the reason why a proposal of this size cannot be appended now, if any. */
-  #rejectionFor(bytes: number): RejectionReason | undefined {
-    if (this.#transferTo !== 0) return 'transferring'
-    const uncommitted = this.#replication.uncommittedBytes
-    if (uncommitted > 0 && bytes > 0 && uncommitted + bytes > this.#node.options.maxUncommittedBytes)
-      return 'too-much-uncommitted'
+  private rejectionFor(bytes: number): RejectionReason | undefined {
+    if (this.transferee !== 0) return 'transferring'
+    const uncommitted = this.replication.uncommittedBytes
+    if (uncommitted > 0 && bytes > 0 && uncommitted + bytes > this.node.options.maxUncommittedBytes) return 'too-much-uncommitted'
     return undefined
   }
 
   propose(payloads: readonly Uint8Array[]): ProposeResult {
     let bytes = 0
     for (const payload of payloads) {
-      if (payload.length === 0) return this.#reject('empty-proposal')
+      if (payload.length === 0) return this.reject('empty-proposal')
       bytes += payload.length
     }
-    if (payloads.length === 0) return this.#reject('empty-proposal')
-    const rejection = this.#rejectionFor(bytes)
-    if (rejection !== undefined) return this.#reject(rejection)
-    const { log, term } = this.#node
+    if (payloads.length === 0) return this.reject('empty-proposal')
+    const rejection = this.rejectionFor(bytes)
+    if (rejection !== undefined) return this.reject(rejection)
+    const { log, term } = this.node
     const index = log.last + 1
-    for (const payload of payloads) this.#append('normal', payload, undefined)
+    for (const payload of payloads) this.append('normal', payload, undefined)
     return { accepted: true, index, term }
   }
 
   proposeConfig(payload: Uint8Array, target: MembershipTarget | undefined): ProposeResult {
-    if (payload.length === 0 && target === undefined) return this.#reject('empty-proposal')
-    const rejection = this.#rejectionFor(payload.length)
-    if (rejection !== undefined) return this.#reject(rejection)
+    if (payload.length === 0 && target === undefined) return this.reject('empty-proposal')
+    const rejection = this.rejectionFor(payload.length)
+    if (rejection !== undefined) return this.reject(rejection)
     let membership: Membership | undefined
     if (target !== undefined) {
-      const { log } = this.#node
+      const { log } = this.node
       const settled = nonJointMembership(target)
-      if (settled === undefined) return this.#reject('invalid-membership')
+      if (settled === undefined) return this.reject('invalid-membership')
       const current = log.membershipAt
       // The order matters: until it commits an entry of its term, a leader cannot know what is pending (see
       // membership.ts).
-      if (!this.#hasCommittedInTerm) return this.#reject('leader-too-new')
-      if (isJoint(current.membership) || current.index > log.commit) return this.#reject('change-pending')
+      if (!this.hasCommittedInTerm) return this.reject('leader-too-new')
+      if (isJoint(current.membership) || current.index > log.commit) return this.reject('change-pending')
       if (!sameMembership(current.membership, settled)) {
-        const { incarnations } = this.#node
+        const { incarnations } = this.node
         membership = beginChange(current.membership, target, (id) => incarnations.get(id))
       }
     }
-    const index = this.#append(payload.length === 0 ? 'empty' : 'config', payload, membership)
-    return { accepted: true, index, term: this.#node.term }
+    const index = this.append(payload.length === 0 ? 'empty' : 'config', payload, membership)
+    return { accepted: true, index, term: this.node.term }
   }
 
   transfer(to: MemberId): ProposeResult {
-    const { log, id, term } = this.#node
-    const target = to === 0 ? this.#replication.pickTransferee() : to
-    if (target === id || !log.membership.voters.includes(target)) return this.#reject('invalid-target')
-    if (this.#transferTo !== target) this.#startTransfer(target)
+    const { log, id, term } = this.node
+    const target = to === 0 ? this.replication.pickTransferee() : to
+    if (target === id || !log.membership.voters.includes(target)) return this.reject('invalid-target')
+    if (this.transferee !== target) this.startTransfer(target)
     return { accepted: true, index: log.last, term }
   }
 
-  #startTransfer(to: MemberId): void {
-    this.#transferTo = to
-    this.#transferAt = this.#node.now + this.#node.options.electionTimeout
-    this.#advanceTransfer()
+  private startTransfer(to: MemberId): void {
+    this.transferee = to
+    this.transferAt = this.node.now + this.node.options.electionTimeout
+    this.advanceTransfer()
   }
 
   /** Sends TimeoutNow to the transferee as soon as it has the complete log. */
-  #advanceTransfer(): void {
-    const progress = this.#replication.peer(this.#transferTo)
+  private advanceTransfer(): void {
+    const progress = this.replication.peer(this.transferee)
     if (progress === undefined) return
-    if (progress.match === this.#node.log.last) this.#node.send('timeout-now', this.#transferTo, {})
+    if (progress.match === this.node.log.last) this.node.send('timeout-now', this.transferee, {})
     else progress.mustSend = true
   }
 
   /** Queues a read from this node or a follower. Returns false if the queue is full. */
   read(from: MemberId, context: number): boolean {
-    if (this.#reads.full) return false
-    if (this.#hasCommittedInTerm) this.#reads.add(from, context, this.#node.log.commit)
-    else this.#reads.postpone(from, context)
+    if (this.reads.full) return false
+    if (this.hasCommittedInTerm) this.reads.add(from, context, this.node.log.commit)
+    else this.reads.postpone(from, context)
     return true
   }
 
-  #confirmReads(): void {
-    if (this.#reads.isEmpty) return
-    const node = this.#node
-    for (const { from, context, index } of this.#reads.confirm(this.#replication.confirmedRound())) {
+  private confirmReads(): void {
+    if (this.reads.isEmpty) return
+    const node = this.node
+    for (const { from, context, index } of this.reads.confirm(this.replication.confirmedRound())) {
       if (from === node.id) node.reads.push({ context, index })
       else node.send('read-index-result', from, { context, index })
     }

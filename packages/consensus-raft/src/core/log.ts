@@ -24,58 +24,58 @@ const NO_ENTRIES: readonly Entry[] = Object.freeze([])
  * The current membership comes from the last entry that carries one, or the snapshot, so it follows appends and truncations.
  */
 export class RaftLog {
-  readonly #owner: MemberId
-  #entries: Entry[] = []
-  #base: number
-  #baseTerm: number
-  #memberships: MembershipAt[]
-  #commit: number
-  #stable: number
+  private readonly owner: MemberId
+  private entries: Entry[] = []
+  private base: number
+  private baseTerm: number
+  private memberships: MembershipAt[]
+  private commitIndex: number
+  private stableIndex: number
   snapshot: Snapshot | undefined
   applying: number
   applied: number
   unsaved: number
 
   constructor(owner: MemberId, snapshot: Snapshot | undefined, entries: readonly Entry[]) {
-    this.#owner = owner
-    this.#base = snapshot?.index ?? 0
-    this.#baseTerm = snapshot?.term ?? 0
-    this.#memberships = [{ index: this.#base, membership: snapshot?.membership ?? NO_MEMBERS }]
+    this.owner = owner
+    this.base = snapshot?.index ?? 0
+    this.baseTerm = snapshot?.term ?? 0
+    this.memberships = [{ index: this.base, membership: snapshot?.membership ?? NO_MEMBERS }]
     this.snapshot = snapshot !== undefined && snapshot.index > 0 ? snapshot : undefined
-    this.#commit = this.#base
-    this.applying = this.#base
-    this.applied = this.#base
-    this.#stable = this.#base
-    this.unsaved = this.#base + 1
+    this.commitIndex = this.base
+    this.applying = this.base
+    this.applied = this.base
+    this.stableIndex = this.base
+    this.unsaved = this.base + 1
     for (const entry of entries) this.append(entry)
-    this.#stable = this.last
+    this.stableIndex = this.last
     this.unsaved = this.last + 1
   }
 
   get first(): number {
-    return this.#base + 1
+    return this.base + 1
   }
 
   get last(): number {
-    return this.#base + this.#entries.length
+    return this.base + this.entries.length
   }
 
   get lastTerm(): number {
-    const length = this.#entries.length
-    return length === 0 ? this.#baseTerm : this.#entries[length - 1]!.term
+    const length = this.entries.length
+    return length === 0 ? this.baseTerm : this.entries[length - 1]!.term
   }
 
   get commit(): number {
-    return this.#commit
+    return this.commitIndex
   }
 
   get stable(): number {
-    return this.#stable
+    return this.stableIndex
   }
 
   /** The current membership and the index at which it took effect. */
   get membershipAt(): MembershipAt {
-    return this.#memberships[this.#memberships.length - 1]!
+    return this.memberships[this.memberships.length - 1]!
   }
 
   get membership(): Membership {
@@ -84,32 +84,32 @@ export class RaftLog {
 
   /** Returns the membership as of an index that has not been compacted. */
   membershipAsOf(index: number): Membership {
-    for (let i = this.#memberships.length - 1; i >= 0; i--) {
-      const { index: from, membership } = this.#memberships[i]!
+    for (let i = this.memberships.length - 1; i >= 0; i--) {
+      const { index: from, membership } = this.memberships[i]!
       if (from <= index) return membership
     }
-    throw new RaftInvariantError('MEMBERSHIP_LOST', this.#owner, `no membership is known as of ${index}`)
+    throw new RaftInvariantError('MEMBERSHIP_LOST', this.owner, `no membership is known as of ${index}`)
   }
 
   /** Whether an id is a voter in the last committed membership or in any later one. */
   mayVote(id: MemberId): boolean {
-    for (let i = this.#memberships.length - 1; i >= 0; i--) {
-      const { index, membership } = this.#memberships[i]!
+    for (let i = this.memberships.length - 1; i >= 0; i--) {
+      const { index, membership } = this.memberships[i]!
       if (isVoter(membership, id)) return true
-      if (index <= this.#commit) return false
+      if (index <= this.commitIndex) return false
     }
     return false
   }
 
   /** Returns the term of the entry at an index, or -1 if the entry is compacted or does not exist. */
   termAt(index: number): number {
-    const at = index - this.#base - 1
-    if (at >= 0) return at < this.#entries.length ? this.#entries[at]!.term : -1
-    return at === -1 ? this.#baseTerm : -1
+    const at = index - this.base - 1
+    if (at >= 0) return at < this.entries.length ? this.entries[at]!.term : -1
+    return at === -1 ? this.baseTerm : -1
   }
 
   entryAt(index: number): Entry | undefined {
-    return this.#entries[index - this.#base - 1]
+    return this.entries[index - this.base - 1]
   }
 
   /** Whether a log with this last index and term is at least as up-to-date as this log (5.4.1). */
@@ -122,11 +122,11 @@ export class RaftLog {
     if (entry.index !== this.last + 1 || entry.term < this.lastTerm)
       throw new RaftInvariantError(
         'LOG_GAP',
-        this.#owner,
+        this.owner,
         `entry ${entry.index} of term ${entry.term} cannot follow ${this.last} of term ${this.lastTerm}`,
       )
-    this.#entries.push(entry)
-    if (entry.membership !== undefined) this.#memberships.push({ index: entry.index, membership: entry.membership })
+    this.entries.push(entry)
+    if (entry.membership !== undefined) this.memberships.push({ index: entry.index, membership: entry.membership })
   }
 
   /**
@@ -139,7 +139,7 @@ export class RaftLog {
       const entry = entries[i]!
       if (entry.index <= this.last) {
         if (this.termAt(entry.index) === entry.term) continue
-        this.#truncate(entry.index)
+        this.truncate(entry.index)
         truncated = entry.index
       }
       for (let j = i; j < entries.length; j++) this.append(entries[j]!)
@@ -148,57 +148,57 @@ export class RaftLog {
     return truncated
   }
 
-  #truncate(from: number): void {
-    if (from <= this.#commit)
-      throw new RaftInvariantError('TRUNCATES_COMMITTED', this.#owner, `index ${from} is committed (up to ${this.#commit})`)
-    this.#entries.length = from - this.#base - 1
-    while (this.#memberships.length > 1 && this.membershipAt.index >= from) this.#memberships.pop()
-    if (this.#stable >= from) this.#stable = from - 1
+  private truncate(from: number): void {
+    if (from <= this.commitIndex)
+      throw new RaftInvariantError('TRUNCATES_COMMITTED', this.owner, `index ${from} is committed (up to ${this.commitIndex})`)
+    this.entries.length = from - this.base - 1
+    while (this.memberships.length > 1 && this.membershipAt.index >= from) this.memberships.pop()
+    if (this.stableIndex >= from) this.stableIndex = from - 1
     if (this.unsaved > from) this.unsaved = from
   }
 
   commitTo(index: number): void {
-    if (index <= this.#commit) return
+    if (index <= this.commitIndex) return
     if (index > this.last)
-      throw new RaftInvariantError('COMMIT_BEYOND_LOG', this.#owner, `commit ${index}, but the log ends at ${this.last}`)
-    this.#commit = index
+      throw new RaftInvariantError('COMMIT_BEYOND_LOG', this.owner, `commit ${index}, but the log ends at ${this.last}`)
+    this.commitIndex = index
   }
 
   /** Marks entries up to `index` as durable. The caller guarantees that they were not truncated in the meantime. */
   stableTo(index: number): void {
-    if (index > this.#stable) this.#stable = index
+    if (index > this.stableIndex) this.stableIndex = index
   }
 
   /** Returns the entries not yet passed to storage, and marks them as passed. */
   takeUnsaved(): readonly Entry[] {
     if (this.unsaved > this.last) return NO_ENTRIES
-    const entries = this.#entries.slice(this.unsaved - this.#base - 1)
+    const entries = this.entries.slice(this.unsaved - this.base - 1)
     this.unsaved = this.last + 1
     return entries
   }
 
   /** Returns the committed, locally durable entries not yet passed to the state machine, and marks them as passed. */
   takeCommitted(): readonly Entry[] {
-    const to = Math.min(this.#commit, this.#stable)
+    const to = Math.min(this.commitIndex, this.stableIndex)
     if (to <= this.applying) return NO_ENTRIES
-    const entries = this.#entries.slice(this.applying - this.#base, to - this.#base)
+    const entries = this.entries.slice(this.applying - this.base, to - this.base)
     this.applying = to
     return entries
   }
 
   /** Returns the entries starting at `from` that fit in `maxBytes`, but at least one if any exists. */
   slice(from: number, maxBytes: number): readonly Entry[] {
-    let at = from - this.#base - 1
+    let at = from - this.base - 1
     const start = at
-    const end = this.#entries.length
+    const end = this.entries.length
     if (at < 0 || at >= end) return NO_ENTRIES
     let bytes = 0
     while (at < end) {
-      bytes += entryBytes(this.#entries[at]!)
+      bytes += entryBytes(this.entries[at]!)
       if (bytes > maxBytes && at > start) break
       at++
     }
-    return this.#entries.slice(start, at)
+    return this.entries.slice(start, at)
   }
 
   /**
@@ -207,32 +207,32 @@ export class RaftLog {
    */
   findConflictByTerm(index: number, term: number): number {
     let at = Math.min(index, this.last)
-    while (at > this.#base && this.termAt(at) > term) at--
+    while (at > this.base && this.termAt(at) > term) at--
     return at
   }
 
   /** Records a new snapshot and discards the entries before it, except for the last `retain`. */
   compact(snapshot: Snapshot, retain: number): void {
     this.snapshot = snapshot
-    const base = Math.max(this.#base, snapshot.index - retain)
-    if (base === this.#base) return
-    this.#baseTerm = this.termAt(base)
-    this.#entries.splice(0, base - this.#base)
-    this.#base = base
-    while (this.#memberships.length > 1 && this.#memberships[1]!.index <= base) this.#memberships.shift()
+    const base = Math.max(this.base, snapshot.index - retain)
+    if (base === this.base) return
+    this.baseTerm = this.termAt(base)
+    this.entries.splice(0, base - this.base)
+    this.base = base
+    while (this.memberships.length > 1 && this.memberships[1]!.index <= base) this.memberships.shift()
   }
 
   /** Replaces the log with a snapshot (section 7). `stable` is 0 until the snapshot is durable. */
   reset(snapshot: Snapshot): void {
-    this.#entries = []
-    this.#base = snapshot.index
-    this.#baseTerm = snapshot.term
-    this.#memberships = [{ index: snapshot.index, membership: snapshot.membership }]
+    this.entries = []
+    this.base = snapshot.index
+    this.baseTerm = snapshot.term
+    this.memberships = [{ index: snapshot.index, membership: snapshot.membership }]
     this.snapshot = snapshot
-    this.#commit = snapshot.index
+    this.commitIndex = snapshot.index
     this.applying = snapshot.index
     this.applied = snapshot.index
-    this.#stable = 0
+    this.stableIndex = 0
     this.unsaved = snapshot.index + 1
   }
 }

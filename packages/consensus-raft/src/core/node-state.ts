@@ -62,14 +62,14 @@ export class NodeState {
   reportedLogEnd: LogEnd = NO_LOG
   readonly outbox: Outbox
   readonly clock: MonotonicClock
-  readonly #random: () => number
+  private readonly random: () => number
   term: number
   vote: MemberId
   role: Role = 'follower'
   leader: MemberId = 0
   /** When the election timer fires and when the leader was last heard from, in core time. */
   electionAt = 0
-  #timeout = 0
+  private timeout = 0
   contactAt = 0
   elections = 0
   /** The first incarnation seen for each member. */
@@ -83,7 +83,7 @@ export class NodeState {
     this.options = resolveOptions(options)
     this.id = this.options.id
     this.incarnation = this.options.incarnation
-    this.#random = random
+    this.random = random
     const { log, hardState, written } = restoreLog(this.id, restored)
     this.log = log
     this.knownCommit = restored.applied ?? 0
@@ -124,17 +124,17 @@ export class NodeState {
 
   /** Picks a new randomized election timeout and starts it. Doing so for each election resolves split votes (5.2). */
   resetElectionTimer(minimum: number = this.options.electionTimeout): void {
-    this.#timeout = randomizedTimeout(minimum, this.#random())
+    this.timeout = randomizedTimeout(minimum, this.random())
     this.restartElectionTimer()
   }
 
   /** Makes the election timer fire at a random time within `within` milliseconds. */
   expediteElection(within: number): void {
-    this.electionAt = Math.min(this.electionAt, this.now + this.#random() * within)
+    this.electionAt = Math.min(this.electionAt, this.now + this.random() * within)
   }
 
   restartElectionTimer(): void {
-    this.electionAt = this.now + this.#timeout
+    this.electionAt = this.now + this.timeout
   }
 
   send(type: MessageType, to: MemberId, fields: MessageFields, term: number = this.term): void {

@@ -28,45 +28,45 @@ const dropFirst = (list: unknown[], count: number): void => {
  * every write that was pending at their creation is durable. If no write is pending, they are sent immediately.
  */
 export class Outbox {
-  readonly #owner: MemberId
-  readonly #log: RaftLog
-  #ready: Message[] = []
-  #held: HeldMessage[] = []
-  #writing: PendingWrite[] = []
+  private readonly owner: MemberId
+  private readonly log: RaftLog
+  private ready: Message[] = []
+  private held: HeldMessage[] = []
+  private writing: PendingWrite[] = []
   /** Sequence number of the next batch. */
-  #next = 1
+  private next = 1
   /** The last batch issued that needs an fsync, and the last batch that is durable. */
-  #synced = 0
-  #durable = 0
-  #written: HardState
-  #rewrite = false
-  #snapshot: Snapshot | undefined
+  private synced = 0
+  private durable = 0
+  private written: HardState
+  private rewrite = false
+  private snapshot: Snapshot | undefined
 
   constructor(owner: MemberId, log: RaftLog, written: HardState) {
-    this.#owner = owner
-    this.#log = log
-    this.#written = written
+    this.owner = owner
+    this.log = log
+    this.written = written
   }
 
   /** Queues a message for the next `take`. */
   send(message: Message): void {
-    this.#ready.push(message)
+    this.ready.push(message)
   }
 
   /** Queues a message until all pending writes are durable. `term` and `vote` are the node's current values. */
   hold(message: Message, term: number, vote: MemberId): void {
     const dirty =
-      this.#rewrite ||
-      this.#snapshot !== undefined ||
-      this.#log.unsaved <= this.#log.last ||
-      term !== this.#written.term ||
-      vote !== this.#written.vote
-    const sequence = dirty ? this.#next : this.#synced
-    if (sequence <= this.#durable) {
-      this.#ready.push(message)
+      this.rewrite ||
+      this.snapshot !== undefined ||
+      this.log.unsaved <= this.log.last ||
+      term !== this.written.term ||
+      vote !== this.written.vote
+    const sequence = dirty ? this.next : this.synced
+    if (sequence <= this.durable) {
+      this.ready.push(message)
       return
     }
-    const last = this.#held[this.#held.length - 1]
+    const last = this.held[this.held.length - 1]
     if (
       last !== undefined &&
       last.sequence === sequence &&
@@ -78,82 +78,82 @@ export class Outbox {
       !message.reject
     ) {
       // Coalesce the acknowledgements of appends that share a write.
-      if (message.index >= last.message.index) this.#held[this.#held.length - 1] = { sequence, message }
+      if (message.index >= last.message.index) this.held[this.held.length - 1] = { sequence, message }
       return
     }
-    this.#held.push({ sequence, message })
+    this.held.push({ sequence, message })
   }
 
   /** Records that a snapshot replaced the log, so writes in flight no longer make any entry stable. */
   snapshotRestored(snapshot: Snapshot): void {
-    this.#snapshot = snapshot
-    for (const batch of this.#writing) batch.lastIndex = 0
+    this.snapshot = snapshot
+    for (const batch of this.writing) batch.lastIndex = 0
   }
 
   /** Records that entries from `index` on were replaced, so writes in flight do not make them stable. */
   truncated(index: number): void {
-    for (const batch of this.#writing) if (batch.lastIndex >= index) batch.lastIndex = index - 1
+    for (const batch of this.writing) if (batch.lastIndex >= index) batch.lastIndex = index - 1
   }
 
   /** Includes the hard state in the next batch even if it is unchanged. */
   rewriteHardState(): void {
-    this.#rewrite = true
+    this.rewrite = true
   }
 
   takeMessages(): readonly Message[] {
-    const messages = this.#ready
+    const messages = this.ready
     if (messages.length === 0) return NO_MESSAGES
-    this.#ready = []
+    this.ready = []
     return messages
   }
 
   takePersist(term: number, vote: MemberId, commit: number): Persist | undefined {
-    const written = this.#written
-    const voted = this.#rewrite || term !== written.term || vote !== written.vote
-    this.#rewrite = false
-    const entries = this.#log.takeUnsaved()
-    const snapshot = this.#snapshot
-    if (term < written.term) throw new RaftInvariantError('TERM_WENT_BACK', this.#owner, `from ${written.term} to ${term}`)
+    const written = this.written
+    const voted = this.rewrite || term !== written.term || vote !== written.vote
+    this.rewrite = false
+    const entries = this.log.takeUnsaved()
+    const snapshot = this.snapshot
+    if (term < written.term) throw new RaftInvariantError('TERM_WENT_BACK', this.owner, `from ${written.term} to ${term}`)
     if (!voted && commit === written.commit && entries.length === 0 && snapshot === undefined) return undefined
     const sync = voted || entries.length > 0 || snapshot !== undefined
-    const sequence = this.#next++
+    const sequence = this.next++
     let hardState: HardState | undefined
     if (voted || commit !== written.commit) {
       hardState = { term, vote, commit }
-      this.#written = hardState
+      this.written = hardState
     }
-    this.#snapshot = undefined
-    if (sync) this.#synced = sequence
-    this.#writing.push({ sequence, lastIndex: entries.length > 0 || snapshot !== undefined ? this.#log.last : 0 })
+    this.snapshot = undefined
+    if (sync) this.synced = sequence
+    this.writing.push({ sequence, lastIndex: entries.length > 0 || snapshot !== undefined ? this.log.last : 0 })
     return { sequence, hardState, snapshot, entries, sync }
   }
 
   /** Marks batches up to `sequence` as durable and releases the held messages. Returns those addressed to this node. */
   persisted(sequence: number): readonly Message[] {
-    if (!Number.isSafeInteger(sequence) || sequence >= this.#next)
-      throw new RaftInvariantError('UNKNOWN_SEQUENCE', this.#owner, `batch ${sequence} was never issued`)
-    if (sequence <= this.#durable) return NO_MESSAGES
-    this.#durable = sequence
+    if (!Number.isSafeInteger(sequence) || sequence >= this.next)
+      throw new RaftInvariantError('UNKNOWN_SEQUENCE', this.owner, `batch ${sequence} was never issued`)
+    if (sequence <= this.durable) return NO_MESSAGES
+    this.durable = sequence
     let batches = 0
-    while (batches < this.#writing.length && this.#writing[batches]!.sequence <= sequence) {
-      const { lastIndex } = this.#writing[batches++]!
-      if (lastIndex > 0) this.#log.stableTo(lastIndex)
+    while (batches < this.writing.length && this.writing[batches]!.sequence <= sequence) {
+      const { lastIndex } = this.writing[batches++]!
+      if (lastIndex > 0) this.log.stableTo(lastIndex)
     }
-    dropFirst(this.#writing, batches)
+    dropFirst(this.writing, batches)
     let own: Message[] | undefined
     let released = 0
-    while (released < this.#held.length && this.#held[released]!.sequence <= sequence) {
-      const { message } = this.#held[released++]!
-      if (message.to === this.#owner) own = [...(own ?? []), message]
-      else this.#ready.push(message)
+    while (released < this.held.length && this.held[released]!.sequence <= sequence) {
+      const { message } = this.held[released++]!
+      if (message.to === this.owner) own = [...(own ?? []), message]
+      else this.ready.push(message)
     }
-    dropFirst(this.#held, released)
+    dropFirst(this.held, released)
     return own ?? NO_MESSAGES
   }
 
   /** Discards all unsent messages. */
   discardMessages(): void {
-    this.#ready = []
-    this.#held = []
+    this.ready = []
+    this.held = []
   }
 }

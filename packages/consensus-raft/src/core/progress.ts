@@ -47,17 +47,17 @@ export class Progress {
   becomeProbe(): void {
     // Assume that a pending snapshot arrived. If it did not, the first probe is rejected.
     this.next = this.state === 'snapshot' ? Math.max(this.match, this.pendingSnapshot) + 1 : this.match + 1
-    this.#enter('probe')
+    this.enter('probe')
     this.sentCommit = Math.min(this.sentCommit, this.next - 1)
   }
 
   becomeReplicate(): void {
-    this.#enter('replicate')
+    this.enter('replicate')
     this.next = this.match + 1
   }
 
   becomeSnapshot(index: number, now: number): void {
-    this.#enter('snapshot')
+    this.enter('snapshot')
     this.mustSend = false
     this.pendingSnapshot = index
     this.snapshotSentAt = now
@@ -105,7 +105,7 @@ export class Progress {
     return true
   }
 
-  #enter(state: ProgressState): void {
+  private enter(state: ProgressState): void {
     this.state = state
     this.paused = false
     this.largeProbeInFlight = false

@@ -33,15 +33,15 @@ const isFromLeader = ({ type }: Message): boolean => type === 'append' || type =
  * `now` is in milliseconds and may come from any clock. Safety does not depend on it; see `clock.ts`.
  */
 export class RaftCore {
-  readonly #node: NodeState
-  readonly #election: Election
-  readonly #follower: Follower
-  readonly #admission: Admission
+  private readonly node: NodeState
+  private readonly election: Election
+  private readonly follower: Follower
+  private readonly admission: Admission
   /** Set while this node is the leader. */
-  #leader: Leader | undefined
-  #reportedRole: RoleState
-  #reportedMembership: { index: number; membership: Membership }
-  #reportDisowned = false
+  private leader: Leader | undefined
+  private reportedRole: RoleState
+  private reportedMembership: { index: number; membership: Membership }
+  private reportDisowned = false
 
   /**
    * @param random returns numbers in [0, 1), for election timeouts
@@ -49,19 +49,19 @@ export class RaftCore {
    */
   constructor(options: RaftOptions, restored: Restored, random: () => number, now: number) {
     const node = new NodeState(options, restored, random, now)
-    this.#node = node
-    this.#election = new Election(node)
-    this.#follower = new Follower(node)
-    this.#reportedRole = { role: node.role, term: node.term, leader: node.leader }
-    this.#reportedMembership = node.log.membershipAt
-    this.#admission = new Admission(node, restored)
+    this.node = node
+    this.election = new Election(node)
+    this.follower = new Follower(node)
+    this.reportedRole = { role: node.role, term: node.term, leader: node.leader }
+    this.reportedMembership = node.log.membershipAt
+    this.admission = new Admission(node, restored)
     const { membership } = node.log
     // A single voter campaigns immediately.
     if (membership.voters.length === 1 && node.promotable && !isJoint(membership)) node.electionAt = node.now
   }
 
   get id(): MemberId {
-    return this.#node.id
+    return this.node.id
   }
 
   /**
@@ -69,16 +69,16 @@ export class RaftCore {
    * driver need not reset an armed timer: an early `tick` does nothing, and the driver then arms the next one.
    */
   get deadline(): number {
-    const node = this.#node
+    const node = this.node
     if (node.silent === 'disowned') return Number.POSITIVE_INFINITY
-    let at = this.#admission.deadline
-    if (this.#leader !== undefined) at = Math.min(at, this.#leader.deadline)
+    let at = this.admission.deadline
+    if (this.leader !== undefined) at = Math.min(at, this.leader.deadline)
     else if (node.silent === 'no' && (node.promotable || node.leader !== 0)) at = Math.min(at, node.electionAt)
     return at === Number.POSITIVE_INFINITY ? at : node.clock.toDriverTime(at)
   }
 
   get status(): CoreStatus {
-    const node = this.#node
+    const node = this.node
     const { log } = node
     return {
       id: node.id,
@@ -92,36 +92,36 @@ export class RaftCore {
       lastIndex: log.last,
       lastTerm: log.lastTerm,
       stable: log.stable,
-      uncommittedBytes: this.#leader?.uncommittedBytes ?? 0,
+      uncommittedBytes: this.leader?.uncommittedBytes ?? 0,
       membership: log.membership,
       membershipIndex: log.membershipAt.index,
-      transferTo: this.#leader?.transferTo ?? 0,
+      transferTo: this.leader?.transferTo ?? 0,
       silent: node.silent,
       elections: node.elections,
-      peers: this.#leader?.peers ?? [],
+      peers: this.leader?.peers ?? [],
     }
   }
 
   /** Returns the only incarnation that this node accepts for a member, if it has settled on one. */
   incarnationOf(id: MemberId): number | undefined {
-    return incarnationOf(this.#node.log.membership, id) ?? this.#node.incarnations.get(id)
+    return incarnationOf(this.node.log.membership, id) ?? this.node.incarnations.get(id)
   }
 
   /** Returns the entry at an index, unless it has been compacted. */
   entryAt(index: number): Entry | undefined {
-    return this.#node.log.entryAt(index)
+    return this.node.log.entryAt(index)
   }
 
   /** Runs the timers that are due: elections, heartbeats, quorum checks and transfer timeouts. */
   tick(now: number): void {
-    const node = this.#node
+    const node = this.node
     node.clock.advance(now)
     if (node.silent === 'disowned') return
-    this.#admission.tick()
+    this.admission.tick()
     if (node.silent !== 'no') return
-    if (this.#leader !== undefined) this.#leader.tick()
+    if (this.leader !== undefined) this.leader.tick()
     else if (node.clock.isDue(node.electionAt)) {
-      if (node.promotable) this.#campaign()
+      if (node.promotable) this.campaign()
       else {
         // A node that cannot campaign still forgets an unresponsive leader, because it may have been removed.
         node.leader = 0
@@ -135,83 +135,83 @@ export class RaftCore {
    * @throws RaftInvariantError if this node's own state violates an invariant; the node must stop
    */
   receive(message: Message, now: number): DropReason | undefined {
-    const node = this.#node
+    const node = this.node
     node.clock.advance(now)
     if (!isWellFormed(message)) return 'malformed'
     if (message.to !== node.id) return 'wrong-receiver'
     if (message.from === node.id) return 'unknown-sender'
     if (node.silent === 'disowned') return 'silent'
-    if (message.type === 'disown') return this.#handleDisown(message)
-    if (this.#hasWrongIncarnation(message)) {
+    if (message.type === 'disown') return this.handleDisown(message)
+    if (this.hasWrongIncarnation(message)) {
       node.send('disown', message.from, { context: message.incarnation })
       return 'amnesiac-sender'
     }
-    if (isProbe(message)) return this.#handleProbe(message)
+    if (isProbe(message)) return this.handleProbe(message)
     if (node.silent !== 'no') {
-      if (this.#admission.isOverdue && isFromLeader(message)) this.#becomeDisowned()
+      if (this.admission.isOverdue && isFromLeader(message)) this.becomeDisowned()
       return 'silent'
     }
     if (message.term > node.term) {
-      if (!this.#enterTerm(message)) return 'leased'
+      if (!this.enterTerm(message)) return 'leased'
     } else if (message.term < node.term) {
-      return this.#rejectStaleTerm(message)
+      return this.rejectStaleTerm(message)
     }
-    return this.#dispatch(message)
+    return this.dispatch(message)
   }
 
   /**
    * Whether the sender lost its disk and restarted under its old id. Only the incarnation recorded in the log is
    * accepted or, if the log has none, the first one seen.
    */
-  #hasWrongIncarnation({ from, incarnation }: Message): boolean {
-    const { log, incarnations } = this.#node
+  private hasWrongIncarnation({ from, incarnation }: Message): boolean {
+    const { log, incarnations } = this.node
     const known = this.incarnationOf(from)
     if (known !== undefined) return known !== incarnation
     if (isMember(log.membership, from)) incarnations.set(from, incarnation)
     return false
   }
 
-  #handleDisown(message: Message): DropReason | undefined {
+  private handleDisown(message: Message): DropReason | undefined {
     // The message is for another incarnation of this id, or is forged.
-    if (message.context !== this.#node.incarnation) return 'unexpected'
-    this.#becomeDisowned()
+    if (message.context !== this.node.incarnation) return 'unexpected'
+    this.becomeDisowned()
     return undefined
   }
 
-  #becomeDisowned(): void {
-    const node = this.#node
-    this.#leader = undefined
+  private becomeDisowned(): void {
+    const node = this.node
+    this.leader = undefined
     node.role = 'follower'
     node.leader = 0
     node.silent = 'disowned'
     node.outbox.discardMessages()
-    this.#reportDisowned = true
+    this.reportDisowned = true
   }
 
-  #handleProbe(message: Message): DropReason | undefined {
-    const outcome = this.#admission.handle(message, (id) => this.#leader?.markRestarted(id) ?? 0)
+  private handleProbe(message: Message): DropReason | undefined {
+    const outcome = this.admission.handle(message, (id) => this.leader?.markRestarted(id) ?? 0)
     if (outcome !== 'disowned') return outcome
-    this.#becomeDisowned()
+    this.becomeDisowned()
     return undefined
   }
 
   /** Handles a message from a later term (5.1). Returns false for a vote request that the leader lease rejects. */
-  #enterTerm(message: Message): boolean {
+  private enterTerm(message: Message): boolean {
     const { type, term, from } = message
     if (type === 'vote' || type === 'pre-vote') {
-      if (this.#election.isLeased(message)) return false
+      if (this.election.isLeased(message)) return false
       // A pre-vote names a term that has not started yet.
       if (type === 'pre-vote') return true
     } else if (type === 'pre-vote-result' && !message.reject) {
       return true
     }
-    this.#becomeFollower(term, isFromLeader(message) ? from : 0)
+    this.becomeFollower(term, isFromLeader(message) ? from : 0)
     return true
   }
 
   /** Rejects a message from an earlier term, so that a stale leader or candidate learns the current term. */
-  #rejectStaleTerm(message: Message): DropReason {
-    const node = this.#node
+  private rejectStaleTerm(message: Message): DropReason {
+    const node = this.node
     const { type, from, index } = message
     if (isFromLeader(message)) node.sendDurably('append-result', from, { index, reject: true })
     else if (type === 'vote') node.sendDurably('vote-result', from, { reject: true })
@@ -219,82 +219,82 @@ export class RaftCore {
     return 'stale-term'
   }
 
-  #dispatch(message: Message): DropReason | undefined {
+  private dispatch(message: Message): DropReason | undefined {
     switch (message.type) {
       case 'append':
       case 'heartbeat':
       case 'snapshot':
-        return this.#handleLeaderMessage(message)
+        return this.handleLeaderMessage(message)
       case 'vote':
       case 'pre-vote':
-        this.#election.handleRequest(message)
+        this.election.handleRequest(message)
         return undefined
       case 'vote-result':
       case 'pre-vote-result':
-        return this.#handleVoteResponse(message)
+        return this.handleVoteResponse(message)
       case 'append-result':
       case 'heartbeat-result':
-        return this.#leader === undefined ? 'not-leader' : this.#leader.handleResponse(message)
+        return this.leader === undefined ? 'not-leader' : this.leader.handleResponse(message)
       case 'timeout-now':
-        return this.#handleTimeoutNow(message)
+        return this.handleTimeoutNow(message)
       case 'read-index':
-        return this.#handleReadIndex(message)
+        return this.handleReadIndex(message)
       case 'read-index-result':
-        if (message.from !== this.#node.leader) return 'unexpected'
-        this.#node.reads.push({ context: message.context, index: message.index })
+        if (message.from !== this.node.leader) return 'unexpected'
+        this.node.reads.push({ context: message.context, index: message.index })
         return undefined
       default:
         return 'unexpected'
     }
   }
 
-  #handleLeaderMessage(message: Message): DropReason | undefined {
-    const node = this.#node
+  private handleLeaderMessage(message: Message): DropReason | undefined {
+    const node = this.node
     if (node.role === 'leader' || (node.leader !== 0 && node.leader !== message.from)) return 'second-leader'
-    if (node.role !== 'follower') this.#becomeFollower(node.term, message.from)
+    if (node.role !== 'follower') this.becomeFollower(node.term, message.from)
     node.leader = message.from
     node.contactAt = node.now
     node.restartElectionTimer()
-    if (message.type === 'append') this.#follower.handleAppend(message)
-    else if (message.type === 'snapshot') this.#follower.snapshot(message)
+    if (message.type === 'append') this.follower.handleAppend(message)
+    else if (message.type === 'snapshot') this.follower.snapshot(message)
     else {
-      const dropped = this.#follower.handleHeartbeat(message)
-      if (dropped !== undefined) this.#becomeDisowned()
+      const dropped = this.follower.handleHeartbeat(message)
+      if (dropped !== undefined) this.becomeDisowned()
       return dropped
     }
     return undefined
   }
 
-  #handleVoteResponse(message: Message): DropReason | undefined {
-    const outcome = this.#election.handleResponse(message)
+  private handleVoteResponse(message: Message): DropReason | undefined {
+    const outcome = this.election.handleResponse(message)
     if (outcome === 'won') {
-      if (this.#node.role === 'pre-candidate') this.#election.campaign(false)
-      else this.#becomeLeader()
+      if (this.node.role === 'pre-candidate') this.election.campaign(false)
+      else this.becomeLeader()
     } else if (outcome === 'lost') {
-      this.#becomeFollower(this.#node.term, 0)
+      this.becomeFollower(this.node.term, 0)
     } else if (outcome !== 'pending') {
       return outcome
     }
     return undefined
   }
 
-  #handleTimeoutNow(message: Message): DropReason | undefined {
-    const node = this.#node
+  private handleTimeoutNow(message: Message): DropReason | undefined {
+    const node = this.node
     if (node.role !== 'follower' || node.leader !== message.from) return 'unexpected'
     if (!node.promotable) return 'unexpected'
     // Skip pre-vote, because the leader itself requested this election (3.10).
-    this.#election.campaign(true)
+    this.election.campaign(true)
     return undefined
   }
 
-  #campaign(): void {
-    if (!this.#node.options.preVote || this.#election.preCampaign() === 'won') this.#election.campaign(false)
+  private campaign(): void {
+    if (!this.node.options.preVote || this.election.preCampaign() === 'won') this.election.campaign(false)
   }
 
-  #becomeFollower(term: number, leader: MemberId): void {
-    const node = this.#node
-    this.#leader = undefined
-    this.#election.clear()
+  private becomeFollower(term: number, leader: MemberId): void {
+    const node = this.node
+    this.leader = undefined
+    this.election.clear()
     if (term > node.term) {
       node.term = term
       node.vote = 0
@@ -305,22 +305,22 @@ export class RaftCore {
     node.resetElectionTimer()
   }
 
-  #becomeLeader(): void {
-    const node = this.#node
-    this.#election.clear()
+  private becomeLeader(): void {
+    const node = this.node
+    this.election.clear()
     node.role = 'leader'
     node.leader = node.id
-    this.#leader = new Leader(node, () => this.#becomeFollower(node.term, 0))
+    this.leader = new Leader(node, () => this.becomeFollower(node.term, 0))
   }
 
-  #notLeader(): ProposeResult {
-    return { accepted: false, reason: 'not-leader', leader: this.#node.leader }
+  private notLeader(): ProposeResult {
+    return { accepted: false, reason: 'not-leader', leader: this.node.leader }
   }
 
   /** Leader only. Appends all payloads as `normal` entries, or none. They are sent together at the next `take`. */
   propose(payloads: readonly Uint8Array[], now: number): ProposeResult {
-    this.#node.clock.advance(now)
-    return this.#leader?.propose(payloads) ?? this.#notLeader()
+    this.node.clock.advance(now)
+    return this.leader?.propose(payloads) ?? this.notLeader()
   }
 
   /**
@@ -330,8 +330,8 @@ export class RaftCore {
    * leader that removes itself transfers leadership once the change is committed.
    */
   proposeConfig(payload: Uint8Array, target: MembershipTarget | undefined, now: number): ProposeResult {
-    this.#node.clock.advance(now)
-    return this.#leader?.proposeConfig(payload, target) ?? this.#notLeader()
+    this.node.clock.advance(now)
+    return this.leader?.proposeConfig(payload, target) ?? this.notLeader()
   }
 
   /**
@@ -339,8 +339,8 @@ export class RaftCore {
    * Proposals are rejected until another leader is elected or T has passed.
    */
   transfer(to: MemberId, now: number): ProposeResult {
-    this.#node.clock.advance(now)
-    return this.#leader?.transfer(to) ?? this.#notLeader()
+    this.node.clock.advance(now)
+    return this.leader?.transfer(to) ?? this.notLeader()
   }
 
   /**
@@ -349,21 +349,21 @@ export class RaftCore {
    * integers and must not repeat for an id, even across restarts, so start at a random number.
    */
   readIndex(context: number, now: number): ProposeResult {
-    const node = this.#node
+    const node = this.node
     node.clock.advance(now)
-    if (this.#leader !== undefined) {
-      if (!this.#leader.read(node.id, context)) return { accepted: false, reason: 'too-many-reads', leader: node.id }
+    if (this.leader !== undefined) {
+      if (!this.leader.read(node.id, context)) return { accepted: false, reason: 'too-many-reads', leader: node.id }
     } else if (node.leader !== 0 && node.silent === 'no') {
       node.send('read-index', node.leader, { context })
     } else {
-      return this.#notLeader()
+      return this.notLeader()
     }
     return { accepted: true, index: node.log.commit, term: node.term }
   }
 
-  #handleReadIndex(message: Message): DropReason | undefined {
-    if (this.#leader === undefined) return 'not-leader'
-    return this.#leader.read(message.from, message.context) ? undefined : 'too-many-reads'
+  private handleReadIndex(message: Message): DropReason | undefined {
+    if (this.leader === undefined) return 'not-leader'
+    return this.leader.read(message.from, message.context) ? undefined : 'too-many-reads'
   }
 
   /**
@@ -371,30 +371,30 @@ export class RaftCore {
    * @throws RaftInvariantError for a batch that was never issued
    */
   persisted(sequence: number, now: number): void {
-    const node = this.#node
+    const node = this.node
     node.clock.advance(now)
     const own = node.outbox.persisted(sequence)
     if (node.silent === 'disowned') return
-    for (const message of own) if (message.term === node.term && message.type === 'vote-result') this.#handleVoteResponse(message)
-    this.#leader?.persisted()
+    for (const message of own) if (message.term === node.term && message.type === 'vote-result') this.handleVoteResponse(message)
+    this.leader?.persisted()
   }
 
   /** Reports that the state machine has durably applied all entries up to `index`. This bounds compaction. */
   applied(index: number): void {
-    const { log } = this.#node
+    const { log } = this.node
     log.applied = Math.max(log.applied, Math.min(index, log.applying))
   }
 
   /** Reports that the state machine has durably installed the snapshot from `Effects.install`. */
   installed(index: number, now: number): void {
-    this.#node.clock.advance(now)
-    if (this.#node.silent !== 'no') return
-    this.#follower.installed(index)
+    this.node.clock.advance(now)
+    if (this.node.silent !== 'no') return
+    this.follower.installed(index)
   }
 
   /** Reports that installation failed. The core discards the snapshot and accepts the leader's next one. */
   installFailed(index: number): void {
-    this.#follower.installFailed(index)
+    this.follower.installFailed(index)
   }
 
   /**
@@ -402,7 +402,7 @@ export class RaftCore {
    * @throws RangeError if the index is compacted or not applied
    */
   snapshotAt(index: number, data: Uint8Array): Snapshot {
-    const { log } = this.#node
+    const { log } = this.node
     const term = log.termAt(index)
     if (index > log.applied || term <= 0) throw new RangeError(`cannot snapshot at index ${index}: applied up to ${log.applied}`)
     return { index, term, membership: log.membershipAsOf(index), data }
@@ -413,7 +413,7 @@ export class RaftCore {
    * the snapshot. Call it only after the snapshot is durable in the write-ahead log. An outdated snapshot is ignored.
    */
   compact(snapshot: Snapshot, retain: number): void {
-    const { log } = this.#node
+    const { log } = this.node
     if (snapshot.index > log.applied || log.termAt(snapshot.index) !== snapshot.term) return
     if (snapshot.index <= (log.snapshot?.index ?? 0)) return
     log.compact(snapshot, Math.max(0, Math.floor(retain)))
@@ -421,7 +421,7 @@ export class RaftCore {
 
   /** Reports that the transport could not reach a peer. The leader stops pipelining and probes it. */
   unreachable(id: MemberId): void {
-    this.#leader?.unreachable(id)
+    this.leader?.unreachable(id)
   }
 
   /**
@@ -429,20 +429,20 @@ export class RaftCore {
    * read confirmations are generated here, so that a batch's proposals, commits and reads share messages.
    */
   take(now: number): Effects | undefined {
-    const node = this.#node
+    const node = this.node
     node.clock.advance(now)
-    this.#leader?.flush()
+    this.leader?.flush()
     const { outbox, log } = node
     const persist = node.silent === 'disowned' ? undefined : outbox.takePersist(node.term, node.vote, log.commit)
     const messages = outbox.takeMessages()
     const committed = log.takeCommitted()
-    const install = this.#follower.takeInstall()
+    const install = this.follower.takeInstall()
     const { reads } = node
-    const reported = this.#reportedRole
+    const reported = this.reportedRole
     const roleChanged = reported.role !== node.role || reported.term !== node.term || reported.leader !== node.leader
     const membershipAt = log.membershipAt
-    const membershipChanged = membershipAt !== this.#reportedMembership
-    const disowned = this.#reportDisowned
+    const membershipChanged = membershipAt !== this.reportedMembership
+    const disowned = this.reportDisowned
     if (
       persist === undefined &&
       messages.length === 0 &&
@@ -455,19 +455,19 @@ export class RaftCore {
     )
       return undefined
     if (reads.length > 0) node.reads = []
-    if (roleChanged) this.#reportedRole = { role: node.role, term: node.term, leader: node.leader }
+    if (roleChanged) this.reportedRole = { role: node.role, term: node.term, leader: node.leader }
     if (membershipChanged) {
-      this.#reportedMembership = membershipAt
+      this.reportedMembership = membershipAt
       for (const id of node.incarnations.keys()) if (!isMember(membershipAt.membership, id)) node.incarnations.delete(id)
     }
-    this.#reportDisowned = false
+    this.reportDisowned = false
     return {
       persist,
       messages,
       committed,
       install,
       reads: reads.length > 0 ? reads : NO_READS,
-      role: roleChanged ? this.#reportedRole : undefined,
+      role: roleChanged ? this.reportedRole : undefined,
       membership: membershipChanged ? membershipAt : undefined,
       disowned,
     }

@@ -14,68 +14,68 @@ export interface PendingRead {
  * Rounds restart in each term, which is safe because responses from other terms are dropped.
  */
 export class ReadQueue {
-  readonly #limit: number
+  private readonly limit: number
   /** Reads that arrived before the leader committed an entry of its term, while its commit index may be stale. */
-  #postponed: { from: MemberId; context: number }[] = []
-  #waiting: PendingRead[] = []
-  #round = 0
-  #sentRound = 0
+  private postponed: { from: MemberId; context: number }[] = []
+  private waiting: PendingRead[] = []
+  private lastRound = 0
+  private sentRound = 0
 
   constructor(limit: number) {
-    this.#limit = limit
+    this.limit = limit
   }
 
   /** The latest round, which heartbeats carry. */
   get round(): number {
-    return this.#round
+    return this.lastRound
   }
 
   get full(): boolean {
-    return this.#postponed.length + this.#waiting.length >= this.#limit
+    return this.postponed.length + this.waiting.length >= this.limit
   }
 
   /** Whether a round was opened that no heartbeat has carried yet. */
   get hasUnsentRound(): boolean {
-    return this.#sentRound < this.#round
+    return this.sentRound < this.lastRound
   }
 
   postpone(from: MemberId, context: number): void {
-    this.#postponed.push({ from, context })
+    this.postponed.push({ from, context })
   }
 
   /** Adds a read at `index` to the unsent round, opening one if necessary. */
   add(from: MemberId, context: number, index: number): void {
-    if (!this.hasUnsentRound) this.#round++
-    this.#waiting.push({ from, context, index, round: this.#round })
+    if (!this.hasUnsentRound) this.lastRound++
+    this.waiting.push({ from, context, index, round: this.lastRound })
   }
 
   markSent(): void {
-    this.#sentRound = this.#round
+    this.sentRound = this.lastRound
   }
 
   /** Starts the postponed reads once the leader has committed an entry of its term. */
   startPostponed(index: number): void {
-    const postponed = this.#postponed
+    const postponed = this.postponed
     if (postponed.length === 0) return
-    this.#postponed = []
+    this.postponed = []
     for (const { from, context } of postponed) this.add(from, context, index)
   }
 
   /** Removes and returns the reads confirmed by a quorum's acknowledgement of `round`. */
   confirm(round: number): readonly PendingRead[] {
     let count = 0
-    while (count < this.#waiting.length && this.#waiting[count]!.round <= round) count++
-    return count === 0 ? [] : this.#waiting.splice(0, count)
+    while (count < this.waiting.length && this.waiting[count]!.round <= round) count++
+    return count === 0 ? [] : this.waiting.splice(0, count)
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.length === 0
+    return this.waiting.length === 0
   }
 
   clear(): void {
-    this.#postponed = []
-    this.#waiting = []
-    this.#round = 0
-    this.#sentRound = 0
+    this.postponed = []
+    this.waiting = []
+    this.lastRound = 0
+    this.sentRound = 0
   }
 }

@@ -23,41 +23,41 @@ import type { MemberId, Message } from './types.ts'
  * therefore safe only if all other members are running when the node starts.
  */
 export class RestartProbe {
-  readonly #node: NodeState
-  readonly #missing: Set<MemberId>
-  readonly #startedAt: number
+  private readonly node: NodeState
+  private readonly missing: Set<MemberId>
+  private readonly startedAt: number
   sendAt: number
 
   constructor(node: NodeState) {
-    this.#node = node
-    this.#missing = new Set(allMembers({ ...node.log.membership, learners: [] }))
-    this.#missing.delete(node.id)
-    this.#startedAt = node.now
+    this.node = node
+    this.missing = new Set(allMembers({ ...node.log.membership, learners: [] }))
+    this.missing.delete(node.id)
+    this.startedAt = node.now
     this.sendAt = node.now
   }
 
   /** Whether this member must still wait before it participates. */
   get mustWait(): boolean {
-    return this.#missing.size > 0 && !this.#hasElapsed(1)
+    return this.missing.size > 0 && !this.hasElapsed(1)
   }
 
   /** Whether the probe has nothing more to learn. */
   get isDone(): boolean {
-    return this.#hasElapsed(RESTART_PROBE_TIMEOUTS) || (this.#missing.size === 0 && !this.#node.isBehind)
+    return this.hasElapsed(RESTART_PROBE_TIMEOUTS) || (this.missing.size === 0 && !this.node.isBehind)
   }
 
   send(): void {
-    const node = this.#node
+    const node = this.node
     this.sendAt = node.now + node.options.heartbeat
-    for (const id of this.#missing) node.send('restart-probe', id, {})
+    for (const id of this.missing) node.send('restart-probe', id, {})
   }
 
   /** Handles a response. Returns false if this member has acknowledged entries that its log does not contain. */
   handleResponse({ from, term, index, commit, hint, logTerm }: Message): boolean {
-    const node = this.#node
+    const node = this.node
     // Only a leader reports a match index, and acknowledged entries are never truncated within a term.
     if (index > 0 && (term > node.term || (term === node.term && index > node.log.last))) return false
-    this.#missing.delete(from)
+    this.missing.delete(from)
     node.knownCommit = Math.max(node.knownCommit, commit)
     const { reportedLogEnd: longest } = node
     if (logTerm > longest.term || (logTerm === longest.term && hint > longest.index))
@@ -72,7 +72,7 @@ export class RestartProbe {
     return true
   }
 
-  #hasElapsed(timeouts: number): boolean {
-    return this.#node.now >= this.#startedAt + timeouts * this.#node.options.electionTimeout
+  private hasElapsed(timeouts: number): boolean {
+    return this.node.now >= this.startedAt + timeouts * this.node.options.electionTimeout
   }
 }

@@ -43,120 +43,120 @@ export interface ReplicaDeps {
  * messages and one log record. Behavior depends only on the order of events, and the replica waits only for the disk.
  */
 export class Replica {
-  readonly #deps: ReplicaDeps
-  readonly #core: RaftCore
-  #scheduled = false
-  #stopped = false
+  private readonly deps: ReplicaDeps
+  private readonly core: RaftCore
+  private scheduled = false
+  private stopped = false
 
   constructor(deps: ReplicaDeps) {
-    this.#deps = deps
-    this.#core = deps.core
+    this.deps = deps
+    this.core = deps.core
   }
 
   /** Call once, when the owner is ready to receive events. */
   start(): void {
-    this.#wake()
+    this.wake()
   }
 
   get status(): CoreStatus {
-    return this.#core.status
+    return this.core.status
   }
 
   receive(message: Message): DropReason | undefined {
-    if (this.#stopped) return 'silent'
-    return this.#step(() => this.#core.receive(message, this.#now))
+    if (this.stopped) return 'silent'
+    return this.step(() => this.core.receive(message, this.now))
   }
 
   propose(payloads: readonly Uint8Array[]): ProposeResult | undefined {
-    return this.#step(() => this.#core.propose(payloads, this.#now))
+    return this.step(() => this.core.propose(payloads, this.now))
   }
 
   proposeConfig(payload: Uint8Array, target: MembershipTarget | undefined): ProposeResult | undefined {
-    return this.#step(() => this.#core.proposeConfig(payload, target, this.#now))
+    return this.step(() => this.core.proposeConfig(payload, target, this.now))
   }
 
   transfer(): ProposeResult | undefined {
-    return this.#step(() => this.#core.transfer(0, this.#now))
+    return this.step(() => this.core.transfer(0, this.now))
   }
 
   /** Reports that the blocks of all entries up to `index` are durable. */
   applied(index: number): void {
-    this.#step(() => this.#core.applied(index))
+    this.step(() => this.core.applied(index))
   }
 
   installed(index: number): void {
-    this.#step(() => this.#core.installed(index, this.#now))
+    this.step(() => this.core.installed(index, this.now))
   }
 
   installFailed(index: number): void {
-    this.#step(() => this.#core.installFailed(index))
+    this.step(() => this.core.installFailed(index))
   }
 
   unreachable(member: number): void {
-    this.#step(() => this.#core.unreachable(member))
+    this.step(() => this.core.unreachable(member))
   }
 
   /** Compacts the log up to an applied index, first in the write-ahead log and then in memory. */
   async compact(index: number, data: Uint8Array, retain: number): Promise<void> {
-    const { log, channel } = this.#deps
-    if (this.#stopped) return
+    const { log, channel } = this.deps
+    if (this.stopped) return
     try {
-      const snapshot = this.#core.snapshotAt(index, data)
+      const snapshot = this.core.snapshotAt(index, data)
       await log.compact(channel, snapshot)
-      if (!this.#stopped) this.#step(() => this.#core.compact(snapshot, retain))
+      if (!this.stopped) this.step(() => this.core.compact(snapshot, retain))
     } catch (error) {
-      this.#fail(error)
+      this.fail(error)
     }
   }
 
   /** Performs the pending effects, so that a leadership transfer is still sent, and stops. */
   stop(): void {
-    if (!this.#stopped) this.#run()
-    this.#stopped = true
+    if (!this.stopped) this.run()
+    this.stopped = true
   }
 
-  get #now(): number {
-    return this.#deps.clock.monotonic()
+  private get now(): number {
+    return this.deps.clock.monotonic()
   }
 
-  #step<T>(task: () => T): T | undefined {
-    if (this.#stopped) return undefined
+  private step<T>(task: () => T): T | undefined {
+    if (this.stopped) return undefined
     try {
       return task()
     } catch (error) {
-      this.#fail(error)
+      this.fail(error)
       return undefined
     } finally {
-      this.#wake()
+      this.wake()
     }
   }
 
-  #wake(): void {
-    if (this.#scheduled || this.#stopped) return
-    this.#scheduled = true
+  private wake(): void {
+    if (this.scheduled || this.stopped) return
+    this.scheduled = true
     queueMicrotask(() => {
-      this.#scheduled = false
-      this.#run()
+      this.scheduled = false
+      this.run()
     })
   }
 
-  #run(): void {
-    if (this.#stopped) return
+  private run(): void {
+    if (this.stopped) return
     try {
-      for (let effects = this.#core.take(this.#now); effects !== undefined; effects = this.#core.take(this.#now)) {
-        this.#perform(effects)
-        if (this.#stopped) return
+      for (let effects = this.core.take(this.now); effects !== undefined; effects = this.core.take(this.now)) {
+        this.perform(effects)
+        if (this.stopped) return
       }
     } catch (error) {
-      this.#fail(error)
+      this.fail(error)
       return
     }
-    this.#deps.timers.set('raft', this.#core.deadline, () => this.#step(() => this.#core.tick(this.#now)))
+    this.deps.timers.set('raft', this.core.deadline, () => this.step(() => this.core.tick(this.now)))
   }
 
-  #perform({ persist, messages, committed, install, role, membership, disowned }: Effects): void {
-    const { events } = this.#deps
-    if (persist !== undefined) this.#persist(persist)
+  private perform({ persist, messages, committed, install, role, membership, disowned }: Effects): void {
+    const { events } = this.deps
+    if (persist !== undefined) this.persist(persist)
     for (const message of messages) events.send(message)
     // Report the role first, because it determines how the entries are handled.
     if (role !== undefined) events.role(role)
@@ -166,17 +166,17 @@ export class Replica {
     if (disowned) events.disowned()
   }
 
-  #persist({ sequence, hardState, snapshot, entries }: Persist): void {
-    const { log, channel } = this.#deps
+  private persist({ sequence, hardState, snapshot, entries }: Persist): void {
+    const { log, channel } = this.deps
     log.append(channel, { hardState, snapshot, entries }).then(
-      () => this.#step(() => this.#core.persisted(sequence, this.#now)),
-      (error) => this.#fail(error),
+      () => this.step(() => this.core.persisted(sequence, this.now)),
+      (error) => this.fail(error),
     )
   }
 
-  #fail(error: unknown): void {
-    if (this.#stopped) return
-    this.#stopped = true
-    this.#deps.events.failed(error instanceof Error ? error : new Error(String(error)))
+  private fail(error: unknown): void {
+    if (this.stopped) return
+    this.stopped = true
+    this.deps.events.failed(error instanceof Error ? error : new Error(String(error)))
   }
 }

@@ -8,15 +8,15 @@ interface ScheduledTask {
 
 /** The named deadlines of one channel, multiplexed on a single timer. If the timer fires early, it is rearmed. */
 export class Timers {
-  readonly #clock: Clock
-  readonly #tasks = new Map<string, ScheduledTask>()
-  #timer: Timer | undefined
-  #armed = Number.POSITIVE_INFINITY
-  #keepsAlive = false
-  #stopped = false
+  private readonly clock: Clock
+  private readonly tasks = new Map<string, ScheduledTask>()
+  private timer: Timer | undefined
+  private armed = Number.POSITIVE_INFINITY
+  private keepsAlive = false
+  private stopped = false
 
   constructor(clock: Clock) {
-    this.#clock = clock
+    this.clock = clock
   }
 
   /**
@@ -25,46 +25,46 @@ export class Timers {
    * @param keepAlive keeps the process alive, because a caller is waiting for the result
    */
   set(name: string, at: number, task: () => void, keepAlive = false): void {
-    if (this.#stopped) return
-    if (at === Number.POSITIVE_INFINITY) this.#tasks.delete(name)
-    else this.#tasks.set(name, { at, task, keepAlive })
+    if (this.stopped) return
+    if (at === Number.POSITIVE_INFINITY) this.tasks.delete(name)
+    else this.tasks.set(name, { at, task, keepAlive })
     // Letting the timer fire early is cheaper than rearming it on every heartbeat.
-    if (at < this.#armed || (keepAlive && !this.#keepsAlive)) this.#arm()
+    if (at < this.armed || (keepAlive && !this.keepsAlive)) this.arm()
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#tasks.clear()
-    this.#timer?.cancel()
-    this.#timer = undefined
+    this.stopped = true
+    this.tasks.clear()
+    this.timer?.cancel()
+    this.timer = undefined
   }
 
-  #arm(): void {
+  private arm(): void {
     let at = Number.POSITIVE_INFINITY
     let keepAlive = false
-    for (const scheduled of this.#tasks.values()) {
+    for (const scheduled of this.tasks.values()) {
       at = Math.min(at, scheduled.at)
       keepAlive ||= scheduled.keepAlive
     }
-    if (at === this.#armed && keepAlive === this.#keepsAlive) return
-    this.#timer?.cancel()
-    this.#timer = undefined
-    this.#armed = at
-    this.#keepsAlive = keepAlive
+    if (at === this.armed && keepAlive === this.keepsAlive) return
+    this.timer?.cancel()
+    this.timer = undefined
+    this.armed = at
+    this.keepsAlive = keepAlive
     if (at === Number.POSITIVE_INFINITY) return
-    this.#timer = this.#clock.setTimer(Math.max(0, at - this.#clock.monotonic()), () => this.#fire(), keepAlive)
+    this.timer = this.clock.setTimer(Math.max(0, at - this.clock.monotonic()), () => this.fire(), keepAlive)
   }
 
-  #fire(): void {
-    this.#timer = undefined
-    this.#armed = Number.POSITIVE_INFINITY
-    const now = this.#clock.monotonic()
-    const due = [...this.#tasks].filter(([, { at }]) => at <= now)
+  private fire(): void {
+    this.timer = undefined
+    this.armed = Number.POSITIVE_INFINITY
+    const now = this.clock.monotonic()
+    const due = [...this.tasks].filter(([, { at }]) => at <= now)
     for (const [name, scheduled] of due) {
-      if (this.#tasks.get(name) !== scheduled) continue
-      this.#tasks.delete(name)
+      if (this.tasks.get(name) !== scheduled) continue
+      this.tasks.delete(name)
       scheduled.task()
     }
-    this.#arm()
+    this.arm()
   }
 }

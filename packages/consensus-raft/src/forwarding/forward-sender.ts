@@ -43,21 +43,21 @@ interface Session {
  * order. A session lasts for the leader's term. After that, the log determines the outcome of the remaining envelopes.
  */
 export class ForwardSender {
-  readonly #deps: ForwardSenderDeps
-  #session: Session | undefined
+  private readonly deps: ForwardSenderDeps
+  private session: Session | undefined
 
   constructor(deps: ForwardSenderDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   start(leader: number, term: number): void {
-    if (this.#session?.leader === leader && this.#session.term === term) return
-    this.#session = this.#newSession(leader, term, undefined)
+    if (this.session?.leader === leader && this.session.term === term) return
+    this.session = this.newSession(leader, term, undefined)
   }
 
-  #newSession(leader: number, term: number, awaitingSince: number | undefined): Session {
-    const id = this.#deps.newSession()
-    const lastActivityAt = this.#deps.now()
+  private newSession(leader: number, term: number, awaitingSince: number | undefined): Session {
+    const id = this.deps.newSession()
+    const lastActivityAt = this.deps.now()
     return {
       leader,
       term,
@@ -75,21 +75,21 @@ export class ForwardSender {
 
   /** The time since which a response from the leader is overdue, or undefined if none is expected. */
   get overdueSince(): number | undefined {
-    const session = this.#session
+    const session = this.session
     return session?.awaitingSince === undefined
       ? undefined
       : session.awaitingSince + session.unackedBytes / SLOW_LINK_BYTES_PER_MS
   }
 
   stop(): void {
-    this.#session = undefined
+    this.session = undefined
   }
 
   /** Sends unsent envelopes as far as the window allows. */
   flush(): void {
-    const session = this.#session
+    const session = this.session
     if (session === undefined) return
-    const { submissions } = this.#deps
+    const { submissions } = this.deps
     let first = session.base + session.unacked.length
     let batch: PendingSubmission[] = []
     let bytes = 0
@@ -97,7 +97,7 @@ export class ForwardSender {
       if (session.unacked.length >= FORWARD_WINDOW_ENVELOPES || session.unackedBytes >= FORWARD_WINDOW_BYTES) break
       const size = pending.submission.envelope.bytes.length
       if (batch.length > 0 && bytes + size > FORWARD_MESSAGE_BYTES) {
-        this.#send(session, first, batch)
+        this.send(session, first, batch)
         first += batch.length
         batch = []
         bytes = 0
@@ -110,13 +110,13 @@ export class ForwardSender {
       batch.push(pending)
       bytes += size
     }
-    if (batch.length > 0) this.#send(session, first, batch)
+    if (batch.length > 0) this.send(session, first, batch)
   }
 
   handleAck(from: number, message: ForwardAck): void {
-    const session = this.#session
+    const session = this.session
     if (session === undefined || session.leader !== from || session.id !== message.session) return
-    session.lastActivityAt = this.#deps.now()
+    session.lastActivityAt = this.deps.now()
     session.awaitingSince = undefined
     const count = message.upTo - session.base + 1
     if (count > session.unacked.length) return
@@ -130,41 +130,41 @@ export class ForwardSender {
       for (const rejection of unseen) {
         const pending = session.outstanding.get(rejection.number)
         session.outstanding.delete(rejection.number)
-        if (pending !== undefined) this.#deps.onRejected(pending, rejection)
+        if (pending !== undefined) this.deps.onRejected(pending, rejection)
       }
     }
     const isRecovering = count > 0 && session.base <= session.recoverTo
-    if ((message.resend || isRecovering) && session.unacked.length > 0) this.#resend(session)
+    if ((message.resend || isRecovering) && session.unacked.length > 0) this.resend(session)
     this.flush()
   }
 
   /** Stops tracking an envelope whose caller has been answered. */
   forget(pending: PendingSubmission): void {
-    if (this.#session?.outstanding.get(pending.number) === pending) this.#session.outstanding.delete(pending.number)
+    if (this.session?.outstanding.get(pending.number) === pending) this.session.outstanding.delete(pending.number)
   }
 
   /** When `tick` is next due. */
   get deadline(): number {
-    const session = this.#session
+    const session = this.session
     if (session === undefined || (session.outstanding.size === 0 && session.awaitingSince === undefined))
       return Number.POSITIVE_INFINITY
     const timeout =
-      this.#deps.retryInterval * (session.outstanding.size > 0 && session.unacked.length > 0 ? 1 : REJECTION_POLL_RETRIES)
+      this.deps.retryInterval * (session.outstanding.size > 0 && session.unacked.length > 0 ? 1 : REJECTION_POLL_RETRIES)
     return session.lastActivityAt + timeout + session.unackedBytes / SLOW_LINK_BYTES_PER_MS
   }
 
   tick(): void {
-    let session = this.#session
-    if (session === undefined || this.#deps.now() < this.deadline) return
+    let session = this.session
+    if (session === undefined || this.deps.now() < this.deadline) return
     // No caller is waiting, so start an empty session that only checks whether the leader is reachable again.
     if (session.outstanding.size === 0)
-      session = this.#session = this.#newSession(session.leader, session.term, session.awaitingSince)
-    session.lastActivityAt = this.#deps.now()
-    if (session.unacked.length > 0) this.#resend(session)
-    else this.#send(session, session.base, [])
+      session = this.session = this.newSession(session.leader, session.term, session.awaitingSince)
+    session.lastActivityAt = this.deps.now()
+    if (session.unacked.length > 0) this.resend(session)
+    else this.send(session, session.base, [])
   }
 
-  #resend(session: Session): void {
+  private resend(session: Session): void {
     session.recoverTo = session.base + session.unacked.length - 1
     const batch: PendingSubmission[] = []
     let bytes = 0
@@ -173,18 +173,18 @@ export class ForwardSender {
       if (batch.length > 0 && bytes > FORWARD_MESSAGE_BYTES) break
       batch.push(pending)
     }
-    this.#send(session, session.base, batch)
+    this.send(session, session.base, batch)
   }
 
-  #send(session: Session, first: number, batch: readonly PendingSubmission[]): void {
+  private send(session: Session, first: number, batch: readonly PendingSubmission[]): void {
     // Further envelopes must not postpone a retransmission: the leader ignores a session whose first message was lost.
-    if (session.awaitingSince === undefined) session.awaitingSince = session.lastActivityAt = this.#deps.now()
+    if (session.awaitingSince === undefined) session.awaitingSince = session.lastActivityAt = this.deps.now()
     const envelopes = batch.map(({ submission, isConfig }) => ({
       bytes: submission.envelope.bytes,
       configSequence: submission.configSequence,
       isConfig,
     }))
     const { term, id, rejectionsSeen } = session
-    this.#deps.send(session.leader, { kind: 'forward', term, session: id, first, rejectionsSeen, envelopes })
+    this.deps.send(session.leader, { kind: 'forward', term, session: id, first, rejectionsSeen, envelopes })
   }
 }

@@ -44,7 +44,7 @@ export class ChannelLog implements LogState {
     log.snapshot = replayed.snapshot
     log.lastIndex = replayed.lastIndex
     log.lastTerm = replayed.lastTerm
-    for (const [i, entry] of replayed.entries.entries()) log.#push(entry, replayed.locations[i]!)
+    for (const [i, entry] of replayed.entries.entries()) log.push(entry, replayed.locations[i]!)
     log.written = log.state()
     return log
   }
@@ -61,7 +61,7 @@ export class ChannelLog implements LogState {
     entries: readonly Entry[],
     location: FrameLocation,
   ): void {
-    this.#checkAppend(hardState, snapshot, entries)
+    this.checkAppend(hardState, snapshot, entries)
     if (snapshot !== undefined) {
       this.entries = []
       this.liveBytes = 0
@@ -71,8 +71,8 @@ export class ChannelLog implements LogState {
     }
     const first = entries[0]
     if (first !== undefined) {
-      this.#truncate(first.index)
-      for (const entry of entries) this.#push(entry, location)
+      this.truncate(first.index)
+      for (const entry of entries) this.push(entry, location)
       this.lastIndex = entries.at(-1)!.index
       this.lastTerm = entries.at(-1)!.term
     }
@@ -85,13 +85,13 @@ export class ChannelLog implements LogState {
     const base = this.snapshot
     const known = index === (base?.index ?? 0) ? (base?.term ?? 0) : this.entries[index - (base?.index ?? 0) - 1]?.term
     if (known !== term)
-      throw this.#outOfOrder(`the snapshot at entry ${index} has term ${term}, but the log has ${known ?? 'no such entry'}`)
+      throw this.outOfOrder(`the snapshot at entry ${index} has term ${term}, but the log has ${known ?? 'no such entry'}`)
     const removed = this.entries.splice(0, index - (base?.index ?? 0))
     for (const { bytes } of removed) this.liveBytes -= bytes
     this.snapshot = snapshot
   }
 
-  #checkAppend(hardState: HardState | undefined, snapshot: Snapshot | undefined, entries: readonly Entry[]): void {
+  private checkAppend(hardState: HardState | undefined, snapshot: Snapshot | undefined, entries: readonly Entry[]): void {
     const base = snapshot ?? this.snapshot
     const baseIndex = base?.index ?? 0
     let last = snapshot === undefined ? this.lastIndex : snapshot.index
@@ -99,17 +99,17 @@ export class ChannelLog implements LogState {
       snapshot !== undefined &&
       (snapshot.index < (this.snapshot?.index ?? 0) || snapshot.index < (this.hardState?.commit ?? 0))
     )
-      throw this.#outOfOrder(`the snapshot at entry ${snapshot.index} is older than the committed state`)
+      throw this.outOfOrder(`the snapshot at entry ${snapshot.index} is older than the committed state`)
     const first = entries[0]
     if (first !== undefined) {
       if (first.index > last + 1 || first.index <= baseIndex)
-        throw this.#outOfOrder(`entry ${first.index} does not fit a log with last entry ${last} and a snapshot at ${baseIndex}`)
+        throw this.outOfOrder(`entry ${first.index} does not fit a log with last entry ${last} and a snapshot at ${baseIndex}`)
       if (snapshot === undefined && first.index <= Math.min(this.hardState?.commit ?? 0, this.lastIndex))
-        throw this.#outOfOrder(`entry ${first.index} would replace a committed entry`)
+        throw this.outOfOrder(`entry ${first.index} would replace a committed entry`)
       let term = first.index - 1 === baseIndex ? (base?.term ?? 0) : this.entries[first.index - baseIndex - 2]!.term
       for (const [i, entry] of entries.entries()) {
         if (entry.index !== first.index + i || entry.term < term)
-          throw this.#outOfOrder(
+          throw this.outOfOrder(
             `entry ${entry.index} of term ${entry.term} cannot follow entry ${first.index + i - 1} of term ${term}`,
           )
         term = entry.term
@@ -120,11 +120,11 @@ export class ChannelLog implements LogState {
     const { term, vote, commit } = hardState
     const before = this.hardState
     if (before !== undefined && (term < before.term || (term === before.term && before.vote !== 0 && vote !== before.vote)))
-      throw this.#outOfOrder(`vote ${vote} in term ${term} conflicts with vote ${before.vote} in term ${before.term}`)
-    if (commit > last) throw this.#outOfOrder(`commit index ${commit} is past the last entry ${last}`)
+      throw this.outOfOrder(`vote ${vote} in term ${term} conflicts with vote ${before.vote} in term ${before.term}`)
+    if (commit > last) throw this.outOfOrder(`commit index ${commit} is past the last entry ${last}`)
   }
 
-  #push({ index, term, payload, membership }: Entry, location: FrameLocation): void {
+  private push({ index, term, payload, membership }: Entry, location: FrameLocation): void {
     let bytes = payload.length + ENTRY_OVERHEAD_BYTES
     if (membership !== undefined)
       bytes += 8 * (membership.voters.length + membership.outgoing.length + membership.learners.length)
@@ -132,12 +132,12 @@ export class ChannelLog implements LogState {
     this.liveBytes += bytes
   }
 
-  #truncate(index: number): void {
+  private truncate(index: number): void {
     const removed = this.entries.splice(index - (this.snapshot?.index ?? 0) - 1)
     for (const { bytes } of removed) this.liveBytes -= bytes
   }
 
-  #outOfOrder(reason: string): RaftLogError {
+  private outOfOrder(reason: string): RaftLogError {
     const { channel } = this.identity
     return new RaftLogError('RAFT_LOG_OUT_OF_ORDER', `channel ${channel}: ${reason}`, { channel, lastIndex: this.lastIndex })
   }

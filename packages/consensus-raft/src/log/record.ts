@@ -50,72 +50,72 @@ const EMPTY = new Uint8Array(0)
 
 class Writer {
   readonly chunks: Uint8Array[] = []
-  #buffer = Buffer.allocUnsafe(512)
-  #start = 0
-  #at = 0
+  private buffer = Buffer.allocUnsafe(512)
+  private start = 0
+  private at = 0
 
   u8(value: number): void {
-    this.#reserve(1)
-    this.#buffer[this.#at++] = value
+    this.reserve(1)
+    this.buffer[this.at++] = value
   }
 
   u32(value: number): void {
-    this.#reserve(4)
-    this.#at = this.#buffer.writeUInt32BE(value, this.#at)
+    this.reserve(4)
+    this.at = this.buffer.writeUInt32BE(value, this.at)
   }
 
   /** Writes a safe integer as eight bytes. */
   u64(value: number): void {
-    this.#reserve(8)
-    this.#at = this.#buffer.writeUInt32BE(Math.floor(value / TWO_32), this.#at)
-    this.#at = this.#buffer.writeUInt32BE(value % TWO_32, this.#at)
+    this.reserve(8)
+    this.at = this.buffer.writeUInt32BE(Math.floor(value / TWO_32), this.at)
+    this.at = this.buffer.writeUInt32BE(value % TWO_32, this.at)
   }
 
   bytes(value: Uint8Array): void {
     this.u32(value.length)
     if (value.length > MAX_COPY_BYTES) {
-      this.#flush()
+      this.flush()
       this.chunks.push(value)
       return
     }
-    this.#reserve(value.length)
-    this.#buffer.set(value, this.#at)
-    this.#at += value.length
+    this.reserve(value.length)
+    this.buffer.set(value, this.at)
+    this.at += value.length
   }
 
   done(): Uint8Array[] {
-    this.#flush()
+    this.flush()
     return this.chunks
   }
 
-  #reserve(length: number): void {
-    if (this.#at + length <= this.#buffer.length) return
-    this.#flush()
-    this.#buffer = Buffer.allocUnsafe(Math.max(4096, length))
-    this.#start = 0
-    this.#at = 0
+  private reserve(length: number): void {
+    if (this.at + length <= this.buffer.length) return
+    this.flush()
+    this.buffer = Buffer.allocUnsafe(Math.max(4096, length))
+    this.start = 0
+    this.at = 0
   }
 
-  #flush(): void {
-    if (this.#at > this.#start) this.chunks.push(this.#buffer.subarray(this.#start, this.#at))
-    this.#start = this.#at
+  private flush(): void {
+    if (this.at > this.start) this.chunks.push(this.buffer.subarray(this.start, this.at))
+    this.start = this.at
   }
 }
 
 class Reader {
-  readonly #bytes: Buffer
-  #at = 0
+  private readonly buffer: Buffer
+  private at = 0
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    this.buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   }
 
   u8(): number {
-    return this.#bytes.readUInt8(this.#advance(1))
+    return this.buffer.readUInt8(this.advance(1))
   }
 
   u32(): number {
-    return this.#bytes.readUInt32BE(this.#advance(4))
+    return this.buffer.readUInt32BE(this.advance(4))
   }
 
   u64(): number {
@@ -127,25 +127,25 @@ class Reader {
   /** Returns a view, not a copy. */
   bytes(): Uint8Array {
     const length = this.u32()
-    const start = this.#advance(length)
-    return length === 0 ? EMPTY : new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + start, length)
+    const start = this.advance(length)
+    return length === 0 ? EMPTY : new Uint8Array(this.buffer.buffer, this.buffer.byteOffset + start, length)
   }
 
   /** Reads the length of a list whose items have at least `size` bytes each. */
   count(size: number): number {
     const count = this.u32()
-    if (count * size > this.#bytes.length - this.#at) throw new RangeError('a list is longer than the remaining data')
+    if (count * size > this.buffer.length - this.at) throw new RangeError('a list is longer than the remaining data')
     return count
   }
 
   end(): void {
-    if (this.#at !== this.#bytes.length) throw new RangeError('unexpected trailing bytes')
+    if (this.at !== this.buffer.length) throw new RangeError('unexpected trailing bytes')
   }
 
-  #advance(length: number): number {
-    const at = this.#at
-    if (length > this.#bytes.length - at) throw new RangeError('unexpected end of data')
-    this.#at = at + length
+  private advance(length: number): number {
+    const at = this.at
+    if (length > this.buffer.length - at) throw new RangeError('unexpected end of data')
+    this.at = at + length
     return at
   }
 }

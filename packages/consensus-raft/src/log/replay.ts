@@ -48,7 +48,7 @@ export class ReplayedChannel implements LogState {
         this.locations = []
         this.lastIndex = snapshot.index
         this.lastTerm = snapshot.term
-      } else this.#dropUpTo(snapshot.index)
+      } else this.dropUpTo(snapshot.index)
     }
     const first = entries[0]
     if (first !== undefined) {
@@ -98,7 +98,7 @@ export class ReplayedChannel implements LogState {
     return this.entries.length === 0 ? this.lastIndex <= base : this.entries[0]!.index <= base + 1
   }
 
-  #dropUpTo(index: number): void {
+  private dropUpTo(index: number): void {
     const first = this.entries[0]?.index
     if (first === undefined || first > index) return
     this.entries.splice(0, index - first + 1)
@@ -124,27 +124,27 @@ export interface Replayed {
 
 class Replay {
   readonly channels = new Map<number, ReplayedChannel>()
-  readonly #segment = { current: undefined as Segment | undefined, seen: new Set<number>() }
-  #carrying: { channel: number; entries: Entry[]; locations: FrameLocation[] } | undefined
+  private readonly segment = { current: undefined as Segment | undefined, seen: new Set<number>() }
+  private carrying: { channel: number; entries: Entry[]; locations: FrameLocation[] } | undefined
 
   startSegment(segment: Segment): void {
-    this.#segment.current = segment
-    this.#segment.seen.clear()
-    this.#carrying = undefined
+    this.segment.current = segment
+    this.segment.seen.clear()
+    this.carrying = undefined
   }
 
   /** Verifies that the checkpoint, which has just been read, includes every channel. */
   endCheckpoint(): void {
-    const segment = this.#segment.current!
+    const segment = this.segment.current!
     for (const [id, { identity }] of this.channels)
-      if (!this.#segment.seen.has(id)) throw corrupt(segment, segment.start, `omits channel ${identity.channel}`)
+      if (!this.segment.seen.has(id)) throw corrupt(segment, segment.start, `omits channel ${identity.channel}`)
   }
 
   replayFrame(frame: Frame<WalFrameHeader>): void {
-    const segment = this.#segment.current!
+    const segment = this.segment.current!
     let problem: string | undefined
     try {
-      problem = this.#apply(frame, segment)
+      problem = this.apply(frame, segment)
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
       problem = `cannot be decoded: ${error.message}`
@@ -152,15 +152,15 @@ class Replay {
     if (problem !== undefined) throw corrupt(segment, frame.offset, problem)
   }
 
-  #apply({ kind, channel, body, offset, length }: Frame<WalFrameHeader>, segment: Segment): string | undefined {
+  private apply({ kind, channel, body, offset, length }: Frame<WalFrameHeader>, segment: Segment): string | undefined {
     const location: FrameLocation = { segment: segment.sequence, offset, length }
     if (kind === Kind.mark) return undefined
-    if (kind === Kind.carried) return this.#carried(channel, body, location)
-    this.#carrying = undefined
+    if (kind === Kind.carried) return this.carried(channel, body, location)
+    this.carrying = undefined
     const known = this.channels.get(channel)
     if (kind === Kind.checkpoint) {
       const checkpoint = decodeCheckpoint(body)
-      this.#segment.seen.add(channel)
+      this.segment.seen.add(channel)
       if (known === undefined) this.channels.set(channel, new ReplayedChannel(channel, checkpoint))
       else if (!known.sameAs(checkpoint)) return 'does not match the state at the end of the previous segment'
       return undefined
@@ -172,17 +172,17 @@ class Replay {
     return undefined
   }
 
-  #carried(channel: number, body: Uint8Array, location: FrameLocation): string | undefined {
+  private carried(channel: number, body: Uint8Array, location: FrameLocation): string | undefined {
     const { isFirst, isLast, entries } = decodeCarried(body)
-    if (isFirst) this.#carrying = { channel, entries: [], locations: [] }
-    const carrying = this.#carrying
+    if (isFirst) this.carrying = { channel, entries: [], locations: [] }
+    const carrying = this.carrying
     if (carrying?.channel !== channel) return 'continues carried entries that have no first chunk'
     for (const entry of entries) {
       carrying.entries.push(entry)
       carrying.locations.push(location)
     }
     if (!isLast) return undefined
-    this.#carrying = undefined
+    this.carrying = undefined
     const known = this.channels.get(channel)
     if (known === undefined) return `belongs to unknown channel number ${channel}`
     return known.carried(carrying.entries, carrying.locations)

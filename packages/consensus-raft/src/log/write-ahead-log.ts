@@ -82,30 +82,30 @@ const MAX_OWNER_LENGTH = 200
  * (copied to the current segment), so that they do not keep old segments alive forever.
  */
 export class WriteAheadLog {
-  readonly #deps: WriteAheadLogDeps
-  readonly #options: Required<WriteAheadLogOptions>
-  readonly #lock: { release(): Promise<void> }
-  readonly #byName = new Map<string, ChannelLog>()
+  private readonly deps: WriteAheadLogDeps
+  private readonly options: Required<WriteAheadLogOptions>
+  private readonly lock: { release(): Promise<void> }
+  private readonly byName = new Map<string, ChannelLog>()
   /** The channels that exist on disk, from which a new segment's checkpoint is built. */
-  readonly #written = new Map<number, ChannelLog>()
+  private readonly written = new Map<number, ChannelLog>()
   /** Logs that were recovered at startup and that `stored` has not returned yet. */
-  readonly #unclaimed = new Map<string, StoredLog>()
-  readonly #syncTime: Histogram
-  #nextId: number
-  #older: ClosedSegment[]
-  #segment: Segment
+  private readonly unclaimed = new Map<string, StoredLog>()
+  private readonly syncTime: Histogram
+  private nextId: number
+  private older: ClosedSegment[]
+  private segment: Segment
   /** The bytes of the current segment that are on stable storage. */
-  #durable: number
+  private durable: number
   /** The durable size that the last mark recorded. */
-  #marked: number
-  #pending: PendingRecord[] = []
-  #pendingBytes = 0
-  #running: Promise<void> | undefined
+  private marked: number
+  private pending: PendingRecord[] = []
+  private pendingBytes = 0
+  private running: Promise<void> | undefined
   /** Whether the log's size must be checked, because a segment was started or entries were carried forward. */
-  #mayShrink = false
-  #syncs = 0
-  #failed: RaftLogError | undefined
-  #closed = false
+  private mayShrink = false
+  private syncs = 0
+  private failed: RaftLogError | undefined
+  private closed = false
 
   private constructor(
     deps: WriteAheadLogDeps,
@@ -114,21 +114,21 @@ export class WriteAheadLog {
     { channels, older }: Replayed,
     segment: Segment,
   ) {
-    this.#deps = deps
-    this.#options = options
-    this.#lock = lock
-    this.#older = [...older]
-    this.#segment = segment
-    this.#durable = segment.file.size
-    this.#marked = this.#durable
-    this.#nextId = Math.max(0, ...channels.keys()) + 1
-    this.#syncTime = deps.environment.metrics.histogram('raft_log_sync_seconds', 'Duration of a Raft log sync')
+    this.deps = deps
+    this.options = options
+    this.lock = lock
+    this.older = [...older]
+    this.segment = segment
+    this.durable = segment.file.size
+    this.marked = this.durable
+    this.nextId = Math.max(0, ...channels.keys()) + 1
+    this.syncTime = deps.environment.metrics.histogram('raft_log_sync_seconds', 'Duration of a Raft log sync')
     for (const replayed of channels.values()) {
       const { identity, hardState, snapshot, entries } = replayed
       const log = ChannelLog.restored(replayed)
-      this.#byName.set(identity.channel, log)
-      this.#written.set(log.id, log)
-      this.#unclaimed.set(identity.channel, { identity, hardState, snapshot, entries })
+      this.byName.set(identity.channel, log)
+      this.written.set(log.id, log)
+      this.unclaimed.set(identity.channel, { identity, hardState, snapshot, entries })
     }
   }
 
@@ -158,12 +158,12 @@ export class WriteAheadLog {
 
   /** The names of the channels that have a log. */
   get channels(): readonly string[] {
-    return [...this.#byName.keys()]
+    return [...this.byName.keys()]
   }
 
   /** Returns whether the channel has a log that was created for another genesis block. */
   isForeign(channel: string, genesis: Uint8Array): boolean {
-    const known = this.#byName.get(channel)
+    const known = this.byName.get(channel)
     return known !== undefined && Buffer.compare(known.identity.genesis, genesis) !== 0
   }
 
@@ -172,30 +172,30 @@ export class WriteAheadLog {
    * entries are not retained. Throws RAFT_LOG_FOREIGN if the log belongs to a different channel with the same name.
    */
   stored(channel: string, genesis: Uint8Array): StoredLog | undefined {
-    const known = this.#byName.get(channel)
+    const known = this.byName.get(channel)
     if (known === undefined) return undefined
     if (this.isForeign(channel, genesis)) {
       const [stored, expected] = [known.identity.genesis, genesis].map((hash) => Buffer.from(hash).toString('hex'))
       const message = `the Raft log of channel ${channel} belongs to genesis block ${stored}, not ${expected}`
       throw new RaftLogError('RAFT_LOG_FOREIGN', message, { channel, stored, expected })
     }
-    const found = this.#unclaimed.get(channel)
+    const found = this.unclaimed.get(channel)
     if (found === undefined) throw new RaftLogError('RAFT_LOG_CLOSED', `the log of ${channel} was already claimed`, { channel })
-    this.#unclaimed.delete(channel)
+    this.unclaimed.delete(channel)
     return found
   }
 
   /** Creates a channel's log. Resolves when it is durable. */
   create(identity: ChannelIdentity, state: { readonly snapshot?: Snapshot; readonly hardState?: HardState } = {}): Promise<void> {
-    return this.#enqueue((location) => {
+    return this.enqueue((location) => {
       const { channel } = identity
-      if (this.#byName.has(channel)) throw outOfOrder(channel, 'already has a log')
-      const log = new ChannelLog(this.#nextId, { ...identity, genesis: identity.genesis.slice() })
+      if (this.byName.has(channel)) throw outOfOrder(channel, 'already has a log')
+      const log = new ChannelLog(this.nextId, { ...identity, genesis: identity.genesis.slice() })
       log.append(state.hardState, state.snapshot, [], location)
       const body = encodeCheckpoint({ identity, ...log.state() })
-      this.#checkSize(channel, body, [state.snapshot?.data])
-      this.#nextId++
-      this.#byName.set(channel, log)
+      this.checkSize(channel, body, [state.snapshot?.data])
+      this.nextId++
+      this.byName.set(channel, log)
       return { log, kind: Kind.checkpoint, body, sync: true, after: log.state() }
     })
   }
@@ -208,11 +208,11 @@ export class WriteAheadLog {
    * node must stop.
    */
   append(channel: string, { hardState, snapshot, entries = [] }: LogChange): Promise<void> {
-    return this.#enqueue((location) => {
-      const log = this.#channel(channel)
+    return this.enqueue((location) => {
+      const log = this.channel(channel)
       const before = log.hardState
       const body = encodeChange({ hardState, snapshot, resets: snapshot !== undefined, entries })
-      this.#checkSize(channel, body, [snapshot?.data, ...entries.map(({ payload }) => payload)])
+      this.checkSize(channel, body, [snapshot?.data, ...entries.map(({ payload }) => payload)])
       log.append(hardState, snapshot, entries, location)
       const isVote = hardState !== undefined && (hardState.term !== before?.term || hardState.vote !== before.vote)
       const sync = isVote || snapshot !== undefined || entries.length > 0
@@ -222,10 +222,10 @@ export class WriteAheadLog {
 
   /** Replaces the entries up to the snapshot's index with the snapshot. Segments that are no longer needed are deleted. */
   compact(channel: string, snapshot: Snapshot): Promise<void> {
-    return this.#enqueue(() => {
-      const log = this.#channel(channel)
+    return this.enqueue(() => {
+      const log = this.channel(channel)
       const body = encodeChange({ snapshot, resets: false, entries: [] })
-      this.#checkSize(channel, body, [snapshot.data])
+      this.checkSize(channel, body, [snapshot.data])
       log.compact(snapshot)
       return { log, kind: Kind.change, body, sync: true, after: log.state() }
     })
@@ -233,52 +233,52 @@ export class WriteAheadLog {
 
   /** Removes a channel's log. Its name can then be reused. */
   remove(channel: string): Promise<void> {
-    return this.#enqueue(() => {
-      const log = this.#channel(channel)
-      this.#byName.delete(channel)
-      this.#unclaimed.delete(channel)
+    return this.enqueue(() => {
+      const log = this.channel(channel)
+      this.byName.delete(channel)
+      this.unclaimed.delete(channel)
       return { log, kind: Kind.removed, body: [], sync: true, after: undefined }
     })
   }
 
   status(): WriteAheadLogStatus {
     let liveBytes = 0
-    for (const log of this.#byName.values()) liveBytes += log.liveBytes
-    let bytes = this.#segment.file.size
-    for (const { size } of this.#older) bytes += size
+    for (const log of this.byName.values()) liveBytes += log.liveBytes
+    let bytes = this.segment.file.size
+    for (const { size } of this.older) bytes += size
     return {
-      segments: this.#older.length + 1,
+      segments: this.older.length + 1,
       bytes,
       liveBytes,
-      pendingBytes: this.#pendingBytes,
-      syncs: this.#syncs,
-      failed: this.#failed,
+      pendingBytes: this.pendingBytes,
+      syncs: this.syncs,
+      failed: this.failed,
     }
   }
 
   /** Waits for queued changes and closes the files. Rejects with RAFT_LOG_FAILED if the final sync fails. */
   async close(): Promise<void> {
-    if (this.#closed) return
-    this.#closed = true
-    await this.#running
+    if (this.closed) return
+    this.closed = true
+    await this.running
     try {
-      if (this.#failed === undefined) await this.#segment.file.datasync()
+      if (this.failed === undefined) await this.segment.file.datasync()
     } catch (error) {
-      throw this.#fail(error)
+      throw this.fail(error)
     } finally {
-      await this.#segment.file.close()
-      await this.#lock.release()
+      await this.segment.file.close()
+      await this.lock.release()
     }
   }
 
-  #channel(channel: string): ChannelLog {
-    const log = this.#byName.get(channel)
+  private channel(channel: string): ChannelLog {
+    const log = this.byName.get(channel)
     if (log === undefined) throw outOfOrder(channel, 'has no log')
     return log
   }
 
-  #checkSize(channel: string, body: readonly Uint8Array[], parts: readonly (Uint8Array | undefined)[]): void {
-    const { maxEntryBytes } = this.#options
+  private checkSize(channel: string, body: readonly Uint8Array[], parts: readonly (Uint8Array | undefined)[]): void {
+    const { maxEntryBytes } = this.options
     let total = 0
     for (const chunk of body) total += chunk.length
     for (const chunk of parts)
@@ -287,126 +287,126 @@ export class WriteAheadLog {
   }
 
   /** Queues the record that `prepare` validates and builds. */
-  #enqueue(prepare: (location: FrameLocation) => Omit<PendingRecord, 'location' | 'resolve' | 'reject'>): Promise<void> {
+  private enqueue(prepare: (location: FrameLocation) => Omit<PendingRecord, 'location' | 'resolve' | 'reject'>): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (this.#failed !== undefined) throw this.#failed
-      if (this.#closed) throw new RaftLogError('RAFT_LOG_CLOSED', 'the Raft log is closed')
+      if (this.failed !== undefined) throw this.failed
+      if (this.closed) throw new RaftLogError('RAFT_LOG_CLOSED', 'the Raft log is closed')
       const location: FrameLocation = { segment: 0, offset: 0, length: 0 }
       const record = prepare(location)
       for (const chunk of record.body) location.length += chunk.length
-      this.#pending.push({ ...record, location, resolve, reject })
-      this.#pendingBytes += location.length
+      this.pending.push({ ...record, location, resolve, reject })
+      this.pendingBytes += location.length
       // Deferred, so that other changes in the same tick share the write.
-      this.#running ??= Promise.resolve().then(() => this.#run())
+      this.running ??= Promise.resolve().then(() => this.run())
     })
   }
 
-  async #run(): Promise<void> {
+  private async run(): Promise<void> {
     try {
-      while (this.#pending.length > 0 || this.#mayShrink || this.#durable > this.#marked) {
-        if (this.#pending.length > 0 || this.#mayShrink) await this.#flush()
-        else await this.#mark()
+      while (this.pending.length > 0 || this.mayShrink || this.durable > this.marked) {
+        if (this.pending.length > 0 || this.mayShrink) await this.flush()
+        else await this.mark()
       }
     } catch (error) {
-      this.#fail(error)
+      this.fail(error)
     } finally {
-      this.#running = undefined
+      this.running = undefined
     }
   }
 
-  async #flush(): Promise<void> {
-    if (this.#pending.length > 0 && this.#isFull()) await this.#roll()
+  private async flush(): Promise<void> {
+    if (this.pending.length > 0 && this.isFull()) await this.roll()
     // Nothing is awaited until the append, so the accepted state equals the written state while the plan is made.
-    const batch = this.#pending
-    this.#pending = []
-    this.#pendingBytes = 0
+    const batch = this.pending
+    this.pending = []
+    this.pendingBytes = 0
     try {
       const chunks: Uint8Array[] = []
-      let size = this.#segment.file.size
-      for (const record of batch) size = this.#encode(record, chunks, size)
-      const current = this.#segment.sequence
-      const needed = oldestNeededSegment(this.#written.values(), current)
-      const plan = this.#isOversized(needed) ? planCarry(this.#written.values(), needed, current) : undefined
-      this.#mayShrink = plan !== undefined
-      if (chunks.length > 0) await this.#segment.file.append(chunks)
-      if (batch.some(({ sync }) => sync)) await this.#sync()
+      let size = this.segment.file.size
+      for (const record of batch) size = this.encode(record, chunks, size)
+      const current = this.segment.sequence
+      const needed = oldestNeededSegment(this.written.values(), current)
+      const plan = this.isOversized(needed) ? planCarry(this.written.values(), needed, current) : undefined
+      this.mayShrink = plan !== undefined
+      if (chunks.length > 0) await this.segment.file.append(chunks)
+      if (batch.some(({ sync }) => sync)) await this.sync()
       for (const { resolve } of batch) resolve()
-      if (plan !== undefined) await this.#carry(plan)
+      if (plan !== undefined) await this.carry(plan)
       // The records that supersede these segments are durable by now.
-      await this.#removeBefore(plan?.needed ?? needed)
+      await this.removeBefore(plan?.needed ?? needed)
     } catch (error) {
-      const failed = this.#fail(error)
+      const failed = this.fail(error)
       for (const { reject } of batch) reject(failed)
     }
   }
 
-  #encode(record: PendingRecord, chunks: Uint8Array[], offset: number): number {
+  private encode(record: PendingRecord, chunks: Uint8Array[], offset: number): number {
     const { log, kind, body, location, after } = record
-    location.segment = this.#segment.sequence
+    location.segment = this.segment.sequence
     location.offset = offset
     log.written = after
-    if (after === undefined) this.#written.delete(log.id)
-    else this.#written.set(log.id, log)
-    return offset + pushFrame(chunks, body, { kind, channel: log.id, durable: this.#durable, salt: this.#segment.salt })
+    if (after === undefined) this.written.delete(log.id)
+    else this.written.set(log.id, log)
+    return offset + pushFrame(chunks, body, { kind, channel: log.id, durable: this.durable, salt: this.segment.salt })
   }
 
-  async #sync(): Promise<void> {
-    const { file } = this.#segment
+  private async sync(): Promise<void> {
+    const { file } = this.segment
     const { size } = file
-    const { clock } = this.#deps.environment
+    const { clock } = this.deps.environment
     const started = clock.monotonic()
     await file.datasync()
-    this.#syncTime.observe((clock.monotonic() - started) / 1000)
-    this.#syncs++
-    this.#durable = size
+    this.syncTime.observe((clock.monotonic() - started) / 1000)
+    this.syncs++
+    this.durable = size
   }
 
   /**
    * Records the durable size when there is nothing else to write, so that corruption of the last records can be
    * distinguished from a torn tail. The mark itself is not synced.
    */
-  async #mark(): Promise<void> {
-    const { file, salt } = this.#segment
+  private async mark(): Promise<void> {
+    const { file, salt } = this.segment
     const chunks: Uint8Array[] = []
-    pushFrame(chunks, [], { kind: Kind.mark, channel: 0, durable: this.#durable, salt })
-    this.#marked = this.#durable
+    pushFrame(chunks, [], { kind: Kind.mark, channel: 0, durable: this.durable, salt })
+    this.marked = this.durable
     await file.append(chunks)
   }
 
-  #isFull(): boolean {
-    return this.#segment.file.size - this.#segment.start >= this.#options.segmentBytes
+  private isFull(): boolean {
+    return this.segment.file.size - this.segment.start >= this.options.segmentBytes
   }
 
   /** Syncs the current segment and starts a new one with a checkpoint of all channels. */
-  async #roll(): Promise<void> {
-    const { sequence, file, start } = this.#segment
+  private async roll(): Promise<void> {
+    const { sequence, file, start } = this.segment
     // Release reserved space: the next segment's header records this one's size.
     await file.truncate(file.size)
-    await this.#sync()
+    await this.sync()
     const { size } = file
-    const states = [...this.#written.values()].map((log) => ({ id: log.id, identity: log.identity, ...log.written! }))
-    const next = await startSegment(this.#deps, sequence + 1, size, states)
+    const states = [...this.written.values()].map((log) => ({ id: log.id, identity: log.identity, ...log.written! }))
+    const next = await startSegment(this.deps, sequence + 1, size, states)
     await file.close()
-    this.#older.push({ sequence, size, start })
-    this.#segment = next
-    this.#durable = next.file.size
-    this.#marked = this.#durable
-    this.#mayShrink = true
+    this.older.push({ sequence, size, start })
+    this.segment = next
+    this.durable = next.file.size
+    this.marked = this.durable
+    this.mayShrink = true
   }
 
   /** Returns whether the log exceeds twice its live size plus three segments. */
-  #isOversized(needed: number): boolean {
-    if (!this.#mayShrink || needed === this.#segment.sequence) return false
-    let held = this.#segment.file.size - this.#segment.start
-    for (const { sequence, size, start } of this.#older) if (sequence >= needed) held += size - start
+  private isOversized(needed: number): boolean {
+    if (!this.mayShrink || needed === this.segment.sequence) return false
+    let held = this.segment.file.size - this.segment.start
+    for (const { sequence, size, start } of this.older) if (sequence >= needed) held += size - start
     let live = 0
-    for (const { liveBytes } of this.#written.values()) live += liveBytes
-    return held > 2 * live + 3 * this.#options.segmentBytes
+    for (const { liveBytes } of this.written.values()) live += liveBytes
+    return held > 2 * live + 3 * this.options.segmentBytes
   }
 
-  async #carry({ carried }: CarryPlan): Promise<void> {
-    const { folder, environment } = this.#deps
-    const segment = this.#segment
+  private async carry({ carried }: CarryPlan): Promise<void> {
+    const { folder, environment } = this.deps
+    const segment = this.segment
     for (const { id, entries } of carried) {
       let done = 0
       for await (const batch of readEntries(environment.disk, folder, segment, entries, CARRY_CHUNK_BYTES)) {
@@ -414,39 +414,39 @@ export class WriteAheadLog {
         const location: FrameLocation = { segment: segment.sequence, offset: segment.file.size, length: 0 }
         for (const chunk of body) location.length += chunk.length
         const chunks: Uint8Array[] = []
-        pushFrame(chunks, body, { kind: Kind.carried, channel: id, durable: this.#durable, salt: segment.salt })
+        pushFrame(chunks, body, { kind: Kind.carried, channel: id, durable: this.durable, salt: segment.salt })
         await segment.file.append(chunks)
         for (const entry of entries.slice(done, done + batch.length)) entry.location = location
         done += batch.length
       }
     }
-    await this.#sync()
+    await this.sync()
   }
 
   /** Deletes segments oldest first and syncs each deletion, so that a crash cannot leave a gap. */
-  async #removeBefore(needed: number): Promise<void> {
-    const { folder, environment } = this.#deps
-    while (this.#older.length > 0 && this.#older[0]!.sequence < needed) {
-      await environment.disk.remove(segmentPath(folder, this.#older[0]!.sequence))
+  private async removeBefore(needed: number): Promise<void> {
+    const { folder, environment } = this.deps
+    while (this.older.length > 0 && this.older[0]!.sequence < needed) {
+      await environment.disk.remove(segmentPath(folder, this.older[0]!.sequence))
       await environment.disk.syncFolder(folder)
-      this.#older.shift()
+      this.older.shift()
     }
   }
 
   /** Fails the log permanently: after a failed write or sync the disk's state is unknown. */
-  #fail(error: unknown): RaftLogError {
-    this.#failed ??= new RaftLogError(
+  private fail(error: unknown): RaftLogError {
+    this.failed ??= new RaftLogError(
       'RAFT_LOG_FAILED',
       `failed to write the Raft log: ${(error as Error).message}`,
-      { folder: this.#deps.folder },
+      { folder: this.deps.folder },
       { cause: error },
     )
-    for (const { reject } of this.#pending) reject(this.#failed)
-    this.#pending = []
-    this.#pendingBytes = 0
-    this.#mayShrink = false
-    this.#marked = this.#durable
-    return this.#failed
+    for (const { reject } of this.pending) reject(this.failed)
+    this.pending = []
+    this.pendingBytes = 0
+    this.mayShrink = false
+    this.marked = this.durable
+    return this.failed
   }
 }
 

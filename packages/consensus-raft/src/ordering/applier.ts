@@ -36,43 +36,43 @@ interface PendingWrite {
 
 /** Turns committed entries into blocks exactly once, skipping entries that are already in the chain. */
 export class Applier {
-  readonly #deps: ApplierDeps
-  #appliedIndex: number
-  readonly #pendingWrites: PendingWrite[] = []
+  private readonly deps: ApplierDeps
+  private lastApplied: number
+  private readonly pendingWrites: PendingWrite[] = []
 
   constructor(deps: ApplierDeps) {
-    this.#deps = deps
-    this.#appliedIndex = deps.appliedIndex
+    this.deps = deps
+    this.lastApplied = deps.appliedIndex
   }
 
   /** Entries up to this index are in the chain or produce no block. */
   get appliedIndex(): number {
-    return this.#appliedIndex
+    return this.lastApplied
   }
 
   /** Skips to the entry at `index`, whose block was pulled from another orderer. */
   skipTo(index: number, durable: Promise<void>): void {
-    if (index <= this.#appliedIndex) return
-    this.#appliedIndex = index
-    this.#push(index, 0, durable)
+    if (index <= this.lastApplied) return
+    this.lastApplied = index
+    this.push(index, 0, durable)
   }
 
   /** @param views the parsed envelopes, if this node proposed the entry */
   apply(entry: Entry, views: readonly EnvelopeView[] | undefined): void {
     const { index, kind, payload } = entry
-    if (index <= this.#appliedIndex) {
-      this.#push(index, 0, undefined)
+    if (index <= this.lastApplied) {
+      this.push(index, 0, undefined)
       return
     }
-    this.#appliedIndex = index
-    if (kind === 'empty') this.#push(index, 0, undefined)
-    else this.#push(index, payload.length, kind === 'normal' ? this.#applyBatch(entry, views) : this.#applyConfig(entry, views))
+    this.lastApplied = index
+    if (kind === 'empty') this.push(index, 0, undefined)
+    else this.push(index, payload.length, kind === 'normal' ? this.applyBatch(entry, views) : this.applyConfig(entry, views))
   }
 
-  #applyBatch({ index, payload }: Entry, views: readonly EnvelopeView[] | undefined): Promise<void> {
-    const { host, viewOf, ids, decided } = this.#deps
+  private applyBatch({ index, payload }: Entry, views: readonly EnvelopeView[] | undefined): Promise<void> {
+    const { host, viewOf, ids, decided } = this.deps
     const decoded = views ?? decodeBatch(payload)?.map((bytes) => viewOf(bytes) ?? bytes)
-    if (decoded === undefined) throw this.#unreadable(index)
+    if (decoded === undefined) throw this.unreadable(index)
     const { number, durable } = host.decide({
       batch: { envelopes: decoded, isConfig: false },
       consenterMetadata: blockMetadata(ids(), index),
@@ -81,10 +81,10 @@ export class Applier {
     return durable
   }
 
-  #applyConfig({ index, payload }: Entry, views: readonly EnvelopeView[] | undefined): Promise<void> {
-    const { host, viewOf, decided } = this.#deps
+  private applyConfig({ index, payload }: Entry, views: readonly EnvelopeView[] | undefined): Promise<void> {
+    const { host, viewOf, decided } = this.deps
     const config = decodeConfig(payload)
-    if (config === undefined) throw this.#unreadable(index)
+    if (config === undefined) throw this.unreadable(index)
     const envelopes = [views?.[0] ?? viewOf(config.envelope) ?? config.envelope]
     const { number, durable } = host.decide({
       batch: { envelopes, isConfig: true },
@@ -95,34 +95,34 @@ export class Applier {
   }
 
   /** Tracks durability in order, because the log may be compacted only up to the first block that is not yet durable. */
-  #push(index: number, bytes: number, durable: Promise<void> | undefined): void {
-    const write: PendingWrite = { index, bytes, tip: this.#deps.host.tip, isDurable: durable === undefined }
-    this.#pendingWrites.push(write)
+  private push(index: number, bytes: number, durable: Promise<void> | undefined): void {
+    const write: PendingWrite = { index, bytes, tip: this.deps.host.tip, isDurable: durable === undefined }
+    this.pendingWrites.push(write)
     if (durable === undefined) {
-      this.#advance()
+      this.advance()
       return
     }
     durable.then(
       () => {
         write.isDurable = true
-        this.#advance()
+        this.advance()
       },
-      (error) => this.#deps.failed(error),
+      (error) => this.deps.failed(error),
     )
   }
 
-  #advance(): void {
+  private advance(): void {
     let bytes = 0
     let last: PendingWrite | undefined
-    while (this.#pendingWrites[0]?.isDurable === true) {
-      const first = this.#pendingWrites.shift()!
+    while (this.pendingWrites[0]?.isDurable === true) {
+      const first = this.pendingWrites.shift()!
       if (last === undefined || first.index > last.index) last = first
       bytes += first.bytes
     }
-    if (last !== undefined) this.#deps.durable(last.index, last.tip, bytes)
+    if (last !== undefined) this.deps.durable(last.index, last.tip, bytes)
   }
 
-  #unreadable(index: number): RaftError {
+  private unreadable(index: number): RaftError {
     return new RaftError('RAFT_ENTRY_UNREADABLE', `this version cannot decode entry ${index}`, { index })
   }
 }

@@ -15,43 +15,43 @@ export interface BlockFollowerDeps {
  * nodes that are not consenters, and on consenters that have had no leader for so long that they may have been removed.
  */
 export class BlockFollower {
-  readonly #deps: BlockFollowerDeps
-  readonly #abort = new AbortController()
-  #isFollowing = false
+  private readonly deps: BlockFollowerDeps
+  private readonly abort = new AbortController()
+  private isFollowing = false
   /** When a height was last requested because this node appeared to be behind. */
-  #hintedAt = Number.NEGATIVE_INFINITY
-  #pulling: Promise<void> | undefined
+  private hintedAt = Number.NEGATIVE_INFINITY
+  private pulling: Promise<void> | undefined
 
   constructor(deps: BlockFollowerDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /** Starts polling. */
   follow(): void {
-    if (this.#isFollowing) return
-    this.#isFollowing = true
-    this.#poll()
+    if (this.isFollowing) return
+    this.isFollowing = true
+    this.poll()
   }
 
   /** Stops polling. A pull in progress continues. */
   pause(): void {
-    this.#isFollowing = false
-    this.#deps.timers.set('follow', Number.POSITIVE_INFINITY, () => {})
+    this.isFollowing = false
+    this.deps.timers.set('follow', Number.POSITIVE_INFINITY, () => {})
   }
 
   /** Requests the height of an orderer that appears to have a later configuration, at most once per interval. */
   hint(member: string): void {
-    const { host, requestHeight, interval } = this.#deps
+    const { host, requestHeight, interval } = this.deps
     const now = host.environment.clock.monotonic()
-    if (this.#isFollowing || now - this.#hintedAt < interval) return
-    this.#hintedAt = now
+    if (this.isFollowing || now - this.hintedAt < interval) return
+    this.hintedAt = now
     requestHeight(member)
   }
 
   /** Handles another orderer's reported height. */
   handleHeight(height: number): void {
-    const { host, interval } = this.#deps
-    const isExpected = this.#isFollowing || host.environment.clock.monotonic() - this.#hintedAt < interval
+    const { host, interval } = this.deps
+    const isExpected = this.isFollowing || host.environment.clock.monotonic() - this.hintedAt < interval
     if (!isExpected || height <= host.tip.number + 1) return
     void this.pull(height - 1).catch((err: unknown) => {
       host.environment.logger.debug({ err, height }, 'failed to fetch missing blocks')
@@ -60,27 +60,27 @@ export class BlockFollower {
 
   /** Pulls blocks up to number `to`, one pull at a time. Rejects if they cannot be fetched. */
   async pull(to: number): Promise<void> {
-    const { host } = this.#deps
-    while (this.#pulling !== undefined) await this.#pulling.catch(() => {})
-    if (host.tip.number >= to || this.#abort.signal.aborted) return
-    this.#pulling = host.pull(host.tip.number + 1, to, this.#abort.signal)
+    const { host } = this.deps
+    while (this.pulling !== undefined) await this.pulling.catch(() => {})
+    if (host.tip.number >= to || this.abort.signal.aborted) return
+    this.pulling = host.pull(host.tip.number + 1, to, this.abort.signal)
     try {
-      await this.#pulling
+      await this.pulling
     } finally {
-      this.#pulling = undefined
+      this.pulling = undefined
     }
   }
 
   async stop(): Promise<void> {
     this.pause()
-    this.#abort.abort()
-    await this.#pulling?.catch(() => {})
+    this.abort.abort()
+    await this.pulling?.catch(() => {})
   }
 
-  #poll(): void {
-    if (!this.#isFollowing) return
-    const { host, timers, requestHeight, interval } = this.#deps
+  private poll(): void {
+    if (!this.isFollowing) return
+    const { host, timers, requestHeight, interval } = this.deps
     for (const member of host.members) if (member !== host.node) requestHeight(member)
-    timers.set('follow', host.environment.clock.monotonic() + interval, () => this.#poll())
+    timers.set('follow', host.environment.clock.monotonic() + interval, () => this.poll())
   }
 }

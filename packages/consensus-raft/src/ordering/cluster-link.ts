@@ -36,30 +36,30 @@ export interface ClusterLinkDeps {
 /** Exchanges the channel's messages with other orderers: it encodes them, identifies their senders, and routes around broken links. */
 export class ClusterLink {
   readonly names: MemberNames
-  readonly #deps: ClusterLinkDeps
-  readonly #detours: Detours
+  private readonly deps: ClusterLinkDeps
+  private readonly detours: Detours
   /** The consenters whose broken link has been logged. */
-  readonly #reported = new Set<number>()
-  #set: ConsenterSet
+  private readonly reported = new Set<number>()
+  private set: ConsenterSet
 
   constructor(deps: ClusterLinkDeps) {
-    this.#deps = deps
-    this.#set = deps.consenters
+    this.deps = deps
+    this.set = deps.consenters
     this.names = new MemberNames(deps.host, deps.consenters)
-    this.#detours = new Detours(deps.options, () => this.#set.ids.ids.filter((id) => id !== EXCLUDED && id !== deps.ownId()))
+    this.detours = new Detours(deps.options, () => this.set.ids.ids.filter((id) => id !== EXCLUDED && id !== deps.ownId()))
   }
 
   /** Switches to other consenters. */
   update(set: ConsenterSet): void {
-    this.#set = set
+    this.set = set
     this.names.update(set)
-    this.#detours.prune()
-    this.#reported.clear()
+    this.detours.prune()
+    this.reported.clear()
   }
 
   /** Sends a message to a consenter, through another one if the direct link is broken. */
   send(member: number, message: ConsensusMessage): void {
-    const { via, probe } = this.#detours.route(member, this.#now)
+    const { via, probe } = this.detours.route(member, this.now)
     if (probe) this.sendDirect(member, { kind: 'height-request' })
     if (via !== undefined) this.sendDirect(via, { kind: 'relay', to: member, message })
     // The relay may be the one that is unreachable, and small messages are cheap to send twice.
@@ -68,12 +68,12 @@ export class ClusterLink {
 
   sendDirect(member: number, message: WireMessage): void {
     const name = this.names.nameOf(member)
-    if (name === undefined) this.#deps.metrics.dropped('no-address')
+    if (name === undefined) this.deps.metrics.dropped('no-address')
     else this.sendTo(name, message)
   }
 
   sendTo(name: string, message: WireMessage): void {
-    const { host, metrics, logger } = this.#deps
+    const { host, metrics, logger } = this.deps
     try {
       host.send(name, encodeMessage(host.genesisHash, message), isUrgent(message))
     } catch (err) {
@@ -83,52 +83,51 @@ export class ClusterLink {
   }
 
   receive(name: string, bytes: Uint8Array, identity: Uint8Array): void {
-    const message = decodeMessage(this.#deps.host.genesisHash, bytes, MAX_MESSAGE_BYTES)
-    const dropped = typeof message === 'string' ? message : this.#dispatch(name, identity, message)
-    if (dropped !== undefined) this.#deps.metrics.dropped(dropped)
+    const message = decodeMessage(this.deps.host.genesisHash, bytes, MAX_MESSAGE_BYTES)
+    const dropped = typeof message === 'string' ? message : this.dispatch(name, identity, message)
+    if (dropped !== undefined) this.deps.metrics.dropped(dropped)
   }
 
-  get #now(): number {
-    return this.#deps.host.environment.clock.monotonic()
+  private get now(): number {
+    return this.deps.host.environment.clock.monotonic()
   }
 
-  #dispatch(name: string, identity: Uint8Array, message: WireMessage): string | undefined {
+  private dispatch(name: string, identity: Uint8Array, message: WireMessage): string | undefined {
     this.names.recordIdentity(name, identity)
-    const consenter = consenterWith(this.#set, identity)
+    const consenter = consenterWith(this.set, identity)
     const id = consenter?.id ?? EXCLUDED
-    if (id !== EXCLUDED) this.#detours.heard(id, this.#now)
-    if (id !== EXCLUDED && message.kind === 'height') this.#confirm(id)
-    if (message.kind !== 'relay' && message.kind !== 'relayed') return this.#deps.handle({ name, consenter }, message)
+    if (id !== EXCLUDED) this.detours.heard(id, this.now)
+    if (id !== EXCLUDED && message.kind === 'height') this.confirm(id)
+    if (message.kind !== 'relay' && message.kind !== 'relayed') return this.deps.handle({ name, consenter }, message)
     if (id === EXCLUDED) return 'wrong-sender'
-    if (message.kind === 'relayed') return this.#handleRelayed(id, message)
-    if (this.#other(message.to) === undefined) return 'wrong-receiver'
+    if (message.kind === 'relayed') return this.handleRelayed(id, message)
+    if (this.other(message.to) === undefined) return 'wrong-receiver'
     this.sendDirect(message.to, { kind: 'relayed', from: id, message: message.message })
     return undefined
   }
 
   /** The relay vouches for the origin. That adds no trust: in Raft, any consenter may become the leader. */
-  #handleRelayed(via: number, { from, message }: Relayed): string | undefined {
-    const consenter = this.#other(from)
+  private handleRelayed(via: number, { from, message }: Relayed): string | undefined {
+    const consenter = this.other(from)
     const name = this.names.nameOf(from)
     if (consenter === undefined || name === undefined || from === via) return 'wrong-sender'
-    if (this.#detours.relayed(from, via, this.#now) && !this.#reported.has(from)) {
-      this.#reported.add(from)
-      this.#deps.logger.warn(
+    if (this.detours.relayed(from, via, this.now) && !this.reported.has(from)) {
+      this.reported.add(from)
+      this.deps.logger.warn(
         { orderer: name, via: this.names.nameOf(via) },
         'the link to an orderer is broken; relaying through another',
       )
     }
-    return this.#deps.handle({ name, consenter }, message)
+    return this.deps.handle({ name, consenter }, message)
   }
 
-  #confirm(id: number): void {
-    this.#detours.confirmed(id, this.#now)
-    if (this.#reported.delete(id))
-      this.#deps.logger.info({ orderer: this.names.nameOf(id) }, 'the link to an orderer works again')
+  private confirm(id: number): void {
+    this.detours.confirmed(id, this.now)
+    if (this.reported.delete(id)) this.deps.logger.info({ orderer: this.names.nameOf(id) }, 'the link to an orderer works again')
   }
 
-  #other(id: number): Consenter | undefined {
-    return id === EXCLUDED || id === this.#deps.ownId() ? undefined : this.#set.consenters.find((each) => each.id === id)
+  private other(id: number): Consenter | undefined {
+    return id === EXCLUDED || id === this.deps.ownId() ? undefined : this.set.consenters.find((each) => each.id === id)
   }
 }
 

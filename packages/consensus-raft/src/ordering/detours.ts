@@ -27,82 +27,82 @@ const NEVER = Number.NEGATIVE_INFINITY
  * trip clears it, because it may be broken in one direction. All times are monotonic milliseconds.
  */
 export class Detours {
-  readonly #links = new Map<number, Link>()
-  readonly #heartbeat: number
-  readonly #electionTimeout: number
-  readonly #others: () => readonly number[]
+  private readonly links = new Map<number, Link>()
+  private readonly heartbeat: number
+  private readonly electionTimeout: number
+  private readonly others: () => readonly number[]
 
   /** @param others returns the ids of the other consenters */
   constructor({ heartbeat, electionTimeout }: { heartbeat: number; electionTimeout: number }, others: () => readonly number[]) {
-    this.#heartbeat = heartbeat
-    this.#electionTimeout = electionTimeout
-    this.#others = others
+    this.heartbeat = heartbeat
+    this.electionTimeout = electionTimeout
+    this.others = others
   }
 
   /** Records that a message is being sent, and returns its route. */
   route(to: number, now: number): Route {
-    const link = this.#link(to)
+    const link = this.link(to)
     link.awaitingSince ??= now
-    if (link.detour === undefined && now - link.awaitingSince < this.#electionTimeout / 2) return DIRECT
-    const detour = this.#detour(link, now)
-    const probe = now - detour.probedAt >= this.#heartbeat / 2
+    if (link.detour === undefined && now - link.awaitingSince < this.electionTimeout / 2) return DIRECT
+    const detour = this.detour(link, now)
+    const probe = now - detour.probedAt >= this.heartbeat / 2
     if (probe) {
       detour.probedAt = now
-      if (now - detour.relayedAt > this.#electionTimeout) detour.via = this.#nextRelay(to, detour.via, now)
+      if (now - detour.relayedAt > this.electionTimeout) detour.via = this.nextRelay(to, detour.via, now)
     }
     return { via: detour.via, probe }
   }
 
   /** Records a message that arrived directly. */
   heard(from: number, now: number): void {
-    const link = this.#link(from)
+    const link = this.link(from)
     link.awaitingSince = undefined
     link.heardAt = now
   }
 
   /** Records a message that was relayed. Returns whether the direct link has been out of use for an election timeout. */
   relayed(from: number, via: number, now: number): boolean {
-    const link = this.#link(from)
+    const link = this.link(from)
     // Otherwise two consenters whose link has healed would keep sending each other back to the detour.
-    if (now - link.confirmedAt < this.#electionTimeout / 2) return false
-    const detour = this.#detour(link, now)
+    if (now - link.confirmedAt < this.electionTimeout / 2) return false
+    const detour = this.detour(link, now)
     detour.via = via
     detour.relayedAt = now
-    return now - detour.since >= this.#electionTimeout
+    return now - detour.since >= this.electionTimeout
   }
 
   /** Records the response to a probe. */
   confirmed(from: number, now: number): void {
-    const link = this.#link(from)
+    const link = this.link(from)
     link.detour = undefined
     link.confirmedAt = now
   }
 
   /** Forgets the ids that are no longer consenters. */
   prune(): void {
-    const others = this.#others()
-    for (const id of this.#links.keys()) if (!others.includes(id)) this.#links.delete(id)
+    const others = this.others()
+    for (const id of this.links.keys()) if (!others.includes(id)) this.links.delete(id)
   }
 
   /** Tries the candidates in turn, until a response comes back through one. */
-  #nextRelay(to: number, previous: number | undefined, now: number): number | undefined {
-    const all = this.#others().filter((id) => id !== to)
-    const responsive = all.filter((id) => now - this.#link(id).heardAt <= this.#electionTimeout)
+  private nextRelay(to: number, previous: number | undefined, now: number): number | undefined {
+    const all = this.others().filter((id) => id !== to)
+    const responsive = all.filter((id) => now - this.link(id).heardAt <= this.electionTimeout)
     // Followers do not exchange messages, so they know nothing about each other.
     const candidates = responsive.length > 0 ? responsive : all
     return candidates[(candidates.indexOf(previous ?? 0) + 1) % candidates.length]
   }
 
-  #detour(link: Link, now: number): NonNullable<Link['detour']> {
+  private detour(link: Link, now: number): NonNullable<Link['detour']> {
     link.detour ??= { since: now, via: undefined, relayedAt: NEVER, probedAt: NEVER }
     return link.detour
   }
 
-  #link(id: number): Link {
-    let link = this.#links.get(id)
+  private link(id: number): Link {
+    let link = this.links.get(id)
     if (link === undefined) {
       link = { awaitingSince: undefined, heardAt: NEVER, confirmedAt: NEVER, detour: undefined }
-      this.#links.set(id, link)
+      this.links.set(id, link)
     }
     return link
   }

@@ -25,22 +25,22 @@ const NO_BYTES = new Uint8Array(0)
 
 /** The leader's use of the log: proposes batches and config entries, vets membership changes and promotes learners. */
 export class LeaderDuties {
-  readonly #deps: LeaderDutiesDeps
+  private readonly deps: LeaderDutiesDeps
   /** Since when a membership change has been waiting for the remaining voters to respond. */
-  #quorumWaitSince: number | undefined
+  private quorumWaitSince: number | undefined
 
   constructor(deps: LeaderDutiesDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   propose({ items, config }: CutBatch): ProposalOutcome {
-    const { replica } = this.#deps
+    const { replica } = this.deps
     const envelopes = items.map(({ submission }) => submission.envelope.bytes)
     const result =
-      config === undefined ? replica.propose([encodeBatch(envelopes)]) : this.#proposeConfig(envelopes[0]!, config.next)
+      config === undefined ? replica.propose([encodeBatch(envelopes)]) : this.proposeConfig(envelopes[0]!, config.next)
     if (result === undefined) return { reason: 'not-leader' }
     if (result.accepted) return result
-    this.#scheduleRetry()
+    this.scheduleRetry()
     return { reason: result.reason }
   }
 
@@ -51,32 +51,32 @@ export class LeaderDuties {
    * @throws OrderError ORDER_CONFIG_REFUSED if the change would lose the quorum
    */
   admitConfig({ next }: ConfigSubmission): 'now' | 'later' {
-    const { replica, id, consenters, isAlive } = this.#deps
+    const { replica, id, consenters, isAlive } = this.deps
     const change = membershipChange(consenters(), next)
     if (change.added === 0 && change.removed === 0 && change.rotated === 0) return 'now'
     const { membership } = replica.status
-    if (membership.outgoing.length > 0) return this.#later()
+    if (membership.outgoing.length > 0) return this.later()
     try {
       assertQuorumRemains(membership, change, (member) => member === id || isAlive(member))
-      this.#quorumWaitSince = undefined
+      this.quorumWaitSince = undefined
     } catch (error) {
       // After this process was paused, all other members briefly appear to be down.
-      const now = this.#deps.host.environment.clock.monotonic()
-      this.#quorumWaitSince ??= now
-      if (now - this.#quorumWaitSince < this.#deps.electionTimeout) return this.#later()
-      this.#quorumWaitSince = undefined
+      const now = this.deps.host.environment.clock.monotonic()
+      this.quorumWaitSince ??= now
+      if (now - this.quorumWaitSince < this.deps.electionTimeout) return this.later()
+      this.quorumWaitSince = undefined
       throw error
     }
     if ((change.removed === id || change.rotated === id) && membership.voters.length > 1) {
       replica.transfer()
-      return this.#later()
+      return this.later()
     }
     return 'now'
   }
 
   /** Promotes learners that have caught up, checking once per heartbeat while there are any. */
   watchLearners(): void {
-    const { timers, host, heartbeat, replica, consenters } = this.#deps
+    const { timers, host, heartbeat, replica, consenters } = this.deps
     const { role, membership, peers, lastIndex } = replica.status
     if (role !== 'leader' || membership.learners.length === 0) return
     timers.set('learners', host.environment.clock.monotonic() + heartbeat, () => this.watchLearners())
@@ -95,19 +95,19 @@ export class LeaderDuties {
     if (result?.accepted === true) host.environment.logger.info({ consenter: ready.id }, 'promoting a caught-up learner to voter')
   }
 
-  #proposeConfig(envelope: Uint8Array, next: OrderingConfig) {
-    const { replica, consenters } = this.#deps
+  private proposeConfig(envelope: Uint8Array, next: OrderingConfig) {
+    const { replica, consenters } = this.deps
     const change = membershipChange(consenters(), next)
     return replica.proposeConfig(encodeConfig({ envelope, consenters: change.ids }), targetOf(replica.status.membership, change))
   }
 
-  #later(): 'later' {
-    this.#scheduleRetry()
+  private later(): 'later' {
+    this.scheduleRetry()
     return 'later'
   }
 
-  #scheduleRetry(): void {
-    const { timers, host, heartbeat, retry } = this.#deps
+  private scheduleRetry(): void {
+    const { timers, host, heartbeat, retry } = this.deps
     timers.set('retry', host.environment.clock.monotonic() + heartbeat, retry, true)
   }
 }

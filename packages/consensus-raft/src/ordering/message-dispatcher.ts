@@ -24,17 +24,17 @@ export interface MessageDispatcherDeps {
 
 /** Passes each message to the component that handles it, if its sender may send it. */
 export class MessageDispatcher {
-  readonly #deps: MessageDispatcherDeps
+  private readonly deps: MessageDispatcherDeps
 
   constructor(deps: MessageDispatcherDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /** Returns the reason if the message was dropped. */
   handle({ name, consenter }: Sender, message: Exclude<WireMessage, Relay | Relayed>): string | undefined {
-    const { host, link, router, follower, running, recovery, onHeight, onExcluded } = this.#deps
+    const { host, link, router, follower, running, recovery, onHeight, onExcluded } = this.deps
     const isExcluded = consenter?.id === EXCLUDED
-    if (isExcluded && (message.kind === 'raft' || message.kind === 'height-request')) this.#announceExclusion(name)
+    if (isExcluded && (message.kind === 'raft' || message.kind === 'height-request')) this.announceExclusion(name)
     if (message.kind === 'height-request') {
       link.sendTo(name, { kind: 'height', height: host.tip.number + 1 - host.load.blocks })
       return undefined
@@ -64,7 +64,7 @@ export class MessageDispatcher {
         router.handleAck(consenter.id, message)
         break
       case 'state-request':
-        link.sendTo(name, this.#report(consenter.id, message.nonce))
+        link.sendTo(name, this.report(consenter.id, message.nonce))
         break
       case 'state':
         recovery()?.handleReport(consenter, message)
@@ -75,8 +75,8 @@ export class MessageDispatcher {
     return undefined
   }
 
-  #report(asker: number, nonce: number): StateReport {
-    const { host, consenters, running, recovery } = this.#deps
+  private report(asker: number, nonce: number): StateReport {
+    const { host, consenters, running, recovery } = this.deps
     const core = running()?.status()
     return {
       kind: 'state',
@@ -89,8 +89,8 @@ export class MessageDispatcher {
   }
 
   /** A recovery takes effect only when all survivors have started their new logs. */
-  #announceExclusion(to: string): void {
-    const { link, consenters, running } = this.#deps
+  private announceExclusion(to: string): void {
+    const { link, consenters, running } = this.deps
     const silent = running()?.status().silent
     if (silent !== undefined && silent !== 'survey') link.sendTo(to, { kind: 'excluded', nextId: consenters().ids.next })
   }

@@ -55,157 +55,155 @@ export interface RaftOrderingDeps {
 /** Orders one channel on one node: as a consenter if the configuration lists the node, otherwise as a chain follower. */
 export class RaftOrdering implements OrderingService {
   readonly failed: Promise<never>
-  readonly #host: ChannelHost
-  readonly #deps: RaftOrderingDeps
-  readonly #logger: Logger
-  readonly #failure = Promise.withResolvers<never>()
-  readonly #timers: Timers
-  readonly #metrics: RaftMetrics
-  readonly #router: EnvelopeRouter
-  readonly #follower: BlockFollower
-  readonly #link: ClusterLink
-  readonly #stopping = new AbortController()
-  #consenters: ConsenterSet
-  #options: ChannelOptions
-  #stored: StoredLog | undefined
+  private readonly host: ChannelHost
+  private readonly deps: RaftOrderingDeps
+  private readonly logger: Logger
+  private readonly failure = Promise.withResolvers<never>()
+  private readonly timers: Timers
+  private readonly metrics: RaftMetrics
+  private readonly router: EnvelopeRouter
+  private readonly follower: BlockFollower
+  private readonly link: ClusterLink
+  private readonly stopping = new AbortController()
+  private consenters: ConsenterSet
+  private options: ChannelOptions
+  private stored: StoredLog | undefined
   /** The block at which the stored log starts. */
-  #logStart: SnapshotData | undefined
-  #recovery: LogRecovery | undefined
+  private logStart: SnapshotData | undefined
+  private recovery: LogRecovery | undefined
   /** The recovery or the check for an exclusion, whichever the start began. */
-  #startup: Promise<void> | undefined
+  private startup: Promise<void> | undefined
   /** The id under which this node last participated. */
-  #lastId = 0
-  /** The configuration from which `#consenters` and `#options` were read. */
-  #config: OrderingConfig
-  #running: RunningConsenter | undefined
-  #role: RoleState = NO_LEADER
+  private lastId = 0
+  /** The configuration from which `consenters` and `options` were read. */
+  private config: OrderingConfig
+  private running: RunningConsenter | undefined
+  private role: RoleState = NO_LEADER
   /** Why this node does not participate although it is configured, and under which id. */
-  #silent: { readonly reason: RetirementReason; readonly id: number } | undefined
-  #joining: Promise<void> | undefined
+  private silent: { readonly reason: RetirementReason; readonly id: number } | undefined
+  private joining: Promise<void> | undefined
   /** For each orderer that reported its height, whether its chain is no longer than this node's. */
-  readonly #notAhead = new Map<string, boolean>()
+  private readonly notAhead = new Map<string, boolean>()
   /** Deadline until which a bootstrapping node waits for the other orderers' heights. */
-  #bootstrapDeadline: number | undefined
-  #state: 'new' | 'serving' | 'leaving' | 'stopped' = 'new'
+  private bootstrapDeadline: number | undefined
+  private state: 'new' | 'serving' | 'leaving' | 'stopped' = 'new'
 
   constructor(deps: RaftOrderingDeps) {
     const { host, options } = deps
     const { environment } = host
-    this.#deps = deps
-    this.#host = host
-    this.failed = this.#failure.promise
+    this.deps = deps
+    this.host = host
+    this.failed = this.failure.promise
     this.failed.catch(() => {})
-    this.#logger = environment.logger.child({ subsystem: 'raft', channel: host.channel })
-    this.#timers = new Timers(environment.clock)
-    this.#metrics = new RaftMetrics(environment, host.channel)
-    this.#config = host.config
-    this.#consenters = this.#readConsenters()
-    this.#options = channelOptions(metadataOf(host.config))
-    this.#link = new ClusterLink({
+    this.logger = environment.logger.child({ subsystem: 'raft', channel: host.channel })
+    this.timers = new Timers(environment.clock)
+    this.metrics = new RaftMetrics(environment, host.channel)
+    this.config = host.config
+    this.consenters = this.readConsenters()
+    this.options = channelOptions(metadataOf(host.config))
+    this.link = new ClusterLink({
       host,
-      logger: this.#logger,
-      metrics: this.#metrics,
-      options: this.#options,
-      consenters: this.#consenters,
-      ownId: () => this.#ownId,
+      logger: this.logger,
+      metrics: this.metrics,
+      options: this.options,
+      consenters: this.consenters,
+      ownId: () => this.ownId,
       handle: (sender, message) => dispatcher.handle(sender, message),
     })
-    this.#router = new EnvelopeRouter({
+    this.router = new EnvelopeRouter({
       host,
       options,
-      timers: this.#timers,
-      heartbeat: this.#options.heartbeat,
-      maxInflightBlocks: () => this.#options.maxInflightBlocks,
-      send: (member, message) => this.#link.send(member, message),
+      timers: this.timers,
+      heartbeat: this.options.heartbeat,
+      maxInflightBlocks: () => this.options.maxInflightBlocks,
+      send: (member, message) => this.link.send(member, message),
       propose: (batch) => {
-        const proposed = this.#running?.duties.propose(batch) ?? { reason: 'not-leader' }
-        if ('index' in proposed) this.#metrics.proposed(proposed.index, environment.clock.monotonic())
+        const proposed = this.running?.duties.propose(batch) ?? { reason: 'not-leader' }
+        if ('index' in proposed) this.metrics.proposed(proposed.index, environment.clock.monotonic())
         return proposed
       },
-      admitConfig: (config) => this.#running?.duties.admitConfig(config) ?? 'later',
+      admitConfig: (config) => this.running?.duties.admitConfig(config) ?? 'later',
     })
-    this.#follower = new BlockFollower({
+    this.follower = new BlockFollower({
       host,
-      timers: this.#timers,
-      requestHeight: (member) => this.#link.sendTo(member, { kind: 'height-request' }),
-      interval: HEIGHT_POLL_HEARTBEATS * this.#options.heartbeat,
+      timers: this.timers,
+      requestHeight: (member) => this.link.sendTo(member, { kind: 'height-request' }),
+      interval: HEIGHT_POLL_HEARTBEATS * this.options.heartbeat,
     })
     const dispatcher: MessageDispatcher = new MessageDispatcher({
       host,
-      link: this.#link,
-      router: this.#router,
-      follower: this.#follower,
-      consenters: () => this.#consenters,
-      running: () => this.#running,
-      recovery: () => this.#recovery,
-      onHeight: (orderer, height) => this.#handleHeight(orderer, height),
-      onExcluded: (survivor, nextId) => this.#handleExcluded(survivor, nextId),
+      link: this.link,
+      router: this.router,
+      follower: this.follower,
+      consenters: () => this.consenters,
+      running: () => this.running,
+      recovery: () => this.recovery,
+      onHeight: (orderer, height) => this.handleHeight(orderer, height),
+      onExcluded: (survivor, nextId) => this.handleExcluded(survivor, nextId),
     })
   }
 
   async start(): Promise<void> {
-    const { channel, genesisNumber, genesisHash } = this.#host
-    const log = this.#deps.log()
+    const { channel, genesisNumber, genesisHash } = this.host
+    const log = this.deps.log()
     // A channel that has migrated back to Raft starts a new log. The earlier one ended at a handover block, which the chain has.
     if (genesisNumber > 0 && log.isForeign(channel, genesisHash)) await log.remove(channel)
-    if (this.#state !== 'new') return
-    this.#useLog(log.stored(channel, genesisHash))
-    this.#state = 'serving'
-    const { recovery } = this.#host
-    this.#startup = (recovery === undefined ? this.#checkExclusion() : this.#recover(recovery)).catch((error) =>
-      this.#fail(error),
-    )
-    await this.#join()
+    if (this.state !== 'new') return
+    this.useLog(log.stored(channel, genesisHash))
+    this.state = 'serving'
+    const { recovery } = this.host
+    this.startup = (recovery === undefined ? this.checkExclusion() : this.recover(recovery)).catch((error) => this.fail(error))
+    await this.join()
   }
 
   async stop(): Promise<void> {
-    if (this.#state === 'leaving' || this.#state === 'stopped') return
-    this.#state = 'leaving'
-    if (this.#role.role === 'leader') await this.#running?.transferLeadership()
-    this.#state = 'stopped'
-    this.#shutDown()
-    await this.#joining
-    await this.#follower.stop()
-    await this.#startup
+    if (this.state === 'leaving' || this.state === 'stopped') return
+    this.state = 'leaving'
+    if (this.role.role === 'leader') await this.running?.transferLeadership()
+    this.state = 'stopped'
+    this.shutDown()
+    await this.joining
+    await this.follower.stop()
+    await this.startup
   }
 
   submit(submission: Submission, signal?: AbortSignal): Promise<Ordered> {
-    return this.#submit(submission, false, signal)
+    return this.enqueue(submission, false, signal)
   }
 
   configure(submission: ConfigSubmission, signal?: AbortSignal): Promise<Ordered> {
-    return this.#submit(submission, true, signal)
+    return this.enqueue(submission, true, signal)
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
-    if (this.#state === 'serving' || this.#state === 'leaving') this.#link.receive(from, bytes, identity)
+    if (this.state === 'serving' || this.state === 'leaving') this.link.receive(from, bytes, identity)
   }
 
   adopted(tip: Tip, block: Block, durable: Promise<void>): void {
     const metadata = readBlockMetadata(tip)
-    if (metadata !== undefined) this.#running?.adopted(metadata.raftIndex, durable)
-    this.#router.decided(block.data, block.number, durable)
+    if (metadata !== undefined) this.running?.adopted(metadata.raftIndex, durable)
+    this.router.decided(block.data, block.number, durable)
     // A majority recovery changes the ids without a config block.
-    if (metadata?.ids.next !== this.#consenters.ids.next || tip.number === this.#logStart?.number) this.#updateConsenters()
-    this.#applyConfig()
+    if (metadata?.ids.next !== this.consenters.ids.next || tip.number === this.logStart?.number) this.updateConsenters()
+    this.applyConfig()
   }
 
   /** A node that is not a consenter only follows the chain and is always ready. */
   get notReadyReason(): string | undefined {
-    if (this.#own === undefined) return undefined
-    const error = this.#unavailableError()
+    if (this.own === undefined) return undefined
+    const error = this.unavailableError()
     if (error !== undefined) return error.message
-    if (this.#role.leader === 0) return 'there is no leader'
-    return this.#router.isPartitioned ? 'the leader is not responding' : undefined
+    if (this.role.leader === 0) return 'there is no leader'
+    return this.router.isPartitioned ? 'the leader is not responding' : undefined
   }
 
   status(): Readonly<Record<string, unknown>> {
-    const core = this.#running?.status()
-    const { role, term, leader } = this.#role
-    const leaderNode = leader === this.#running?.id ? this.#host.node : this.#link.names.nameOf(leader)
+    const core = this.running?.status()
+    const { role, term, leader } = this.role
+    const leaderNode = leader === this.running?.id ? this.host.node : this.link.names.nameOf(leader)
     return {
-      node: this.#running?.id ?? 0,
-      role: this.#running === undefined ? 'none' : role,
+      node: this.running?.id ?? 0,
+      role: this.running === undefined ? 'none' : role,
       leader,
       leaderNode: leader === 0 ? null : (leaderNode ?? null),
       term: core?.term ?? term,
@@ -214,274 +212,274 @@ export class RaftOrdering implements OrderingService {
       lastIndex: core?.lastIndex ?? 0,
       firstIndex: core?.firstIndex ?? 0,
       snapshotIndex: core?.snapshotIndex ?? 0,
-      silent: this.#silent?.reason ?? core?.silent ?? (this.#recovery === undefined ? 'no' : 'recovering'),
+      silent: this.silent?.reason ?? core?.silent ?? (this.recovery === undefined ? 'no' : 'recovering'),
       changing: core?.changing ?? false,
-      members: this.#consenters.consenters.map(({ id, host }) => ({
+      members: this.consenters.consenters.map(({ id, host }) => ({
         id,
         host,
         votes: core?.membership.voters.includes(id) ?? false,
-        ...this.#running?.progressOf(id),
+        ...this.running?.progressOf(id),
       })),
-      ...this.#router.status(),
+      ...this.router.status(),
     }
   }
 
-  #submit(submission: Submission, isConfig: boolean, signal: AbortSignal | undefined): Promise<Ordered> {
-    const error = this.#unavailableError()
-    return error === undefined ? this.#router.submit(submission, isConfig, signal) : Promise.reject(error)
+  private enqueue(submission: Submission, isConfig: boolean, signal: AbortSignal | undefined): Promise<Ordered> {
+    const error = this.unavailableError()
+    return error === undefined ? this.router.submit(submission, isConfig, signal) : Promise.reject(error)
   }
 
-  #unavailableError(): OrderError | undefined {
-    if (this.#state !== 'serving') return unavailable('the orderer is stopped')
-    if (this.#own === undefined) return unavailable('this orderer is not a consenter of the channel')
-    const retired = this.#ownId === EXCLUDED ? 'excluded' : this.#silent?.id === this.#ownId && this.#silent.reason
+  private unavailableError(): OrderError | undefined {
+    if (this.state !== 'serving') return unavailable('the orderer is stopped')
+    if (this.own === undefined) return unavailable('this orderer is not a consenter of the channel')
+    const retired = this.ownId === EXCLUDED ? 'excluded' : this.silent?.id === this.ownId && this.silent.reason
     if (retired) return unavailable(`this orderer ${causeOf(retired)} and cannot participate until it has a new id`)
-    return this.#recovery && unavailable(this.#recovery.reason)
+    return this.recovery && unavailable(this.recovery.reason)
   }
 
-  get #own(): Consenter | undefined {
-    return consenterWith(this.#consenters, this.#host.identity)
+  private get own(): Consenter | undefined {
+    return consenterWith(this.consenters, this.host.identity)
   }
 
   /** 0 if this node is not a consenter, or is excluded. */
-  get #ownId(): number {
-    return this.#own?.id ?? 0
+  private get ownId(): number {
+    return this.own?.id ?? 0
   }
 
-  #handleHeight(orderer: string, height: number): void {
-    this.#notAhead.set(orderer, height <= this.#host.tip.number + 1)
-    if (this.#bootstrapDeadline !== undefined && this.#running === undefined) void this.#join()
+  private handleHeight(orderer: string, height: number): void {
+    this.notAhead.set(orderer, height <= this.host.tip.number + 1)
+    if (this.bootstrapDeadline !== undefined && this.running === undefined) void this.join()
   }
 
-  #handleExcluded(survivor: string, nextId: number): void {
-    const id = this.#ownId
+  private handleExcluded(survivor: string, nextId: number): void {
+    const id = this.ownId
     if (id === 0 || id >= nextId) return
-    this.#exclude(id)
-    haltIfDiverged(this.#host, survivor, this.#stopping.signal).catch((error) => this.#fail(error))
+    this.exclude(id)
+    haltIfDiverged(this.host, survivor, this.stopping.signal).catch((error) => this.fail(error))
   }
 
-  #exclude(id: number): void {
-    if (this.#state === 'serving' && this.#ownId === id && this.#silent?.reason !== 'excluded') this.#retireId('excluded', id)
+  private exclude(id: number): void {
+    if (this.state === 'serving' && this.ownId === id && this.silent?.reason !== 'excluded') this.retireId('excluded', id)
   }
 
-  async #checkExclusion(): Promise<void> {
-    const id = this.#ownId
-    if (id === 0 || this.#stored === undefined || this.#consenters.consenters.length === 1) return
-    if (await isExcludedOnPeers(this.#host, id, this.#leaderlessTimeout, this.#stopping.signal)) this.#exclude(id)
+  private async checkExclusion(): Promise<void> {
+    const id = this.ownId
+    if (id === 0 || this.stored === undefined || this.consenters.consenters.length === 1) return
+    if (await isExcludedOnPeers(this.host, id, this.leaderlessTimeout, this.stopping.signal)) this.exclude(id)
   }
 
   /** Replaces the log, if necessary, and then joins consensus. */
-  async #recover(recovery: Recovery): Promise<void> {
-    this.#recovery = new LogRecovery({
-      host: this.#host,
+  private async recover(recovery: Recovery): Promise<void> {
+    this.recovery = new LogRecovery({
+      host: this.host,
       recovery,
-      log: this.#deps.log(),
-      link: this.#link,
-      follower: this.#follower,
-      logger: this.#logger,
-      options: this.#options,
-      consenters: () => this.#consenters,
-      ownId: () => this.#ownId,
+      log: this.deps.log(),
+      link: this.link,
+      follower: this.follower,
+      logger: this.logger,
+      options: this.options,
+      consenters: () => this.consenters,
+      ownId: () => this.ownId,
     })
-    this.#follower.follow()
-    const stored = await this.#recovery.run(this.#stopping.signal)
-    if (this.#state !== 'serving') return
-    if (stored !== undefined) this.#useLog(stored)
-    this.#recovery = undefined
-    await this.#join()
+    this.follower.follow()
+    const stored = await this.recovery.run(this.stopping.signal)
+    if (this.state !== 'serving') return
+    if (stored !== undefined) this.useLog(stored)
+    this.recovery = undefined
+    await this.join()
   }
 
-  #useLog(stored: StoredLog | undefined): void {
-    this.#stored = stored
-    this.#logStart = stored?.snapshot && decodeSnapshotData(stored.snapshot.data)
-    this.#updateConsenters()
+  private useLog(stored: StoredLog | undefined): void {
+    this.stored = stored
+    this.logStart = stored?.snapshot && decodeSnapshotData(stored.snapshot.data)
+    this.updateConsenters()
   }
 
   /** Joins consensus if this node is a configured consenter with an intact log, and otherwise follows the chain. */
-  #join(): Promise<void> {
-    this.#joining ??= this.#open()
-      .catch((error) => this.#fail(error))
+  private join(): Promise<void> {
+    this.joining ??= this.open()
+      .catch((error) => this.fail(error))
       .finally(() => {
-        this.#joining = undefined
+        this.joining = undefined
       })
-    return this.#joining
+    return this.joining
   }
 
-  async #open(): Promise<void> {
-    const { host, log, options } = this.#deps
-    const id = this.#ownId
-    if (this.#running !== undefined || this.#recovery !== undefined || this.#state !== 'serving') return
-    if (id === 0 || id === this.#silent?.id) {
-      this.#follower.follow()
+  private async open(): Promise<void> {
+    const { host, log, options } = this.deps
+    const id = this.ownId
+    if (this.running !== undefined || this.recovery !== undefined || this.state !== 'serving') return
+    if (id === 0 || id === this.silent?.id) {
+      this.follower.follow()
       return
     }
     const { bootstrap } = options
     const opened = await openReplica({
       host,
       log: log(),
-      stored: this.#stored,
+      stored: this.stored,
       id,
-      lastId: this.#lastId,
-      options: this.#options,
+      lastId: this.lastId,
+      options: this.options,
       bootstrap,
       isNotAhead: (orderer) =>
-        this.#notAhead.get(orderer) ?? host.environment.clock.monotonic() >= (this.#bootstrapDeadline ?? Infinity),
+        this.notAhead.get(orderer) ?? host.environment.clock.monotonic() >= (this.bootstrapDeadline ?? Infinity),
     })
-    if (this.#state !== 'serving') return
+    if (this.state !== 'serving') return
     if ('blockedBy' in opened) {
-      if (opened.blockedBy === 'lost-log') this.#retireId('lost-log', id)
-      else if (opened.blockedBy === 'awaiting-heights') this.#awaitHeights()
+      if (opened.blockedBy === 'lost-log') this.retireId('lost-log', id)
+      else if (opened.blockedBy === 'awaiting-heights') this.awaitHeights()
       // `adopted` retries when the blocks arrive.
-      else this.#logger.warn({ ...opened, consenter: id }, 'pulling missing blocks before joining consensus')
-      this.#follower.follow()
+      else this.logger.warn({ ...opened, consenter: id }, 'pulling missing blocks before joining consensus')
+      this.follower.follow()
       return
     }
-    this.#stored = undefined
-    this.#silent = undefined
-    this.#lastId = id
+    this.stored = undefined
+    this.silent = undefined
+    this.lastId = id
     // Blocks may have been pulled while the log was created: a new config block, or entries that must not be reapplied.
-    if (this.#ownId !== id) return this.#open()
-    const pulledIndex = readBlockMetadata(this.#host.tip)?.raftIndex ?? 0
-    this.#run({ ...opened, appliedIndex: Math.max(opened.appliedIndex, pulledIndex) })
+    if (this.ownId !== id) return this.open()
+    const pulledIndex = readBlockMetadata(this.host.tip)?.raftIndex ?? 0
+    this.run({ ...opened, appliedIndex: Math.max(opened.appliedIndex, pulledIndex) })
   }
 
   /** Waits for the other orderers' heights. After the timeout the node starts anyway, since they may be down or unrelated. */
-  #awaitHeights(): void {
-    if (this.#bootstrapDeadline !== undefined) return
-    this.#bootstrapDeadline = this.#host.environment.clock.monotonic() + this.#leaderlessTimeout
-    this.#timers.set('bootstrap', this.#bootstrapDeadline, () => void this.#join())
-    this.#logger.info({}, 'asking other orderers whether the channel is new')
+  private awaitHeights(): void {
+    if (this.bootstrapDeadline !== undefined) return
+    this.bootstrapDeadline = this.host.environment.clock.monotonic() + this.leaderlessTimeout
+    this.timers.set('bootstrap', this.bootstrapDeadline, () => void this.join())
+    this.logger.info({}, 'asking other orderers whether the channel is new')
   }
 
-  get #leaderlessTimeout(): number {
-    return LEADERLESS_TIMEOUTS * this.#options.electionTimeout
+  private get leaderlessTimeout(): number {
+    return LEADERLESS_TIMEOUTS * this.options.electionTimeout
   }
 
-  #run(opened: LogExtent & { readonly core: RaftCore }): void {
-    const { host, log } = this.#deps
+  private run(opened: LogExtent & { readonly core: RaftCore }): void {
+    const { host, log } = this.deps
     const { id } = opened.core
-    this.#running = new RunningConsenter({
+    this.running = new RunningConsenter({
       ...opened,
       host,
       log: log(),
-      timers: this.#timers,
-      router: this.#router,
-      follower: this.#follower,
-      metrics: this.#metrics,
-      logger: this.#logger,
-      consenters: () => this.#consenters,
-      options: () => this.#options,
-      send: (message) => this.#link.send(message.to, { kind: 'raft', message }),
-      role: (role) => this.#roleChanged(role),
-      configured: () => this.#applyConfig(),
-      disowned: () => this.#retireId('disowned', id),
-      failed: (error) => this.#fail(error),
+      timers: this.timers,
+      router: this.router,
+      follower: this.follower,
+      metrics: this.metrics,
+      logger: this.logger,
+      consenters: () => this.consenters,
+      options: () => this.options,
+      send: (message) => this.link.send(message.to, { kind: 'raft', message }),
+      role: (role) => this.roleChanged(role),
+      configured: () => this.applyConfig(),
+      disowned: () => this.retireId('disowned', id),
+      failed: (error) => this.fail(error),
     })
-    this.#logger.info({ consenter: id, applied: opened.appliedIndex }, 'started as a consenter')
-    this.#watchForLeader()
-    this.#running.start()
+    this.logger.info({ consenter: id, applied: opened.appliedIndex }, 'started as a consenter')
+    this.watchForLeader()
+    this.running.start()
   }
 
-  #roleChanged(role: RoleState): void {
+  private roleChanged(role: RoleState): void {
     const { leader, term } = role
-    const leaderChanged = leader !== this.#role.leader
-    this.#role = role
-    this.#metrics.role(role)
+    const leaderChanged = leader !== this.role.leader
+    this.role = role
+    this.metrics.role(role)
     if (leaderChanged) {
-      this.#logger.info({ term, leader, role: role.role }, leader === 0 ? 'lost the leader' : 'leader elected')
-      this.#watchForLeader()
+      this.logger.info({ term, leader, role: role.role }, leader === 0 ? 'lost the leader' : 'leader elected')
+      this.watchForLeader()
     }
     // A stopping node forwards nothing to the next leader, because it could not report the outcome.
-    if (this.#state === 'serving') this.#router.roleChanged(role)
+    if (this.state === 'serving') this.router.roleChanged(role)
   }
 
   /** Follows the chain after a long time without a leader, because this node may have been removed. */
-  #watchForLeader(): void {
-    if (this.#role.leader !== 0) {
-      this.#timers.set('leaderless', Number.POSITIVE_INFINITY, () => {})
-      this.#follower.pause()
+  private watchForLeader(): void {
+    if (this.role.leader !== 0) {
+      this.timers.set('leaderless', Number.POSITIVE_INFINITY, () => {})
+      this.follower.pause()
       return
     }
-    this.#timers.set('leaderless', this.#host.environment.clock.monotonic() + this.#leaderlessTimeout, () => {
-      this.#running?.logLeaderlessCause()
-      this.#follower.follow()
+    this.timers.set('leaderless', this.host.environment.clock.monotonic() + this.leaderlessTimeout, () => {
+      this.running?.logLeaderlessCause()
+      this.follower.follow()
     })
   }
 
   /** Picks up configuration changes after a block was committed or pulled. */
-  #applyConfig(): void {
-    const running = this.#running
-    if (this.#host.config !== this.#config) {
-      this.#config = this.#host.config
-      this.#updateConsenters()
-      this.#options = channelOptions(metadataOf(this.#config))
-      this.#router.recheckConfigs()
+  private applyConfig(): void {
+    const running = this.running
+    if (this.host.config !== this.config) {
+      this.config = this.host.config
+      this.updateConsenters()
+      this.options = channelOptions(metadataOf(this.config))
+      this.router.recheckConfigs()
     }
     if (running === undefined) {
-      void this.#join()
+      void this.join()
       return
     }
-    if (running.id === this.#ownId) return
-    const block = this.#host.tip.number
-    this.#logger.warn({ consenter: running.id, block }, 'this node is no longer a consenter; following the chain')
-    this.#leave('this orderer is no longer a consenter of the channel')
-    void this.#join()
+    if (running.id === this.ownId) return
+    const block = this.host.tip.number
+    this.logger.warn({ consenter: running.id, block }, 'this node is no longer a consenter; following the chain')
+    this.leave('this orderer is no longer a consenter of the channel')
+    void this.join()
   }
 
-  #leave(reason: string): void {
-    this.#running?.stop()
-    this.#running = undefined
-    this.#role = { ...NO_LEADER, term: this.#role.term }
-    this.#metrics.role(this.#role)
-    this.#router.leave(unavailable(reason))
-    for (const name of ['raft', 'leaderless', 'learners', 'retry']) this.#timers.set(name, Number.POSITIVE_INFINITY, () => {})
-    this.#follower.follow()
+  private leave(reason: string): void {
+    this.running?.stop()
+    this.running = undefined
+    this.role = { ...NO_LEADER, term: this.role.term }
+    this.metrics.role(this.role)
+    this.router.leave(unavailable(reason))
+    for (const name of ['raft', 'leaderless', 'learners', 'retry']) this.timers.set(name, Number.POSITIVE_INFINITY, () => {})
+    this.follower.follow()
   }
 
   /** Permanently stops using an id, because this node no longer knows what that id promised or the channel has continued without it. */
-  #retireId(reason: RetirementReason, id: number): void {
-    this.#silent = { reason, id }
+  private retireId(reason: RetirementReason, id: number): void {
+    this.silent = { reason, id }
     const cause = causeOf(reason)
-    this.#logger.error(
+    this.logger.error(
       { reason, consenter: id },
       `this consenter ${cause} and is not participating; remove it from the channel and add it again in a separate update to give it a new id`,
     )
-    this.#leave(`this orderer ${cause}`)
+    this.leave(`this orderer ${cause}`)
     // Other members may forget this after a restart. Removing the log lets this node detect the loss on its own.
-    const { log, host } = this.#deps
+    const { log, host } = this.deps
     if (reason === 'lost-log' || !log().channels.includes(host.channel)) return
     log()
       .remove(host.channel)
-      .catch((error) => this.#fail(error))
+      .catch((error) => this.fail(error))
   }
 
-  #readConsenters(): ConsenterSet {
-    const { tip, config } = this.#host
+  private readConsenters(): ConsenterSet {
+    const { tip, config } = this.host
     // Until the first block after a majority recovery, only the log has the new ids.
-    const source = this.#logStart?.number === tip.number ? this.#logStart : tip
+    const source = this.logStart?.number === tip.number ? this.logStart : tip
     return consenterSet(config, readBlockMetadata(source)?.ids ?? initialConsenterIds(config))
   }
 
-  #updateConsenters(): void {
-    const before = this.#consenters
-    this.#consenters = this.#readConsenters()
-    if (!sameSet(before, this.#consenters)) this.#link.update(this.#consenters)
+  private updateConsenters(): void {
+    const before = this.consenters
+    this.consenters = this.readConsenters()
+    if (!sameSet(before, this.consenters)) this.link.update(this.consenters)
   }
 
-  #fail(cause: unknown): void {
-    if (this.#state === 'stopped') return
-    this.#state = 'stopped'
+  private fail(cause: unknown): void {
+    if (this.state === 'stopped') return
+    this.state = 'stopped'
     const reason = cause instanceof Error ? cause.message : String(cause)
-    this.#shutDown()
-    void this.#follower.stop()
-    this.#failure.reject(new RaftError('RAFT_NODE_FAILED', `ordering of ${this.#host.channel} stopped: ${reason}`, {}, { cause }))
+    this.shutDown()
+    void this.follower.stop()
+    this.failure.reject(new RaftError('RAFT_NODE_FAILED', `ordering of ${this.host.channel} stopped: ${reason}`, {}, { cause }))
   }
 
-  #shutDown(): void {
-    this.#stopping.abort()
-    this.#running?.stop()
-    this.#timers.stop()
-    this.#router.close()
+  private shutDown(): void {
+    this.stopping.abort()
+    this.running?.stop()
+    this.timers.stop()
+    this.router.close()
   }
 }
 

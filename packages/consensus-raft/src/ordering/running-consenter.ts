@@ -43,34 +43,34 @@ const PROBE_TYPES: readonly Message['type'][] = ['bootstrap-probe', 'bootstrap-p
 export class RunningConsenter {
   readonly id: number
   readonly duties: LeaderDuties
-  readonly #deps: RunningConsenterDeps
-  readonly #replica: Replica
-  readonly #applier: Applier
+  private readonly deps: RunningConsenterDeps
+  private readonly replica: Replica
+  private readonly applier: Applier
   /** When each other member last sent a message. */
-  readonly #lastSeenAt = new Map<number, number>()
-  #snapshotIndex: number
+  private readonly lastSeenAt = new Map<number, number>()
+  private snapshotIndex: number
   /** Payload bytes applied since the last snapshot. */
-  #bytes: number
-  #isStopped = false
+  private bytes: number
+  private isStopped = false
   /** Ends the wait in `transferLeadership`. */
-  #endTransferWait = (): void => {}
+  private endTransferWait = (): void => {}
 
   constructor(deps: RunningConsenterDeps) {
-    this.#deps = deps
+    this.deps = deps
     this.id = deps.core.id
-    this.#snapshotIndex = deps.snapshotIndex
-    this.#bytes = deps.bytes
+    this.snapshotIndex = deps.snapshotIndex
+    this.bytes = deps.bytes
     const { host, router, timers, consenters } = deps
-    this.#applier = new Applier({
+    this.applier = new Applier({
       host,
       appliedIndex: deps.appliedIndex,
       ids: () => consenters().ids,
       viewOf: (bytes) => router.viewOf(bytes),
-      decided: (block) => this.#decided(block),
-      durable: (index, tip, bytes) => this.#durable(index, tip, bytes),
+      decided: (block) => this.decided(block),
+      durable: (index, tip, bytes) => this.durable(index, tip, bytes),
       failed: deps.failed,
     })
-    this.#replica = new Replica({
+    this.replica = new Replica({
       core: deps.core,
       log: deps.log,
       channel: host.channel,
@@ -80,18 +80,18 @@ export class RunningConsenter {
         send: deps.send,
         role: (role) => {
           // Ignore role changes that the replica reports while stopping.
-          if (this.#isStopped) return
-          if (role.role !== 'leader') this.#endTransferWait()
+          if (this.isStopped) return
+          if (role.role !== 'leader') this.endTransferWait()
           deps.role(role)
           this.duties.watchLearners()
         },
         membership: () => {
-          if (this.#isStopped) return
+          if (this.isStopped) return
           this.duties.watchLearners()
           router.resume()
         },
-        committed: (entries) => this.#committed(entries),
-        install: (snapshot) => void this.#install(snapshot),
+        committed: (entries) => this.committed(entries),
+        install: (snapshot) => void this.install(snapshot),
         disowned: deps.disowned,
         failed: deps.failed,
       },
@@ -99,7 +99,7 @@ export class RunningConsenter {
     this.duties = new LeaderDuties({
       host,
       id: this.id,
-      replica: this.#replica,
+      replica: this.replica,
       timers,
       consenters,
       heartbeat: deps.options().heartbeat,
@@ -110,49 +110,49 @@ export class RunningConsenter {
   }
 
   start(): void {
-    this.#replica.start()
+    this.replica.start()
   }
 
   /** Transfers leadership. Under load it waits briefly for the transferee to catch up, and proposes nothing meanwhile. */
   async transferLeadership(): Promise<void> {
-    if (this.#replica.transfer()?.accepted !== true) return
-    const { peers, lastIndex, transferTo } = this.#replica.status
+    if (this.replica.transfer()?.accepted !== true) return
+    const { peers, lastIndex, transferTo } = this.replica.status
     if (peers.some(({ id, match }) => id === transferTo && match === lastIndex)) return
-    const { host, timers, options } = this.#deps
+    const { host, timers, options } = this.deps
     await new Promise<void>((resolve) => {
-      this.#endTransferWait = resolve
+      this.endTransferWait = resolve
       timers.set('transfer', host.environment.clock.monotonic() + STOP_TRANSFER_HEARTBEATS * options().heartbeat, resolve, true)
     })
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#replica.stop()
-    this.#endTransferWait()
+    this.isStopped = true
+    this.replica.stop()
+    this.endTransferWait()
   }
 
   /** Whether a member has sent a message within the last election timeout. */
   isAlive(member: number): boolean {
-    const { host, options } = this.#deps
-    const at = this.#lastSeenAt.get(member)
+    const { host, options } = this.deps
+    const at = this.lastSeenAt.get(member)
     return at !== undefined && host.environment.clock.monotonic() - at <= options().electionTimeout
   }
 
   receive(message: Message): DropReason | undefined {
     // A member that is still probing does not count as alive, because it may never participate.
-    if (!PROBE_TYPES.includes(message.type) && this.#deps.consenters().ids.ids.includes(message.from))
-      this.#lastSeenAt.set(message.from, this.#deps.host.environment.clock.monotonic())
-    return this.#replica.receive(message)
+    if (!PROBE_TYPES.includes(message.type) && this.deps.consenters().ids.ids.includes(message.from))
+      this.lastSeenAt.set(message.from, this.deps.host.environment.clock.monotonic())
+    return this.replica.receive(message)
   }
 
   /** Reports that the block of an entry was pulled from another orderer. */
   adopted(raftIndex: number, durable: Promise<void>): void {
-    this.#applier.skipTo(raftIndex, durable)
+    this.applier.skipTo(raftIndex, durable)
   }
 
   /** Returns what a restored consenter must know of this one. A node that is still probing cannot vouch for its own state. */
   report(asker: number): LogReport | undefined {
-    const { core, host } = this.#deps
+    const { core, host } = this.deps
     const { id, term, lastIndex, lastTerm, applied, membership, silent } = core.status
     if (silent !== 'no') return undefined
     // The chain may be ahead of the applied entries, as it is after any pull.
@@ -170,13 +170,13 @@ export class RunningConsenter {
 
   /** Returns the leader's view of a consenter. */
   progressOf(id: number): { readonly match: number; readonly alive: boolean } | undefined {
-    const peer = this.#replica.status.peers.find((each) => each.id === id)
+    const peer = this.replica.status.peers.find((each) => each.id === id)
     return peer && { match: peer.match, alive: id === this.id || this.isAlive(id) }
   }
 
   /** Logs why there may be no leader. A chain ahead of the log is normal after a pull, but here it suggests lost logs. */
   logLeaderlessCause(): void {
-    const { logger } = this.#deps
+    const { logger } = this.deps
     const { lastIndex, applied, silent } = this.status()
     if (silent === 'survey')
       logger.warn({}, 'this consenter has no Raft log yet; waiting for all other consenters to respond with the same blocks')
@@ -188,15 +188,15 @@ export class RunningConsenter {
   }
 
   status() {
-    const { term, leader, commit, lastIndex, firstIndex, silent, membership, membershipIndex, peers } = this.#replica.status
+    const { term, leader, commit, lastIndex, firstIndex, silent, membership, membershipIndex, peers } = this.replica.status
     return {
       term,
       leader,
       commit,
-      applied: this.#applier.appliedIndex,
+      applied: this.applier.appliedIndex,
       lastIndex,
       firstIndex,
-      snapshotIndex: this.#snapshotIndex,
+      snapshotIndex: this.snapshotIndex,
       silent,
       membership,
       changing: membership.outgoing.length > 0 || membershipIndex > commit,
@@ -204,65 +204,65 @@ export class RunningConsenter {
     }
   }
 
-  #committed(entries: readonly Entry[]): void {
-    const { router, metrics, host } = this.#deps
+  private committed(entries: readonly Entry[]): void {
+    const { router, metrics, host } = this.deps
     for (const entry of entries) {
       // A config block may have removed this node. Later blocks are then pulled from other orderers.
-      if (this.#isStopped) return
-      this.#applier.apply(entry, router.proposed(entry.index, entry.term))
-      if (this.#isStopped) return
+      if (this.isStopped) return
+      this.applier.apply(entry, router.proposed(entry.index, entry.term))
+      if (this.isStopped) return
       router.applied(entry.index, entry.term)
       metrics.committed(entry.index, host.environment.clock.monotonic())
     }
     router.routeSoon()
   }
 
-  #decided({ number, envelopes, isConfig, durable }: DecidedBlock): void {
-    this.#deps.router.decided(envelopes, number, durable)
-    if (isConfig) this.#deps.configured()
+  private decided({ number, envelopes, isConfig, durable }: DecidedBlock): void {
+    this.deps.router.decided(envelopes, number, durable)
+    if (isConfig) this.deps.configured()
   }
 
-  #durable(index: number, { number, headerHash, consenterMetadata }: Tip, bytes: number): void {
-    if (this.#isStopped) return
-    this.#replica.applied(index)
-    this.#deps.router.resume()
-    this.#bytes += bytes
-    if (this.#bytes < this.#deps.options().snapshotInterval) return
+  private durable(index: number, { number, headerHash, consenterMetadata }: Tip, bytes: number): void {
+    if (this.isStopped) return
+    this.replica.applied(index)
+    this.deps.router.resume()
+    this.bytes += bytes
+    if (this.bytes < this.deps.options().snapshotInterval) return
     // Pulled blocks can be ahead of the log, which can compact only the entries that it has.
-    if (index > this.#replica.status.applied) return
-    this.#bytes = 0
+    if (index > this.replica.status.applied) return
+    this.bytes = 0
     // Keep the entries since the previous snapshot in memory for followers that are slightly behind.
-    const retain = index - this.#snapshotIndex
-    this.#snapshotIndex = index
-    this.#deps.metrics.snapshots.add()
-    void this.#replica.compact(index, encodeSnapshotData({ number, headerHash, consenterMetadata }), retain)
+    const retain = index - this.snapshotIndex
+    this.snapshotIndex = index
+    this.deps.metrics.snapshots.add()
+    void this.replica.compact(index, encodeSnapshotData({ number, headerHash, consenterMetadata }), retain)
   }
 
-  async #install(snapshot: Snapshot): Promise<void> {
-    const { host, logger, router } = this.#deps
+  private async install(snapshot: Snapshot): Promise<void> {
+    const { host, logger, router } = this.deps
     const { index, term } = snapshot
     try {
-      await this.#pullTo(snapshot)
+      await this.pullTo(snapshot)
     } catch (err) {
-      if (this.#isStopped) return
-      if (err instanceof RaftError) this.#deps.failed(err)
+      if (this.isStopped) return
+      if (err instanceof RaftError) this.deps.failed(err)
       else {
         logger.warn({ err, index, tip: host.tip.number }, 'failed to fetch blocks for snapshot')
-        this.#replica.installFailed(index)
+        this.replica.installFailed(index)
       }
       return
     }
-    if (this.#isStopped) return
-    this.#applier.skipTo(index, Promise.resolve())
-    this.#snapshotIndex = index
-    this.#bytes = 0
-    this.#replica.installed(index)
+    if (this.isStopped) return
+    this.applier.skipTo(index, Promise.resolve())
+    this.snapshotIndex = index
+    this.bytes = 0
+    this.replica.installed(index)
     router.skipped(index, term)
   }
 
   /** @throws RaftError if the node must stop; OrderError if the blocks cannot be fetched */
-  async #pullTo(snapshot: Snapshot): Promise<void> {
-    const { host, logger, follower } = this.#deps
+  private async pullTo(snapshot: Snapshot): Promise<void> {
+    const { host, logger, follower } = this.deps
     const data = decodeSnapshotData(snapshot.data)
     if (data === undefined)
       throw new RaftError('RAFT_ENTRY_UNREADABLE', 'this version cannot decode the snapshot', {

@@ -47,23 +47,23 @@ const KEY_TAIL_BYTES = 24
  * content, so a result never depends on the leader's report, and pulled blocks resolve them too.
  */
 export class Submissions {
-  readonly #open = new InFlightSet<PendingSubmission>()
-  readonly #byKey = new InFlightMap<number, PendingSubmission>()
-  readonly #unsent = new InFlightSet<PendingSubmission>()
-  readonly #onRemoved: (pending: PendingSubmission) => void
+  private readonly open = new InFlightSet<PendingSubmission>()
+  private readonly byKey = new InFlightMap<number, PendingSubmission>()
+  private readonly awaitingSend = new InFlightSet<PendingSubmission>()
+  private readonly onRemoved: (pending: PendingSubmission) => void
 
   /** @param onRemoved called for each submission once it is resolved or rejected */
   constructor(onRemoved: (pending: PendingSubmission) => void) {
-    this.#onRemoved = onRemoved
+    this.onRemoved = onRemoved
   }
 
   get size(): number {
-    return this.#open.size
+    return this.open.size
   }
 
   /** The unsent submissions, in queue order. */
   get unsent(): Iterable<PendingSubmission> {
-    return this.#unsent
+    return this.awaitingSend
   }
 
   add(
@@ -88,9 +88,9 @@ export class Submissions {
       handle: undefined,
       unsentHandle: undefined,
     }
-    pending.handle = this.#open.add(pending)
-    this.#index(pending)
-    pending.unsentHandle = this.#unsent.add(pending)
+    pending.handle = this.open.add(pending)
+    this.index(pending)
+    pending.unsentHandle = this.awaitingSend.add(pending)
     return pending
   }
 
@@ -101,8 +101,8 @@ export class Submissions {
   setState(pending: PendingSubmission, state: SubmissionState, term = 0): void {
     if (!pending.isOpen || pending.state === 'decided') return
     if (state !== pending.state) {
-      if (state === 'unsent') pending.unsentHandle = this.#unsent.add(pending)
-      else this.#removeFromUnsent(pending)
+      if (state === 'unsent') pending.unsentHandle = this.awaitingSend.add(pending)
+      else this.removeFromUnsent(pending)
     }
     pending.state = state
     pending.term = term
@@ -111,24 +111,24 @@ export class Submissions {
   /** Replaces a submission's envelope with a recomputed config update. */
   replace(pending: PendingSubmission, submission: Submission): void {
     if (!pending.isOpen) return
-    this.#unindex(pending)
+    this.unindex(pending)
     pending.submission = submission
-    this.#index(pending)
+    this.index(pending)
   }
 
   /** Returns the parsed envelope if these bytes are pending here. */
   viewOf(bytes: Uint8Array): EnvelopeView | undefined {
-    return this.#find(this.#byKey.get(keyOf(bytes)), bytes)?.submission.envelope
+    return this.find(this.byKey.get(keyOf(bytes)), bytes)?.submission.envelope
   }
 
   /** Resolves the submissions that a block contains, once the block is durable. */
   decided(envelopes: readonly (Uint8Array | EnvelopeView)[], blockNumber: number, durable: Promise<void>): void {
     const pending: PendingSubmission[] = []
-    if (this.#open.size > 0)
+    if (this.open.size > 0)
       for (const envelope of envelopes) {
         const bytes = envelope instanceof Uint8Array ? envelope : envelope.bytes
-        let found = this.#find(this.#byKey.get(keyOf(bytes)), bytes)
-        for (; found !== undefined; found = this.#find(found.next, bytes)) pending.push(found)
+        let found = this.find(this.byKey.get(keyOf(bytes)), bytes)
+        for (; found !== undefined; found = this.find(found.next, bytes)) pending.push(found)
       }
     if (pending.length === 0) return
     for (const each of pending) this.setState(each, 'decided')
@@ -147,25 +147,25 @@ export class Submissions {
    * committed, so sending them to the new leader cannot order them twice.
    */
   fence(term: number): void {
-    for (const pending of this.#open) if (pending.state === 'sent' && pending.term < term) this.setState(pending, 'unsent')
+    for (const pending of this.open) if (pending.state === 'sent' && pending.term < term) this.setState(pending, 'unsent')
   }
 
   /** Requeues the envelopes that this node held as leader but did not propose. */
   requeueHeld(): void {
-    for (const pending of this.#open) if (pending.state === 'held') this.setState(pending, 'unsent')
+    for (const pending of this.open) if (pending.state === 'held') this.setState(pending, 'unsent')
   }
 
   resolve(pending: PendingSubmission, ordered: Ordered): void {
-    this.#remove(pending)?.resolve(ordered)
+    this.remove(pending)?.resolve(ordered)
   }
 
   reject(pending: PendingSubmission, error: Error): void {
-    this.#remove(pending)?.reject(error)
+    this.remove(pending)?.reject(error)
   }
 
   /** Rejects submissions that have timed out, as unavailable if no leader has them and with an unknown outcome otherwise. */
   expire(now: number, submitTimeout: number, outcomeTimeout: number): void {
-    for (const pending of this.#open) {
+    for (const pending of this.open) {
       const age = now - pending.since
       if (age < submitTimeout) return
       if (pending.state === 'unsent' || pending.state === 'held' || pending.state === 'checking') {
@@ -179,14 +179,14 @@ export class Submissions {
 
   /** Rejects all submissions except decided ones, which wait for their block's write. */
   close(reason: string): void {
-    for (const pending of this.#open.all()) {
+    for (const pending of this.open.all()) {
       if (pending.state === 'decided') continue
       this.reject(pending, pending.state === 'sent' ? outcomeUnknown() : unavailable(reason))
     }
   }
 
   /** Returns the first submission with these bytes in a bucket, starting at `from`. */
-  #find(from: PendingSubmission | undefined, bytes: Uint8Array): PendingSubmission | undefined {
+  private find(from: PendingSubmission | undefined, bytes: Uint8Array): PendingSubmission | undefined {
     for (let each = from; each !== undefined; each = each.next) {
       const own = each.submission.envelope.bytes
       if (own === bytes || Buffer.compare(own, bytes) === 0) return each
@@ -194,35 +194,35 @@ export class Submissions {
     return undefined
   }
 
-  #index(pending: PendingSubmission): void {
+  private index(pending: PendingSubmission): void {
     pending.key = keyOf(pending.submission.envelope.bytes)
-    pending.next = this.#byKey.get(pending.key)
-    this.#byKey.set(pending.key, pending)
+    pending.next = this.byKey.get(pending.key)
+    this.byKey.set(pending.key, pending)
   }
 
-  #unindex(pending: PendingSubmission): void {
+  private unindex(pending: PendingSubmission): void {
     const { key, next } = pending
     pending.next = undefined
-    let before = this.#byKey.get(key)
+    let before = this.byKey.get(key)
     if (before !== pending) {
       while (before !== undefined && before.next !== pending) before = before.next
       if (before !== undefined) before.next = next
-    } else if (next === undefined) this.#byKey.delete(key)
-    else this.#byKey.set(key, next)
+    } else if (next === undefined) this.byKey.delete(key)
+    else this.byKey.set(key, next)
   }
 
-  #removeFromUnsent(pending: PendingSubmission): void {
-    if (pending.unsentHandle !== undefined) this.#unsent.delete(pending.unsentHandle)
+  private removeFromUnsent(pending: PendingSubmission): void {
+    if (pending.unsentHandle !== undefined) this.awaitingSend.delete(pending.unsentHandle)
     pending.unsentHandle = undefined
   }
 
-  #remove(pending: PendingSubmission): Caller | undefined {
+  private remove(pending: PendingSubmission): Caller | undefined {
     if (!pending.isOpen) return undefined
     pending.isOpen = false
-    this.#open.delete(pending.handle!)
-    this.#removeFromUnsent(pending)
-    this.#unindex(pending)
-    this.#onRemoved(pending)
+    this.open.delete(pending.handle!)
+    this.removeFromUnsent(pending)
+    this.unindex(pending)
+    this.onRemoved(pending)
     return pending.caller
   }
 }

@@ -35,41 +35,41 @@ type Outcome = (LogStart & { readonly id: number }) | 'unchanged'
  * signature of a lost organization.
  */
 export class LogRecovery {
-  readonly #deps: LogRecoveryDeps
-  readonly #nonce: number
+  private readonly deps: LogRecoveryDeps
+  private readonly nonce: number
   /** Both by certificate, because the ids change. */
-  readonly #states = new Map<string, StateReport>()
-  readonly #logs = new Map<string, Reports>()
+  private readonly states = new Map<string, StateReport>()
+  private readonly logs = new Map<string, Reports>()
   /** The consenter ids after a majority recovery, once this node has the longest chain. */
-  #plan: ConsenterIds | undefined
-  #waitingFor: readonly string[] = []
+  private agreedPlan: ConsenterIds | undefined
+  private waitingFor: readonly string[] = []
 
   constructor(deps: LogRecoveryDeps) {
-    this.#deps = deps
-    this.#nonce = uniqueNumber(deps.host.environment)
+    this.deps = deps
+    this.nonce = uniqueNumber(deps.host.environment)
   }
 
   get plan(): ConsenterIds | undefined {
-    return this.#plan
+    return this.agreedPlan
   }
 
   get reason(): string {
-    const nodes = [...this.#deps.recovery.waitingFor, ...this.#waitingFor]
+    const nodes = [...this.deps.recovery.waitingFor, ...this.waitingFor]
     return `this orderer is recovering, and waits for ${nodes.join(', ') || 'the other consenters'}`
   }
 
   handleReport({ certificate }: Consenter, report: StateReport): void {
-    if (report.nonce !== this.#nonce) return
-    this.#states.set(certificate, report)
+    if (report.nonce !== this.nonce) return
+    this.states.set(certificate, report)
     const { log } = report
-    const known = this.#logs.get(certificate)
-    if (log !== undefined) this.#logs.set(certificate, { first: known?.first.id === log.id ? known.first : log, latest: log })
+    const known = this.logs.get(certificate)
+    if (log !== undefined) this.logs.set(certificate, { first: known?.first.id === log.id ? known.first : log, latest: log })
   }
 
   /** Resolves with the new log, or with undefined if the node keeps what it has or `signal` aborts. */
   async run(signal: AbortSignal): Promise<StoredLog | undefined> {
-    const { host, log, recovery, follower } = this.#deps
-    const outcome = await this.#decide(signal)
+    const { host, log, recovery, follower } = this.deps
+    const outcome = await this.decide(signal)
     if (outcome === undefined) return undefined
     follower.pause()
     let stored: StoredLog | undefined
@@ -84,20 +84,20 @@ export class LogRecovery {
     return stored
   }
 
-  async #decide(signal: AbortSignal): Promise<Outcome | undefined> {
-    const { recovery, logger, ownId } = this.#deps
+  private async decide(signal: AbortSignal): Promise<Outcome | undefined> {
+    const { recovery, logger, ownId } = this.deps
     if (recovery.lost !== undefined) {
       await recovery.pullLongest(signal)
-      const outcome = await this.#poll(signal, () => this.#restart(recovery.lost!))
+      const outcome = await this.poll(signal, () => this.restart(recovery.lost!))
       if (outcome !== 'unchanged' || !recovery.isRestored) return outcome
-      this.#plan = undefined
+      this.agreedPlan = undefined
     }
     logger.info({}, 'this orderer was restored; it asks all other consenters for their state before it votes')
     let hasLongestChain = false
-    return this.#poll(signal, async () => {
+    return this.poll(signal, async () => {
       if (ownId() === 0) return undefined
-      if (this.#others().length > 0) return this.#rejoin()
-      if (hasLongestChain) return this.#restart([])
+      if (this.others().length > 0) return this.rejoin()
+      if (hasLongestChain) return this.restart([])
       // A single consenter has no cluster to rejoin. The fetched blocks may add consenters, however.
       await recovery.pullLongest(signal)
       hasLongestChain = true
@@ -106,25 +106,25 @@ export class LogRecovery {
   }
 
   /** Asks the other consenters for their state until `evaluate` has an outcome. */
-  async #poll(
+  private async poll(
     signal: AbortSignal,
     evaluate: () => Promise<Outcome | undefined> | Outcome | undefined,
   ): Promise<Outcome | undefined> {
-    const { host, link, logger, options, ownId } = this.#deps
+    const { host, link, logger, options, ownId } = this.deps
     const { clock } = host.environment
     let logged = ''
     // Counted in polls, so that a pause of this process does not pass for silence of the others.
     for (let waited = options.heartbeat; !signal.aborted; waited += options.heartbeat) {
-      if (ownId() !== 0) for (const { id } of this.#others()) link.sendDirect(id, { kind: 'state-request', nonce: this.#nonce })
+      if (ownId() !== 0) for (const { id } of this.others()) link.sendDirect(id, { kind: 'state-request', nonce: this.nonce })
       await sleep(clock, options.heartbeat, signal)
       // Consenters that are believed to be lost get an election timeout to report a leader.
-      if (signal.aborted || (waited < options.electionTimeout && this.#others().length > 0)) continue
+      if (signal.aborted || (waited < options.electionTimeout && this.others().length > 0)) continue
       const outcome = await evaluate()
       if (outcome !== undefined) return signal.aborted ? undefined : outcome
       if (waited < LEADERLESS_TIMEOUTS * options.electionTimeout || ownId() === 0 || logged === this.reason) continue
       logged = this.reason
       // While the channel has a leader, config updates still commit, and the orderers cancel a majority recovery.
-      const remedy = this.#hasLeader
+      const remedy = this.hasLeader
         ? 'remove them from the channel, and add them again once this orderer is ready'
         : 'run `heddle channel recover` for all remaining orderers'
       logger.warn({}, `${logged}; if they are lost or were restored too, ${remedy}`)
@@ -132,20 +132,20 @@ export class LogRecovery {
     return undefined
   }
 
-  async #rejoin(): Promise<Outcome | undefined> {
-    const { host, follower, logger, ownId } = this.#deps
+  private async rejoin(): Promise<Outcome | undefined> {
+    const { host, follower, logger, ownId } = this.deps
     const id = ownId()
-    const others = this.#others()
-    if (readBlockMetadata(host.tip) === undefined && others.every(({ certificate }) => this.#states.get(certificate)?.isNew))
+    const others = this.others()
+    if (readBlockMetadata(host.tip) === undefined && others.every(({ certificate }) => this.states.get(certificate)?.isNew))
       return 'unchanged'
     const reports = new Map<number, Reports>()
     for (const other of others) {
-      const found = this.#logs.get(other.certificate)
+      const found = this.logs.get(other.certificate)
       if (found?.latest.id === other.id) reports.set(other.id, found)
     }
     const ids = others.map((other) => other.id)
-    const state = rejoinState(id, ids, reports, this.#hasLeader)
-    this.#waitingFor = 'waitingFor' in state ? state.waitingFor.map((member) => this.#nameOf(member)) : []
+    const state = rejoinState(id, ids, reports, this.hasLeader)
+    this.waitingFor = 'waitingFor' in state ? state.waitingFor.map((member) => this.nameOf(member)) : []
     if ('waitingFor' in state) return undefined
     const block = decodeSnapshotData(state.snapshot.data)?.number ?? 0
     await follower.pull(block).catch((err: unknown) => logger.warn({ err, block }, 'failed to fetch missing blocks'))
@@ -156,40 +156,40 @@ export class LogRecovery {
   }
 
   /** Starts a new log from the chain, once all survivors have the same chain and agree on which consenters are lost. */
-  #restart(lost: readonly string[]): Outcome | undefined {
-    const { host, logger, consenters, ownId } = this.#deps
+  private restart(lost: readonly string[]): Outcome | undefined {
+    const { host, logger, consenters, ownId } = this.deps
     if (ownId() === 0) return 'unchanged'
-    if (this.#hasLeader) {
+    if (this.hasLeader) {
       logger.error({}, 'the channel has a leader, so its majority is not lost; the recovery is canceled')
       return 'unchanged'
     }
     const { consenters: all, ids: old } = consenters()
-    const survivors = all.filter(({ id }) => id === ownId() || (id !== EXCLUDED && !lost.includes(this.#nameOf(id))))
+    const survivors = all.filter(({ id }) => id === ownId() || (id !== EXCLUDED && !lost.includes(this.nameOf(id))))
     const voters = survivors.map((_, i) => old.next + i)
     const ids = all.map((each) => voters[survivors.indexOf(each)] ?? EXCLUDED)
-    this.#plan = { ids, next: old.next + voters.length }
-    const fingerprint = fingerprintOf(host.tip, this.#plan)
-    this.#waitingFor = survivors
-      .filter(({ id, certificate }) => id !== ownId() && this.#states.get(certificate)?.fingerprint !== fingerprint)
-      .map(({ id }) => `${this.#nameOf(id)} to start the same recovery`)
-    if (this.#waitingFor.length > 0) return undefined
+    this.agreedPlan = { ids, next: old.next + voters.length }
+    const fingerprint = fingerprintOf(host.tip, this.agreedPlan)
+    this.waitingFor = survivors
+      .filter(({ id, certificate }) => id !== ownId() && this.states.get(certificate)?.fingerprint !== fingerprint)
+      .map(({ id }) => `${this.nameOf(id)} to start the same recovery`)
+    if (this.waitingFor.length > 0) return undefined
     logger.warn({ block: host.tip.number, lost }, 'ordering continues from the longest chain with a new Raft log')
     const index = Math.max(readBlockMetadata(host.tip)?.raftIndex ?? 0, 1)
-    const data = encodeSnapshotData({ ...host.tip, consenterMetadata: blockMetadata(this.#plan, index) })
+    const data = encodeSnapshotData({ ...host.tip, consenterMetadata: blockMetadata(this.agreedPlan, index) })
     const id = ids[all.findIndex((each) => each.id === ownId())]!
     return { id, snapshot: { index, term: 1, membership: { voters, outgoing: [], learners: [] }, data } }
   }
 
-  get #hasLeader(): boolean {
-    return this.#others().some(({ certificate }) => this.#states.get(certificate)?.hasLeader)
+  private get hasLeader(): boolean {
+    return this.others().some(({ certificate }) => this.states.get(certificate)?.hasLeader)
   }
 
-  #others(): readonly Consenter[] {
-    const { consenters, ownId } = this.#deps
+  private others(): readonly Consenter[] {
+    const { consenters, ownId } = this.deps
     return consenters().consenters.filter(({ id }) => id !== EXCLUDED && id !== ownId())
   }
 
-  #nameOf(id: number): string {
-    return this.#deps.link.names.nameOf(id) ?? `consenter ${id}`
+  private nameOf(id: number): string {
+    return this.deps.link.names.nameOf(id) ?? `consenter ${id}`
   }
 }

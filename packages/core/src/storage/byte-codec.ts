@@ -3,36 +3,36 @@ export class MalformedError extends Error {}
 
 /** A growable buffer that writes varints of up to 53 bits and length-prefixed byte strings. */
 export class ByteWriter {
-  #buffer: Buffer
-  #at = 0
+  private buffer: Buffer
+  private at = 0
 
   constructor(capacity = 256) {
-    this.#buffer = Buffer.allocUnsafe(capacity)
+    this.buffer = Buffer.allocUnsafe(capacity)
   }
 
   u8(value: number): this {
-    this.#reserve(1)
-    this.#buffer[this.#at++] = value
+    this.reserve(1)
+    this.buffer[this.at++] = value
     return this
   }
 
   /** Writes a non-negative safe integer. */
   varint(value: number): this {
-    this.#reserve(8)
+    this.reserve(8)
     let rest = value
     while (rest > 0x7f) {
-      this.#buffer[this.#at++] = (rest % 0x80) | 0x80
+      this.buffer[this.at++] = (rest % 0x80) | 0x80
       rest = Math.floor(rest / 0x80)
     }
-    this.#buffer[this.#at++] = rest
+    this.buffer[this.at++] = rest
     return this
   }
 
   /** Writes bytes without a length prefix. */
   raw(value: Uint8Array): this {
-    this.#reserve(value.length)
-    this.#buffer.set(value, this.#at)
-    this.#at += value.length
+    this.reserve(value.length)
+    this.buffer.set(value, this.at)
+    this.at += value.length
     return this
   }
 
@@ -45,30 +45,30 @@ export class ByteWriter {
   }
 
   done(): Uint8Array {
-    return this.#buffer.subarray(0, this.#at)
+    return this.buffer.subarray(0, this.at)
   }
 
-  #reserve(length: number): void {
-    if (this.#at + length <= this.#buffer.length) return
-    const larger = Buffer.allocUnsafe(Math.max(this.#buffer.length * 2, this.#at + length))
-    this.#buffer.copy(larger, 0, 0, this.#at)
-    this.#buffer = larger
+  private reserve(length: number): void {
+    if (this.at + length <= this.buffer.length) return
+    const larger = Buffer.allocUnsafe(Math.max(this.buffer.length * 2, this.at + length))
+    this.buffer.copy(larger, 0, 0, this.at)
+    this.buffer = larger
   }
 }
 
 /** Reads the output of {@link ByteWriter} and throws MalformedError for anything else. Byte strings are views. */
 export class ByteReader {
-  readonly #bytes: Uint8Array
-  #at: number
+  private readonly source: Uint8Array
+  private at: number
 
   constructor(bytes: Uint8Array, at = 0) {
-    this.#bytes = bytes
-    this.#at = at
+    this.source = bytes
+    this.at = at
   }
 
   u8(): number {
-    if (this.#at >= this.#bytes.length) throw new MalformedError('unexpected end of input')
-    return this.#bytes[this.#at++]!
+    if (this.at >= this.source.length) throw new MalformedError('unexpected end of input')
+    return this.source[this.at++]!
   }
 
   varint(): number {
@@ -89,10 +89,10 @@ export class ByteReader {
   }
 
   raw(length: number): Uint8Array {
-    const end = this.#at + length
-    if (end > this.#bytes.length) throw new MalformedError('unexpected end of input')
-    const value = this.#bytes.subarray(this.#at, end)
-    this.#at = end
+    const end = this.at + length
+    if (end > this.source.length) throw new MalformedError('unexpected end of input')
+    const value = this.source.subarray(this.at, end)
+    this.at = end
     return value
   }
 
@@ -109,11 +109,11 @@ export class ByteReader {
   /** Reads the number of items that follow, each at least one byte long. */
   count(): number {
     const count = this.varint()
-    if (count > this.#bytes.length - this.#at) throw new MalformedError('item count exceeds the remaining bytes')
+    if (count > this.source.length - this.at) throw new MalformedError('item count exceeds the remaining bytes')
     return count
   }
 
   end(): void {
-    if (this.#at !== this.#bytes.length) throw new MalformedError('trailing bytes')
+    if (this.at !== this.source.length) throw new MalformedError('trailing bytes')
   }
 }

@@ -84,7 +84,7 @@ export class Harness {
   readonly runtime: ChaincodeRuntime
   readonly source: (exported?: string) => ChaincodeSource
   readonly timeoutMs: number
-  readonly #dispose: () => Promise<void>
+  private readonly onDispose: () => Promise<void>
 
   private constructor(subject: ChaincodeRuntimeSubject, timeoutMs: number) {
     this.runtime = subject.runtime
@@ -95,7 +95,7 @@ export class Harness {
         url: specimenUrl(),
         ...(exported === undefined ? {} : { export: exported }),
       }
-    this.#dispose = () => subject.dispose()
+    this.onDispose = () => subject.dispose()
   }
 
   static async open(subject: ChaincodeRuntimeSubject, timeoutMs: number): Promise<Harness> {
@@ -143,6 +143,6 @@ export class Harness {
   }
 
   dispose(): Promise<void> {
-    return this.#dispose()
+    return this.onDispose()
   }
 }

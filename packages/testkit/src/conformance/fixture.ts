@@ -62,8 +62,8 @@ export class Fixture {
   readonly options: PluginOptions
   /** The backend's hooks, bound to it. */
   readonly hooks: BackendHooks
-  readonly #cleanups: (() => Promise<void> | void)[] = []
-  readonly #hub = new InProcessHub()
+  private readonly cleanups: (() => Promise<void> | void)[] = []
+  private readonly hub = new InProcessHub()
 
   constructor(options: PluginOptions, backend: Backend = {}) {
     this.options = { ...options, ...backend.options }
@@ -83,7 +83,7 @@ export class Fixture {
     )
     return names.map((node) => {
       const { identity, mspId } = keyedHashSigner('Org1MSP', role, node)
-      const transport = this.#hub.connect({ name: node, identity })
+      const transport = this.hub.connect({ name: node, identity })
       const basics = { clock: systemClock, random: seededRandom(node), logger: silentLogger, metrics: noMetrics }
       const environment = { ...basics, disk: fileDisk(this.folder()), transport, ...given }
       return { node, role, mspId, identity, environment, signatures, local, peers: role === 'peer' ? names : [] }
@@ -105,15 +105,14 @@ export class Fixture {
   defer(cleanup: () => Promise<void> | void): () => Promise<void> {
     let done: Promise<void> | undefined
     const once = (): Promise<void> => (done ??= (async () => cleanup())())
-    this.#cleanups.push(once)
+    this.cleanups.push(once)
     return once
   }
 
   /** Runs all cleanups in reverse order, and rejects with the first error. */
   readonly dispose = async (): Promise<void> => {
     const errors: unknown[] = []
-    for (const cleanup of this.#cleanups.splice(0).reverse())
-      await Promise.resolve(cleanup()).catch((error) => errors.push(error))
+    for (const cleanup of this.cleanups.splice(0).reverse()) await Promise.resolve(cleanup()).catch((error) => errors.push(error))
     if (errors.length > 0) throw errors[0]
   }
 }

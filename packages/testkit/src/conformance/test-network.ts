@@ -30,18 +30,18 @@ export class TestNetwork {
   readonly fixture: Fixture
   /** What the last retry waited for. It explains a timeout. */
   awaited: string | undefined
-  readonly #options: NetworkOptions
-  readonly #random = new RandomData('network')
-  readonly #model = new Map<string, string>()
-  #network: Network | undefined
-  #isDisposed = false
+  private readonly options: NetworkOptions
+  private readonly random = new RandomData('network')
+  private readonly model = new Map<string, string>()
+  private running: Network | undefined
+  private isDisposed = false
 
   private constructor(fixture: Fixture, options: NetworkOptions) {
     this.fixture = fixture
-    this.#options = options
+    this.options = options
     fixture.defer(() => {
-      this.#isDisposed = true
-      return this.#network?.stop()
+      this.isDisposed = true
+      return this.running?.stop()
     })
   }
 
@@ -81,14 +81,14 @@ export class TestNetwork {
   }
 
   get network(): Network {
-    return this.#network!
+    return this.running!
   }
 
   /** Starts the network, or stops it and starts a new one on the same data folder. */
   async open(): Promise<void> {
-    await this.#network?.stop()
-    this.#network = await createNetwork(this.#options)
-    if (this.#isDisposed) await this.#network.stop()
+    await this.running?.stop()
+    this.running = await createNetwork(this.options)
+    if (this.isDisposed) await this.running.stop()
   }
 
   /** Stops all nodes, runs `meanwhile`, and starts them again. */
@@ -111,16 +111,16 @@ export class TestNetwork {
         break
       } catch (error) {
         assertTransient(error)
-        await this.#pause(`a transaction to commit; the last attempt failed with ${String(error)}`)
+        await this.pause(`a transaction to commit; the last attempt failed with ${String(error)}`)
       }
     }
-    if (value === '') this.#model.delete(key)
-    else this.#model.set(key, value)
+    if (value === '') this.model.delete(key)
+    else this.model.set(key, value)
   }
 
   /** Commits concurrent random writes and one deletion. */
   async write(count = 6): Promise<void> {
-    const random = this.#random
+    const random = this.random
     const keys = new Set(Array.from({ length: count }, () => `k${random.key()}`))
     await Promise.all([...keys].map((key) => this.put(key, random.text(1 + random.below(3000)))))
     await this.put(random.pick([...keys]), '')
@@ -139,13 +139,13 @@ export class TestNetwork {
   async verify(): Promise<void> {
     const { peers, orderers } = this.network
     const heights = (): Set<unknown> => new Set([...peers, ...orderers].map((node) => node.height(CHANNEL)))
-    while (heights().size > 1) await this.#pause(`all nodes to reach one height; they have ${[...heights()].join(', ')}`)
+    while (heights().size > 1) await this.pause(`all nodes to reach one height; they have ${[...heights()].join(', ')}`)
     for (const peer of peers) {
       const behind = () => peer.status().services.flatMap(({ channels }) => channels.filter(({ lag }) => lag > 0))
-      while (behind().length > 0) await this.#pause(`the service to handle all blocks: ${JSON.stringify(behind())}`)
+      while (behind().length > 0) await this.pause(`the service to handle all blocks: ${JSON.stringify(behind())}`)
     }
     assert.equal(new Set(peers.map((peer) => peer.commitHash(CHANNEL))).size, 1, 'the peers have different commit hashes')
-    const expected = [...this.#model].sort(([a], [b]) => byUtf8(a, b))
+    const expected = [...this.model].sort(([a], [b]) => byUtf8(a, b))
     const brief = (entries: readonly string[][]): unknown =>
       entries.map(([key, value]) => [key, value!.length, value!.slice(-12)])
     for (const organization of ORGANIZATIONS) {
@@ -155,9 +155,9 @@ export class TestNetwork {
   }
 
   /** Waits before the next attempt, and ends the attempts of a test that has timed out. */
-  async #pause(awaited: string): Promise<void> {
+  private async pause(awaited: string): Promise<void> {
     this.awaited = awaited
     await sleep(POLL_MS)
-    assert.ok(!this.#isDisposed, 'the test has ended')
+    assert.ok(!this.isDisposed, 'the test has ended')
   }
 }

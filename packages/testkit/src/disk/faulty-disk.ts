@@ -37,84 +37,83 @@ interface EntryChange {
  * of the creations, renames and removals whose folder was not synced. Failures and corruption can be injected.
  */
 export class FaultyDisk implements Disk {
-  readonly #options: FaultyDiskOptions
-  #entries = new Map<string, Inode>()
-  #durableEntries = new Map<string, Inode>()
-  #changes: EntryChange[] = []
-  readonly #folders = new Set([''])
-  readonly #locks = new Set<string>()
-  readonly #failures: { operation: FaultyOperation; path: string | undefined; code: 'DISK_FULL' | 'DISK_FAILED' }[] = []
+  private readonly options: FaultyDiskOptions
+  private entries = new Map<string, Inode>()
+  private durableEntries = new Map<string, Inode>()
+  private changes: EntryChange[] = []
+  private readonly folders = new Set([''])
+  private readonly locks = new Set<string>()
+  private readonly failures: { operation: FaultyOperation; path: string | undefined; code: 'DISK_FULL' | 'DISK_FAILED' }[] = []
   /** Incremented by each crash, which invalidates the open files. */
-  #generation = 0
+  private generation = 0
   /** The number of file syncs requested, including ignored ones. */
   syncs = 0
   /** While set, syncs wait for this promise. Use it to crash with syncs in flight. */
   syncGate: Promise<void> | undefined
 
   constructor(options: FaultyDiskOptions) {
-    this.#options = options
+    this.options = options
   }
 
   async open(path: string, options: OpenOptions = {}): Promise<DiskFile> {
     this.fail('open', path)
-    let inode = this.#entries.get(path)
+    let inode = this.entries.get(path)
     if (inode === undefined) {
       if (options.create !== true) throw new DiskError('DISK_NOT_FOUND', `no file ${path}`, { path })
       inode = newInode(new Uint8Array(0))
-      this.#addFolders(path)
-      this.#setEntry(path, inode)
+      this.addFolders(path)
+      this.setEntry(path, inode)
     }
     inode.reserved.reserves = options.reserve === true
-    return new FaultyFile(this, path, inode, this.#generation)
+    return new FaultyFile(this, path, inode, this.generation)
   }
 
   async exists(path: string): Promise<boolean> {
-    return this.#entries.has(path) || this.#folders.has(path)
+    return this.entries.has(path) || this.folders.has(path)
   }
 
   async list(folder: string): Promise<string[]> {
     const prefix = folder === '' ? '' : `${folder}/`
     const names = new Set<string>()
-    for (const path of [...this.#entries.keys(), ...this.#folders]) {
+    for (const path of [...this.entries.keys(), ...this.folders]) {
       if (path !== '' && path !== folder && path.startsWith(prefix)) names.add(path.slice(prefix.length).split('/', 1)[0]!)
     }
     return [...names].sort()
   }
 
   async rename(from: string, to: string): Promise<void> {
-    const inode = this.#entries.get(from)
+    const inode = this.entries.get(from)
     if (inode === undefined) throw new DiskError('DISK_NOT_FOUND', `no file ${from}`, { path: from })
-    this.#addFolders(to)
-    this.#setEntry(to, inode)
-    this.#setEntry(from, undefined)
+    this.addFolders(to)
+    this.setEntry(to, inode)
+    this.setEntry(from, undefined)
   }
 
   async remove(path: string): Promise<void> {
-    for (const name of [...this.#entries.keys()])
-      if (name === path || name.startsWith(`${path}/`)) this.#setEntry(name, undefined)
-    for (const folder of [...this.#folders]) if (folder === path || folder.startsWith(`${path}/`)) this.#folders.delete(folder)
-    this.#folders.add('')
+    for (const name of [...this.entries.keys()]) if (name === path || name.startsWith(`${path}/`)) this.setEntry(name, undefined)
+    for (const folder of [...this.folders]) if (folder === path || folder.startsWith(`${path}/`)) this.folders.delete(folder)
+    this.folders.add('')
   }
 
   async makeFolder(path: string): Promise<void> {
-    this.#addFolders(`${path}/.`)
+    this.addFolders(`${path}/.`)
   }
 
   async syncFolder(path: string): Promise<void> {
     this.fail('syncFolder', path)
-    if (this.#options.ignoreSync === true) return
-    this.#changes = this.#changes.filter((change) => {
+    if (this.options.ignoreSync === true) return
+    this.changes = this.changes.filter((change) => {
       if (change.folder !== path) return true
-      this.#makeDurable(change)
+      this.makeDurable(change)
       return false
     })
   }
 
   async lock(folder: string): Promise<{ release(): Promise<void> }> {
-    if (this.#locks.has(folder)) throw new DiskError('DISK_LOCKED', `${folder} is in use`, { folder })
-    this.#locks.add(folder)
-    const generation = this.#generation
-    return { release: async () => void (generation === this.#generation && this.#locks.delete(folder)) }
+    if (this.locks.has(folder)) throw new DiskError('DISK_LOCKED', `${folder} is in use`, { folder })
+    this.locks.add(folder)
+    const generation = this.generation
+    return { release: async () => void (generation === this.generation && this.locks.delete(folder)) }
   }
 
   realPath(): undefined {
@@ -123,12 +122,12 @@ export class FaultyDisk implements Disk {
 
   /** Makes the next such operation fail, optionally only on the given path. */
   failNext(operation: FaultyOperation, code: 'DISK_FULL' | 'DISK_FAILED' = 'DISK_FAILED', path?: string): void {
-    this.#failures.push({ operation, path, code })
+    this.failures.push({ operation, path, code })
   }
 
   /** Flips one bit of a stored byte. */
   flipBit(path: string, offset: number, bit = 0): void {
-    const inode = this.#entries.get(path)
+    const inode = this.entries.get(path)
     if (inode === undefined || offset >= inode.size) throw new RangeError(`${path} has no byte ${offset}`)
     inode.current[offset]! ^= 1 << bit
     if (offset < inode.durable.length) inode.durable[offset]! ^= 1 << bit
@@ -136,7 +135,7 @@ export class FaultyDisk implements Disk {
 
   /** Returns a file's content as a process sees it. */
   bytes(path: string): Uint8Array {
-    const inode = this.#entries.get(path)
+    const inode = this.entries.get(path)
     if (inode === undefined) throw new RangeError(`no file ${path}`)
     return inode.current.slice(0, inode.size)
   }
@@ -144,9 +143,9 @@ export class FaultyDisk implements Disk {
   /** Replaces a file's content durably, so that a test can truncate or corrupt it. */
   replace(path: string, bytes: Uint8Array): void {
     const inode = newInode(bytes)
-    this.#addFolders(path)
-    this.#entries.set(path, inode)
-    this.#durableEntries.set(path, inode)
+    this.addFolders(path)
+    this.entries.set(path, inode)
+    this.durableEntries.set(path, inode)
   }
 
   /**
@@ -154,16 +153,16 @@ export class FaultyDisk implements Disk {
    * usable.
    */
   crash(): void {
-    const { random } = this.#options
-    this.#generation++
-    this.#locks.clear()
-    this.#failures.length = 0
+    const { random } = this.options
+    this.generation++
+    this.locks.clear()
+    this.failures.length = 0
     // A journal preserves the order of folder changes, so a prefix of them survives.
-    const kept = Math.floor(random.float() * (this.#changes.length + 1))
-    for (const change of this.#changes.slice(0, kept)) this.#makeDurable(change)
-    this.#changes = []
-    this.#entries = new Map(this.#durableEntries)
-    for (const inode of new Set(this.#entries.values())) {
+    const kept = Math.floor(random.float() * (this.changes.length + 1))
+    for (const change of this.changes.slice(0, kept)) this.makeDurable(change)
+    this.changes = []
+    this.entries = new Map(this.durableEntries)
+    for (const inode of new Set(this.entries.values())) {
       inode.current = inode.reserved.crash(contentAfterCrash(inode, random))
       inode.size = inode.current.length
       inode.durable = inode.current.slice()
@@ -172,72 +171,72 @@ export class FaultyDisk implements Disk {
 
   /** @internal */
   fail(operation: FaultyOperation, path: string): void {
-    const index = this.#failures.findIndex((failure) => failure.operation === operation && (failure.path ?? path) === path)
+    const index = this.failures.findIndex((failure) => failure.operation === operation && (failure.path ?? path) === path)
     if (index < 0) return
-    const [failure] = this.#failures.splice(index, 1)
+    const [failure] = this.failures.splice(index, 1)
     throw new DiskError(failure!.code, `injected: ${operation} ${path}`, { path, operation })
   }
 
   /** @internal */
   reserve(bytes: number, path: string): void {
-    if (this.#options.capacity === undefined) return
+    if (this.options.capacity === undefined) return
     let used = 0
-    for (const inode of this.#entries.values()) used += inode.size
-    if (used + bytes > this.#options.capacity) throw new DiskError('DISK_FULL', `no space left for ${path}`, { path })
+    for (const inode of this.entries.values()) used += inode.size
+    if (used + bytes > this.options.capacity) throw new DiskError('DISK_FULL', `no space left for ${path}`, { path })
   }
 
   /** @internal */
   isStale(generation: number): boolean {
-    return generation !== this.#generation
+    return generation !== this.generation
   }
 
   /** @internal */
   get ignoresSync(): boolean {
-    return this.#options.ignoreSync === true
+    return this.options.ignoreSync === true
   }
 
-  #setEntry(name: string, inode: Inode | undefined): void {
-    if (inode === undefined) this.#entries.delete(name)
-    else this.#entries.set(name, inode)
-    this.#changes.push({ folder: folderOf(name), name, inode })
+  private setEntry(name: string, inode: Inode | undefined): void {
+    if (inode === undefined) this.entries.delete(name)
+    else this.entries.set(name, inode)
+    this.changes.push({ folder: folderOf(name), name, inode })
   }
 
-  #makeDurable({ name, inode }: EntryChange): void {
-    if (inode === undefined) this.#durableEntries.delete(name)
-    else this.#durableEntries.set(name, inode)
+  private makeDurable({ name, inode }: EntryChange): void {
+    if (inode === undefined) this.durableEntries.delete(name)
+    else this.durableEntries.set(name, inode)
   }
 
-  #addFolders(path: string): void {
-    for (let folder = folderOf(path); folder !== ''; folder = folderOf(folder)) this.#folders.add(folder)
+  private addFolders(path: string): void {
+    for (let folder = folderOf(path); folder !== ''; folder = folderOf(folder)) this.folders.add(folder)
   }
 }
 
 class FaultyFile implements DiskFile {
-  readonly #disk: FaultyDisk
-  readonly #path: string
-  readonly #inode: Inode
-  readonly #generation: number
-  #open = true
-  #broken: unknown
+  private readonly disk: FaultyDisk
+  private readonly path: string
+  private readonly inode: Inode
+  private readonly generation: number
+  private open = true
+  private broken: unknown
 
   constructor(disk: FaultyDisk, path: string, inode: Inode, generation: number) {
-    this.#disk = disk
-    this.#path = path
-    this.#inode = inode
-    this.#generation = generation
+    this.disk = disk
+    this.path = path
+    this.inode = inode
+    this.generation = generation
   }
 
   get size(): number {
-    return this.#inode.size
+    return this.inode.size
   }
 
   append(chunks: readonly Uint8Array[]): number {
-    this.#check()
-    this.#disk.fail('append', this.#path)
-    const inode = this.#inode
+    this.check()
+    this.disk.fail('append', this.path)
+    const inode = this.inode
     const offset = inode.size
     const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
-    this.#disk.reserve(length, this.#path)
+    this.disk.reserve(length, this.path)
     if (offset + length > inode.current.length) {
       const larger = new Uint8Array(Math.max(1024, 2 * (offset + length)))
       larger.set(inode.current.subarray(0, offset))
@@ -252,52 +251,52 @@ class FaultyFile implements DiskFile {
   }
 
   async read(offset: number, length: number): Promise<Uint8Array> {
-    this.#check()
-    this.#disk.fail('read', this.#path)
-    const { size } = this.#inode
+    this.check()
+    this.disk.fail('read', this.path)
+    const { size } = this.inode
     if (offset < 0 || length < 0 || offset + length > size) {
-      throw new DiskError('DISK_SHORT_READ', `${this.#path} has ${size} bytes, wanted ${length} at ${offset}`, {
-        path: this.#path,
+      throw new DiskError('DISK_SHORT_READ', `${this.path} has ${size} bytes, wanted ${length} at ${offset}`, {
+        path: this.path,
       })
     }
-    return this.#inode.current.slice(offset, offset + length)
+    return this.inode.current.slice(offset, offset + length)
   }
 
   async truncate(size: number): Promise<void> {
-    this.#check()
-    this.#disk.fail('truncate', this.#path)
-    if (size > this.#inode.size) return
-    this.#inode.current.fill(0, size, this.#inode.size)
-    this.#inode.size = size
-    this.#inode.reserved.cut()
+    this.check()
+    this.disk.fail('truncate', this.path)
+    if (size > this.inode.size) return
+    this.inode.current.fill(0, size, this.inode.size)
+    this.inode.size = size
+    this.inode.reserved.cut()
   }
 
   async datasync(): Promise<void> {
-    this.#check()
-    if (this.#broken !== undefined) throw this.#broken
-    const { size, reserved } = this.#inode
+    this.check()
+    if (this.broken !== undefined) throw this.broken
+    const { size, reserved } = this.inode
     const reservedIsDurable = reserved.sync()
-    this.#disk.syncs++
-    if (this.#disk.syncGate !== undefined) await this.#disk.syncGate
-    this.#check()
+    this.disk.syncs++
+    if (this.disk.syncGate !== undefined) await this.disk.syncGate
+    this.check()
     try {
-      this.#disk.fail('datasync', this.#path)
+      this.disk.fail('datasync', this.path)
     } catch (error) {
-      this.#broken = error
+      this.broken = error
       throw error
     }
-    if (this.#disk.ignoresSync) return
-    this.#inode.durable = this.#inode.current.slice(0, Math.min(size, this.#inode.size))
+    if (this.disk.ignoresSync) return
+    this.inode.durable = this.inode.current.slice(0, Math.min(size, this.inode.size))
     reservedIsDurable()
   }
 
   async close(): Promise<void> {
-    this.#open = false
+    this.open = false
   }
 
-  #check(): void {
-    if (this.#disk.isStale(this.#generation)) throw new DiskError('DISK_FAILED', 'the machine crashed', { path: this.#path })
-    if (!this.#open) throw new DiskError('DISK_CLOSED', `${this.#path} is closed`, { path: this.#path })
+  private check(): void {
+    if (this.disk.isStale(this.generation)) throw new DiskError('DISK_FAILED', 'the machine crashed', { path: this.path })
+    if (!this.open) throw new DiskError('DISK_CLOSED', `${this.path} is closed`, { path: this.path })
   }
 }
 

@@ -8,36 +8,36 @@ const MAX_ZERO_BYTES = 2048
 export class ReservedSpace {
   /** Whether the file was last opened with `reserve`. */
   reserves = false
-  #appended = false
+  private hasAppended = false
   /** Whether the zeros exist in the page cache, and whether they are durable. */
-  #zeros = false
-  #durable = false
+  private zeros = false
+  private durable = false
 
   appended(): void {
-    this.#appended = true
+    this.hasAppended = true
   }
 
   cut(): void {
-    this.#appended = false
-    this.#zeros = false
+    this.hasAppended = false
+    this.zeros = false
   }
 
   /** Starts a sync and returns the function to call when it succeeds. The sync covers the state at its start. */
   sync(): () => void {
-    if (this.reserves && this.#appended) this.#zeros = true
-    this.#appended = false
-    const covered = this.#zeros
+    if (this.reserves && this.hasAppended) this.zeros = true
+    this.hasAppended = false
+    const covered = this.zeros
     return () => {
-      this.#durable = covered
+      this.durable = covered
     }
   }
 
   /** Appends the zeros that a crash leaves. Their count uses no random number, so that reserving does not shift other faults. */
   crash(content: Uint8Array): Uint8Array {
-    const isLeft = this.#zeros || this.#durable
-    this.#appended = false
-    this.#zeros = false
-    this.#durable = false
+    const isLeft = this.zeros || this.durable
+    this.hasAppended = false
+    this.zeros = false
+    this.durable = false
     if (!isLeft) return content
     const padded = new Uint8Array(content.length + 1 + ((content.length * 31) % MAX_ZERO_BYTES))
     padded.set(content)

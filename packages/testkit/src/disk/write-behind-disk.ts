@@ -49,21 +49,21 @@ export function writeBehindDisk(disk: Disk, options: WriteBehindOptions = {}): D
 }
 
 class WriteBehindFile {
-  readonly #path: string
-  readonly #file: DiskFile
-  readonly #ignoreSync: boolean
-  /** The appended chunks that have not been written. The first one starts at `#file.size`. */
-  #waiting: Uint8Array[] = []
-  #size: number
+  private readonly path: string
+  private readonly file: DiskFile
+  private readonly ignoreSync: boolean
+  /** The appended chunks that have not been written. The first one starts at `file.size`. */
+  private waiting: Uint8Array[] = []
+  private size: number
   /** Set by a truncation within the buffered data. The next sync then releases the underlying file's reserved space. */
-  #cut = false
-  #syncs: Promise<void> = Promise.resolve()
+  private cut = false
+  private syncs: Promise<void> = Promise.resolve()
 
   constructor(path: string, file: DiskFile, ignoreSync: boolean) {
-    this.#path = path
-    this.#file = file
-    this.#ignoreSync = ignoreSync
-    this.#size = file.size
+    this.path = path
+    this.file = file
+    this.ignoreSync = ignoreSync
+    this.size = file.size
   }
 
   /** Returns a new handle. The underlying file stays open, and the buffer stands in for the page cache. */
@@ -71,27 +71,27 @@ class WriteBehindFile {
     const file = this
     let open = true
     const check = (): void => {
-      if (!open) throw new DiskError('DISK_CLOSED', `${file.#path} is closed`, { path: file.#path })
+      if (!open) throw new DiskError('DISK_CLOSED', `${file.path} is closed`, { path: file.path })
     }
     return {
       get size() {
-        return file.#size
+        return file.size
       },
       append(chunks) {
         check()
-        return file.#append(chunks)
+        return file.append(chunks)
       },
       async read(offset, length) {
         check()
-        return file.#read(offset, length)
+        return file.read(offset, length)
       },
       async truncate(size) {
         check()
-        await file.#truncate(size)
+        await file.truncate(size)
       },
       async datasync() {
         check()
-        await file.#sync()
+        await file.sync()
       },
       async close() {
         open = false
@@ -99,53 +99,53 @@ class WriteBehindFile {
     }
   }
 
-  #append(chunks: readonly Uint8Array[]): number {
-    const offset = this.#size
+  private append(chunks: readonly Uint8Array[]): number {
+    const offset = this.size
     for (const chunk of chunks) {
       // Copy the chunk, because the caller may reuse its buffer.
-      this.#waiting.push(chunk.slice())
-      this.#size += chunk.length
+      this.waiting.push(chunk.slice())
+      this.size += chunk.length
     }
     return offset
   }
 
-  async #read(offset: number, length: number): Promise<Uint8Array> {
-    if (offset < 0 || length < 0 || offset + length > this.#size) {
-      throw new DiskError('DISK_SHORT_READ', `${this.#path} has ${this.#size} bytes, wanted ${length} at ${offset}`, {
-        path: this.#path,
+  private async read(offset: number, length: number): Promise<Uint8Array> {
+    if (offset < 0 || length < 0 || offset + length > this.size) {
+      throw new DiskError('DISK_SHORT_READ', `${this.path} has ${this.size} bytes, wanted ${length} at ${offset}`, {
+        path: this.path,
       })
     }
-    const written = this.#file.size
-    if (offset + length <= written) return this.#file.read(offset, length)
-    const tail = Buffer.concat(this.#waiting)
+    const written = this.file.size
+    if (offset + length <= written) return this.file.read(offset, length)
+    const tail = Buffer.concat(this.waiting)
     if (offset >= written) return new Uint8Array(tail.subarray(offset - written, offset - written + length))
-    const head = await this.#file.read(offset, written - offset)
+    const head = await this.file.read(offset, written - offset)
     return new Uint8Array(Buffer.concat([head, tail.subarray(0, length - head.length)]))
   }
 
-  async #truncate(size: number): Promise<void> {
-    if (size > this.#size) return
-    const written = this.#file.size
-    const tail = Buffer.concat(this.#waiting)
-    this.#waiting = size > written ? [new Uint8Array(tail.subarray(0, size - written))] : []
-    this.#size = size
-    this.#cut = size > written
-    if (size <= written) await this.#file.truncate(size)
+  private async truncate(size: number): Promise<void> {
+    if (size > this.size) return
+    const written = this.file.size
+    const tail = Buffer.concat(this.waiting)
+    this.waiting = size > written ? [new Uint8Array(tail.subarray(0, size - written))] : []
+    this.size = size
+    this.cut = size > written
+    if (size <= written) await this.file.truncate(size)
   }
 
-  #sync(): Promise<void> {
-    if (this.#ignoreSync) return Promise.resolve()
+  private sync(): Promise<void> {
+    if (this.ignoreSync) return Promise.resolve()
     // Syncs are chained so that they resolve in call order. A failed sync fails the later ones too.
-    this.#syncs = this.#syncs.then(async () => {
-      const waiting = this.#waiting
+    this.syncs = this.syncs.then(async () => {
+      const waiting = this.waiting
       // The previous sync covered everything.
       if (waiting.length === 0) return
-      this.#waiting = []
-      await this.#file.append(waiting)
-      if (this.#cut) await this.#file.truncate(this.#file.size)
-      this.#cut = false
-      await this.#file.datasync()
+      this.waiting = []
+      await this.file.append(waiting)
+      if (this.cut) await this.file.truncate(this.file.size)
+      this.cut = false
+      await this.file.datasync()
     })
-    return this.#syncs
+    return this.syncs
   }
 }

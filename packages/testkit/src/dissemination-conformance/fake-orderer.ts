@@ -28,7 +28,7 @@ export class FakeOrderer implements DeliverEndpoint {
   open = 0
   /** The number of blocks delivered over all requests. */
   given = 0
-  readonly #waiting = new Set<() => void>()
+  private readonly waiting = new Set<() => void>()
 
   constructor(name: string, chain: readonly Block[], behaviors: readonly Behavior[] = []) {
     this.name = name
@@ -38,7 +38,7 @@ export class FakeOrderer implements DeliverEndpoint {
 
   append(...blocks: readonly Block[]): void {
     this.chain.push(...blocks)
-    for (const wake of [...this.#waiting]) wake()
+    for (const wake of [...this.waiting]) wake()
   }
 
   async *deliver(from: number, signal: AbortSignal): AsyncGenerator<Block> {
@@ -53,7 +53,7 @@ export class FakeOrderer implements DeliverEndpoint {
           if (behavior.kind === 'ends') return
           throw new Error(`${this.name} fails after ${behavior.after} blocks`)
         }
-        while (number >= chain.length && !signal.aborted) await this.#more(signal)
+        while (number >= chain.length && !signal.aborted) await this.more(signal)
         if (signal.aborted) return
         this.given++
         yield chain[number]!
@@ -63,14 +63,14 @@ export class FakeOrderer implements DeliverEndpoint {
     }
   }
 
-  #more(signal: AbortSignal): Promise<void> {
+  private more(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
-        this.#waiting.delete(wake)
+        this.waiting.delete(wake)
         signal.removeEventListener('abort', wake)
         resolve()
       }
-      this.#waiting.add(wake)
+      this.waiting.add(wake)
       signal.addEventListener('abort', wake, { once: true })
     })
   }

@@ -21,7 +21,7 @@ export class FakePeer implements PeerChannelHost {
   readonly environment: Environment
   readonly accepted: Block[]
   readonly verdicts: BlockVerdict[] = []
-  readonly #startedAt: number
+  private readonly startedAt: number
   /** The maximum number of concurrent `receive` calls so far. */
   maxConcurrent = 0
   /** While set, `receive` waits for this promise, which simulates backpressure. */
@@ -29,15 +29,15 @@ export class FakePeer implements PeerChannelHost {
   /** A test sets this after `leave` or `stop` has resolved. Later blocks are counted. */
   closed = false
   receivedAfterClose = 0
-  readonly #list: DeliverEndpoint[]
-  #open = 0
+  private readonly list: DeliverEndpoint[]
+  private openCount = 0
 
   constructor(environment: Environment, orderers: DeliverEndpoint[], chain: readonly Block[] = [], channel = 'trade') {
     this.environment = environment
     this.channel = channel
     this.accepted = [...chain]
-    this.#startedAt = chain.length
-    this.#list = orderers
+    this.startedAt = chain.length
+    this.list = orderers
   }
 
   get height(): number {
@@ -95,34 +95,34 @@ export class FakePeer implements PeerChannelHost {
 
   /** The numbers of the blocks that were received and accepted. */
   get received(): readonly number[] {
-    return this.accepted.slice(this.#startedAt).map(({ number }) => number)
+    return this.accepted.slice(this.startedAt).map(({ number }) => number)
   }
 
   /** The number of pending `receive` calls. */
   get open(): number {
-    return this.#open
+    return this.openCount
   }
 
   orderers(): readonly DeliverEndpoint[] {
-    return this.#list
+    return this.list
   }
 
   async receive(block: Block): Promise<BlockVerdict> {
     if (this.closed) this.receivedAfterClose++
-    this.maxConcurrent = Math.max(this.maxConcurrent, ++this.#open)
+    this.maxConcurrent = Math.max(this.maxConcurrent, ++this.openCount)
     try {
-      const verdict = this.#classify(block)
+      const verdict = this.classify(block)
       this.verdicts.push(verdict)
       if (verdict === 'accepted') this.accepted.push(block)
       await turn()
       await this.gate
       return verdict
     } finally {
-      this.#open--
+      this.openCount--
     }
   }
 
-  #classify(block: Block): BlockVerdict {
+  private classify(block: Block): BlockVerdict {
     const tip = this.accepted.at(-1)
     if (block.number < this.height) return 'known'
     if (block.number > this.height) return 'ahead'

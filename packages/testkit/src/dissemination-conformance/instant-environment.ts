@@ -7,22 +7,22 @@ export interface LogLine {
 
 /** A clock that fires every timer in the next event loop iteration and advances by its delay, so waiting takes no real time. */
 export class InstantClock implements Clock {
-  #now = Date.UTC(2030, 0, 1)
-  readonly #start = this.#now
+  private time = Date.UTC(2030, 0, 1)
+  private readonly start = this.time
   /** The delays of the timers that have fired. */
   readonly waits: number[] = []
 
   now(): number {
-    return this.#now
+    return this.time
   }
 
   monotonic(): number {
-    return this.#now - this.#start
+    return this.time - this.start
   }
 
   setTimer(delay: number, task: () => void): { cancel(): void } {
     const timer = setImmediate(() => {
-      this.#now += delay
+      this.time += delay
       this.waits.push(delay)
       task()
     })

@@ -33,14 +33,14 @@ export interface AgreedBlock {
  */
 export class ChainChecker {
   readonly agreed: AgreedBlock[] = []
-  readonly #violate: Violate
-  readonly #find: (envelope: Uint8Array) => EnvelopeRecord | undefined
+  private readonly violate: Violate
+  private readonly find: (envelope: Uint8Array) => EnvelopeRecord | undefined
   /** Returns whether a config block's envelope carries an update that was actually submitted. */
-  readonly #isUpdate: (envelope: Uint8Array) => boolean
-  readonly #durable = new Map<string, number>()
-  readonly #atMostOnce: boolean
-  #current: ChannelConfig
-  #lastHash: Uint8Array = new Uint8Array(0)
+  private readonly isUpdate: (envelope: Uint8Array) => boolean
+  private readonly durableHeights = new Map<string, number>()
+  private readonly atMostOnce: boolean
+  private current: ChannelConfig
+  private lastHash: Uint8Array = new Uint8Array(0)
 
   constructor(deps: {
     readonly genesis: Block
@@ -50,13 +50,13 @@ export class ChainChecker {
     /** Whether an envelope that is in the chain twice is a violation. Default: false. */
     readonly atMostOnce?: boolean
   }) {
-    this.#violate = deps.violate
-    this.#find = deps.find
-    this.#isUpdate = deps.isUpdate
-    this.#atMostOnce = deps.atMostOnce ?? false
-    this.#current = channelConfigFromBlock(deps.genesis, keyedHashProvider)
-    this.agreed.push({ block: deps.genesis, metadata: new Uint8Array(0), isConfig: true, config: this.#current })
-    this.#lastHash = headerHash(deps.genesis)
+    this.violate = deps.violate
+    this.find = deps.find
+    this.isUpdate = deps.isUpdate
+    this.atMostOnce = deps.atMostOnce ?? false
+    this.current = channelConfigFromBlock(deps.genesis, keyedHashProvider)
+    this.agreed.push({ block: deps.genesis, metadata: new Uint8Array(0), isConfig: true, config: this.current })
+    this.lastHash = headerHash(deps.genesis)
   }
 
   /** The number of blocks that have been durable on some node. */
@@ -66,12 +66,12 @@ export class ChainChecker {
 
   /** The sequence number of the latest agreed config. */
   get sequence(): number {
-    return this.#current.sequence
+    return this.current.sequence
   }
 
   /** The latest agreed config. */
   get config(): ChannelConfig {
-    return this.#current
+    return this.current
   }
 
   /** Returns the config against which a block is validated, or undefined if its parent is not agreed yet. */
@@ -81,19 +81,19 @@ export class ChainChecker {
 
   /** Returns the number of blocks known to be durable on a node. */
   durable(node: string): number {
-    return this.#durable.get(node) ?? 0
+    return this.durableHeights.get(node) ?? 0
   }
 
   /** Forgets what was durable on a node, because its disk was lost or damaged. */
   resetDurable(node: string): void {
-    this.#durable.set(node, 0)
+    this.durableHeights.set(node, 0)
   }
 
   /** Checks the height of a store that a node reopened after a restart. */
   reopened(node: string, height: number): void {
     const before = this.durable(node)
-    if (height < before) this.#violate('durability', `${node} had ${before} durable blocks and has ${height} after its restart`)
-    this.#durable.set(node, height)
+    if (height < before) this.violate('durability', `${node} had ${before} durable blocks and has ${height} after its restart`)
+    this.durableHeights.set(node, height)
   }
 
   /** Checks blocks that a node reports as durable. */
@@ -101,8 +101,8 @@ export class ChainChecker {
     for (const block of blocks) {
       const expected = this.durable(node)
       if (block.number !== expected)
-        this.#violate('contiguous heights', `${node} stored block ${block.number} where block ${expected} belongs`)
-      this.#durable.set(node, block.number + 1)
+        this.violate('contiguous heights', `${node} stored block ${block.number} where block ${expected} belongs`)
+      this.durableHeights.set(node, block.number + 1)
       this.compare(node, block)
     }
   }
@@ -112,56 +112,56 @@ export class ChainChecker {
     const { number } = block
     const known = this.agreed[number]
     if (known === undefined) {
-      if (number === this.height) this.#extend(node, block)
-      else this.#violate('contiguous heights', `${node} has block ${number}, and nobody has block ${this.height}`)
+      if (number === this.height) this.extend(node, block)
+      else this.violate('contiguous heights', `${node} has block ${number}, and nobody has block ${this.height}`)
       return
     }
     if (number === 0) return
     const reason = difference(known, block)
-    if (reason !== undefined) this.#violate('agreement', `block ${number} of ${node} differs in its ${reason}`)
+    if (reason !== undefined) this.violate('agreement', `block ${number} of ${node} differs in its ${reason}`)
   }
 
   /** Checks an orderer's acknowledgment that an envelope is in a block. */
   acknowledged(node: string, record: EnvelopeRecord, blockNumber: number): void {
     if (this.durable(node) <= blockNumber) {
       const text = `${node} acknowledged ${record.name} in block ${blockNumber}, of which it has ${this.durable(node)} durable`
-      this.#violate('acknowledged before durable', text)
+      this.violate('acknowledged before durable', text)
     }
     const agreed = this.agreed[blockNumber]
     if (agreed === undefined || !agreed.block.data.some((each) => Buffer.compare(each, record.bytes) === 0))
-      this.#violate(
+      this.violate(
         'acknowledged is ordered',
         `${node} acknowledged ${record.name} in block ${blockNumber}, which does not hold it`,
       )
   }
 
-  #extend(node: string, block: Block): void {
+  private extend(node: string, block: Block): void {
     const { number, data, header } = block
-    const fail = (checker: string, reason: string): void => this.#violate(checker, `block ${number} of ${node} ${reason}`)
-    if (Buffer.compare(header.previousHash, this.#lastHash) !== 0) fail('hash chain', 'does not name the hash of the one before')
+    const fail = (checker: string, reason: string): void => this.violate(checker, `block ${number} of ${node} ${reason}`)
+    if (Buffer.compare(header.previousHash, this.lastHash) !== 0) fail('hash chain', 'does not name the hash of the one before')
     if (Buffer.compare(header.dataHash, dataHash(data)) !== 0) fail('hash chain', 'has a wrong data hash')
     if (data.length === 0) fail('integrity', 'is empty')
     const metadata = coveredMetadata(block)
     const isConfig = data.length > 0 && block.envelope(0).type === HeaderType.CONFIG
-    if (isConfig) this.#config(block, fail)
-    else this.#batch(block, fail)
-    this.#lastHash = headerHash(block)
-    this.agreed.push({ block, metadata, isConfig, config: this.#current })
+    if (isConfig) this.checkConfig(block, fail)
+    else this.batch(block, fail)
+    this.lastHash = headerHash(block)
+    this.agreed.push({ block, metadata, isConfig, config: this.current })
   }
 
-  #batch(block: Block, fail: (checker: string, reason: string) => void): void {
-    const { maxMessageCount, preferredMaxBytes, absoluteMaxBytes } = this.#current.ordering.batchSize
+  private batch(block: Block, fail: (checker: string, reason: string) => void): void {
+    const { maxMessageCount, preferredMaxBytes, absoluteMaxBytes } = this.current.ordering.batchSize
     if (block.data.length > maxMessageCount)
       fail('batch limits', `holds ${block.data.length} envelopes, at most ${maxMessageCount} may`)
     let total = 0
     for (let i = 0; i < block.data.length; i++) {
-      const record = this.#find(block.data[i]!)
+      const record = this.find(block.data[i]!)
       if (record === undefined) {
         fail('validity', `holds at ${i} what no client sent`)
         continue
       }
       record.blocks.push(block.number)
-      if (this.#atMostOnce && record.blocks.length > 1)
+      if (this.atMostOnce && record.blocks.length > 1)
         fail('ordered once', `holds ${record.name}, as block ${record.blocks[0]} does`)
       total += record.size
       if (record.size > absoluteMaxBytes)
@@ -174,18 +174,18 @@ export class ChainChecker {
       fail('batch limits', `holds ${block.data.length} envelopes of ${total} bytes, preferred are ${preferredMaxBytes}`)
   }
 
-  #config(block: Block, fail: (checker: string, reason: string) => void): void {
+  private checkConfig(block: Block, fail: (checker: string, reason: string) => void): void {
     if (block.data.length !== 1) fail('config blocks', 'does not stand alone')
-    if (!this.#isUpdate(block.data[0]!)) fail('validity', 'carries a configuration that nobody asked for')
+    if (!this.isUpdate(block.data[0]!)) fail('validity', 'carries a configuration that nobody asked for')
     const config = channelConfigFromBlock(block, keyedHashProvider)
     if (config.sequence !== this.sequence + 1)
       fail('config blocks', `has configuration ${config.sequence} after ${this.sequence}`)
     const { creator, payload, signature } = block.envelope(0)
     if (!isSignedBy(creator, payload, signature)) fail('validity', 'has a config envelope with a false signature')
-    const before = this.#current.ordering
+    const before = this.current.ordering
     if (config.ordering.consensusType !== before.consensusType && !before.maintenance)
       fail('validity', 'changes the consensus type outside maintenance')
-    this.#current = config
+    this.current = config
   }
 }
 

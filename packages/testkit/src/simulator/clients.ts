@@ -30,29 +30,27 @@ export class Clients {
   waiting = 0
   /** The number of envelopes that were acknowledged at least once. */
   acknowledged = 0
-  readonly #world: ClientContext
-  readonly #rng: Rng
-  readonly #signers: readonly Signer[]
-  readonly #bySignature = new Map<string, EnvelopeRecord>()
+  private readonly world: ClientContext
+  private readonly rng: Rng
+  private readonly signers: readonly Signer[]
+  private readonly bySignature = new Map<string, EnvelopeRecord>()
   /** The only orderer to which an envelope is sent, if its client does not fail over. */
-  readonly #pinned = new Map<EnvelopeRecord, SimNode>()
-  #planned = 0
+  private readonly pinned = new Map<EnvelopeRecord, SimNode>()
+  private planned = 0
 
   constructor(world: ClientContext) {
-    this.#world = world
-    this.#rng = world.rng.fork('clients')
-    this.#signers = Array.from({ length: world.plan.load.clients }, (_, i) =>
-      keyedHashSigner('ClientMSP', 'client', `client${i}`),
-    )
+    this.world = world
+    this.rng = world.rng.fork('clients')
+    this.signers = Array.from({ length: world.plan.load.clients }, (_, i) => keyedHashSigner('ClientMSP', 'client', `client${i}`))
   }
 
   /** Schedules all envelopes of the seed. */
   start(): void {
-    const { plan, scheduler } = this.#world
-    for (const at of arrivals(plan.load.shape, plan.envelopes, plan.duration, this.#rng.fork('arrivals'))) {
-      this.#planned++
+    const { plan, scheduler } = this.world
+    for (const at of arrivals(plan.load.shape, plan.envelopes, plan.duration, this.rng.fork('arrivals'))) {
+      this.planned++
       scheduler.after(at, undefined, () => {
-        this.#planned--
+        this.planned--
         this.send()
       })
     }
@@ -60,19 +58,19 @@ export class Clients {
 
   /** Whether every envelope has been sent and answered. */
   get done(): boolean {
-    return this.#planned === 0 && this.waiting === 0
+    return this.planned === 0 && this.waiting === 0
   }
 
   find(bytes: Uint8Array): EnvelopeRecord | undefined {
-    const record = this.#bySignature.get(signatureKey(bytes))
+    const record = this.bySignature.get(signatureKey(bytes))
     return record !== undefined && Buffer.compare(record.bytes, bytes) === 0 ? record : undefined
   }
 
   /** Creates an envelope and sends it, first to `node`. With `mayBeLarge`, half of the envelopes exceed the small size limit. */
   send(node?: SimNode, mayBeLarge = false): EnvelopeRecord {
-    const { load } = this.#world.plan
-    const rng = this.#rng
-    const own = rng.pick(this.#signers)
+    const { load } = this.world.plan
+    const rng = this.rng
+    const own = rng.pick(this.signers)
     const large = rng.chance(mayBeLarge ? 0.5 : load.large)
     const name = `tx${this.records.length}`
     const content = large ? rng.int(SMALL_LIMIT_BYTES, 3 * SMALL_LIMIT_BYTES) : rng.int(0, load.size)
@@ -80,67 +78,67 @@ export class Clients {
     // The nonce and the creator determine the transaction ID, so reusing them yields a duplicate ID.
     const { signer, nonce, txId } =
       last !== undefined && rng.chance(load.twins) ? last : { signer: own, nonce: rng.bytes(24), txId: name }
-    return this.#submit({ name, signer, nonce, content }, txId, node, load.routing)
+    return this.submit({ name, signer, nonce, content }, txId, node, load.routing)
   }
 
   /** Sends an envelope with `content` bytes from a client that is not part of the load and uses one orderer only. */
   sendAs(signer: Signer, content: number, node?: SimNode): EnvelopeRecord {
     const name = `tx${this.records.length}`
-    return this.#submit({ name, signer, nonce: this.#rng.bytes(24), content }, name, node, 'one')
+    return this.submit({ name, signer, nonce: this.rng.bytes(24), content }, name, node, 'one')
   }
 
-  #submit(input: EnvelopeInput, txId: string, node: SimNode | undefined, routing: LoadTraits['routing']): EnvelopeRecord {
-    const record = createRecord(input, this.#world.plan.peers > 0 ? undefined : txId)
+  private submit(input: EnvelopeInput, txId: string, node: SimNode | undefined, routing: LoadTraits['routing']): EnvelopeRecord {
+    const record = createRecord(input, this.world.plan.peers > 0 ? undefined : txId)
     this.records.push(record)
-    this.#bySignature.set(signatureKey(record.bytes), record)
+    this.bySignature.set(signatureKey(record.bytes), record)
     this.waiting++
-    const first = node ?? this.#rng.pick(this.#world.serving)
-    if (routing === 'one') this.#pinned.set(record, first)
+    const first = node ?? this.rng.pick(this.world.serving)
+    if (routing === 'one') this.pinned.set(record, first)
     if (routing === 'one' || routing === 'all')
-      this.#world.count(`envelopes sent to ${routing === 'one' ? 'one orderer only' : 'all orderers'}`)
-    this.#attempt(record, first)
+      this.world.count(`envelopes sent to ${routing === 'one' ? 'one orderer only' : 'all orderers'}`)
+    this.attempt(record, first)
     if (routing === 'all' && !first.faulty) {
       // One orderer's refusal says nothing about the other copies.
       record.unknown = true
-      for (const other of this.#world.nodes) if (other !== first) this.#attempt(record, other)
+      for (const other of this.world.nodes) if (other !== first) this.attempt(record, other)
     }
     return record
   }
 
-  #attempt(record: EnvelopeRecord, node: SimNode): void {
-    const { scheduler, plan } = this.#world
+  private attempt(record: EnvelopeRecord, node: SimNode): void {
+    const { scheduler, plan } = this.world
     const { incarnation: life, host } = node
     record.attempts++
     if (life === undefined || host === undefined || node.state !== 'up') {
-      this.#retryLater(record)
+      this.retryLater(record)
       return
     }
     if (node.faulty) {
       // No answer of this node proves anything, so the client asks an honest one later.
       record.unknown = true
       scheduler.after(0.05, life, () => void host.broadcast(record.bytes).catch(() => {}))
-      this.#retryLater(record)
+      this.retryLater(record)
       return
     }
     let answered = false
     let overdue = false
-    const abort = this.#rng.chance(plan.load.aborts) ? new AbortController() : undefined
+    const abort = this.rng.chance(plan.load.aborts) ? new AbortController() : undefined
     // The event belongs to the node, so a paused node handles it later and a dead node never does.
     scheduler.after(0.05, life, () => {
       host.broadcast(record.bytes, abort?.signal).then(
         ({ blockNumber }) => {
           if (!life.alive) return
           answered = true
-          this.#acknowledge(record, node, blockNumber)
+          this.acknowledge(record, node, blockNumber)
         },
         (error: unknown) => {
           if (!life.alive) return
           answered = true
-          this.#rejected(record, node, error, overdue)
+          this.rejected(record, node, error, overdue)
         },
       )
     })
-    const timeout = plan.load.patience * this.#rng.between(0.8, 1.2)
+    const timeout = plan.load.patience * this.rng.between(0.8, 1.2)
     const deadline =
       scheduler.now + timeout * Math.min(2 ** Math.max(0, record.overdue - FIXED_TIMEOUT_ATTEMPTS), MAX_TIMEOUT_FACTOR)
     const poll = (): void => {
@@ -154,13 +152,13 @@ export class Clients {
       record.overdue++
       record.unknown = true
       abort?.abort()
-      if (record.state === 'waiting') this.#retry(record)
+      if (record.state === 'waiting') this.retry(record)
     }
     scheduler.after(timeout, undefined, poll)
   }
 
-  #acknowledge(record: EnvelopeRecord, node: SimNode, blockNumber: number): void {
-    const world = this.#world
+  private acknowledge(record: EnvelopeRecord, node: SimNode, blockNumber: number): void {
+    const world = this.world
     world.checker.acknowledged(node.name, record, blockNumber)
     world.trace.mix(blockNumber)
     world.trace.log(node.name, () => `acknowledged ${record.name} in block ${blockNumber}`)
@@ -168,7 +166,7 @@ export class Clients {
       record.acknowledgedIn = blockNumber
       this.acknowledged++
       world.count('acknowledged')
-      if (this.#rng.chance(world.plan.load.repeats) && !world.healed) this.#retryLater(record)
+      if (this.rng.chance(world.plan.load.repeats) && !world.healed) this.retryLater(record)
     }
     if (record.state !== 'waiting') return
     record.state = 'acknowledged'
@@ -176,8 +174,8 @@ export class Clients {
   }
 
   /** Handles a rejected attempt. `overdue` means that the attempt had timed out, so another attempt is in flight. */
-  #rejected(record: EnvelopeRecord, node: SimNode, error: unknown, overdue: boolean): void {
-    const world = this.#world
+  private rejected(record: EnvelopeRecord, node: SimNode, error: unknown, overdue: boolean): void {
+    const world = this.world
     if (!(error instanceof HeddleError)) {
       world.violate('typed errors', `${node.name} refused ${record.name} with ${String(error)}`)
       return
@@ -194,30 +192,30 @@ export class Clients {
         code === 'ORDER_DUPLICATE_TRANSACTION' && this.records.some((each) => each !== record && each.txId === record.txId)
       if (!isTooLarge && !isDuplicate)
         world.violate('duties', `${node.name} refused ${record.name}, which is good, with ${code}: ${error.message}`)
-      this.#end(record, 'refused')
+      this.end(record, 'refused')
     } else if (overdue) return
-    else if (error.duty === 'retry' && !record.unknown && this.#rng.chance(world.plan.load.givesUp)) {
-      this.#end(record, 'gave up')
-    } else this.#retryLater(record)
+    else if (error.duty === 'retry' && !record.unknown && this.rng.chance(world.plan.load.givesUp)) {
+      this.end(record, 'gave up')
+    } else this.retryLater(record)
   }
 
-  #end(record: EnvelopeRecord, state: 'refused' | 'gave up'): void {
+  private end(record: EnvelopeRecord, state: 'refused' | 'gave up'): void {
     record.state = state
     this.waiting--
   }
 
-  #retryLater(record: EnvelopeRecord): void {
-    const { scheduler, plan } = this.#world
+  private retryLater(record: EnvelopeRecord): void {
+    const { scheduler, plan } = this.world
     const { beat } = plan.load
-    const backoff = backoffDelay(record.attempts, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS) * this.#rng.between(0.5, 1.5)
+    const backoff = backoffDelay(record.attempts, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS) * this.rng.between(0.5, 1.5)
     const late = beat === 0 ? 0 : beat - ((scheduler.now + backoff) % beat)
-    scheduler.after(backoff + late, undefined, () => this.#retry(record))
+    scheduler.after(backoff + late, undefined, () => this.retry(record))
   }
 
-  #retry(record: EnvelopeRecord): void {
-    const { serving } = this.#world
-    const pinned = this.#pinned.get(record)
-    this.#attempt(record, pinned !== undefined && serving.includes(pinned) ? pinned : this.#rng.pick(serving))
+  private retry(record: EnvelopeRecord): void {
+    const { serving } = this.world
+    const pinned = this.pinned.get(record)
+    this.attempt(record, pinned !== undefined && serving.includes(pinned) ? pinned : this.rng.pick(serving))
   }
 }
 

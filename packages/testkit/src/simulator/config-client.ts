@@ -15,20 +15,20 @@ const MAX_ATTEMPTS = 30
 export class ConfigClient {
   /** The number of config updates in flight. */
   open = 0
-  readonly #world: AdminContext
-  readonly #rng: Rng
-  readonly #admin = keyedHashSigner('OrdererMSP', 'admin', 'one')
-  readonly #sent = new Set<string>()
+  private readonly world: AdminContext
+  private readonly rng: Rng
+  private readonly admin = keyedHashSigner('OrdererMSP', 'admin', 'one')
+  private readonly sent = new Set<string>()
 
   constructor(world: AdminContext) {
-    this.#world = world
-    this.#rng = world.rng.fork('administrator')
+    this.world = world
+    this.rng = world.rng.fork('administrator')
   }
 
   /** Returns whether a config block's envelope carries an update from this client. */
   isMine(envelope: Uint8Array): boolean {
     const { lastUpdate } = ConfigEnvelope.decode(new EnvelopeView(envelope).data)
-    return lastUpdate !== undefined && this.#sent.has(key(Envelope.encode(lastUpdate)))
+    return lastUpdate !== undefined && this.sent.has(key(Envelope.encode(lastUpdate)))
   }
 
   /**
@@ -39,16 +39,16 @@ export class ConfigClient {
    */
   change(edit: (config: Config) => Config | undefined, done: (ordered: boolean) => void = () => {}): void {
     this.open++
-    this.#compute(edit, 0, (ordered) => {
+    this.compute(edit, 0, (ordered) => {
       this.open--
       done(ordered)
     })
   }
 
-  #compute(edit: (config: Config) => Config | undefined, attempt: number, done: (ordered: boolean) => void): void {
-    const node = this.#someNode()
+  private compute(edit: (config: Config) => Config | undefined, attempt: number, done: (ordered: boolean) => void): void {
+    const node = this.someNode()
     if (attempt >= MAX_ATTEMPTS) done(false)
-    else if (node === undefined) this.#afterBackoff(() => this.#compute(edit, attempt + 1, done))
+    else if (node === undefined) this.afterBackoff(() => this.compute(edit, attempt + 1, done))
     else {
       const { config } = node.host!.config
       const next = edit(config)
@@ -57,7 +57,7 @@ export class ConfigClient {
         return
       }
       this.sign(config, next).then(
-        (bytes) => this.#send(bytes, node, edit, attempt, false, done),
+        (bytes) => this.send(bytes, node, edit, attempt, false, done),
         // The edit changed nothing, so there is no update to submit.
         () => done(false),
       )
@@ -66,17 +66,17 @@ export class ConfigClient {
 
   /** Returns a signed config update without submitting it. */
   async sign(config: Config, next: Config): Promise<Uint8Array> {
-    const nonce = this.#rng.bytes(24)
+    const nonce = this.rng.bytes(24)
     const update = ConfigUpdate.encode(computeConfigUpdate(CHANNEL, config, next))
-    const bytes = await configUpdateEnvelope(update, [await signConfigUpdate(update, this.#admin, nonce)], this.#admin, {
+    const bytes = await configUpdateEnvelope(update, [await signConfigUpdate(update, this.admin, nonce)], this.admin, {
       timestamp: 0,
       nonce,
     })
-    this.#sent.add(key(bytes))
+    this.sent.add(key(bytes))
     return bytes
   }
 
-  #send(
+  private send(
     bytes: Uint8Array,
     node: SimNode,
     edit: (config: Config) => Config | undefined,
@@ -84,10 +84,10 @@ export class ConfigClient {
     unknown: boolean,
     done: (ordered: boolean) => void,
   ): void {
-    const world = this.#world
+    const world = this.world
     const { incarnation: life, host } = node
     if (life === undefined || host === undefined) {
-      this.#resend(bytes, edit, attempt, unknown, done)
+      this.resend(bytes, edit, attempt, unknown, done)
       return
     }
     let answered = false
@@ -112,41 +112,41 @@ export class ConfigClient {
             world.trace.record(node.name, `refused a config update: ${code}`)
             if (duty === 'none') world.violate('typed errors', `${node.name} refused a config update with ${code}`)
             if (duty === 'fix-input') done(false)
-            else if (duty === 'retry' && !unknown) this.#afterBackoff(() => this.#compute(edit, attempt + 1, done))
-            else this.#resend(bytes, edit, attempt, true, done)
+            else if (duty === 'retry' && !unknown) this.afterBackoff(() => this.compute(edit, attempt + 1, done))
+            else this.resend(bytes, edit, attempt, true, done)
           }),
       )
     })
     world.scheduler.after(world.plan.load.patience, undefined, () => {
       if (answered) return
       answered = true
-      this.#resend(bytes, edit, attempt, true, done)
+      this.resend(bytes, edit, attempt, true, done)
     })
   }
 
   /** Resends the same bytes. The config sequence ensures that they are ordered at most once. */
-  #resend(
+  private resend(
     bytes: Uint8Array,
     edit: (config: Config) => Config | undefined,
     attempt: number,
     unknown: boolean,
     done: (ordered: boolean) => void,
   ): void {
-    this.#afterBackoff(() => {
-      const node = this.#someNode()
+    this.afterBackoff(() => {
+      const node = this.someNode()
       if (attempt >= MAX_ATTEMPTS) done(false)
-      else if (node === undefined) this.#resend(bytes, edit, attempt + 1, unknown, done)
-      else this.#send(bytes, node, edit, attempt + 1, unknown, done)
+      else if (node === undefined) this.resend(bytes, edit, attempt + 1, unknown, done)
+      else this.send(bytes, node, edit, attempt + 1, unknown, done)
     })
   }
 
-  #afterBackoff(then: () => void): void {
-    this.#world.scheduler.after(this.#rng.between(200, 2_000), undefined, then)
+  private afterBackoff(then: () => void): void {
+    this.world.scheduler.after(this.rng.between(200, 2_000), undefined, then)
   }
 
-  #someNode(): SimNode | undefined {
-    const up = this.#world.nodes.filter((node) => node.state === 'up' && !node.faulty)
-    return up.length === 0 ? undefined : this.#rng.pick(up)
+  private someNode(): SimNode | undefined {
+    const up = this.world.nodes.filter((node) => node.state === 'up' && !node.faulty)
+    return up.length === 0 ? undefined : this.rng.pick(up)
   }
 }
 

@@ -17,27 +17,27 @@ const EPOCH_MS = Date.UTC(2025, 0, 1)
  * monotonic clock.
  */
 export class NodeClock {
-  readonly #scheduler: Scheduler
-  readonly #faults: ClockFaults
-  #jumped = 0
+  private readonly scheduler: Scheduler
+  private readonly faults: ClockFaults
+  private jumped = 0
 
   constructor(scheduler: Scheduler, faults: ClockFaults) {
-    this.#scheduler = scheduler
-    this.#faults = faults
+    this.scheduler = scheduler
+    this.faults = faults
   }
 
   /** Moves the wall clock forward or backward. */
   jump(milliseconds: number): void {
-    this.#jumped += milliseconds
+    this.jumped += milliseconds
   }
 
   /** Returns the clock of one incarnation. Its monotonic time starts at `origin`, and its timers die with the incarnation. */
   mount(owner: Owner, origin: number): Clock {
-    const scheduler = this.#scheduler
+    const scheduler = this.scheduler
     const booted = scheduler.now
-    const rate = 1 + this.#faults.drift
+    const rate = 1 + this.faults.drift
     return {
-      now: () => Math.floor(EPOCH_MS + this.#faults.skew + scheduler.now * rate + this.#jumped),
+      now: () => Math.floor(EPOCH_MS + this.faults.skew + scheduler.now * rate + this.jumped),
       monotonic: () => origin + (scheduler.now - booted) * rate,
       setTimer(delay, task): Timer {
         // Node's timers take at least one millisecond.

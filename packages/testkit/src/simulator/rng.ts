@@ -5,34 +5,34 @@ import type { Random } from '@heddle/core/plugin'
  * is fast enough to call for every message and is not cryptographically secure.
  */
 export class Rng implements Random {
-  readonly #key: string
-  #a: number
-  #b: number
-  #c: number
-  #counter = 1
+  private readonly key: string
+  private a: number
+  private b: number
+  private c: number
+  private counter = 1
 
   constructor(key: string) {
-    this.#key = key
+    this.key = key
     const [a, b, c] = hash(key)
-    this.#a = a
-    this.#b = b
-    this.#c = c
+    this.a = a
+    this.b = b
+    this.c = c
     for (let i = 0; i < 12; i++) this.next()
   }
 
   /** Returns a generator that depends only on the key and the label, regardless of the numbers generated so far. */
   fork(label: string): Rng {
-    return new Rng(`${this.#key}/${label}`)
+    return new Rng(`${this.key}/${label}`)
   }
 
   /** Returns 32 random bits. */
   next(): number {
-    const sum = (this.#a + this.#b + this.#counter) | 0
-    this.#counter = (this.#counter + 1) | 0
-    this.#a = this.#b ^ (this.#b >>> 9)
-    this.#b = (this.#c + (this.#c << 3)) | 0
-    this.#c = ((this.#c << 21) | (this.#c >>> 11)) + sum
-    this.#c |= 0
+    const sum = (this.a + this.b + this.counter) | 0
+    this.counter = (this.counter + 1) | 0
+    this.a = this.b ^ (this.b >>> 9)
+    this.b = (this.c + (this.c << 3)) | 0
+    this.c = ((this.c << 21) | (this.c >>> 11)) + sum
+    this.c |= 0
     return sum >>> 0
   }
 

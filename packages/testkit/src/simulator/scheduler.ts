@@ -39,9 +39,9 @@ export class Scheduler {
   actor: Owner | undefined
   /** Called after each event, once the microtasks are drained. */
   settled: ((actor: Owner | undefined) => void) | undefined
-  readonly #heap: SimEvent[] = []
-  #order = 0
-  #stopped = false
+  private readonly heap: SimEvent[] = []
+  private order = 0
+  private stopped = false
 
   constructor(trace: Trace = new Trace()) {
     this.trace = trace
@@ -50,32 +50,32 @@ export class Scheduler {
 
   /** Runs `task` in `delay` milliseconds if its owner is still alive. Set the event's `task` to undefined to cancel it. */
   after(delay: number, owner: Owner | undefined, task: () => void): SimEvent {
-    const event: SimEvent = { time: this.now + Math.max(0, delay), order: this.#order++, owner, task }
-    this.#push(event)
+    const event: SimEvent = { time: this.now + Math.max(0, delay), order: this.order++, owner, task }
+    this.push(event)
     return event
   }
 
   /** Makes `run` resolve after the current event. */
   stop(): void {
-    this.#stopped = true
+    this.stopped = true
   }
 
   /** Runs until `stop` is called, no events remain, or virtual time reaches `end`. */
   run(end: number): Promise<void> {
-    this.#stopped = false
+    this.stopped = false
     return new Promise((resolve, reject) => {
       const turn = (): void => {
         try {
           if (drainNow === undefined) {
             // Without a synchronous drain, an event loop iteration gives the same history, more slowly.
-            this.#notifySettled()
-            if (this.#step(end)) setImmediate(turn)
+            this.notifySettled()
+            if (this.step(end)) setImmediate(turn)
             else resolve()
             return
           }
-          while (this.#step(end)) {
+          while (this.step(end)) {
             drainNow.call(process)
-            this.#notifySettled()
+            this.notifySettled()
           }
           resolve()
         } catch (error) {
@@ -87,53 +87,53 @@ export class Scheduler {
     })
   }
 
-  #unsettled = false
-  #lastTime = -1
-  #eventsAtInstant = 0
+  private unsettled = false
+  private lastTime = -1
+  private eventsAtInstant = 0
 
   /** Runs one event. Returns false when the run is over. */
-  #step(end: number): boolean {
-    if (this.#stopped) return false
-    const event = this.#heap[0]
+  private step(end: number): boolean {
+    if (this.stopped) return false
+    const event = this.heap[0]
     if (event === undefined || event.time > end) {
       this.now = Math.max(this.now, end)
       return false
     }
-    this.#pop()
+    this.pop()
     const { task, owner } = event
     if (task === undefined || owner?.alive === false) return true
     this.now = event.time
     if (owner !== undefined && owner.pausedUntil > event.time) {
       event.time = owner.pausedUntil
-      event.order = this.#order++
-      this.#push(event)
+      event.order = this.order++
+      this.push(event)
       return true
     }
-    if (event.time === this.#lastTime) {
-      if (++this.#eventsAtInstant > MAX_EVENTS_PER_INSTANT)
+    if (event.time === this.lastTime) {
+      if (++this.eventsAtInstant > MAX_EVENTS_PER_INSTANT)
         throw new RunawayError(`${MAX_EVENTS_PER_INSTANT} events at ${this.now} ms`)
     } else {
-      this.#lastTime = event.time
-      this.#eventsAtInstant = 0
+      this.lastTime = event.time
+      this.eventsAtInstant = 0
     }
     this.events++
     this.trace.mix(event.time * 1000)
     this.trace.mix(owner?.id ?? -1)
     event.task = undefined
     this.actor = owner
-    this.#unsettled = true
+    this.unsettled = true
     task()
     return true
   }
 
-  #notifySettled(): void {
-    if (!this.#unsettled) return
-    this.#unsettled = false
+  private notifySettled(): void {
+    if (!this.unsettled) return
+    this.unsettled = false
     this.settled?.(this.actor)
   }
 
-  #push(event: SimEvent): void {
-    const heap = this.#heap
+  private push(event: SimEvent): void {
+    const heap = this.heap
     let at = heap.length
     heap.push(event)
     while (at > 0) {
@@ -146,8 +146,8 @@ export class Scheduler {
     heap[at] = event
   }
 
-  #pop(): void {
-    const heap = this.#heap
+  private pop(): void {
+    const heap = this.heap
     const last = heap.pop()!
     const size = heap.length
     if (size === 0) return

@@ -74,18 +74,18 @@ export class SimDisk implements FileHost {
   readonly scheduler: Scheduler
   readonly traits: DiskTraits
   readonly rng: Rng
-  readonly #owner: string
-  #entries = new Map<string, SimInode>()
-  #durableEntries = new Map<string, SimInode>()
-  #changes: EntryChange[] = []
-  #folders = new Set<string>([''])
-  #locks = new Map<string, Owner>()
+  private readonly owner: string
+  private entries = new Map<string, SimInode>()
+  private durableEntries = new Map<string, SimInode>()
+  private changes: EntryChange[] = []
+  private folders = new Set<string>([''])
+  private locks = new Map<string, Owner>()
 
   constructor(scheduler: Scheduler, traits: DiskTraits, rng: Rng, owner: string) {
     this.scheduler = scheduler
     this.traits = traits
     this.rng = rng
-    this.#owner = owner
+    this.owner = owner
   }
 
   /** Returns the disk of one incarnation. After the incarnation dies, its pending operations neither run nor settle. */
@@ -94,52 +94,52 @@ export class SimDisk implements FileHost {
     return {
       open: (path, options = {}) =>
         access((): DiskFile => {
-          let inode = this.#entries.get(path)
+          let inode = this.entries.get(path)
           if (inode === undefined) {
             if (options.create !== true) throw new DiskError('DISK_NOT_FOUND', `no file ${path}`, { path })
             if (this.full) throw this.noSpace(path)
             inode = newInode()
-            this.#addFolders(path)
-            this.#setEntry(path, inode)
+            this.addFolders(path)
+            this.setEntry(path, inode)
           }
           inode.reserved.reserves = options.reserve === true
           return new SimFile(this, user, path, inode)
         }),
-      exists: (path) => access(() => this.#entries.has(path) || this.#folders.has(path)),
+      exists: (path) => access(() => this.entries.has(path) || this.folders.has(path)),
       list: (folder) => access(() => this.list(folder)),
       rename: (from, to) =>
         access(() => {
-          const inode = this.#entries.get(from)
+          const inode = this.entries.get(from)
           if (inode === undefined) throw new DiskError('DISK_NOT_FOUND', `no file ${from}`, { path: from })
-          this.#addFolders(to)
-          this.#setEntry(to, inode)
-          this.#setEntry(from, undefined)
+          this.addFolders(to)
+          this.setEntry(to, inode)
+          this.setEntry(from, undefined)
         }),
       remove: (path) =>
         access(() => {
-          for (const name of [...this.#entries.keys()])
-            if (name === path || name.startsWith(`${path}/`)) this.#setEntry(name, undefined)
-          for (const folder of [...this.#folders])
-            if (folder !== '' && (folder === path || folder.startsWith(`${path}/`))) this.#folders.delete(folder)
+          for (const name of [...this.entries.keys()])
+            if (name === path || name.startsWith(`${path}/`)) this.setEntry(name, undefined)
+          for (const folder of [...this.folders])
+            if (folder !== '' && (folder === path || folder.startsWith(`${path}/`))) this.folders.delete(folder)
         }),
-      makeFolder: (path) => access(() => this.#addFolders(`${path}/.`)),
+      makeFolder: (path) => access(() => this.addFolders(`${path}/.`)),
       syncFolder: (path) => {
-        if (this.#changes.some(({ folder }) => folder === path)) this.onDirtySync?.('folder', this.slownessOf(path))
+        if (this.changes.some(({ folder }) => folder === path)) this.onDirtySync?.('folder', this.slownessOf(path))
         return this.defer(user, this.syncTime(path), () => {
           if (this.fireFault('failSync')) throw new DiskError('DISK_FAILED', `sync folder ${path}: input/output error`, { path })
-          this.#changes = this.#changes.filter((change) => {
+          this.changes = this.changes.filter((change) => {
             if (change.folder !== path) return true
-            this.#makeDurable(change)
+            this.makeDurable(change)
             return false
           })
         })
       },
       lock: (folder) =>
         access(() => {
-          if (this.#locks.get(folder)?.alive === true)
+          if (this.locks.get(folder)?.alive === true)
             throw new DiskError('DISK_LOCKED', `the folder "${folder}" is in use`, { folder })
-          this.#locks.set(folder, user)
-          return { release: async () => void (this.#locks.get(folder) === user && this.#locks.delete(folder)) }
+          this.locks.set(folder, user)
+          return { release: async () => void (this.locks.get(folder) === user && this.locks.delete(folder)) }
         }),
       realPath: () => undefined,
     }
@@ -148,31 +148,31 @@ export class SimDisk implements FileHost {
   list(folder: string): string[] {
     const prefix = folder === '' ? '' : `${folder}/`
     const names = new Set<string>()
-    for (const path of [...this.#entries.keys(), ...this.#folders])
+    for (const path of [...this.entries.keys(), ...this.folders])
       if (path !== '' && path !== folder && path.startsWith(prefix)) names.add(path.slice(prefix.length).split('/', 1)[0]!)
     return [...names].sort()
   }
 
   /** Whether a crash could lose anything. */
   get isDirty(): boolean {
-    if (this.#changes.length > 0) return true
-    for (const inode of this.#entries.values()) if (inode.size !== inode.durable || inode.before !== undefined) return true
+    if (this.changes.length > 0) return true
+    for (const inode of this.entries.values()) if (inode.size !== inode.durable || inode.before !== undefined) return true
     return false
   }
 
   /** Simulates a power failure, which also releases all open files and locks. */
   crash(): void {
     if (this.isDirty) this.counts.dirtyCrashes++
-    const changes = this.#changes
-    this.#changes = []
+    const changes = this.changes
+    this.changes = []
     const kept = this.traits.journal ? this.rng.int(0, changes.length) : changes.length
     for (let i = 0; i < changes.length; i++) {
-      if (i < kept && (this.traits.journal || this.rng.chance(0.5))) this.#makeDurable(changes[i]!)
+      if (i < kept && (this.traits.journal || this.rng.chance(0.5))) this.makeDurable(changes[i]!)
       else this.counts.lostEntries++
     }
-    this.#entries = new Map(this.#durableEntries)
-    for (const inode of new Set(this.#entries.values())) this.#reset(inode)
-    this.#locks.clear()
+    this.entries = new Map(this.durableEntries)
+    for (const inode of new Set(this.entries.values())) this.reset(inode)
+    this.locks.clear()
     this.slowness = 1
     this.slowFolder = undefined
     this.failSync = false
@@ -182,52 +182,52 @@ export class SimDisk implements FileHost {
 
   /** Simulates the death of the process only. Written data stays, whether or not it is durable. */
   kill(): void {
-    this.#locks.clear()
+    this.locks.clear()
     this.failSync = false
     this.failAppend = false
     this.onDirtySync = undefined
-    for (const inode of new Set(this.#entries.values())) {
+    for (const inode of new Set(this.entries.values())) {
       inode.syncs.clear()
       // The pages that a failed sync dropped are eventually reread from the disk.
-      if (inode.lost) this.#reset(inode)
+      if (inode.lost) this.reset(inode)
     }
   }
 
   /** Replaces the disk with an empty one. */
   wipe(): void {
-    this.#entries = new Map()
-    this.#durableEntries = new Map()
-    this.#changes = []
-    this.#folders = new Set([''])
-    this.#locks.clear()
+    this.entries = new Map()
+    this.durableEntries = new Map()
+    this.changes = []
+    this.folders = new Set([''])
+    this.locks.clear()
   }
 
   /** Returns a backup of all files. */
   copy(): DiskCopy {
-    return new Map([...this.#entries.keys()].map((path) => [path, this.bytes(path)!]))
+    return new Map([...this.entries.keys()].map((path) => [path, this.bytes(path)!]))
   }
 
   /** Replaces the disk's content with a backup. */
   restoreBackup(copy: DiskCopy): void {
     this.wipe()
     for (const [path, bytes] of copy) {
-      this.#addFolders(path)
+      this.addFolders(path)
       const inode = { ...newInode(), bytes: bytes.slice(), size: bytes.length, durable: bytes.length }
-      this.#entries.set(path, inode)
-      this.#durableEntries.set(path, inode)
+      this.entries.set(path, inode)
+      this.durableEntries.set(path, inode)
     }
   }
 
   /** Lists the durable files. Beyond `sealed` bytes, corruption cannot be distinguished from a torn tail. */
   files(): { readonly path: string; readonly size: number; readonly sealed: number }[] {
-    return [...this.#durableEntries]
+    return [...this.durableEntries]
       .map(([path, { size, sealed }]) => ({ path, size, sealed: Math.min(sealed, size) }))
       .sort((a, b) => (a.path < b.path ? -1 : 1))
   }
 
   /** Corrupts stored bytes. */
   damage(path: string, offset: number, change: (bytes: Uint8Array) => void, length = 1): void {
-    const inode = this.#durableEntries.get(path)
+    const inode = this.durableEntries.get(path)
     if (inode === undefined || offset + length > inode.size) throw new RangeError(`${path} has no byte ${offset}`)
     change(inode.bytes.subarray(offset, offset + length))
     this.counts.damagedFiles++
@@ -235,7 +235,7 @@ export class SimDisk implements FileHost {
 
   /** Returns a file's content as a process would read it now. */
   bytes(path: string): Uint8Array | undefined {
-    const inode = this.#entries.get(path)
+    const inode = this.entries.get(path)
     return inode?.bytes.slice(0, inode.size)
   }
 
@@ -271,7 +271,7 @@ export class SimDisk implements FileHost {
 
   /** The top-level folders that contain files. */
   get topFolders(): string[] {
-    return [...new Set([...this.#entries.keys()].map((path) => `${path.split('/', 1)[0]!}/`))].sort()
+    return [...new Set([...this.entries.keys()].map((path) => `${path.split('/', 1)[0]!}/`))].sort()
   }
 
   /** @internal Returns whether a fault is armed, and fires it if so. */
@@ -281,7 +281,7 @@ export class SimDisk implements FileHost {
     if (fault === 'failSync') this.counts.failedSyncs++
     else this.counts.failedWrites++
     const what = fault === 'failSync' ? 'a sync fails' : 'a write fails'
-    this.scheduler.trace.record(this.#owner, `disk: ${what}`)
+    this.scheduler.trace.record(this.owner, `disk: ${what}`)
     this.onFault?.(what)
     return true
   }
@@ -293,14 +293,14 @@ export class SimDisk implements FileHost {
   }
 
   /** Resets a file to what a crash leaves of it. */
-  #reset(inode: SimInode): void {
-    this.#lose(inode)
+  private reset(inode: SimInode): void {
+    this.lose(inode)
     inode.bytes = inode.reserved.crash(inode.bytes.subarray(0, inode.size))
     inode.size = inode.bytes.length
     inode.durable = inode.size
   }
 
-  #lose(inode: SimInode): void {
+  private lose(inode: SimInode): void {
     if (inode.size === inode.durable && inode.before === undefined && !inode.lost) {
       inode.appends.length = 0
       inode.syncs.clear()
@@ -318,19 +318,19 @@ export class SimDisk implements FileHost {
     inode.syncs.clear()
   }
 
-  #setEntry(name: string, inode: SimInode | undefined): void {
-    if (inode === undefined) this.#entries.delete(name)
-    else this.#entries.set(name, inode)
-    this.#changes.push({ folder: folderOf(name), name, inode })
+  private setEntry(name: string, inode: SimInode | undefined): void {
+    if (inode === undefined) this.entries.delete(name)
+    else this.entries.set(name, inode)
+    this.changes.push({ folder: folderOf(name), name, inode })
   }
 
-  #makeDurable({ name, inode }: EntryChange): void {
-    if (inode === undefined) this.#durableEntries.delete(name)
-    else this.#durableEntries.set(name, inode)
+  private makeDurable({ name, inode }: EntryChange): void {
+    if (inode === undefined) this.durableEntries.delete(name)
+    else this.durableEntries.set(name, inode)
   }
 
-  #addFolders(path: string): void {
-    for (let folder = folderOf(path); folder !== ''; folder = folderOf(folder)) this.#folders.add(folder)
+  private addFolders(path: string): void {
+    for (let folder = folderOf(path); folder !== ''; folder = folderOf(folder)) this.folders.add(folder)
   }
 }
 

@@ -55,58 +55,58 @@ export interface FileHost {
 
 /** An open file of a SimDisk. */
 export class SimFile implements DiskFile {
-  readonly #disk: FileHost
-  readonly #user: Owner
-  readonly #path: string
-  readonly #inode: SimInode
-  #open = true
-  #broken: DiskError | undefined
-  #lastSync = 0
-  #syncing: Promise<void> = Promise.resolve()
+  private readonly disk: FileHost
+  private readonly user: Owner
+  private readonly path: string
+  private readonly inode: SimInode
+  private open = true
+  private broken: DiskError | undefined
+  private lastSync = 0
+  private syncing: Promise<void> = Promise.resolve()
 
   constructor(disk: FileHost, user: Owner, path: string, inode: SimInode) {
-    this.#disk = disk
-    this.#user = user
-    this.#path = path
-    this.#inode = inode
+    this.disk = disk
+    this.user = user
+    this.path = path
+    this.inode = inode
   }
 
   get size(): number {
-    return this.#inode.size
+    return this.inode.size
   }
 
   append(chunks: readonly Uint8Array[]): Awaitable<number> {
-    this.#check()
-    const offset = this.#inode.size
+    this.check()
+    const offset = this.inode.size
     // Writes of a dead process have no effect.
-    if (!this.#user.alive) return offset
-    if (this.#disk.full) throw this.#disk.noSpace(this.#path)
-    if (this.#disk.fireFault('failAppend')) {
+    if (!this.user.alive) return offset
+    if (this.disk.full) throw this.disk.noSpace(this.path)
+    if (this.disk.fireFault('failAppend')) {
       const all = Buffer.concat(chunks)
-      this.#write([all.subarray(0, this.#disk.rng.int(0, all.length))])
-      this.#broken = new DiskError('DISK_FAILED', `write ${this.#path}: input/output error`, { path: this.#path })
-      throw this.#broken
+      this.write([all.subarray(0, this.disk.rng.int(0, all.length))])
+      this.broken = new DiskError('DISK_FAILED', `write ${this.path}: input/output error`, { path: this.path })
+      throw this.broken
     }
-    this.#write(chunks)
+    this.write(chunks)
     return offset
   }
 
   read(offset: number, length: number): Promise<Uint8Array> {
-    return this.#disk.defer(this.#user, this.#disk.accessTime(), () => {
-      if (!this.#open) throw this.#closed()
-      const { bytes, size } = this.#inode
+    return this.disk.defer(this.user, this.disk.accessTime(), () => {
+      if (!this.open) throw this.closed()
+      const { bytes, size } = this.inode
       if (offset < 0 || length < 0 || offset + length > size) {
-        const data = { path: this.#path, offset, length, size }
-        throw new DiskError('DISK_SHORT_READ', `${this.#path} has ${size} bytes, wanted ${length} at ${offset}`, data)
+        const data = { path: this.path, offset, length, size }
+        throw new DiskError('DISK_SHORT_READ', `${this.path} has ${size} bytes, wanted ${length} at ${offset}`, data)
       }
       return bytes.slice(offset, offset + length)
     })
   }
 
   truncate(size: number): Promise<void> {
-    return this.#disk.defer(this.#user, this.#disk.accessTime(), () => {
-      this.#check()
-      const inode = this.#inode
+    return this.disk.defer(this.user, this.disk.accessTime(), () => {
+      this.check()
+      const inode = this.inode
       if (size > inode.size) return
       inode.reserved.cut()
       if (size === inode.size) return
@@ -123,39 +123,39 @@ export class SimFile implements DiskFile {
   }
 
   datasync(): Promise<void> {
-    const disk = this.#disk
-    if (this.#broken !== undefined) return Promise.reject(this.#broken)
-    if (!this.#open) return Promise.reject(this.#closed())
-    const inode = this.#inode
+    const disk = this.disk
+    if (this.broken !== undefined) return Promise.reject(this.broken)
+    if (!this.open) return Promise.reject(this.closed())
+    const inode = this.inode
     const reservedIsDurable = inode.reserved.sync()
     const { now } = disk.scheduler
     const sync = { size: inode.size, truncations: inode.truncations }
     inode.syncs.add(sync)
     disk.counts.syncs++
-    this.#lastSync = Math.max(this.#lastSync, now + disk.syncTime(this.#path))
-    if (inode.size > inode.durable) disk.onDirtySync?.('file', disk.slownessOf(this.#path))
-    this.#syncing = disk.defer(this.#user, this.#lastSync - now, () => {
+    this.lastSync = Math.max(this.lastSync, now + disk.syncTime(this.path))
+    if (inode.size > inode.durable) disk.onDirtySync?.('file', disk.slownessOf(this.path))
+    this.syncing = disk.defer(this.user, this.lastSync - now, () => {
       inode.syncs.delete(sync)
       if (disk.fireFault('failSync')) {
         // As on Linux, the pages now count as clean and a second sync would succeed.
         inode.lost = true
-        throw new DiskError('DISK_FAILED', `sync ${this.#path}: input/output error`, { path: this.#path })
+        throw new DiskError('DISK_FAILED', `sync ${this.path}: input/output error`, { path: this.path })
       }
       if (inode.lost) return
       reservedIsDurable()
       cover(inode, sync)
     })
-    return this.#syncing
+    return this.syncing
   }
 
   async close(): Promise<void> {
-    if (!this.#open) return
-    this.#open = false
-    await this.#syncing.catch(() => {})
+    if (!this.open) return
+    this.open = false
+    await this.syncing.catch(() => {})
   }
 
-  #write(chunks: readonly Uint8Array[]): void {
-    const inode = this.#inode
+  private write(chunks: readonly Uint8Array[]): void {
+    const inode = this.inode
     let length = 0
     for (const chunk of chunks) length += chunk.length
     const end = inode.size + length
@@ -172,13 +172,13 @@ export class SimFile implements DiskFile {
     inode.appends.push({ end: inode.size, durable: inode.durable })
   }
 
-  #check(): void {
-    if (this.#broken !== undefined) throw this.#broken
-    if (!this.#open) throw this.#closed()
+  private check(): void {
+    if (this.broken !== undefined) throw this.broken
+    if (!this.open) throw this.closed()
   }
 
-  #closed(): DiskError {
-    return new DiskError('DISK_CLOSED', `${this.#path} is closed`, { path: this.#path })
+  private closed(): DiskError {
+    return new DiskError('DISK_CLOSED', `${this.path} is closed`, { path: this.path })
   }
 }
 

@@ -12,16 +12,16 @@ function unsupported(): never {
  * block files and without a sync, so a crash leaves an arbitrary prefix.
  */
 export class SimIndex {
-  readonly #rng: Rng
-  #entries: IndexEntry[] = []
+  private readonly rng: Rng
+  private entries: IndexEntry[] = []
 
   constructor(rng: Rng) {
-    this.#rng = rng
+    this.rng = rng
   }
 
   /** Returns the index of one incarnation. */
   mount(owner: Owner): BlockIndex {
-    const entries = this.#entries
+    const entries = this.entries
     const transactions = new Map<string, TransactionLocation>()
     const index = ({ number: blockNumber, transactions: list }: IndexEntry): void => {
       for (const { txId, txNumber, code } of list)
@@ -49,12 +49,12 @@ export class SimIndex {
 
   /** Loses an arbitrary suffix of the entries. */
   crash(): void {
-    if (this.#rng.chance(0.5)) return
-    const kept = this.#rng.chance(0.9) ? Math.max(0, this.#entries.length - this.#rng.int(0, 20)) : 0
-    this.#entries = this.#entries.slice(0, kept)
+    if (this.rng.chance(0.5)) return
+    const kept = this.rng.chance(0.9) ? Math.max(0, this.entries.length - this.rng.int(0, 20)) : 0
+    this.entries = this.entries.slice(0, kept)
   }
 
   clear(): void {
-    this.#entries = []
+    this.entries = []
   }
 }

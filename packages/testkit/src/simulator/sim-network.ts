@@ -73,23 +73,23 @@ export class SimNetwork {
   probe: MessageProbe | undefined
   /** The bandwidth of a link for one-way messages, in bytes per millisecond. Urgent messages bypass the limit. */
   bandwidth = Number.POSITIVE_INFINITY
-  #traits: NetworkTraits
-  readonly #nodes = new Map<string, SimTransport>()
-  readonly #directions = new Map<string, Map<string, Direction>>()
-  readonly #links = new Set<SimLink>()
+  private currentTraits: NetworkTraits
+  private readonly nodes = new Map<string, SimTransport>()
+  private readonly directions = new Map<string, Map<string, Direction>>()
+  private readonly links = new Set<SimLink>()
   /** Messages saved for `replaySaved`, which is called during elections, for example. */
-  #saved: SavedMessage[] = []
-  #slab = new Uint8Array(SLAB_BYTES)
-  #used = 0
+  private saved: SavedMessage[] = []
+  private slab = new Uint8Array(SLAB_BYTES)
+  private used = 0
 
   constructor(scheduler: Scheduler, traits: NetworkTraits, rng: Rng) {
     this.scheduler = scheduler
-    this.#traits = traits
+    this.currentTraits = traits
     this.rng = rng
   }
 
   get traits(): NetworkTraits {
-    return this.#traits
+    return this.currentTraits
   }
 
   /** Returns the transport of an incarnation. It is reachable from `start` until `stop` or the incarnation's death. */
@@ -99,62 +99,62 @@ export class SimNetwork {
 
   /** Drops all messages from one node to another. Each cut needs its own `heal`. */
   cut(from: string, to: string): void {
-    this.#direction(from, to).cuts++
-    for (const link of [...this.#links]) if (link.runsBetween(from, to)) this.breakSoon(link)
+    this.direction(from, to).cuts++
+    for (const link of [...this.links]) if (link.runsBetween(from, to)) this.breakSoon(link)
   }
 
   /** Undoes one cut and returns whether none remain. */
   heal(from: string, to: string): boolean {
-    const direction = this.#direction(from, to)
+    const direction = this.direction(from, to)
     direction.cuts = Math.max(0, direction.cuts - 1)
     return direction.cuts === 0
   }
 
   stall(from: string, to: string, until: number): void {
-    this.#direction(from, to).stalledUntil = until
+    this.direction(from, to).stalledUntil = until
   }
 
   /** Stops all loss, delay and replay. */
   healAll(latency: number): void {
-    for (const directions of this.#directions.values())
+    for (const directions of this.directions.values())
       for (const direction of directions.values()) {
         direction.cuts = 0
         direction.stalledUntil = 0
       }
-    this.#saved = []
+    this.saved = []
     this.bandwidth = Number.POSITIVE_INFINITY
-    this.#traits = { latency, jitter: 0, ordered: true, loss: 0, replay: 0, replayDelay: 0, breaks: 0 }
+    this.currentTraits = { latency, jitter: 0, ordered: true, loss: 0, replay: 0, replayDelay: 0, breaks: 0 }
   }
 
   isCut(from: string, to: string): boolean {
-    return this.#direction(from, to).cuts > 0
+    return this.direction(from, to).cuts > 0
   }
 
   /** Removes a node. Its connections break after a delay. */
   drop(transport: SimTransport): void {
-    if (this.#nodes.get(transport.self) === transport) this.#nodes.delete(transport.self)
-    for (const link of [...this.#links]) if (link.touches(transport.self)) this.breakSoon(link)
+    if (this.nodes.get(transport.self) === transport) this.nodes.delete(transport.self)
+    for (const link of [...this.links]) if (link.touches(transport.self)) this.breakSoon(link)
   }
 
   /** @internal */
   add(transport: SimTransport): void {
-    this.#nodes.set(transport.self, transport)
+    this.nodes.set(transport.self, transport)
   }
 
   /** @internal */
   find(name: string): SimTransport | undefined {
-    const node = this.#nodes.get(name)
+    const node = this.nodes.get(name)
     return node?.owner.alive === true ? node : undefined
   }
 
   /** @internal */
   register(link: SimLink): void {
-    this.#links.add(link)
+    this.links.add(link)
   }
 
   /** @internal */
   unregister(link: SimLink): void {
-    this.#links.delete(link)
+    this.links.delete(link)
   }
 
   /** @internal */
@@ -164,19 +164,19 @@ export class SimNetwork {
 
   /** @internal Returns the milliseconds until a message sent now arrives. */
   delay(from: string, to: string): number {
-    const { latency, jitter } = this.#traits
+    const { latency, jitter } = this.currentTraits
     const { now } = this.scheduler
     let arrival = now + latency + (jitter > 0 ? this.rng.between(0, jitter) : 0)
-    const { stalledUntil } = this.#direction(from, to)
+    const { stalledUntil } = this.direction(from, to)
     if (stalledUntil > arrival) arrival = stalledUntil
     return arrival - now
   }
 
-  #direction(from: string, to: string): Direction {
-    let directions = this.#directions.get(from)
+  private direction(from: string, to: string): Direction {
+    let directions = this.directions.get(from)
     if (directions === undefined) {
       directions = new Map()
-      this.#directions.set(from, directions)
+      this.directions.set(from, directions)
     }
     let direction = directions.get(to)
     if (direction === undefined) {
@@ -189,16 +189,16 @@ export class SimNetwork {
   /** @internal Transmits a one-way message. */
   transmit(from: RemoteNode, route: Route, key: string, message: Uint8Array): void {
     const { counts, scheduler, rng } = this
-    const traits = this.#traits
+    const traits = this.currentTraits
     counts.sent++
     const token = this.probe?.sent(from.name, route, message)
-    const direction = this.#direction(from.name, route.to)
+    const direction = this.direction(from.name, route.to)
     if (direction.cuts > 0 || rng.chance(traits.loss)) {
       counts.lost++
       return
     }
     // The sender may reuse its buffer.
-    const copy = this.#copy(message)
+    const copy = this.copy(message)
     let arrival = scheduler.now + this.delay(from.name, route.to)
     const { urgent = false } = route
     if (!urgent && this.bandwidth < Number.POSITIVE_INFINITY) {
@@ -211,44 +211,44 @@ export class SimNetwork {
       else counts.overtaken++
     }
     if (arrival > last) direction[urgent ? 'lastUrgent' : 'lastArrival'] = arrival
-    this.#deliver(from, route.to, key, copy, arrival - scheduler.now, token)
+    this.deliver(from, route.to, key, copy, arrival - scheduler.now, token)
     if (rng.chance(traits.replay)) {
       counts.replayed++
-      this.#deliver(from, route.to, key, copy, arrival - scheduler.now + rng.between(0, traits.replayDelay), token)
-      if (rng.chance(this.probe?.isRare?.(token) === true ? 1 : 0.02)) this.#save([from, route.to, key, copy, token])
+      this.deliver(from, route.to, key, copy, arrival - scheduler.now + rng.between(0, traits.replayDelay), token)
+      if (rng.chance(this.probe?.isRare?.(token) === true ? 1 : 0.02)) this.save([from, route.to, key, copy, token])
     }
   }
 
-  #save(message: SavedMessage): void {
-    if (this.#saved.length < MAX_SAVED_MESSAGES) this.#saved.push(message)
-    else this.#saved[this.rng.int(0, MAX_SAVED_MESSAGES - 1)] = message
+  private save(message: SavedMessage): void {
+    if (this.saved.length < MAX_SAVED_MESSAGES) this.saved.push(message)
+    else this.saved[this.rng.int(0, MAX_SAVED_MESSAGES - 1)] = message
   }
 
   /** Delivers the saved messages again within the given number of milliseconds. */
   replaySaved(within: number): void {
-    const saved = this.#saved
-    this.#saved = []
+    const saved = this.saved
+    this.saved = []
     for (const [from, to, key, message, token] of saved) {
       this.counts.replayed++
-      this.#deliver(from, to, key, message, this.rng.between(0, within), token)
+      this.deliver(from, to, key, message, this.rng.between(0, within), token)
     }
   }
 
   /** Small messages share a buffer, because an allocation costs more than the copy. */
-  #copy(message: Uint8Array): Uint8Array {
+  private copy(message: Uint8Array): Uint8Array {
     const { length } = message
     if (length > SLAB_BYTES / 8) return new Uint8Array(message)
-    if (this.#used + length > SLAB_BYTES) {
-      this.#slab = new Uint8Array(SLAB_BYTES)
-      this.#used = 0
+    if (this.used + length > SLAB_BYTES) {
+      this.slab = new Uint8Array(SLAB_BYTES)
+      this.used = 0
     }
-    const copy = this.#slab.subarray(this.#used, this.#used + length)
-    this.#used += length
+    const copy = this.slab.subarray(this.used, this.used + length)
+    this.used += length
     copy.set(message)
     return copy
   }
 
-  #deliver(from: RemoteNode, to: string, key: string, message: Uint8Array, delay: number, token: unknown): void {
+  private deliver(from: RemoteNode, to: string, key: string, message: Uint8Array, delay: number, token: unknown): void {
     const receive = (target: SimTransport): void => {
       this.counts.delivered++
       this.scheduler.trace.mix(message.length)
@@ -274,8 +274,8 @@ export class SimTransport implements Transport {
   readonly network: SimNetwork
   readonly requests = new Map<string, RequestHandler>()
   readonly streams = new Map<string, StreamHandler>()
-  readonly #messages = new Map<string, MessageHandler>()
-  #started = false
+  private readonly messages = new Map<string, MessageHandler>()
+  private started = false
 
   constructor(network: SimNetwork, identity: RemoteNode, owner: Owner) {
     this.network = network
@@ -286,25 +286,25 @@ export class SimTransport implements Transport {
 
   async start(): Promise<void> {
     this.network.add(this)
-    this.#started = true
+    this.started = true
   }
 
   async stop(): Promise<void> {
-    if (!this.#started) return
-    this.#started = false
+    if (!this.started) return
+    this.started = false
     this.network.drop(this)
   }
 
   send(route: Route, message: Uint8Array): void {
-    if (this.#started && this.owner.alive) this.network.transmit(this.identity, route, serviceKey(route), message)
+    if (this.started && this.owner.alive) this.network.transmit(this.identity, route, serviceKey(route), message)
   }
 
   onMessage(service: string, channel: string, handler: MessageHandler): void {
-    register(this.self, this.#messages, { service, channel }, handler)
+    register(this.self, this.messages, { service, channel }, handler)
   }
 
   async request(route: Route, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    const link = this.#openLink(route, signal)
+    const link = this.openLink(route, signal)
     try {
       const handler = await link.reach(
         () => this.network.find(route.to),
@@ -323,7 +323,7 @@ export class SimTransport implements Transport {
   }
 
   async *stream(route: Route, message: Uint8Array, signal?: AbortSignal): AsyncIterable<Uint8Array> {
-    const link = this.#openLink(route, signal)
+    const link = this.openLink(route, signal)
     let responses: AsyncIterator<Uint8Array> | undefined
     try {
       const handler = await link.reach(
@@ -350,18 +350,18 @@ export class SimTransport implements Transport {
 
   withdraw(service: string, channel: string): void {
     const key = serviceKey({ service, channel })
-    this.#messages.delete(key)
+    this.messages.delete(key)
     this.requests.delete(key)
     this.streams.delete(key)
   }
 
   /** @internal Dispatches a one-way message. */
   receive(from: RemoteNode, key: string, message: Uint8Array): void {
-    if (this.#started) this.#messages.get(key)?.(from, message)
+    if (this.started) this.messages.get(key)?.(from, message)
   }
 
-  #openLink(route: Route, signal: AbortSignal | undefined): SimLink {
-    if (!this.#started) throw new TransportError('TRANSPORT_CLOSED', `${this.self} is stopped`, { node: this.self })
+  private openLink(route: Route, signal: AbortSignal | undefined): SimLink {
+    if (!this.started) throw new TransportError('TRANSPORT_CLOSED', `${this.self} is stopped`, { node: this.self })
     return new SimLink(this, route, signal)
   }
 }

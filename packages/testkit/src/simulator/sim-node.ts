@@ -76,14 +76,14 @@ export class SimNode {
   /** Whether the node starts as `heddle restore` leaves it. This lasts until its plugin completes the recovery. */
   isRestored = false
   incarnations = 0
-  readonly #world: NodeContext
-  #signer: ReturnType<typeof keyedHashSigner>
-  #renewals = 0
-  #consenter: Consenter | undefined
-  #store: BlockFileStore | undefined
+  private readonly world: NodeContext
+  private signer: ReturnType<typeof keyedHashSigner>
+  private renewals = 0
+  private consenter: Consenter | undefined
+  private store: BlockFileStore | undefined
 
   constructor(world: NodeContext, index: number, isTwin = false) {
-    this.#world = world
+    this.world = world
     this.index = index
     this.name = `orderer${index}`
     const { plan, scheduler, rng } = world
@@ -96,22 +96,22 @@ export class SimNode {
     }
     this.blockIndex = new SimIndex(rng.fork(`index of ${this.address}`))
     this.clock = new NodeClock(scheduler, plan.clocks[index]!)
-    this.#signer = this.#signerOf(0)
+    this.signer = this.signerOf(0)
   }
 
   /** The node's SerializedIdentity. */
   get identity(): Uint8Array {
-    return this.#signer.identity
+    return this.signer.identity
   }
 
   /** The identity that the node will have after `renew`. */
   get nextIdentity(): Uint8Array {
-    return this.#signerOf(this.#renewals + 1).identity
+    return this.signerOf(this.renewals + 1).identity
   }
 
   /** Issues a new certificate, which the next incarnation uses. */
   renew(): void {
-    this.#signer = this.#signerOf(++this.#renewals)
+    this.signer = this.signerOf(++this.renewals)
   }
 
   /** Starts a new incarnation and reports the result to the world. */
@@ -119,18 +119,18 @@ export class SimNode {
     if (this.state !== 'down') return
     this.state = 'starting'
     this.injectedFault = undefined
-    const { network, scheduler } = this.#world
+    const { network, scheduler } = this.world
     this.incarnations++
     const owner: Incarnation = { alive: true, pausedUntil: 0, id: this.index, transport: undefined as never }
     owner.transport = network.connect({ name: this.address, identity: this.identity }, owner)
     this.incarnation = owner
     scheduler.trace.record(this.address, `starts (life ${this.incarnations})`)
-    this.#open(owner).then(
+    this.open(owner).then(
       () => {
-        if (owner.alive) this.#world.started(this)
+        if (owner.alive) this.world.started(this)
       },
       (error: unknown) => {
-        if (owner.alive) this.#world.startFailed(this, error as Error)
+        if (owner.alive) this.world.startFailed(this, error as Error)
       },
     )
   }
@@ -139,13 +139,13 @@ export class SimNode {
   end(power: boolean): void {
     const { incarnation } = this
     if (incarnation === undefined) return
-    this.#world.ending(this)
+    this.world.ending(this)
     incarnation.alive = false
     void incarnation.transport.stop()
     this.incarnation = undefined
     this.host = undefined
-    this.#consenter = undefined
-    this.#store = undefined
+    this.consenter = undefined
+    this.store = undefined
     this.state = 'down'
     this.onPromise = undefined
     if (power) this.disk.crash()
@@ -158,8 +158,8 @@ export class SimNode {
     const { incarnation, host } = this
     if (incarnation === undefined || host === undefined || this.state !== 'up') return
     this.state = 'stopping'
-    const consenter = this.#consenter!
-    const store = this.#store!
+    const consenter = this.consenter!
+    const store = this.store!
     const stopping = async (): Promise<void> => {
       await host.stop()
       await consenter.stop()
@@ -173,22 +173,22 @@ export class SimNode {
         done()
       },
       (error: unknown) => {
-        if (incarnation.alive) this.#world.stopFailed(this, error as Error)
+        if (incarnation.alive) this.world.stopFailed(this, error as Error)
       },
     )
   }
 
   /** Yields the blocks in the node's store. */
   async *blocks(from = 0) {
-    for (let number = from; number < (this.#store?.height ?? 0); number++) yield (await this.#store!.get(number))!
+    for (let number = from; number < (this.store?.height ?? 0); number++) yield (await this.store!.get(number))!
   }
 
-  #signerOf(renewal: number): ReturnType<typeof keyedHashSigner> {
+  private signerOf(renewal: number): ReturnType<typeof keyedHashSigner> {
     return keyedHashSigner('OrdererMSP', 'orderer', renewal === 0 ? this.name : `${this.name}-${renewal}`)
   }
 
-  async #open(incarnation: Incarnation): Promise<void> {
-    const world = this.#world
+  private async open(incarnation: Incarnation): Promise<void> {
+    const world = this.world
     const { plan, checker, hooks, adversary } = world
     const random = world.rng.fork(`${this.address} in life ${this.incarnations}`)
     const environment: Environment = {
@@ -211,7 +211,7 @@ export class SimNode {
       transactions: plan.byzantine !== undefined,
     })
     if (!incarnation.alive) return
-    this.#store = store
+    this.store = store
     if (!this.faulty) {
       const durableBefore = checker.durable(this.name)
       checker.reopened(this.name, store.height)
@@ -236,13 +236,13 @@ export class SimNode {
       store: recording,
       consenter: adversary?.consenter(this, consenter) ?? consenter,
       provider: keyedHashProvider,
-      signer: adversary?.signer(this, this.#signer) ?? this.#signer,
+      signer: adversary?.signer(this, this.signer) ?? this.signer,
       environment,
       identityOf: (name) => world.node(name)?.identity,
       members: (config) => hooks.members?.(config) ?? world.names,
     })
     if (!incarnation.alive) return
-    this.#consenter = consenter
+    this.consenter = consenter
     this.host = host
     host.failed.catch((error) => {
       if (incarnation.alive) world.halted(this, error)

@@ -38,48 +38,48 @@ export class SimPeer {
   incarnation: Incarnation | undefined
   channel: PeerChannel | undefined
   ledger: PeerChannel['ledger'] | undefined
-  readonly #world: SimContext
-  readonly #checker: PeerChecker
-  readonly #index: number
-  readonly #rng: Rng
-  readonly #clock: NodeClock
-  #database = new MemoryStateDB()
-  #history = new MemoryHistory()
-  #incarnations = 0
+  private readonly world: SimContext
+  private readonly checker: PeerChecker
+  private readonly index: number
+  private readonly rng: Rng
+  private readonly clock: NodeClock
+  private database = new MemoryStateDB()
+  private history = new MemoryHistory()
+  private incarnations = 0
 
   constructor(world: SimContext, checker: PeerChecker, index: number) {
-    this.#checker = checker
-    this.#world = world
-    this.#index = index
+    this.checker = checker
+    this.world = world
+    this.index = index
     this.name = `peer${index}`
     const { plan, scheduler, rng } = world
-    this.#rng = rng.fork(this.name)
-    this.disk = new SimDisk(scheduler, plan.disks[0]!, this.#rng.fork('disk'), this.name)
-    this.#clock = new NodeClock(scheduler, plan.clocks[0]!)
+    this.rng = rng.fork(this.name)
+    this.disk = new SimDisk(scheduler, plan.disks[0]!, this.rng.fork('disk'), this.name)
+    this.clock = new NodeClock(scheduler, plan.clocks[0]!)
   }
 
   start(): void {
     if (this.state !== 'down') return
-    const { network, scheduler, trace } = this.#world
+    const { network, scheduler, trace } = this.world
     this.state = 'starting'
-    this.#incarnations++
-    trace.record(this.name, `starts (life ${this.#incarnations})`)
+    this.incarnations++
+    trace.record(this.name, `starts (life ${this.incarnations})`)
     const signer = keyedHashSigner('ClientMSP', 'peer', this.name)
     // The orderers have the lower IDs.
     const owner: Incarnation = {
       alive: true,
       pausedUntil: 0,
-      id: this.#world.plan.nodes + this.#index,
+      id: this.world.plan.nodes + this.index,
       transport: undefined as never,
     }
     owner.transport = network.connect({ name: this.name, identity: signer.identity }, owner)
     this.incarnation = owner
-    this.#open(owner).then(
+    this.open(owner).then(
       () => {
         if (owner.alive) this.state = 'up'
       },
       (error: Error) => {
-        if (owner.alive) this.#world.violate('starts', `${this.name} does not start: ${error.stack ?? error.message}`)
+        if (owner.alive) this.world.violate('starts', `${this.name} does not start: ${error.stack ?? error.message}`)
       },
     )
     scheduler.actor = owner
@@ -92,8 +92,8 @@ export class SimPeer {
   end(power: boolean): void {
     const { incarnation } = this
     if (incarnation === undefined) return
-    this.#world.trace.record(this.name, power ? 'loses power' : 'is killed')
-    this.#world.count('peers crashed')
+    this.world.trace.record(this.name, power ? 'loses power' : 'is killed')
+    this.world.count('peers crashed')
     incarnation.alive = false
     void incarnation.transport.stop()
     this.incarnation = undefined
@@ -102,17 +102,17 @@ export class SimPeer {
     this.state = 'down'
     if (power) this.disk.crash()
     else this.disk.kill()
-    if (this.#rng.chance(0.3)) {
-      this.#database = new MemoryStateDB()
-      this.#history = new MemoryHistory()
+    if (this.rng.chance(0.3)) {
+      this.database = new MemoryStateDB()
+      this.history = new MemoryHistory()
     }
   }
 
-  async #open(incarnation: Incarnation): Promise<void> {
-    const world = this.#world
-    const random = this.#rng.fork(`life ${this.#incarnations}`)
+  private async open(incarnation: Incarnation): Promise<void> {
+    const world = this.world
+    const random = this.rng.fork(`life ${this.incarnations}`)
     const environment: Environment = {
-      clock: this.#clock.mount(incarnation, random.int(0, 1_000_000)),
+      clock: this.clock.mount(incarnation, random.int(0, 1_000_000)),
       random,
       disk: this.disk.mount(incarnation),
       transport: incarnation.transport,
@@ -122,22 +122,22 @@ export class SimPeer {
     const place = { disk: environment.disk, folder: `ledgers/${CHANNEL}/blocks`, random, logger: silentLogger }
     const store = await BlockFileStore.open(place, { segmentBytes: world.segmentBytes })
     if (!incarnation.alive) return
-    this.#checker.reopened(this.name, store.height)
+    this.checker.reopened(this.name, store.height)
     // A block that was being written when the process died, and is synced only now, has not been checked yet.
-    for await (const block of store.read(this.#checker.firstUnchecked)) this.#checker.checkResult(this.name, block)
+    for await (const block of store.read(this.checker.firstUnchecked)) this.checker.checkResult(this.name, block)
     const blocks = new RecordingStore(store, (stored) => {
-      if (incarnation.alive) this.#checker.stored(this, stored)
+      if (incarnation.alive) this.checker.stored(this, stored)
     })
     const channel = await openPeerChannel({
       channel: CHANNEL,
       genesis: world.genesis,
       store: blocks,
-      state: this.#database,
-      history: this.#history,
+      state: this.database,
+      history: this.history,
       environment,
       signer: keyedHashSigner('ClientMSP', 'peer', this.name),
       provider: keyedHashProvider,
-      sources: { directory: NO_DIRECTORY, orderers: () => this.#orderers(incarnation, environment) },
+      sources: { directory: NO_DIRECTORY, orderers: () => this.orderers(incarnation, environment) },
       pendingBlocks: random.pick([1, 3, 20]),
     })
     if (!incarnation.alive) return
@@ -149,8 +149,8 @@ export class SimPeer {
     await dissemination.join(channel.host)
   }
 
-  #orderers(incarnation: Incarnation, { clock }: Environment): RemoteOrderer[] {
-    return this.#world.names.map(
+  private orderers(incarnation: Incarnation, { clock }: Environment): RemoteOrderer[] {
+    return this.world.names.map(
       (node) => new RemoteOrderer({ node, mspId: 'OrdererMSP', channel: CHANNEL, via: () => incarnation.transport, clock }),
     )
   }

@@ -21,52 +21,52 @@ interface Caller {
 
 /** A request or stream in flight between two nodes. It is reliable and ordered, but may break at any time. */
 export class SimLink {
-  readonly #transport: Caller
-  readonly #route: Route
-  readonly #abort = new AbortController()
-  readonly #callerSignal: AbortSignal | undefined
-  readonly #onAbort: () => void
-  #waiting: ((error: Error) => void) | undefined
-  #error: Error | undefined
+  private readonly transport: Caller
+  private readonly route: Route
+  private readonly abort = new AbortController()
+  private readonly callerSignal: AbortSignal | undefined
+  private readonly onAbort: () => void
+  private waiting: ((error: Error) => void) | undefined
+  private error: Error | undefined
 
   constructor(transport: Caller, route: Route, signal: AbortSignal | undefined) {
-    this.#transport = transport
-    this.#route = route
-    this.#callerSignal = signal
-    this.#onAbort = () =>
-      this.#close(new TransportError('TRANSPORT_ABORTED', `${route.service} on ${route.to} was aborted`, { ...route }))
+    this.transport = transport
+    this.route = route
+    this.callerSignal = signal
+    this.onAbort = () =>
+      this.close(new TransportError('TRANSPORT_ABORTED', `${route.service} on ${route.to} was aborted`, { ...route }))
     transport.network.register(this)
-    if (signal?.aborted === true) this.#onAbort()
-    else signal?.addEventListener('abort', this.#onAbort, { once: true })
+    if (signal?.aborted === true) this.onAbort()
+    else signal?.addEventListener('abort', this.onAbort, { once: true })
   }
 
   /** The signal for the remote handler. It aborts when the caller stops listening. */
   get signal(): AbortSignal {
-    return this.#abort.signal
+    return this.abort.signal
   }
 
   runsBetween(a: string, b: string): boolean {
-    const { self } = this.#transport
-    return (self === a && this.#route.to === b) || (self === b && this.#route.to === a)
+    const { self } = this.transport
+    return (self === a && this.route.to === b) || (self === b && this.route.to === a)
   }
 
   touches(name: string): boolean {
-    return this.#transport.self === name || this.#route.to === name
+    return this.transport.self === name || this.route.to === name
   }
 
   /** Breaks the connection. */
   fail(): void {
-    if (this.#error !== undefined) return
-    this.#transport.network.counts.broken++
-    const { self } = this.#transport
-    this.#close(new TransportError('TRANSPORT_CLOSED', `the connection between ${self} and ${this.#route.to} ended`, { self }))
+    if (this.error !== undefined) return
+    this.transport.network.counts.broken++
+    const { self } = this.transport
+    this.close(new TransportError('TRANSPORT_CLOSED', `the connection between ${self} and ${this.route.to} ended`, { self }))
   }
 
   /** Looks up the remote handler after one network delay. */
   reach<T, H>(findNode: () => T | undefined, find: (target: T) => H | undefined): Promise<H> {
-    const { self } = this.#transport
-    const { to, service, channel } = this.#route
-    return this.#travel(() => {
+    const { self } = this.transport
+    const { to, service, channel } = this.route
+    return this.travel(() => {
       const target = findNode()
       if (target === undefined)
         throw new TransportError('TRANSPORT_UNREACHABLE', `${self} cannot reach ${to}`, { from: self, to })
@@ -80,30 +80,30 @@ export class SimLink {
   /** Runs the remote handler and returns its response after one network delay. */
   async call<T>(work: () => Promise<T>): Promise<T> {
     // A handler's error is delayed like a response.
-    const response = await this.#race(
+    const response = await this.race(
       work().then(
         (value) => ({ value }),
         (error: unknown) => ({ error }),
       ),
     )
-    await this.#travel(() => undefined)
+    await this.travel(() => undefined)
     if ('error' in response) throw response.error
     return response.value
   }
 
   end(): void {
-    this.#transport.network.unregister(this)
-    this.#callerSignal?.removeEventListener('abort', this.#onAbort)
-    this.#error ??= new TransportError('TRANSPORT_ABORTED', 'the caller stopped reading')
-    if (!this.#abort.signal.aborted) this.#abort.abort(this.#error)
+    this.transport.network.unregister(this)
+    this.callerSignal?.removeEventListener('abort', this.onAbort)
+    this.error ??= new TransportError('TRANSPORT_ABORTED', 'the caller stopped reading')
+    if (!this.abort.signal.aborted) this.abort.abort(this.error)
   }
 
-  #travel<T>(arrive: () => T): Promise<T> {
-    const { network, self, owner } = this.#transport
-    const { to } = this.#route
+  private travel<T>(arrive: () => T): Promise<T> {
+    const { network, self, owner } = this.transport
+    const { to } = this.route
     const broken = network.isCut(self, to) || network.isCut(to, self) || network.rng.chance(network.traits.breaks)
     if (broken) network.breakSoon(this)
-    return this.#race(
+    return this.race(
       new Promise<T>((resolve, reject) => {
         if (broken) return
         network.scheduler.after(network.delay(self, to), owner, () => {
@@ -117,22 +117,22 @@ export class SimLink {
     )
   }
 
-  #race<T>(promise: Promise<T>): Promise<T> {
-    if (this.#error !== undefined) {
+  private race<T>(promise: Promise<T>): Promise<T> {
+    if (this.error !== undefined) {
       promise.catch(() => {})
-      return Promise.reject(this.#error)
+      return Promise.reject(this.error)
     }
     return new Promise((resolve, reject) => {
-      this.#waiting = reject
+      this.waiting = reject
       promise.then(resolve, reject)
     })
   }
 
-  #close(error: Error): void {
-    if (this.#error !== undefined) return
-    this.#error = error
-    this.#transport.network.unregister(this)
-    this.#abort.abort(error)
-    this.#waiting?.(error)
+  private close(error: Error): void {
+    if (this.error !== undefined) return
+    this.error = error
+    this.transport.network.unregister(this)
+    this.abort.abort(error)
+    this.waiting?.(error)
   }
 }

@@ -3,28 +3,28 @@ export type TraceListener = (time: number, actor: string, text: string) => void
 
 /** A hash of all events, which must be equal for two runs of a seed. With a listener it also produces a transcript. */
 export class Trace {
-  readonly #listener: TraceListener | undefined
-  #low = 0x811c9dc5
-  #high = 0x1b873593
-  #time: () => number = () => 0
+  private readonly listener: TraceListener | undefined
+  private low = 0x811c9dc5
+  private high = 0x1b873593
+  private time: () => number = () => 0
 
   constructor(listener?: TraceListener) {
-    this.#listener = listener
+    this.listener = listener
   }
 
   /** @internal */
   useClock(time: () => number): void {
-    this.#time = time
+    this.time = time
   }
 
   /** Whether a transcript is being produced. Without one, building text is wasted work. */
   get hasListener(): boolean {
-    return this.#listener !== undefined
+    return this.listener !== undefined
   }
 
   mix(value: number): void {
-    this.#low = Math.imul(this.#low ^ (value | 0), 0x01000193)
-    this.#high = Math.imul((this.#high << 13) ^ (this.#high >>> 7) ^ (this.#low + ((value * 1e-3) | 0)), 0x9e3779b1)
+    this.low = Math.imul(this.low ^ (value | 0), 0x01000193)
+    this.high = Math.imul((this.high << 13) ^ (this.high >>> 7) ^ (this.low + ((value * 1e-3) | 0)), 0x9e3779b1)
   }
 
   mixBytes(bytes: Uint8Array): void {
@@ -42,17 +42,17 @@ export class Trace {
   record(actor: string, text: string): void {
     this.mixText(actor)
     this.mixText(text)
-    this.#listener?.(this.#time(), actor, text)
+    this.listener?.(this.time(), actor, text)
   }
 
   /** Adds an event to the transcript only. */
   log(actor: string, text: () => string): void {
-    this.#listener?.(this.#time(), actor, text())
+    this.listener?.(this.time(), actor, text())
   }
 
   /** The current hash, as 16 hexadecimal digits. */
   get digest(): string {
     const hex = (word: number): string => (word >>> 0).toString(16).padStart(8, '0')
-    return hex(this.#high) + hex(this.#low)
+    return hex(this.high) + hex(this.low)
   }
 }

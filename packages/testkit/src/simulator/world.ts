@@ -58,7 +58,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
   onStored: ((node: SimNode, blocks: readonly Block[]) => void) | undefined
   /** Disk backups taken before healing, if the plan needs them. */
   readonly backups = new Map<SimNode, DiskCopy>()
-  readonly #faults: Faults
+  private readonly faults: Faults
 
   constructor(subject: OrderingSubject, plan: Plan, scheduler: Scheduler, rng: Rng) {
     this.subject = subject
@@ -72,7 +72,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
     this.nodes = this.names.map((_, i) => new SimNode(this, i))
     this.honest = this.nodes.filter(({ faulty }) => !faulty)
     this.serving = this.honest
-    this.genesis = this.#genesisBlock()
+    this.genesis = this.genesisBlock()
     const clients = new Clients(this)
     this.clients = clients
     this.administrator = new ConfigClient(this)
@@ -86,8 +86,8 @@ export class SimWorld implements World, NodeContext, ClientContext {
     this.peers = new Peers(this)
     this.adversary = plan.byzantine && new Adversary(this, behaviorsOf(subject))
     this.hooks = subject.prepare?.(this) ?? {}
-    this.#faults = new Faults(this)
-    scheduler.settled = (actor) => this.#settled(actor)
+    this.faults = new Faults(this)
+    scheduler.settled = (actor) => this.settled(actor)
   }
 
   node(name: string): SimNode | undefined {
@@ -109,35 +109,33 @@ export class SimWorld implements World, NodeContext, ClientContext {
     for (const node of this.nodes) node.start()
     this.peers.start()
     this.clients.start()
-    this.#faults.plan()
+    this.faults.plan()
     this.adversary?.start()
     const { lasting, duration } = this.plan
     if (lasting?.kind === 'older disk')
       this.scheduler.after(duration * lasting.part, undefined, () => {
-        for (const node of this.nodes) this.#backUp(node)
+        for (const node of this.nodes) this.backUp(node)
       })
     await this.scheduler.run(this.plan.duration)
     if (this.violations.length > 0) return
-    this.#heal()
-    await this.#settle(() => this.#unsettled())
+    this.heal()
+    await this.settle(() => this.unsettled())
     if (this.violations.length > 0) return
-    if (this.plan.lasting !== undefined) await this.#runLastingFault(this.plan.lasting)
+    if (this.plan.lasting !== undefined) await this.runLastingFault(this.plan.lasting)
     if (this.violations.length > 0) return
     const last = this.honest.map((node) => this.clients.send(node))
-    await this.#settle(() =>
-      last.some(({ state }) => state === 'waiting') ? 'new envelopes are not ordered' : this.#unsettled(),
-    )
+    await this.settle(() => (last.some(({ state }) => state === 'waiting') ? 'new envelopes are not ordered' : this.unsettled()))
     if (this.violations.length === 0 && this.plan.byzantine !== undefined)
-      await this.#idle(IDLE_TIMEOUTS * this.plan.byzantine.timeoutMs)
+      await this.idle(IDLE_TIMEOUTS * this.plan.byzantine.timeoutMs)
     if (this.violations.length > 0) return
-    await this.#finish()
+    await this.finish()
   }
 
   /**
    * Checks that the chain stops growing once no client sends anything, whatever the faulty nodes do. It may take a few periods,
    * because an envelope that one orderer has refused can still be waiting at another.
    */
-  async #idle(time: number): Promise<void> {
+  private async idle(time: number): Promise<void> {
     const { checker, scheduler } = this
     for (let period = 0; period < IDLE_PERIODS; period++) {
       const { height } = checker
@@ -148,15 +146,15 @@ export class SimWorld implements World, NodeContext, ClientContext {
   }
 
   /** Backs up a node's disk, waiting first until it has no known corruption. */
-  #backUp(node: SimNode): void {
-    if (this.#faults.damages.has(node)) this.scheduler.after(1_000, undefined, () => this.#backUp(node))
+  private backUp(node: SimNode): void {
+    if (this.faults.damages.has(node)) this.scheduler.after(1_000, undefined, () => this.backUp(node))
     else this.backups.set(node, node.disk.copy())
   }
 
   started(node: SimNode): void {
     node.state = 'up'
     this.trace.record(node.address, `serves from height ${node.host!.height}`)
-    this.#faults.serves(node)
+    this.faults.serves(node)
     this.hooks.started?.(node)
   }
 
@@ -167,10 +165,10 @@ export class SimWorld implements World, NodeContext, ClientContext {
   startFailed(node: SimNode, error: Error): void {
     this.trace.record(node.name, `does not start: ${errorName(error)}`)
     if (node.faulty) {
-      this.#restartEmpty(node)
+      this.restartEmpty(node)
       return
     }
-    const expected = node.injectedFault !== undefined || this.#faults.isDamaged(node)
+    const expected = node.injectedFault !== undefined || this.faults.isDamaged(node)
     if (!expected || !(error instanceof HeddleError)) {
       this.violate(
         'starts',
@@ -178,11 +176,11 @@ export class SimWorld implements World, NodeContext, ClientContext {
       )
       return
     }
-    this.#faults.cannotStart(node, error)
+    this.faults.cannotStart(node, error)
   }
 
   /** Restarts a faulty node on an empty disk, since its own attacks may have corrupted its files. */
-  #restartEmpty(node: SimNode): void {
+  private restartEmpty(node: SimNode): void {
     node.end(true)
     node.disk.wipe()
     node.blockIndex.clear()
@@ -190,9 +188,9 @@ export class SimWorld implements World, NodeContext, ClientContext {
   }
 
   stopFailed(node: SimNode, error: Error): void {
-    if (!node.faulty && node.injectedFault === undefined && !this.#faults.isDamaged(node))
+    if (!node.faulty && node.injectedFault === undefined && !this.faults.isDamaged(node))
       this.violate('stops', `${node.name} does not stop: ${error.message}`)
-    else this.#faults.outage(node, true, 100)
+    else this.faults.outage(node, true, 100)
   }
 
   stored(node: SimNode, blocks: readonly Block[]): void {
@@ -210,12 +208,12 @@ export class SimWorld implements World, NodeContext, ClientContext {
 
   halted(node: SimNode, error: Error): void {
     this.trace.record(node.name, `halts: ${errorName(error)}`)
-    if (!node.faulty && node.injectedFault === undefined && !this.#faults.isDamaged(node))
+    if (!node.faulty && node.injectedFault === undefined && !this.faults.isDamaged(node))
       this.violate('halts', `${node.name} halted for no fault: ${errorName(error)} ${error.message}`)
-    else this.#faults.afterHalt(node)
+    else this.faults.afterHalt(node)
   }
 
-  #settled(actor: Owner | undefined): void {
+  private settled(actor: Owner | undefined): void {
     const node = actor && this.nodes[actor.id]
     if (node === undefined || node.incarnation !== actor || !actor?.alive || node.faulty) return
     this.hooks.observe?.(node)
@@ -224,24 +222,24 @@ export class SimWorld implements World, NodeContext, ClientContext {
       if (size > limit) this.violate('bounded buffers', `${node.name} holds ${size} ${buffer}, at most ${limit} are allowed`)
   }
 
-  #heal(): void {
+  private heal(): void {
     this.healed = true
     this.trace.record('world', 'heals')
     this.network.healAll(HEALED_LATENCY_MS)
-    this.#faults.heal()
+    this.faults.heal()
     this.peers.heal()
     this.adversary?.heal()
     this.hooks.heal?.()
   }
 
   /** Checks that envelopes are still ordered while one node or link stays broken. */
-  async #runLastingFault(fault: LastingFault): Promise<void> {
+  private async runLastingFault(fault: LastingFault): Promise<void> {
     const { serving: running, end } = injectLastingFault(this, fault, this.backups)
     const serving = running.filter(({ faulty }) => !faulty)
     this.serving = serving
     for (let i = 0; i < fault.envelopes && this.violations.length === 0; i++) {
       const record = this.clients.send(serving[i % serving.length], fault.kind === 'narrow network')
-      await this.#settle(() =>
+      await this.settle(() =>
         record.state === 'waiting' ? `${record.name} is not ordered while one thing stays broken: ${fault.kind}` : undefined,
       )
     }
@@ -249,10 +247,10 @@ export class SimWorld implements World, NodeContext, ClientContext {
     this.count('lasting faults endured')
     this.serving = this.honest
     end()
-    await this.#settle(() => this.#unsettled())
+    await this.settle(() => this.unsettled())
   }
 
-  async #settle(open: () => string | undefined): Promise<void> {
+  private async settle(open: () => string | undefined): Promise<void> {
     const { scheduler } = this
     const deadline = scheduler.now + this.plan.patience
     while (this.violations.length === 0) {
@@ -267,7 +265,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
   }
 
   /** Describes what has not yet settled after healing, if anything. */
-  #unsettled(): string | undefined {
+  private unsettled(): string | undefined {
     for (const node of this.honest) if (node.state !== 'up') return `${node.name} is ${node.state}`
     if (!this.clients.done) {
       const open = this.clients.records.filter(({ state }) => state === 'waiting').map(({ name }) => name)
@@ -282,7 +280,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
     return this.peers.unsettled()
   }
 
-  async #finish(): Promise<void> {
+  private async finish(): Promise<void> {
     const { checker, clients } = this
     let read = 0
     for (const node of this.honest) {
@@ -292,7 +290,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
       }
       reading().catch((error) => this.violate('durability', `${node.name} cannot read its blocks: ${errorName(error)}`))
     }
-    await this.#settle(() => (read === this.honest.length ? undefined : 'chains cannot be read'))
+    await this.settle(() => (read === this.honest.length ? undefined : 'chains cannot be read'))
     for (const record of clients.records) {
       if (record.state === 'acknowledged' && !record.blocks.includes(record.acknowledgedIn!))
         this.violate(
@@ -306,13 +304,13 @@ export class SimWorld implements World, NodeContext, ClientContext {
         )
     }
     this.peers.finish()
-    this.#countCoverage()
+    this.countCoverage()
     this.hooks.finish?.()
     for (const { block } of checker.agreed) this.trace.mixBytes(block.header.previousHash)
   }
 
   /** Adds the disk, network and client counters to the coverage counts. */
-  #countCoverage(): void {
+  private countCoverage(): void {
     for (const { disk } of this.nodes) {
       this.count('crashes with unsynced data', disk.counts.dirtyCrashes)
       this.count('torn writes', disk.counts.tornFiles)
@@ -334,7 +332,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
     }
   }
 
-  #genesisBlock(): Block {
+  private genesisBlock(): Block {
     const { plugin } = this.subject
     const { batchTimeout, ...limits } = this.plan.batch
     const nodes = this.nodes.map(({ name, identity }) => ({ name, mspId: 'OrdererMSP', identity }))

@@ -28,53 +28,53 @@ const label = (key: string): string =>
 class Model {
   readonly random = new RandomData('state')
   /** Indexed by block number. Block 0 is the empty state. */
-  readonly #states: State[] = [new Map()]
-  readonly #keys: readonly string[]
+  private readonly states: State[] = [new Map()]
+  private readonly keys: readonly string[]
 
   constructor() {
     // Long keys with a common prefix collide in a backend that truncates its index.
     const prefix = this.random.text(4000)
     const long = [`${prefix}a`, `${prefix}b`, this.random.text(300), this.random.text(10_000)]
-    this.#keys = [...Array.from({ length: 120 }, () => this.random.key()), ...long]
+    this.keys = [...Array.from({ length: 120 }, () => this.random.key()), ...long]
   }
 
   /** Returns the arguments of the next commit. By default it has random writes and deletions. */
-  next(writes: readonly Omit<StateWrite, 'version'>[] = this.#randomWrites()): [StateWrite[], Height] {
-    const blockNumber = this.#states.length
-    const state = new Map(NAMESPACES.map((name) => [name, new Map(this.#states.at(-1)!.get(name))]))
+  next(writes: readonly Omit<StateWrite, 'version'>[] = this.randomWrites()): [StateWrite[], Height] {
+    const blockNumber = this.states.length
+    const state = new Map(NAMESPACES.map((name) => [name, new Map(this.states.at(-1)!.get(name))]))
     const batch = writes.map((write, txNumber) => ({ ...write, version: { blockNumber, txNumber } }))
     for (const { namespace, key, value, ...rest } of batch) {
       if (value === undefined) state.get(namespace)!.delete(key)
       else state.get(namespace)!.set(key, summary({ value, ...rest })!)
     }
-    this.#states.push(state)
+    this.states.push(state)
     return [batch, { blockNumber, txNumber: batch.length }]
   }
 
-  #randomWrites(): Omit<StateWrite, 'version'>[] {
+  private randomWrites(): Omit<StateWrite, 'version'>[] {
     const { random } = this
     return Array.from({ length: 20 + random.below(80) }, () => {
       const value = random.below(4) === 0 ? undefined : random.value()
       const metadata = value !== undefined && random.below(3) === 0 ? random.bytes(random.below(400)) : undefined
-      return { namespace: random.pick(NAMESPACES), key: random.pick(this.#keys), value, metadata }
+      return { namespace: random.pick(NAMESPACES), key: random.pick(this.keys), value, metadata }
     })
   }
 
-  #expected(block: number, namespace: string, start = '', end = ''): string[] {
-    assert.ok(block in this.#states, `the store reports block ${block}, which was never committed`)
-    return [...(this.#states[block]!.get(namespace) ?? [])]
+  private expected(block: number, namespace: string, start = '', end = ''): string[] {
+    assert.ok(block in this.states, `the store reports block ${block}, which was never committed`)
+    return [...(this.states[block]!.get(namespace) ?? [])]
       .filter(([key]) => byUtf8(key, start) >= 0 && (end === '' || byUtf8(key, end) < 0))
       .sort(([a], [b]) => byUtf8(a, b))
       .map(([key, value]) => `${label(key)}: ${value}`)
   }
 
   async compareGet(reader: StateReader, block: number, namespace: string, key: string): Promise<void> {
-    const expected = this.#states[block]!.get(namespace)?.get(key)
+    const expected = this.states[block]!.get(namespace)?.get(key)
     assertSame([summary(await reader.get(namespace, key))], [expected], `get(${label(namespace)}, ${label(key)})`)
   }
 
-  async compareMany(reader: StateReader, block: number, namespace: string, keys = this.#keys): Promise<void> {
-    const expected = keys.map((key) => this.#states[block]!.get(namespace)?.get(key))
+  async compareMany(reader: StateReader, block: number, namespace: string, keys = this.keys): Promise<void> {
+    const expected = keys.map((key) => this.states[block]!.get(namespace)?.get(key))
     assertSame(
       (await reader.getMany(namespace, keys)).map(summary),
       expected,
@@ -86,14 +86,14 @@ class Model {
     const found = await drain(reader.range(namespace, start, end), this.random.pick([3, 100, 5000]))
     assertSame(
       found.map((entry) => `${label(entry.key)}: ${summary(entry)}`),
-      this.#expected(block, namespace, start, end),
+      this.expected(block, namespace, start, end),
       `range(${[namespace, start, end].map(label).join(', ')})`,
     )
   }
 
   /** Compares every kind of read with the state after a block. */
   async compare(reader: StateReader, block: number): Promise<void> {
-    const key = (): string => this.random.pick(this.#keys)
+    const key = (): string => this.random.pick(this.keys)
     for (const namespace of NAMESPACES) {
       await this.compareRange(reader, block, namespace)
       await this.compareRange(reader, block, namespace, key(), key())
@@ -113,7 +113,7 @@ class Model {
         'entries does not end',
       )
     const expected = NAMESPACES.toSorted(byUtf8).flatMap((name) =>
-      this.#expected(block, name).map((each) => `${label(name)} ${each}`),
+      this.expected(block, name).map((each) => `${label(name)} ${each}`),
     )
     assertSame(found, expected, `entries() at the save point ${block}`)
     await this.compare(db, block)

@@ -19,24 +19,24 @@ import type { Endpoint } from '../../src/listener.ts'
 export class RawClient {
   readonly socket: tls.TLSSocket
   readonly frames: Frame[] = []
-  readonly #reader = new FrameReader()
-  #wake: () => void = () => {}
+  private readonly reader = new FrameReader()
+  private wake: () => void = () => {}
   closed = false
 
   private constructor(socket: tls.TLSSocket) {
     this.socket = socket
-    this.#reader.limit = MAX_FRAME_BYTES
+    this.reader.limit = MAX_FRAME_BYTES
     socket.on('data', (data: Buffer) => {
-      this.#reader.push(data, (frame) => {
+      this.reader.push(data, (frame) => {
         this.frames.push({ ...frame, body: Buffer.from(frame.body) })
         return true
       })
-      this.#wake()
+      this.wake()
     })
     socket.on('error', () => {})
     socket.on('close', () => {
       this.closed = true
-      this.#wake()
+      this.wake()
     })
   }
 
@@ -90,7 +90,7 @@ export class RawClient {
       if (found !== undefined) return found
       if (this.closed) return undefined
       await new Promise<void>((resolve) => {
-        this.#wake = resolve
+        this.wake = resolve
       })
     }
   }
@@ -109,7 +109,7 @@ export class RawClient {
   async end(): Promise<void> {
     while (!this.closed)
       await new Promise<void>((resolve) => {
-        this.#wake = resolve
+        this.wake = resolve
       })
   }
 }

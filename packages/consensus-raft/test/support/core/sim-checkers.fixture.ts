@@ -24,8 +24,8 @@ export class Checkers {
   /** Disks that were lost. Their contents were durable when they were acknowledged. */
   readonly lostDisks: Disk[] = []
   /** The vote of each id in each term, even if its disk was lost since. */
-  readonly #votes = new Map<string, MemberId>()
-  readonly #durableTerm = new Map<MemberId, number>()
+  private readonly votes = new Map<string, MemberId>()
+  private readonly durableTerm = new Map<MemberId, number>()
 
   fail(rule: string, detail: string): never {
     throw new Violation(`${rule}: ${detail}`)
@@ -89,17 +89,17 @@ export class Checkers {
     const term = disk.hardState?.term ?? 0
     if (message.type === 'vote-result' && !message.reject) {
       const ballot = `${message.from} in term ${message.term}`
-      const before = this.#votes.get(ballot)
+      const before = this.votes.get(ballot)
       if (before !== undefined && before !== message.to)
         this.fail('one vote per term', `${ballot} for ${before} and ${message.to}`)
-      this.#votes.set(ballot, message.to)
+      this.votes.set(ballot, message.to)
       if (term < message.term || (term === message.term && disk.hardState?.vote !== message.to))
         this.fail('votes durable', `${message.from} votes for ${message.to} in term ${message.term}, the disk says otherwise`)
     } else if (message.type === 'vote') {
       const ballot = `${message.from} in term ${message.term}`
-      const before = this.#votes.get(ballot)
+      const before = this.votes.get(ballot)
       if (before !== undefined && before !== message.from) this.fail('one vote per term', `${ballot} for ${before} and itself`)
-      this.#votes.set(ballot, message.from)
+      this.votes.set(ballot, message.from)
       if (term < message.term)
         this.fail('votes durable', `${message.from} campaigns in term ${message.term}, the disk has ${term}`)
       // Votes for a node that is no longer a candidate are never counted.
@@ -118,8 +118,8 @@ export class Checkers {
     if (term < machine.term) this.fail('terms monotonic', `${id} went from term ${machine.term} to ${term}`)
     machine.term = term
     const durable = machine.disk.hardState?.term ?? 0
-    if (durable < (this.#durableTerm.get(id) ?? 0)) this.fail('terms monotonic', `the disk of ${id} went back to term ${durable}`)
-    this.#durableTerm.set(id, durable)
+    if (durable < (this.durableTerm.get(id) ?? 0)) this.fail('terms monotonic', `the disk of ${id} went back to term ${durable}`)
+    this.durableTerm.set(id, durable)
   }
 
   /** Log matching (figure 3): if two logs have the same term at an index, they are identical up to that index. */
@@ -145,7 +145,7 @@ export class Checkers {
 
   /** Records that a disk was lost and its id is used again. */
   forget(id: MemberId): void {
-    this.#durableTerm.delete(id)
+    this.durableTerm.delete(id)
   }
 
   read(id: MemberId, index: number, atLeast: number): void {

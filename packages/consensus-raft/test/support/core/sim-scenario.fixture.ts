@@ -57,18 +57,18 @@ export const draw = (seed: number, random: () => number): Draw => {
 /** Runs one seed: injects faults, then heals everything and requires all members to converge. Throws on a violation. */
 export class Scenario {
   readonly world: World
-  readonly #draw: Draw
-  readonly #initialMembers: Membership
-  readonly #down = new Map<Machine, number>()
+  private readonly draw: Draw
+  private readonly initialMembers: Membership
+  private readonly down = new Map<Machine, number>()
   /** Backups, with the membership index at the time of each. */
-  readonly #copies = new Map<Machine, { readonly disk: Disk; readonly membershipIndex: number }>()
+  private readonly copies = new Map<Machine, { readonly disk: Disk; readonly membershipIndex: number }>()
 
   constructor(drawn: Draw, coverage: Coverage) {
-    this.#draw = drawn
+    this.draw = drawn
     this.world = new World(drawn.seed, drawn.options, drawn.faults, coverage)
     const ids = Array.from({ length: drawn.initialMembers }, (_, i) => idOf(i + 1, 0))
-    this.#initialMembers = nonJointMembership({ voters: ids, learners: [] })!
-    for (let i = 0; i < drawn.initialMembers; i++) this.world.addMachine(this.#initialMembers, 0, drawn.bootstrap)
+    this.initialMembers = nonJointMembership({ voters: ids, learners: [] })!
+    for (let i = 0; i < drawn.initialMembers; i++) this.world.addMachine(this.initialMembers, 0, drawn.bootstrap)
     for (let i = 0; i < drawn.spares; i++) this.world.addMachine(undefined, 0, 'trust')
   }
 
@@ -76,19 +76,19 @@ export class Scenario {
     const { world } = this
     for (const machine of world.machines)
       world.at(world.random() * 300, () => {
-        if (machine.core === undefined && !this.#down.has(machine)) world.start(machine)
+        if (machine.core === undefined && !this.down.has(machine)) world.start(machine)
       })
     world.runUntil(400)
     while (world.now < FAULT_PHASE_MS) {
-      this.#act()
+      this.act()
       if (world.chance(0.2)) world.check.logsMatch(world.machines)
       world.runUntil(world.now + world.random() * 150)
     }
-    this.#converge()
+    this.converge()
   }
 
-  #act(): void {
-    const { weights } = this.#draw
+  private act(): void {
+    const { weights } = this.draw
     let at = this.world.random() * weights.reduce((sum, weight) => sum + weight, 0)
     let action = 0
     while (action < weights.length - 1 && at >= weights[action]!) at -= weights[action++]!
@@ -99,33 +99,33 @@ export class Scenario {
       // Usually the leader, sometimes an arbitrary machine.
       () => world.propose(world.chance(0.8) ? world.leader() : machine),
       () => world.read(machine),
-      () => this.#crash(machine),
-      () => this.#partition(),
+      () => this.crash(machine),
+      () => this.partition(),
       () => world.heal(),
-      () => this.#changeMembers(),
-      () => this.#transfer(),
+      () => this.changeMembers(),
+      () => this.transfer(),
       () => world.compact(machine),
-      () => this.#loseDisk(machine),
+      () => this.loseDisk(machine),
       () => world.jump(machine, (world.random() - 0.5) * world.pick([100, 5000, 1e7])!),
       () => world.with(machine, () => machine.core!.unreachable(world.pick(world.machines)!.disk.id)),
-      () => this.#restoreBackup(machine),
+      () => this.restoreBackup(machine),
     ]
     actions[action]!()
   }
 
-  #crash(machine: Machine): void {
+  private crash(machine: Machine): void {
     const { world } = this
     if (machine.core === undefined) return
     world.crash(machine)
     const until = world.now + world.random() * world.pick([10, 500, 4000])!
-    this.#down.set(machine, until)
+    this.down.set(machine, until)
     world.at(until, () => {
-      this.#down.delete(machine)
+      this.down.delete(machine)
       if (machine.core === undefined) world.start(machine)
     })
   }
 
-  #partition(): void {
+  private partition(): void {
     const { world } = this
     world.coverage.partitions++
     const oneWay = world.chance(0.3)
@@ -138,7 +138,7 @@ export class Scenario {
         }
   }
 
-  #changeMembers(): void {
+  private changeMembers(): void {
     const { world } = this
     const leader = world.leader()
     if (leader === undefined) return
@@ -184,7 +184,7 @@ export class Scenario {
     world.change({ voters, learners })
   }
 
-  #transfer(): void {
+  private transfer(): void {
     const { world } = this
     const leader = world.leader()
     if (leader === undefined) return
@@ -194,35 +194,35 @@ export class Scenario {
     })
   }
 
-  #loseDisk(machine: Machine): void {
+  private loseDisk(machine: Machine): void {
     const { world } = this
-    if (machine.core === undefined || this.#down.has(machine)) return
-    const isInitialMember = this.#draw.bootstrap === 'probe' && this.#initialMembers.voters.includes(machine.disk.id)
+    if (machine.core === undefined || this.down.has(machine)) return
+    const isInitialMember = this.draw.bootstrap === 'probe' && this.initialMembers.voters.includes(machine.disk.id)
     const pristine =
       isInitialMember &&
-      this.#initialMembers.voters.length >= 3 &&
+      this.initialMembers.voters.length >= 3 &&
       world.check.committed === 0 &&
       world.check.lostDisks.length === 0 &&
       machine.core.status.lastIndex === 0
-    if (pristine) world.restartWiped(machine, this.#initialMembers)
+    if (pristine) world.restartWiped(machine, this.initialMembers)
     else if (!world.mayLose(machine)) return
-    else if (isInitialMember && world.chance(0.5)) world.restartWiped(machine, this.#initialMembers)
+    else if (isInitialMember && world.chance(0.5)) world.restartWiped(machine, this.initialMembers)
     else world.loseDisk(machine)
   }
 
   /** Restores a backup as a careful operator would: while all other machines are running and connected. */
-  #restoreBackup(machine: Machine): void {
+  private restoreBackup(machine: Machine): void {
     const { world } = this
     const leader = world.leader()
-    const copy = this.#copies.get(machine)
+    const copy = this.copies.get(machine)
     if (leader === undefined || machine.core === undefined) return
     const { membership, membershipIndex, commit } = leader.core!.status
     if (copy?.disk.id !== machine.disk.id || copy.membershipIndex !== membershipIndex) {
-      this.#copies.set(machine, { disk: copyOf(machine.disk), membershipIndex: machine.core.status.membershipIndex })
+      this.copies.set(machine, { disk: copyOf(machine.disk), membershipIndex: machine.core.status.membershipIndex })
       return
     }
     const { voters } = membership
-    const isQuiet = this.#down.size === 0 && world.lost.size === 0 && !world.isBootstrapping && !isJoint(membership)
+    const isQuiet = this.down.size === 0 && world.lost.size === 0 && !world.isBootstrapping && !isJoint(membership)
     if (!isQuiet || membershipIndex > commit || voters.length < 3 || !voters.includes(machine.disk.id)) return
     if (world.machines.some(({ core }) => core === undefined || core.status.membershipIndex > membershipIndex)) return
     world.heal()
@@ -233,11 +233,11 @@ export class Scenario {
     world.start(machine)
     while (machine.core?.status.silent === 'returning') world.runUntil(world.now + 5)
     Object.assign(world.faults, { loss, maxDelay })
-    this.#copies.delete(machine)
+    this.copies.delete(machine)
   }
 
   /** Checks liveness: without faults, all members converge and a proposal is committed. */
-  #converge(): void {
+  private converge(): void {
     const { world } = this
     world.heal()
     world.faults.loss = 0
@@ -245,7 +245,7 @@ export class Scenario {
     world.faults.garbage = 0
     world.faults.maxDelay = 5
     world.faults.diskDelay = 2
-    for (const machine of world.machines) if (machine.core === undefined && !this.#down.has(machine)) world.start(machine)
+    for (const machine of world.machines) if (machine.core === undefined && !this.down.has(machine)) world.start(machine)
     const end = world.now + CONVERGENCE_TIMEOUT_MS
     let proposed = false
     while (world.now < end) {
@@ -265,7 +265,7 @@ export class Scenario {
       const others = world.machines.filter(({ disk }) => members.includes(disk.id))
       if (others.length < members.length || commit < lastIndex) continue
       if (others.every(({ core }) => core?.status.applied === commit)) {
-        this.#verify()
+        this.verify()
         return
       }
     }
@@ -282,7 +282,7 @@ export class Scenario {
     )
   }
 
-  #verify(): void {
+  private verify(): void {
     const { world } = this
     const { check } = world
     check.logsMatch(world.machines)

@@ -85,17 +85,17 @@ export class World {
   readonly coverage: Coverage
   readonly faults: Faults
   now = 0
-  #heap: Event[] = []
-  #order = 0
-  #stuck = 0
-  readonly #cut = new Set<string>()
-  readonly #options: Partial<RaftOptions>
-  readonly #reads = new Map<number, { asked: number; machine: number }>()
-  #nextRead = 1
-  #proposals = 0
+  private heap: Event[] = []
+  private order = 0
+  private stuck = 0
+  private readonly cutLinks = new Set<string>()
+  private readonly options: Partial<RaftOptions>
+  private readonly reads = new Map<number, { asked: number; machine: number }>()
+  private nextRead = 1
+  private proposals = 0
   constructor(seed: number, options: Partial<RaftOptions>, faults: Faults, coverage: Coverage) {
     this.random = seeded(seed)
-    this.#options = options
+    this.options = options
     this.faults = faults
     this.coverage = coverage
   }
@@ -113,24 +113,24 @@ export class World {
   }
 
   at(time: number, run: () => void): void {
-    const event: Event = { at: Math.max(time, this.now), order: this.#order++, run }
-    const heap = this.#heap
+    const event: Event = { at: Math.max(time, this.now), order: this.order++, run }
+    const heap = this.heap
     let i = heap.push(event) - 1
     while (i > 0) {
       const parent = (i - 1) >> 1
-      if (this.#before(heap[parent]!, event)) break
+      if (this.before(heap[parent]!, event)) break
       heap[i] = heap[parent]!
       i = parent
     }
     heap[i] = event
   }
 
-  #before(a: Event, b: Event): boolean {
+  private before(a: Event, b: Event): boolean {
     return a.at < b.at || (a.at === b.at && a.order < b.order)
   }
 
   runUntil(time: number): void {
-    const heap = this.#heap
+    const heap = this.heap
     while (heap.length > 0 && heap[0]!.at <= time) {
       const event = heap[0]!
       const last = heap.pop()!
@@ -139,15 +139,15 @@ export class World {
         for (;;) {
           let child = 2 * i + 1
           if (child >= heap.length) break
-          if (child + 1 < heap.length && this.#before(heap[child + 1]!, heap[child]!)) child++
-          if (this.#before(last, heap[child]!)) break
+          if (child + 1 < heap.length && this.before(heap[child + 1]!, heap[child]!)) child++
+          if (this.before(last, heap[child]!)) break
           heap[i] = heap[child]!
           i = child
         }
         heap[i] = last
       }
-      if (event.at > this.now) this.#stuck = 0
-      else if (++this.#stuck > 100_000) this.check.fail('time', `does not advance at ${event.at}`)
+      if (event.at > this.now) this.stuck = 0
+      else if (++this.stuck > 100_000) this.check.fail('time', `does not advance at ${event.at}`)
       this.now = event.at
       event.run()
     }
@@ -163,7 +163,7 @@ export class World {
   }
 
   start(machine: Machine): void {
-    machine.boot(this.#options, this.random, this.now)
+    machine.boot(this.options, this.random, this.now)
     this.pump(machine)
   }
 
@@ -206,9 +206,9 @@ export class World {
       if (effects.role?.role === 'candidate') this.coverage.elections++
       for (const message of effects.messages) {
         this.check.sends(machine, message)
-        this.#transmit(message)
+        this.transmit(message)
       }
-      if (effects.persist !== undefined) this.#write(machine, effects.persist)
+      if (effects.persist !== undefined) this.write(machine, effects.persist)
       if (effects.committed.length > 0) {
         this.check.delivered(core.id, effects.committed, machine.disk)
         const last = effects.committed.at(-1)!.index
@@ -216,11 +216,11 @@ export class World {
           .filter(({ payload }) => payload.length > 0)
           .map(({ index, term, payload }) => ({ index, term, text: new TextDecoder().decode(payload) }))
         machine.applyFreeAt = Math.max(machine.applyFreeAt, this.now) + this.random() * this.faults.diskDelay
-        this.at(machine.applyFreeAt, () => this.#apply(machine, epoch, blocks, last))
+        this.at(machine.applyFreeAt, () => this.apply(machine, epoch, blocks, last))
       }
-      if (effects.install !== undefined) this.#install(machine, epoch, effects.install)
+      if (effects.install !== undefined) this.install(machine, epoch, effects.install)
       for (const { context, index } of effects.reads) {
-        const read = this.#reads.get(context)
+        const read = this.reads.get(context)
         if (read === undefined) continue
         this.coverage.reads++
         this.check.read(core.id, index, read.asked)
@@ -231,10 +231,10 @@ export class World {
         return
       }
     }
-    this.#arm(machine)
+    this.arm(machine)
   }
 
-  #arm(machine: Machine): void {
+  private arm(machine: Machine): void {
     const { epoch } = machine
     const deadline = machine.core!.deadline - machine.clockOffset
     if (deadline >= machine.timerAt) return
@@ -252,7 +252,7 @@ export class World {
     this.with(machine, (now) => machine.core!.tick(now))
   }
 
-  #write(machine: Machine, batch: Persist): void {
+  private write(machine: Machine, batch: Persist): void {
     const { epoch } = machine
     if (batch.entries.length > 0 && machine.disk.entries.length > 0) {
       const last = machine.writing.at(-1)?.entries.at(-1)?.index ?? machine.disk.entries.at(-1)!.index
@@ -271,7 +271,7 @@ export class World {
     })
   }
 
-  #apply(machine: Machine, epoch: number, blocks: readonly Block[], last: number): void {
+  private apply(machine: Machine, epoch: number, blocks: readonly Block[], last: number): void {
     if (machine.epoch !== epoch) return
     for (const block of blocks) {
       if (block.index <= (machine.disk.blocks.at(-1)?.index ?? 0)) continue
@@ -283,12 +283,12 @@ export class World {
   }
 
   /** Pulls blocks from a machine that has them, then notifies the core. */
-  #install(machine: Machine, epoch: number, snapshot: Snapshot): void {
+  private install(machine: Machine, epoch: number, snapshot: Snapshot): void {
     this.at(this.now + this.random() * 200, () => {
       if (machine.epoch !== epoch || machine.core === undefined) return
       const wanted = new DataView(snapshot.data.buffer).getUint32(0)
       const sources = this.machines.filter(
-        (other) => other.core !== undefined && other.disk.blocks.length >= wanted && this.#connected(machine, other),
+        (other) => other.core !== undefined && other.disk.blocks.length >= wanted && this.connected(machine, other),
       )
       const source = this.pick(sources)
       if (source === undefined) {
@@ -319,40 +319,40 @@ export class World {
     core.compact(snapshot, this.int(10))
   }
 
-  #connected(a: Machine, b: Machine): boolean {
-    return !this.#cut.has(`${a.number}>${b.number}`) && !this.#cut.has(`${b.number}>${a.number}`)
+  private connected(a: Machine, b: Machine): boolean {
+    return !this.cutLinks.has(`${a.number}>${b.number}`) && !this.cutLinks.has(`${b.number}>${a.number}`)
   }
 
   cut(from: number, to: number): void {
-    this.#cut.add(`${from}>${to}`)
+    this.cutLinks.add(`${from}>${to}`)
   }
 
   heal(): void {
-    this.#cut.clear()
+    this.cutLinks.clear()
   }
 
-  #transmit(message: Message): void {
+  private transmit(message: Message): void {
     this.coverage.messages++
     const { faults } = this
-    if (this.#cut.has(`${numberOf(message.from)}>${numberOf(message.to)}`) || this.chance(faults.loss)) return
+    if (this.cutLinks.has(`${numberOf(message.from)}>${numberOf(message.to)}`) || this.chance(faults.loss)) return
     const copies = this.chance(faults.duplicated) ? 2 : 1
     for (let i = 0; i < copies; i++) {
       const slow = this.chance(0.02) ? 20 : 1
-      this.at(this.now + 0.1 + this.random() * faults.maxDelay * slow, () => this.#deliver(message))
+      this.at(this.now + 0.1 + this.random() * faults.maxDelay * slow, () => this.deliver(message))
     }
   }
 
-  #deliver(message: Message): void {
+  private deliver(message: Message): void {
     const machine = this.machines[numberOf(message.to) - 1]
     if (machine?.core === undefined) return
     this.with(machine, (now) => {
-      if (this.chance(this.faults.garbage)) machine.core!.receive(this.#garble(message), now)
+      if (this.chance(this.faults.garbage)) machine.core!.receive(this.garble(message), now)
       if (machine.core!.receive(message, now) !== undefined) this.coverage.dropped++
     })
   }
 
   /** Returns a message that no core would send: misaddressed or malformed. */
-  #garble(message: Message): Message {
+  private garble(message: Message): Message {
     const corrupted: Record<string, unknown> = { ...message }
     const field = this.pick(['to', 'from', 'term', 'index', 'commit', 'entries', 'type', 'context', 'incarnation'])!
     corrupted[field] = field === 'to' ? message.to + 7 : this.pick([-1, 0.5, Number.NaN, 'x', null, undefined, {}, 2 ** 60])
@@ -370,14 +370,14 @@ export class World {
   propose(machine: Machine | undefined): void {
     if (machine === undefined) return
     const count = 1 + this.int(3)
-    const payloads = Array.from({ length: count }, () => new TextEncoder().encode(`tx${++this.#proposals}`))
+    const payloads = Array.from({ length: count }, () => new TextEncoder().encode(`tx${++this.proposals}`))
     this.with(machine, (now) => machine.core!.propose(payloads, now))
   }
 
   read(machine: Machine | undefined): void {
     if (machine === undefined) return
-    const context = this.#nextRead++
-    this.#reads.set(context, { asked: this.check.committed, machine: machine.number })
+    const context = this.nextRead++
+    this.reads.set(context, { asked: this.check.committed, machine: machine.number })
     this.with(machine, (now) => machine.core!.readIndex(context, now))
   }
 
@@ -385,7 +385,7 @@ export class World {
     const leader = this.leader()
     if (leader === undefined) return false
     let accepted = false
-    const payload = this.chance(0.8) ? new TextEncoder().encode(`config${++this.#proposals}`) : new Uint8Array(0)
+    const payload = this.chance(0.8) ? new TextEncoder().encode(`config${++this.proposals}`) : new Uint8Array(0)
     this.with(leader, (now) => {
       const before = leader.core!.status.membershipIndex
       accepted = leader.core!.proposeConfig(payload, target, now).accepted

@@ -48,35 +48,35 @@ const ROLES = { peer: MSPRoleType.PEER, orderer: MSPRoleType.ORDERER, client: MS
  * Any other member connects as a client, under a name that no node can have.
  */
 export class MspAdmission implements Admission {
-  readonly #deps: MspAdmissionDeps
-  readonly #channels = new Map<string, Membership>()
-  readonly #listeners = new Set<() => void>()
+  private readonly deps: MspAdmissionDeps
+  private readonly channels = new Map<string, Membership>()
+  private readonly listeners = new Set<() => void>()
 
   constructor(deps: MspAdmissionDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /** Adds a channel, updates its membership, or without one removes it. All connections are checked again. */
   setChannel(channel: string, membership: Membership | undefined): void {
-    if (membership === undefined) this.#channels.delete(channel)
-    else this.#channels.set(channel, membership)
-    for (const listener of [...this.#listeners]) listener()
+    if (membership === undefined) this.channels.delete(channel)
+    else this.channels.set(channel, membership)
+    for (const listener of [...this.listeners]) listener()
   }
 
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
+    this.listeners.add(listener)
+    return () => this.listeners.delete(listener)
   }
 
   authenticate(der: Uint8Array, claim: Claim = {}): Admitted {
     const certificate = parse(der)
     const { commonName } = certificate.subject
     const subject = commonName.slice(0, 100)
-    const nodes = this.#deps.nodes(commonName, claim.channel).filter(({ name }) => name === (claim.node ?? name))
-    const candidates = this.#candidates(claim.node === undefined ? claim.mspId : nodes[0]?.mspId, claim.channel)
+    const nodes = this.deps.nodes(commonName, claim.channel).filter(({ name }) => name === (claim.node ?? name))
+    const candidates = this.candidates(claim.node === undefined ? claim.mspId : nodes[0]?.mspId, claim.channel)
     const matches = matchesOf(certificate, candidates, nodes)
-    const { mspId, identity, node } = this.#best(matches, nodes)
-    if (identity.expiresAt <= this.#deps.clock.now())
+    const { mspId, identity, node } = this.best(matches, nodes)
+    if (identity.expiresAt <= this.deps.clock.now())
       throw refused('EXPIRED', `the certificate of ${subject} (${mspId}) has expired`, { mspId })
     if (claim.node !== undefined && node === undefined)
       throw refused('WRONG_NAME', `dialed ${claim.node}, but ${subject} (${mspId}) responded`, { node: claim.node })
@@ -94,7 +94,7 @@ export class MspAdmission implements Admission {
   }
 
   onChannel(peer: Admitted, channel: string): Admitted | undefined {
-    if (!this.#channels.has(channel)) return peer
+    if (!this.channels.has(channel)) return peer
     try {
       return this.authenticate(peer.certificate, { ...peer.claim, channel })
     } catch (error) {
@@ -105,18 +105,18 @@ export class MspAdmission implements Admission {
 
   mayCall(peer: Admitted, channel: string): boolean {
     // An organization that this node does not know on the channel yet may have the blocks that add it.
-    return this.#channels.get(channel)?.mspIds.includes(peer.mspId) !== true || this.onChannel(peer, channel) !== undefined
+    return this.channels.get(channel)?.mspIds.includes(peer.mspId) !== true || this.onChannel(peer, channel) !== undefined
   }
 
-  #candidates(stated: string | undefined, only: string | undefined): Candidate[] {
+  private candidates(stated: string | undefined, only: string | undefined): Candidate[] {
     const mspsOf = (membership: Membership): Candidate[] =>
       membership.mspIds.filter((mspId) => mspId === (stated ?? mspId)).map((mspId) => ({ mspId, membership }))
-    const isOneChannel = only !== undefined && this.#channels.has(only)
-    const defined = [...this.#channels]
+    const isOneChannel = only !== undefined && this.channels.has(only)
+    const defined = [...this.channels]
       .filter(([channel]) => !isOneChannel || channel === only)
       .flatMap(([channel, membership]) => mspsOf(membership).map((each) => ({ ...each, channel })))
     if (isOneChannel) return defined
-    return [...defined, ...mspsOf(this.#deps.base).filter(({ mspId }) => !defined.some((each) => each.mspId === mspId))]
+    return [...defined, ...mspsOf(this.deps.base).filter(({ mspId }) => !defined.some((each) => each.mspId === mspId))]
   }
 
   /**
@@ -125,9 +125,9 @@ export class MspAdmission implements Admission {
    * did not write alone: the one in the data folder, or the one that the channel admitted. Among organizations that share a CA, the
    * lists of nodes decide.
    */
-  #best(matches: readonly Match[], nodes: readonly KnownNode[]): Match {
+  private best(matches: readonly Match[], nodes: readonly KnownNode[]): Match {
     if (matches.length === 1) return matches[0]!
-    const { base, admittedAs } = this.#deps
+    const { base, admittedAs } = this.deps
     const vouched = matches.filter(({ mspId, channel, identity }) =>
       [base, channel === undefined ? undefined : admittedAs?.(mspId, channel)].some(
         (membership) => membership !== undefined && !(identityIn(membership, identity.bytes) instanceof HeddleError),

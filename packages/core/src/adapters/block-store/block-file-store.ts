@@ -63,27 +63,27 @@ const MAX_OPEN_FILES = 16
  * a sync. A block becomes visible to `height` and `get` only once it is durable.
  */
 export class BlockFileStore implements BlockStore {
-  readonly #deps: BlockFileStoreDeps
-  readonly #options: Required<BlockFilesOptions>
-  readonly #index: BlockIndex
-  readonly #cache: LRUCache<number, Block>
+  private readonly deps: BlockFileStoreDeps
+  private readonly options: Required<BlockFilesOptions>
+  private readonly index: BlockIndex
+  private readonly cache: LRUCache<number, Block>
   /** Reads in flight. All clients whose transactions conflicted with one transaction request its block at the same time. */
-  readonly #reading = new InFlightMap<number, Promise<Block>>()
-  readonly #openSegments = new LRUCache<number, Promise<Segment>>({
+  private readonly reading = new InFlightMap<number, Promise<Block>>()
+  private readonly openSegments = new LRUCache<number, Promise<Segment>>({
     max: MAX_OPEN_FILES,
     dispose: (segment) => void segment.then(({ file }) => file.close()).catch(() => {}),
   })
-  #segment: Segment | undefined
+  private segment: Segment | undefined
   /** Set while a new file is being created. Appends wait for it in call order. */
-  #rolling: Promise<void> | undefined
-  #start: StoredStart
-  #height: number
-  #lastHash: Uint8Array | undefined
-  #next: number
-  #tailHash: Uint8Array | undefined
-  #failed: Error | undefined
-  #damage: string | undefined
-  #closed = false
+  private rolling: Promise<void> | undefined
+  private start: StoredStart
+  private nextNumber: number
+  private tipHash: Uint8Array | undefined
+  private next: number
+  private tailHash: Uint8Array | undefined
+  private failed: Error | undefined
+  private foundDamage: string | undefined
+  private closed = false
 
   private constructor(
     deps: BlockFileStoreDeps,
@@ -93,16 +93,16 @@ export class BlockFileStore implements BlockStore {
     start: StoredStart,
     at: { height: number; lastHash: Uint8Array | undefined; last: Segment | undefined },
   ) {
-    this.#deps = deps
-    this.#options = options
-    this.#index = index
-    this.#cache = cache
-    this.#start = start
-    this.#segment = at.last
-    this.#height = at.height
-    this.#lastHash = at.lastHash
-    this.#next = at.height
-    this.#tailHash = at.lastHash
+    this.deps = deps
+    this.options = options
+    this.index = index
+    this.cache = cache
+    this.start = start
+    this.segment = at.last
+    this.nextNumber = at.height
+    this.tipHash = at.lastHash
+    this.next = at.height
+    this.tailHash = at.lastHash
   }
 
   /** Opens or creates a store and recovers from a crash. Throws BlockStoreError or DiskError. */
@@ -126,19 +126,19 @@ export class BlockFileStore implements BlockStore {
   }
 
   get first(): number {
-    return this.#start.first
+    return this.start.first
   }
 
   get height(): number {
-    return this.#height
+    return this.nextNumber
   }
 
   get lastHash(): Uint8Array | undefined {
-    return this.#lastHash
+    return this.tipHash
   }
 
   get damage(): string | undefined {
-    return this.#damage
+    return this.foundDamage
   }
 
   append(block: Block): Promise<void> {
@@ -146,62 +146,62 @@ export class BlockFileStore implements BlockStore {
   }
 
   async appendAll(blocks: readonly Block[]): Promise<void> {
-    this.#check()
+    this.check()
     if (blocks.length === 0) return
-    this.#reserveNumbers(blocks)
+    this.reserveNumbers(blocks)
     try {
-      while (this.#rolling !== undefined) await this.#rolling
-      let segment = this.#segment
-      if (segment === undefined || segment.file.size >= this.#options.segmentBytes) {
-        this.#rolling = this.#roll(blocks[0]!.number)
-        await this.#rolling
-        // Cleared here and not inside `#roll`, where a later call could overtake this one.
-        this.#rolling = undefined
-        segment = this.#segment!
+      while (this.rolling !== undefined) await this.rolling
+      let segment = this.segment
+      if (segment === undefined || segment.file.size >= this.options.segmentBytes) {
+        this.rolling = this.roll(blocks[0]!.number)
+        await this.rolling
+        // Cleared here and not inside `roll`, where a later call could overtake this one.
+        this.rolling = undefined
+        segment = this.segment!
       }
-      const entries = await this.#write(segment, blocks)
+      const entries = await this.write(segment, blocks)
       await segment.file.datasync()
-      if (this.#failed !== undefined) throw this.#failed
+      if (this.failed !== undefined) throw this.failed
       const last = blocks.at(-1)!
-      this.#height = last.number + 1
-      this.#lastHash = last.hash()
+      this.nextNumber = last.number + 1
+      this.tipHash = last.hash()
       let backpressure: Promise<void> | undefined
       // New blocks are not cached: subscribers get them from the node, and each would keep its underlying buffers
       // alive.
-      for (const entry of entries) backpressure = this.#index.add(entry) ?? backpressure
+      for (const entry of entries) backpressure = this.index.add(entry) ?? backpressure
       if (backpressure !== undefined) await backpressure
     } catch (error) {
-      this.#failed ??= new BlockStoreError(
+      this.failed ??= new BlockStoreError(
         'LEDGER_WRITE_FAILED',
         `failed to store block ${blocks[0]!.number}: ${(error as Error).message}`,
         { block: blocks[0]!.number },
         { cause: error },
       )
-      throw this.#failed
+      throw this.failed
     }
   }
 
   async get(number: number): Promise<Block | undefined> {
-    if (this.#closed) throw closed()
-    if (!Number.isSafeInteger(number) || number < 0 || number >= this.#height) return undefined
-    if (number < this.first) return number === this.#start.configBlock?.number ? this.#start.configBlock : undefined
-    const known = this.#cache.get(number) ?? this.#reading.get(number)
+    if (this.closed) throw closed()
+    if (!Number.isSafeInteger(number) || number < 0 || number >= this.nextNumber) return undefined
+    if (number < this.first) return number === this.start.configBlock?.number ? this.start.configBlock : undefined
+    const known = this.cache.get(number) ?? this.reading.get(number)
     if (known !== undefined) return known
-    const reading = this.#load(number)
-      .catch((error: unknown) => this.#readFailed(number, error))
-      .finally(() => this.#reading.delete(number))
-    this.#reading.set(number, reading)
+    const reading = this.load(number)
+      .catch((error: unknown) => this.readFailed(number, error))
+      .finally(() => this.reading.delete(number))
+    this.reading.set(number, reading)
     return reading
   }
 
   /** Otherwise only the client that asked for a damaged block would learn of it. */
-  #readFailed(number: number, error: unknown): never {
+  private readFailed(number: number, error: unknown): never {
     const isDamage =
       error instanceof BlockStoreError && (error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'LEDGER_BLOCKS_LOST')
     // A read that overlaps with pruning or closing may miss an intact block.
-    if (isDamage && this.#damage === undefined && !this.#closed && number >= this.first) {
-      this.#damage = error.message
-      this.#deps.logger.error(
+    if (isDamage && this.foundDamage === undefined && !this.closed && number >= this.first) {
+      this.foundDamage = error.message
+      this.deps.logger.error(
         { err: error, block: number },
         'a stored block is damaged; restore the ledger or fetch it from other nodes',
       )
@@ -209,41 +209,41 @@ export class BlockFileStore implements BlockStore {
     throw error
   }
 
-  async #load(number: number): Promise<Block> {
-    const location = this.#index.block(number)
+  private async load(number: number): Promise<Block> {
+    const location = this.index.block(number)
     if (location === undefined)
       throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `block ${number} is not in the index`, { block: number })
     for (;;) {
-      const segment = await this.#segmentOf(location)
+      const segment = await this.segmentOf(location)
       try {
         const block = await readBlock(segment, location, number)
-        this.#cache.set(number, block.undecoded(), { size: location.length })
+        this.cache.set(number, block.undecoded(), { size: location.length })
         return block
       } catch (error) {
         // Retry if the file was evicted and closed between the lookup and the read.
-        if (this.#closed || (error as { code?: string }).code !== 'DISK_CLOSED') throw error
+        if (this.closed || (error as { code?: string }).code !== 'DISK_CLOSED') throw error
       }
     }
   }
 
   async byHash(hash: Uint8Array): Promise<Block | undefined> {
-    if (this.#closed) throw closed()
-    const number = this.#index.numberOf(hash)
+    if (this.closed) throw closed()
+    const number = this.index.numberOf(hash)
     return number === undefined ? undefined : this.get(number)
   }
 
   async transaction(txId: string): Promise<TransactionLocation | undefined> {
-    if (this.#closed) throw closed()
-    return this.#index.transaction(txId)
+    if (this.closed) throw closed()
+    return this.index.transaction(txId)
   }
 
   knownTransactions(txIds: readonly string[]): ReadonlySet<string> {
-    if (this.#closed) throw closed()
-    return txIds.length === 0 ? NONE_KNOWN : this.#index.known(txIds)
+    if (this.closed) throw closed()
+    return txIds.length === 0 ? NONE_KNOWN : this.index.known(txIds)
   }
 
   async *read(from: number, to = Number.POSITIVE_INFINITY): AsyncIterable<Block> {
-    const end = Math.min(to, this.#height - 1)
+    const end = Math.min(to, this.nextNumber - 1)
     for (let number = from; number <= end; number++) {
       if (number < this.first) throw PrunedError.of(`block ${number}`, this.first)
       const block = await this.get(number)
@@ -253,59 +253,59 @@ export class BlockFileStore implements BlockStore {
   }
 
   transactionIds(): AsyncIterable<readonly string[]> {
-    return this.#index.ids()
+    return this.index.ids()
   }
 
   /** Only whole files are deleted, so the file that holds the first block may also hold some earlier ones. */
   async startAt(start: ChainStart, txIds: () => AsyncIterable<readonly string[]>): Promise<void> {
-    this.#check()
-    const { disk, folder } = this.#deps
+    this.check()
+    const { disk, folder } = this.deps
     const { first } = start
-    const isEmpty = this.#height === this.first
-    const hasIds = !isEmpty && this.#index.prunedBelow >= this.first
+    const isEmpty = this.nextNumber === this.first
+    const hasIds = !isEmpty && this.index.prunedBelow >= this.first
     if (first !== this.first) {
       // An empty store has a file if it crashed before its first block was written. That file names another first block.
       const next = {
-        segment: this.#segment === undefined ? this.#start.segment : this.#segment.index + 1,
+        segment: this.segment === undefined ? this.start.segment : this.segment.index + 1,
         offset: SEGMENT_HEADER_BYTES,
       }
-      const location = isEmpty ? next : this.#index.block(first)
+      const location = isEmpty ? next : this.index.block(first)
       if (first < this.first || location === undefined) {
-        const message = `cannot start the chain at block ${first}: it has blocks ${this.first} to ${this.#height - 1}`
+        const message = `cannot start the chain at block ${first}: it has blocks ${this.first} to ${this.nextNumber - 1}`
         throw new BlockStoreError('LEDGER_OUT_OF_ORDER', message, { block: first })
       }
       const stored = { ...start, segment: location.segment, offset: location.offset }
       await writeStart(disk, folder, stored)
-      this.#start = stored
+      this.start = stored
       if (isEmpty) {
-        await this.#segment?.file.close()
-        this.#segment = undefined
-        this.#height = this.#next = first
-        this.#lastHash = this.#tailHash = start.previousHash
+        await this.segment?.file.close()
+        this.segment = undefined
+        this.nextNumber = this.next = first
+        this.tipHash = this.tailHash = start.previousHash
       }
     }
-    if (this.#index.prunedBelow < first) await this.#index.addPruned(first, hasIds ? [] : txIds())
+    if (this.index.prunedBelow < first) await this.index.addPruned(first, hasIds ? [] : txIds())
     for (const index of await segmentIndexes(disk, folder)) {
-      if (index >= this.#start.segment) break
-      this.#openSegments.delete(index)
+      if (index >= this.start.segment) break
+      this.openSegments.delete(index)
       await disk.remove(segmentPath(folder, index))
     }
   }
 
   async close(): Promise<void> {
-    if (this.#closed) return
-    this.#closed = true
-    await this.#rolling?.catch(() => {})
-    for (const opening of [...this.#openSegments.values()]) await (await opening.catch(() => undefined))?.file.close()
+    if (this.closed) return
+    this.closed = true
+    await this.rolling?.catch(() => {})
+    for (const opening of [...this.openSegments.values()]) await (await opening.catch(() => undefined))?.file.close()
     // This waits for syncs in flight, so that every append is either durable or rejected.
-    await this.#segment?.file.close()
-    await this.#index.close()
+    await this.segment?.file.close()
+    await this.index.close()
   }
 
   /** Checks that the blocks continue the chain, and reserves their numbers. */
-  #reserveNumbers(blocks: readonly Block[]): void {
-    let next = this.#next
-    let hash = this.#tailHash
+  private reserveNumbers(blocks: readonly Block[]): void {
+    let next = this.next
+    let hash = this.tailHash
     for (const block of blocks) {
       if (block.number !== next) {
         const data = { block: block.number, expected: next }
@@ -319,16 +319,16 @@ export class BlockFileStore implements BlockStore {
       hash = block.hash()
       next++
     }
-    this.#next = next
-    this.#tailHash = hash
+    this.next = next
+    this.tailHash = hash
   }
 
-  async #write(segment: Segment, blocks: readonly Block[]): Promise<IndexEntry[]> {
+  private async write(segment: Segment, blocks: readonly Block[]): Promise<IndexEntry[]> {
     const chunks: Uint8Array[] = []
     const lengths: number[] = []
     for (const block of blocks) {
       const content = block.encodedParts()
-      chunks.push(encodeFrameHeader(content, block.number, this.#height, segment.salt), ...content)
+      chunks.push(encodeFrameHeader(content, block.number, this.nextNumber, segment.salt), ...content)
       lengths.push(content[0].length + content[1].length)
     }
     // A synchronous append is not awaited, so that the next append cannot overtake this one.
@@ -336,28 +336,28 @@ export class BlockFileStore implements BlockStore {
     let offset = typeof appended === 'number' ? appended : await appended
     return blocks.map((block, i) => {
       const length = lengths[i]!
-      const entry = entryOf(block, { segment: segment.index, offset, length }, this.#options.transactions)
+      const entry = entryOf(block, { segment: segment.index, offset, length }, this.options.transactions)
       offset += FRAME_HEADER_BYTES + length
       return entry
     })
   }
 
-  async #roll(first: number): Promise<void> {
-    const full = this.#segment
+  private async roll(first: number): Promise<void> {
+    const full = this.segment
     // Recovery relies on only the last file having unsynced data or reserved zeros.
     await full?.file.truncate(full.file.size)
     await full?.file.datasync()
-    const { disk, folder, random } = this.#deps
-    this.#segment = await createSegment(disk, folder, full === undefined ? this.#start.segment : full.index + 1, first, random)
-    if (full !== undefined) this.#openSegments.set(full.index, Promise.resolve(full))
+    const { disk, folder, random } = this.deps
+    this.segment = await createSegment(disk, folder, full === undefined ? this.start.segment : full.index + 1, first, random)
+    if (full !== undefined) this.openSegments.set(full.index, Promise.resolve(full))
   }
 
-  #segmentOf(location: BlockLocation): Promise<Segment> | Segment {
-    const current = this.#segment
+  private segmentOf(location: BlockLocation): Promise<Segment> | Segment {
+    const current = this.segment
     if (current?.index === location.segment) return current
-    const open = this.#openSegments.get(location.segment)
+    const open = this.openSegments.get(location.segment)
     if (open !== undefined) return open
-    const { disk, folder } = this.#deps
+    const { disk, folder } = this.deps
     const opening = openSegment(disk, folder, location.segment).then((segment) => {
       if (segment === undefined)
         throw new BlockStoreError(
@@ -369,14 +369,14 @@ export class BlockFileStore implements BlockStore {
         )
       return segment
     })
-    opening.catch(() => this.#openSegments.delete(location.segment))
-    this.#openSegments.set(location.segment, opening)
+    opening.catch(() => this.openSegments.delete(location.segment))
+    this.openSegments.set(location.segment, opening)
     return opening
   }
 
-  #check(): void {
-    if (this.#failed !== undefined) throw this.#failed
-    if (this.#closed) throw closed()
+  private check(): void {
+    if (this.failed !== undefined) throw this.failed
+    if (this.closed) throw closed()
   }
 }
 

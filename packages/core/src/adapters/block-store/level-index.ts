@@ -28,25 +28,25 @@ const MAX_PENDING_BLOCKS = 64
  */
 export class LevelBlockIndex implements BlockIndex {
   readonly height: number
-  readonly #level: LevelStore
-  #pending: IndexEntry[] = []
-  #pendingTransactions = 0
-  #writing: IndexEntry[] = []
-  #recent = new MemoryBlockIndex()
-  #running: Promise<void> | undefined
-  #failed: unknown
-  #filter: TransactionFilter
+  private readonly level: LevelStore
+  private pending: IndexEntry[] = []
+  private pendingTransactions = 0
+  private writing: IndexEntry[] = []
+  private recent = new MemoryBlockIndex()
+  private running: Promise<void> | undefined
+  private failed: unknown
+  private filter: TransactionFilter
   /** Set while the filter lacks IDs from earlier runs and therefore cannot be used. */
-  #rebuilding: Promise<void> | undefined
-  #closing = false
-  #flushing = false
+  private rebuilding: Promise<void> | undefined
+  private closing = false
+  private flushing = false
 
   private constructor(level: LevelStore, height: number) {
-    this.#level = level
+    this.level = level
     this.height = height
     const stored = loadFilter(level, height)
-    this.#filter = stored ?? new TransactionFilter()
-    if (stored === undefined) this.#rebuilding = this.#rebuildFilter()
+    this.filter = stored ?? new TransactionFilter()
+    if (stored === undefined) this.rebuilding = this.rebuildFilter()
   }
 
   /** Opens or creates the index. Returns undefined if the folder's contents are unusable and must be rebuilt. */
@@ -67,50 +67,50 @@ export class LevelBlockIndex implements BlockIndex {
   }
 
   add(entry: IndexEntry): Promise<void> | undefined {
-    if (this.#failed !== undefined) throw this.#failed
-    this.#pending.push(entry)
-    this.#pendingTransactions += entry.transactions.length
-    this.#recent.add(entry)
-    if (this.#running === undefined && this.#shouldFlush) {
-      this.#running = this.#write()
+    if (this.failed !== undefined) throw this.failed
+    this.pending.push(entry)
+    this.pendingTransactions += entry.transactions.length
+    this.recent.add(entry)
+    if (this.running === undefined && this.shouldFlush) {
+      this.running = this.write()
       // The next call reports a failure.
-      this.#running.catch(() => {})
+      this.running.catch(() => {})
     }
-    return this.#pending.length > MAX_PENDING_BLOCKS ? this.#running : undefined
+    return this.pending.length > MAX_PENDING_BLOCKS ? this.running : undefined
   }
 
-  get #shouldFlush(): boolean {
-    if (this.#flushing) return this.#pending.length > 0
-    return this.#pending.length >= BLOCKS_PER_BATCH || this.#pendingTransactions >= RECORDS_PER_BATCH
+  private get shouldFlush(): boolean {
+    if (this.flushing) return this.pending.length > 0
+    return this.pending.length >= BLOCKS_PER_BATCH || this.pendingTransactions >= RECORDS_PER_BATCH
   }
 
   block(number: number): BlockLocation | undefined {
-    const recent = this.#recent.block(number)
+    const recent = this.recent.block(number)
     if (recent !== undefined) return recent
-    const found = this.#level.getText(`n${number}`)?.split(' ')
+    const found = this.level.getText(`n${number}`)?.split(' ')
     return found && { segment: Number(found[0]), offset: Number(found[1]), length: Number(found[2]) }
   }
 
   numberOf(hash: Uint8Array): number | undefined {
-    const recent = this.#recent.numberOf(hash)
+    const recent = this.recent.numberOf(hash)
     if (recent !== undefined) return recent
-    const found = this.#level.getText(`h${hashKey(hash)}`)
+    const found = this.level.getText(`h${hashKey(hash)}`)
     return found === undefined ? undefined : Number(found)
   }
 
   transaction(txId: string): TransactionLocation | undefined {
     // The first occurrence wins, and stored entries precede recent ones.
-    const found = this.#level.getText(`t${txId}`)?.split(' ')
-    if (found === undefined) return this.#recent.transaction(txId)
+    const found = this.level.getText(`t${txId}`)?.split(' ')
+    if (found === undefined) return this.recent.transaction(txId)
     if (found.length === 1) return undefined
     return { blockNumber: Number(found[0]), txNumber: Number(found[1]), code: Number(found[2]) }
   }
 
   known(txIds: readonly string[]): ReadonlySet<string> {
-    const recent = this.#recent.known(txIds)
+    const recent = this.recent.known(txIds)
     let found: Set<string> | undefined = recent.size > 0 ? new Set(recent) : undefined
     for (const txId of txIds) {
-      if (found?.has(txId) === true || !this.#isStored(txId)) continue
+      if (found?.has(txId) === true || !this.isStored(txId)) continue
       found ??= new Set()
       found.add(txId)
     }
@@ -118,22 +118,22 @@ export class LevelBlockIndex implements BlockIndex {
   }
 
   async *ids(): AsyncIterable<readonly string[]> {
-    await this.#flush()
-    yield* storedIds(this.#level)
+    await this.flush()
+    yield* storedIds(this.level)
   }
 
   get prunedBelow(): number {
-    return Number(this.#level.getText('s') ?? 0)
+    return Number(this.level.getText('s') ?? 0)
   }
 
   async addPruned(first: number, txIds: AsyncIterable<readonly string[]> | readonly []): Promise<void> {
-    await this.#flush()
-    const level = this.#level
+    await this.flush()
+    const level = this.level
     for await (const ids of txIds) {
       // The stored filter lacks these IDs.
       const batch = level.batch().del('fc')
       for (const txId of ids) {
-        this.#filter.add(txId)
+        this.filter.add(txId)
         batch.put(`t${txId}`, '')
       }
       await level.write(batch)
@@ -143,80 +143,80 @@ export class LevelBlockIndex implements BlockIndex {
   }
 
   async close(): Promise<void> {
-    this.#closing = true
-    await this.#flush().catch(() => {})
-    await this.#rebuilding
+    this.closing = true
+    await this.flush().catch(() => {})
+    await this.rebuilding
     // If the disk is full, the filter is rebuilt at the next start, as after a crash.
-    if (this.#rebuilding === undefined && this.#failed === undefined) await this.#storeFilter().catch(() => {})
-    await this.#level.close()
+    if (this.rebuilding === undefined && this.failed === undefined) await this.storeFilter().catch(() => {})
+    await this.level.close()
   }
 
-  #isStored(txId: string): boolean {
-    if (this.#rebuilding === undefined && !this.#filter.mayContain(txId)) return false
-    return this.#level.getText(`t${txId}`) !== undefined
+  private isStored(txId: string): boolean {
+    if (this.rebuilding === undefined && !this.filter.mayContain(txId)) return false
+    return this.level.getText(`t${txId}`) !== undefined
   }
 
   /** Rebuilds the filter in the background. After a crash the stored filter is older than the index. */
-  async #rebuildFilter(): Promise<void> {
+  private async rebuildFilter(): Promise<void> {
     try {
-      for await (const ids of storedIds(this.#level)) {
-        if (this.#closing) return
-        for (const txId of ids) this.#filter.add(txId)
+      for await (const ids of storedIds(this.level)) {
+        if (this.closing) return
+        for (const txId of ids) this.filter.add(txId)
       }
-      this.#rebuilding = undefined
+      this.rebuilding = undefined
     } catch {
       // The filter stays disabled, and IDs are looked up in LevelDB.
     }
   }
 
-  async #storeFilter(): Promise<void> {
-    const height = Number(this.#level.getText('c') ?? 0)
-    if (height !== this.height || this.#filter.layers.some(({ changed }) => changed))
-      await storeFilter(this.#level, this.#filter, height)
+  private async storeFilter(): Promise<void> {
+    const height = Number(this.level.getText('c') ?? 0)
+    if (height !== this.height || this.filter.layers.some(({ changed }) => changed))
+      await storeFilter(this.level, this.filter, height)
   }
 
-  async #flush(): Promise<void> {
-    this.#flushing = true
+  private async flush(): Promise<void> {
+    this.flushing = true
     try {
-      await this.#running
-      if (this.#failed !== undefined) throw this.#failed
-      this.#running = this.#write()
-      await this.#running
+      await this.running
+      if (this.failed !== undefined) throw this.failed
+      this.running = this.write()
+      await this.running
     } finally {
-      this.#flushing = false
+      this.flushing = false
     }
   }
 
-  async #write(): Promise<void> {
+  private async write(): Promise<void> {
     try {
       // Yield first, so that entries added in the same tick join the batch.
       await undefined
-      while (this.#shouldFlush) {
-        this.#writing = this.#pending
-        this.#pending = []
-        this.#pendingTransactions = 0
-        const batch = this.#level.batch()
+      while (this.shouldFlush) {
+        this.writing = this.pending
+        this.pending = []
+        this.pendingTransactions = 0
+        const batch = this.level.batch()
         const written = new Set<string>()
-        for (const entry of this.#writing) {
+        for (const entry of this.writing) {
           batch.put(`n${entry.number}`, `${entry.segment} ${entry.offset} ${entry.length}`)
           batch.put(`h${hashKey(entry.hash)}`, `${entry.number}`)
           for (const { txId, txNumber, code } of entry.transactions) {
-            if (written.has(txId) || this.#isStored(txId)) continue
+            if (written.has(txId) || this.isStored(txId)) continue
             written.add(txId)
-            this.#filter.add(txId)
+            this.filter.add(txId)
             batch.put(`t${txId}`, `${entry.number} ${txNumber} ${code}`)
           }
         }
-        batch.put('c', `${this.#writing.at(-1)!.number + 1}`)
-        await this.#level.write(batch)
-        this.#recent = new MemoryBlockIndex()
-        for (const entry of this.#pending) this.#recent.add(entry)
+        batch.put('c', `${this.writing.at(-1)!.number + 1}`)
+        await this.level.write(batch)
+        this.recent = new MemoryBlockIndex()
+        for (const entry of this.pending) this.recent.add(entry)
       }
     } catch (error) {
-      this.#failed = error
+      this.failed = error
       throw error
     } finally {
-      this.#running = undefined
+      this.running = undefined
     }
   }
 }

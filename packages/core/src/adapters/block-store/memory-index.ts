@@ -8,37 +8,37 @@ export class MemoryBlockIndex implements BlockIndex {
   readonly height = 0
   prunedBelow = 0
   /** The number of the first block that was added. */
-  #first = 0
-  readonly #blocks: BlockLocation[] = []
-  readonly #hashes = new Map<string, number>()
-  readonly #transactions = new Map<string, TransactionLocation | undefined>()
+  private first = 0
+  private readonly blocks: BlockLocation[] = []
+  private readonly hashes = new Map<string, number>()
+  private readonly transactions = new Map<string, TransactionLocation | undefined>()
 
   add(entry: IndexEntry): undefined {
     const { number, segment, offset, length } = entry
-    if (this.#blocks.length === 0) this.#first = number
-    this.#blocks[number - this.#first] = { segment, offset, length }
-    this.#hashes.set(hashKey(entry.hash), number)
+    if (this.blocks.length === 0) this.first = number
+    this.blocks[number - this.first] = { segment, offset, length }
+    this.hashes.set(hashKey(entry.hash), number)
     for (const { txId, txNumber, code } of entry.transactions) {
-      if (!this.#transactions.has(txId)) this.#transactions.set(txId, { blockNumber: number, txNumber, code })
+      if (!this.transactions.has(txId)) this.transactions.set(txId, { blockNumber: number, txNumber, code })
     }
   }
 
   block(number: number): BlockLocation | undefined {
-    return this.#blocks[number - this.#first]
+    return this.blocks[number - this.first]
   }
 
   numberOf(hash: Uint8Array): number | undefined {
-    return this.#hashes.get(hashKey(hash))
+    return this.hashes.get(hashKey(hash))
   }
 
   transaction(txId: string): TransactionLocation | undefined {
-    return this.#transactions.get(txId)
+    return this.transactions.get(txId)
   }
 
   known(txIds: readonly string[]): ReadonlySet<string> {
     let found: Set<string> | undefined
     for (const txId of txIds) {
-      if (!this.#transactions.has(txId)) continue
+      if (!this.transactions.has(txId)) continue
       found ??= new Set()
       found.add(txId)
     }
@@ -46,11 +46,11 @@ export class MemoryBlockIndex implements BlockIndex {
   }
 
   async *ids(): AsyncIterable<readonly string[]> {
-    yield [...this.#transactions.keys()].sort(compareUtf8)
+    yield [...this.transactions.keys()].sort(compareUtf8)
   }
 
   async addPruned(first: number, txIds: AsyncIterable<readonly string[]> | readonly []): Promise<void> {
-    for await (const batch of txIds) for (const txId of batch) this.#transactions.set(txId, undefined)
+    for await (const batch of txIds) for (const txId of batch) this.transactions.set(txId, undefined)
     this.prunedBelow = first
   }
 

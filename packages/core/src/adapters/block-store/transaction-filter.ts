@@ -25,36 +25,36 @@ export function layerLength(position: number): number {
  */
 export class TransactionFilter {
   readonly layers: FilterLayer[]
-  #first = 0
-  #step = 0
+  private first = 0
+  private step = 0
 
   constructor(layers: FilterLayer[] = []) {
     this.layers = layers
   }
 
   add(txId: string): void {
-    this.#hash(txId)
-    const { bits } = this.#layerForInsert()
+    this.hash(txId)
+    const { bits } = this.layerForInsert()
     const mask = bits.length * 8 - 1
-    for (let i = 0, at = this.#first; i < PROBES; i++, at += this.#step) bits[(at & mask) >>> 3]! |= 1 << (at & 7)
+    for (let i = 0, at = this.first; i < PROBES; i++, at += this.step) bits[(at & mask) >>> 3]! |= 1 << (at & 7)
   }
 
   /** Returns false only if the ID was never added. */
   mayContain(txId: string): boolean {
-    this.#hash(txId)
-    for (let i = this.layers.length - 1; i >= 0; i--) if (this.#isIn(this.layers[i]!.bits)) return true
+    this.hash(txId)
+    for (let i = this.layers.length - 1; i >= 0; i--) if (this.isIn(this.layers[i]!.bits)) return true
     return false
   }
 
-  #isIn(bits: Uint8Array): boolean {
+  private isIn(bits: Uint8Array): boolean {
     const mask = bits.length * 8 - 1
-    for (let i = 0, at = this.#first; i < PROBES; i++, at += this.#step) {
+    for (let i = 0, at = this.first; i < PROBES; i++, at += this.step) {
       if ((bits[(at & mask) >>> 3]! & (1 << (at & 7))) === 0) return false
     }
     return true
   }
 
-  #layerForInsert(): FilterLayer {
+  private layerForInsert(): FilterLayer {
     let layer = this.layers.at(-1)
     if (layer === undefined || (layer.ids * BYTES_PER_ID >= layer.bits.length && layer.bits.length < MAX_LAYER_BYTES)) {
       layer = { bits: new Uint8Array(layerLength(this.layers.length)), ids: 0, changed: true }
@@ -69,7 +69,7 @@ export class TransactionFilter {
    * All probes derive from two hashes (Kirsch and Mitzenmacher, 2006). Each is FNV-1a with MurmurHash3's finalizer,
    * since IDs can be any string.
    */
-  #hash(txId: string): void {
+  private hash(txId: string): void {
     let a = 0x811c9dc5
     let b = 0x9747b28c
     for (let i = 0; i < txId.length; i++) {
@@ -77,8 +77,8 @@ export class TransactionFilter {
       a = Math.imul(a ^ unit, 0x01000193)
       b = Math.imul(b ^ unit, 0x01000193)
     }
-    this.#first = finalize(a)
-    this.#step = finalize(b) | 1
+    this.first = finalize(a)
+    this.step = finalize(b) | 1
   }
 }
 

@@ -9,10 +9,10 @@ import { RealFile } from './real-file.ts'
 
 /** A Disk backed by a folder of the file system. */
 class FileDisk implements Disk {
-  readonly #root: string
+  private readonly root: string
 
   constructor(root: string) {
-    this.#root = resolve(root)
+    this.root = resolve(root)
   }
 
   async open(path: string, { create = false, reserve = false, secret = false }: OpenOptions = {}): Promise<DiskFile> {
@@ -88,7 +88,7 @@ class FileDisk implements Disk {
   }
 
   realPath(path: string): string {
-    return join(this.#root, diskPath(path))
+    return join(this.root, diskPath(path))
   }
 }
 

@@ -21,89 +21,89 @@ export type SharedBuffers = WeakMap<Uint8Array, SlabLocation & { readonly length
 
 /** The contents of an in-memory file. Stored bytes are never overwritten, so files can safely share them. */
 export class MemoryContent {
-  readonly #stored: SharedBuffers | undefined
-  #extents: Extent[] = []
-  #size = 0
+  private readonly stored: SharedBuffers | undefined
+  private extents: Extent[] = []
+  private byteLength = 0
   /** The slab that only this file appends to. */
-  #slab = NO_SLAB
-  #used = 0
+  private slab = NO_SLAB
+  private used = 0
 
   constructor(stored: SharedBuffers | undefined) {
-    this.#stored = stored
+    this.stored = stored
   }
 
   get size(): number {
-    return this.#size
+    return this.byteLength
   }
 
   /** Appends bytes. The caller may modify them afterwards. */
   append(bytes: Uint8Array): void {
     if (bytes.length === 0) return
-    const { slab, from } = this.#store(bytes)
-    const last = this.#extents.at(-1)
-    const isContiguous = last?.slab === slab && last.from + this.#size - last.start === from
-    if (!isContiguous) this.#extents.push({ slab, from, start: this.#size })
-    this.#size += bytes.length
+    const { slab, from } = this.store(bytes)
+    const last = this.extents.at(-1)
+    const isContiguous = last?.slab === slab && last.from + this.byteLength - last.start === from
+    if (!isContiguous) this.extents.push({ slab, from, start: this.byteLength })
+    this.byteLength += bytes.length
   }
 
   /** Returns a copy of a range, which must lie within the file. */
   read(offset: number, length: number): Uint8Array {
-    const extents = this.#extents
+    const extents = this.extents
     const result = new Uint8Array(length)
-    for (let i = this.#extentsBefore(offset + 1) - 1, done = 0; done < length; i++) {
+    for (let i = this.extentsBefore(offset + 1) - 1, done = 0; done < length; i++) {
       const { slab, from, start } = extents[i]!
-      const end = Math.min(extents[i + 1]?.start ?? this.#size, offset + length)
+      const end = Math.min(extents[i + 1]?.start ?? this.byteLength, offset + length)
       done += slab.copy(result, done, from + offset + done - start, from + end - start)
     }
     return result
   }
 
   truncate(size: number): void {
-    if (size >= this.#size) return
-    this.#extents.length = this.#extentsBefore(size)
-    this.#size = size
+    if (size >= this.byteLength) return
+    this.extents.length = this.extentsBefore(size)
+    this.byteLength = size
   }
 
   /** Returns an independent copy. */
   clone(): MemoryContent {
-    const copy = new MemoryContent(this.#stored)
-    copy.#extents = this.#extents.slice()
-    copy.#size = this.#size
+    const copy = new MemoryContent(this.stored)
+    copy.extents = this.extents.slice()
+    copy.byteLength = this.byteLength
     return copy
   }
 
-  #store(bytes: Uint8Array): SlabLocation {
+  private store(bytes: Uint8Array): SlabLocation {
     const { length } = bytes
-    if (this.#stored === undefined || length < MIN_SHARED_BYTES) return this.#copy(bytes)
-    const known = this.#stored.get(bytes)
+    if (this.stored === undefined || length < MIN_SHARED_BYTES) return this.copy(bytes)
+    const known = this.stored.get(bytes)
     // The caller may have modified the buffer since it was stored.
     if (known?.length === length && known.slab.compare(bytes, 0, length, known.from, known.from + length) === 0) return known
-    const { slab, from } = this.#copy(bytes)
+    const { slab, from } = this.copy(bytes)
     const location = { slab, from, length }
-    this.#stored.set(bytes, location)
+    this.stored.set(bytes, location)
     return location
   }
 
-  #copy(bytes: Uint8Array): SlabLocation {
+  private copy(bytes: Uint8Array): SlabLocation {
     const { length } = bytes
     // `fill` is ten times faster than `set`, which copies into shared memory byte by byte.
     if (length > SLAB_BYTES / 4) return { slab: newSlab(length).fill(bytes), from: 0 }
-    if (this.#used + length > this.#slab.length) {
-      this.#slab = newSlab(SLAB_BYTES)
-      this.#used = 0
+    if (this.used + length > this.slab.length) {
+      this.slab = newSlab(SLAB_BYTES)
+      this.used = 0
     }
-    const from = this.#used
-    this.#used += length
-    return { slab: this.#slab.fill(bytes, from, this.#used), from }
+    const from = this.used
+    this.used += length
+    return { slab: this.slab.fill(bytes, from, this.used), from }
   }
 
   /** Returns the number of extents that start before an offset. */
-  #extentsBefore(offset: number): number {
+  private extentsBefore(offset: number): number {
     let low = 0
-    let high = this.#extents.length
+    let high = this.extents.length
     while (low < high) {
       const middle = (low + high) >> 1
-      if (this.#extents[middle]!.start < offset) low = middle + 1
+      if (this.extents[middle]!.start < offset) low = middle + 1
       else high = middle
     }
     return low

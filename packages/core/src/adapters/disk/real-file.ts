@@ -24,29 +24,29 @@ const SMALL_SYNC_BYTES = 64 << 10
  * pool. Syncs run in the pool, and calls that arrive during a sync share the next one.
  */
 export class RealFile implements DiskFile {
-  readonly #path: string
-  readonly #fd: number
-  #size: number
+  private readonly path: string
+  private readonly fd: number
+  private byteLength: number
   /** The size that the operating system reports. It exceeds `size` while space is reserved. */
-  #end: number
-  #reserves: boolean
+  private end: number
+  private reserves: boolean
   /** The bytes appended since the last sync started. */
-  #unsyncedBytes = 0
-  #open = true
-  #reads = 0
+  private unsyncedBytes = 0
+  private isOpen = true
+  private reads = 0
   /** Set while `close` waits for reads in flight, whose descriptor must not be reused for another file. */
-  #lastReadDone: (() => void) | undefined
+  private lastReadDone: (() => void) | undefined
   /** Set when a failed write or sync leaves the contents unknown. */
-  #failure: DiskError | undefined
-  #running: Promise<void> | undefined
-  #waiting: Promise<void> | undefined
+  private failure: DiskError | undefined
+  private running: Promise<void> | undefined
+  private waiting: Promise<void> | undefined
 
   private constructor(path: string, fd: number, size: number, reserves: boolean) {
-    this.#path = path
-    this.#fd = fd
-    this.#size = size
-    this.#end = size
-    this.#reserves = reserves
+    this.path = path
+    this.fd = fd
+    this.byteLength = size
+    this.end = size
+    this.reserves = reserves
   }
 
   static async open(path: string, create: boolean, reserves: boolean, secret = false): Promise<RealFile> {
@@ -63,107 +63,107 @@ export class RealFile implements DiskFile {
   }
 
   get size(): number {
-    return this.#size
+    return this.byteLength
   }
 
   append(chunks: readonly Uint8Array[]): number {
-    this.#check()
-    const offset = this.#size
+    this.check()
+    const offset = this.byteLength
     let end = offset
     try {
-      for (let i = 0; i < chunks.length; i += MAX_CHUNKS) end = this.#writeAll(chunks.slice(i, i + MAX_CHUNKS), end)
+      for (let i = 0; i < chunks.length; i += MAX_CHUNKS) end = this.writeAll(chunks.slice(i, i + MAX_CHUNKS), end)
     } catch (error) {
-      this.#rollBack(offset)
-      throw diskError(error, 'write', this.#path)
+      this.rollBack(offset)
+      throw diskError(error, 'write', this.path)
     }
-    this.#size = end
-    this.#end = Math.max(this.#end, end)
-    this.#unsyncedBytes += end - offset
+    this.byteLength = end
+    this.end = Math.max(this.end, end)
+    this.unsyncedBytes += end - offset
     return offset
   }
 
   read(offset: number, length: number): Promise<Uint8Array> {
-    if (!this.#open) return Promise.reject(this.#closed())
-    if (offset < 0 || length < 0 || offset + length > this.#size) return Promise.reject(this.#short(offset, length))
+    if (!this.isOpen) return Promise.reject(this.closed())
+    if (offset < 0 || length < 0 || offset + length > this.byteLength) return Promise.reject(this.short(offset, length))
     const buffer = Buffer.allocUnsafeSlow(length)
-    this.#reads++
+    this.reads++
     const reading = new Promise<Uint8Array>((resolve, reject) => {
       const more = (done: number): void => {
         if (done === length) {
           resolve(buffer)
           return
         }
-        read(this.#fd, buffer, done, length - done, offset + done, (error, count) => {
-          if (error !== null) reject(diskError(error, 'read', this.#path))
-          else if (count === 0) reject(this.#short(offset, length))
+        read(this.fd, buffer, done, length - done, offset + done, (error, count) => {
+          if (error !== null) reject(diskError(error, 'read', this.path))
+          else if (count === 0) reject(this.short(offset, length))
           else more(done + count)
         })
       }
       more(0)
     })
     return reading.finally(() => {
-      if (--this.#reads === 0) this.#lastReadDone?.()
+      if (--this.reads === 0) this.lastReadDone?.()
     })
   }
 
   async truncate(size: number): Promise<void> {
-    this.#check()
-    if (size > this.#size) return
+    this.check()
+    if (size > this.byteLength) return
     // A truncation ends the run of small appends, so the next sync reserves nothing.
-    this.#unsyncedBytes = 0
-    if (size === this.#end) return
+    this.unsyncedBytes = 0
+    if (size === this.end) return
     try {
-      // Synchronous, and rare: otherwise a concurrent sync could reserve space that `#end` would not reflect.
-      ftruncateSync(this.#fd, size)
+      // Synchronous, and rare: otherwise a concurrent sync could reserve space that `end` would not reflect.
+      ftruncateSync(this.fd, size)
     } catch (error) {
-      throw diskError(error, 'truncate', this.#path)
+      throw diskError(error, 'truncate', this.path)
     }
-    this.#size = size
-    this.#end = size
+    this.byteLength = size
+    this.end = size
   }
 
   datasync(): Promise<void> {
-    if (this.#failure !== undefined) return Promise.reject(this.#failure)
-    if (!this.#open) return Promise.reject(this.#closed())
-    if (this.#running === undefined) return this.#sync()
+    if (this.failure !== undefined) return Promise.reject(this.failure)
+    if (!this.isOpen) return Promise.reject(this.closed())
+    if (this.running === undefined) return this.sync()
     // The running sync may have started before the last append, so only the next one is sure to cover it.
-    this.#waiting ??= this.#running.then(
-      () => this.#sync(),
+    this.waiting ??= this.running.then(
+      () => this.sync(),
       (error: unknown) => Promise.reject(error),
     )
-    return this.#waiting
+    return this.waiting
   }
 
   async close(): Promise<void> {
-    if (!this.#open) return
-    this.#open = false
-    await this.#waiting?.catch(() => {})
-    await this.#running?.catch(() => {})
-    if (this.#reads > 0) await new Promise<void>((resolve) => (this.#lastReadDone = resolve))
+    if (!this.isOpen) return
+    this.isOpen = false
+    await this.waiting?.catch(() => {})
+    await this.running?.catch(() => {})
+    if (this.reads > 0) await new Promise<void>((resolve) => (this.lastReadDone = resolve))
     // Best effort: recovery tolerates trailing zeros.
-    if (this.#end > this.#size) await truncateFile(this.#fd, this.#size).catch(() => {})
-    await closeFile(this.#fd)
+    if (this.end > this.byteLength) await truncateFile(this.fd, this.byteLength).catch(() => {})
+    await closeFile(this.fd)
   }
 
-  #sync(): Promise<void> {
-    this.#waiting = undefined
-    this.#reserve()
-    const running = syncFile(this.#fd).then(
+  private sync(): Promise<void> {
+    this.waiting = undefined
+    this.reserve()
+    const running = syncFile(this.fd).then(
       () => {
-        if (this.#running === running) this.#running = undefined
+        if (this.running === running) this.running = undefined
       },
       (error: unknown) => {
         // The kernel may have dropped the dirty pages: a second sync would succeed and prove nothing.
-        this.#failure = new DiskError(
+        this.failure = new DiskError(
           'DISK_FAILED',
-          `sync ${this.#path}: ${(error as Error).message}`,
-          { path: this.#path },
+          `sync ${this.path}: ${(error as Error).message}`,
+          { path: this.path },
           { cause: error },
         )
-        throw this.#failure
+        throw this.failure
       },
     )
-    this.#running = running
+    this.running = running
     return running
   }
 
@@ -172,24 +172,24 @@ export class RealFile implements DiskFile {
    * changing the file's size, so their syncs write only data and not the file system's journal. etcd's WAL does the
    * same.
    */
-  #reserve(): void {
-    const unsynced = this.#unsyncedBytes
-    this.#unsyncedBytes = 0
-    if (!this.#reserves || unsynced === 0 || unsynced > SMALL_SYNC_BYTES || this.#end >= this.#size + unsynced) return
+  private reserve(): void {
+    const unsynced = this.unsyncedBytes
+    this.unsyncedBytes = 0
+    if (!this.reserves || unsynced === 0 || unsynced > SMALL_SYNC_BYTES || this.end >= this.byteLength + unsynced) return
     try {
-      this.#end = this.#writeAll([RESERVE], this.#end)
+      this.end = this.writeAll([RESERVE], this.end)
     } catch {
       // There is no space to reserve. The next append may still fit.
-      this.#reserves = false
-      this.#rollBack(this.#size)
+      this.reserves = false
+      this.rollBack(this.byteLength)
     }
   }
 
-  #writeAll(chunks: readonly Uint8Array[], position: number): number {
+  private writeAll(chunks: readonly Uint8Array[], position: number): number {
     let rest = chunks
     let at = position
     while (rest.length > 0) {
-      let written = writevSync(this.#fd, rest as Uint8Array[], at)
+      let written = writevSync(this.fd, rest as Uint8Array[], at)
       at += written
       let i = 0
       while (i < rest.length && written >= rest[i]!.length) written -= rest[i++]!.length
@@ -200,29 +200,29 @@ export class RealFile implements DiskFile {
   }
 
   /** Rolls back a partial write. If that fails too, the file becomes unusable. */
-  #rollBack(size: number): void {
+  private rollBack(size: number): void {
     try {
-      ftruncateSync(this.#fd, size)
-      this.#end = size
+      ftruncateSync(this.fd, size)
+      this.end = size
     } catch (error) {
-      this.#failure = diskError(error, 'truncate after a failed write', this.#path)
+      this.failure = diskError(error, 'truncate after a failed write', this.path)
     }
   }
 
-  #check(): void {
-    if (this.#failure !== undefined) throw this.#failure
-    if (!this.#open) throw this.#closed()
+  private check(): void {
+    if (this.failure !== undefined) throw this.failure
+    if (!this.isOpen) throw this.closed()
   }
 
-  #closed(): DiskError {
-    return new DiskError('DISK_CLOSED', `${this.#path} is closed`, { path: this.#path })
+  private closed(): DiskError {
+    return new DiskError('DISK_CLOSED', `${this.path} is closed`, { path: this.path })
   }
 
-  #short(offset: number, length: number): DiskError {
-    const data = { path: this.#path, offset, length, size: this.#size }
+  private short(offset: number, length: number): DiskError {
+    const data = { path: this.path, offset, length, size: this.byteLength }
     return new DiskError(
       'DISK_SHORT_READ',
-      `cannot read ${length} bytes at offset ${offset} of ${this.#path}, which has ${this.#size} bytes`,
+      `cannot read ${length} bytes at offset ${offset} of ${this.path}, which has ${this.byteLength} bytes`,
       data,
     )
   }

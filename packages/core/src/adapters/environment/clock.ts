@@ -23,59 +23,59 @@ interface PendingTimer {
 /** A clock that advances only when a test advances it. */
 export class ManualClock implements Clock {
   readonly manual = true
-  #now: number
-  #elapsed = 0
-  #order = 0
-  #pending: PendingTimer[] = []
+  private time: number
+  private elapsed = 0
+  private order = 0
+  private pending: PendingTimer[] = []
 
   /** @param start the initial time in milliseconds since the epoch; default: January 1, 2025, UTC */
   constructor(start = Date.UTC(2025, 0, 1)) {
-    this.#now = start
+    this.time = start
   }
 
   now(): number {
-    return this.#now
+    return this.time
   }
 
   monotonic(): number {
-    return this.#elapsed
+    return this.elapsed
   }
 
   setTimer(delay: number, task: () => void): Timer {
-    const pending: PendingTimer = { due: this.#elapsed + Math.max(0, delay), order: this.#order++, task }
-    this.#pending.push(pending)
+    const pending: PendingTimer = { due: this.elapsed + Math.max(0, delay), order: this.order++, task }
+    this.pending.push(pending)
     return {
       cancel: () => {
-        this.#pending = this.#pending.filter((other) => other !== pending)
+        this.pending = this.pending.filter((other) => other !== pending)
       },
     }
   }
 
   /** Advances time. Due timers, including those that they set, run in order, each with the clock at its due time. */
   advance(milliseconds: number): void {
-    const end = this.#elapsed + Math.max(0, milliseconds)
-    for (let next = this.#first(end); next !== undefined; next = this.#first(end)) {
-      this.#pending = this.#pending.filter((other) => other !== next)
-      this.#move(next.due)
+    const end = this.elapsed + Math.max(0, milliseconds)
+    for (let next = this.first(end); next !== undefined; next = this.first(end)) {
+      this.pending = this.pending.filter((other) => other !== next)
+      this.move(next.due)
       next.task()
     }
-    this.#move(end)
+    this.move(end)
   }
 
   /** Sets the wall clock, as an operator might. Timers and `monotonic` are not affected. */
   setTime(now: number): void {
-    this.#now = now
+    this.time = now
   }
 
   /** The time until the next timer in milliseconds, or undefined if no timer is set. */
   get untilNext(): number | undefined {
-    const next = this.#first(Number.POSITIVE_INFINITY)
-    return next && next.due - this.#elapsed
+    const next = this.first(Number.POSITIVE_INFINITY)
+    return next && next.due - this.elapsed
   }
 
-  #first(limit: number): PendingTimer | undefined {
+  private first(limit: number): PendingTimer | undefined {
     let first: PendingTimer | undefined
-    for (const pending of this.#pending) {
+    for (const pending of this.pending) {
       if (pending.due > limit) continue
       if (first === undefined || pending.due < first.due || (pending.due === first.due && pending.order < first.order))
         first = pending
@@ -83,9 +83,9 @@ export class ManualClock implements Clock {
     return first
   }
 
-  #move(elapsed: number): void {
-    this.#now += elapsed - this.#elapsed
-    this.#elapsed = elapsed
+  private move(elapsed: number): void {
+    this.time += elapsed - this.elapsed
+    this.elapsed = elapsed
   }
 }
 

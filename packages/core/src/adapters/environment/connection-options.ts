@@ -48,16 +48,16 @@ export const tlsSchema = {
 
 /** Resolves the options with which a plugin connects to a server, which may refer to files and environment variables. */
 export class ConnectionOptionReader {
-  readonly #base: string | undefined
-  readonly #invalid: (message: string) => Error
+  private readonly base: string | undefined
+  private readonly invalid: (message: string) => Error
 
   /**
    * @param base `PluginContext.base`
    * @param invalid creates the error for an option that is wrong or cannot be read
    */
   constructor(base: string | undefined, invalid: (message: string) => Error) {
-    this.#base = base
-    this.#invalid = invalid
+    this.base = base
+    this.invalid = invalid
   }
 
   /**
@@ -67,9 +67,9 @@ export class ConnectionOptionReader {
   secret(given: Secret, option: string): () => string {
     const get = (): string => {
       if (typeof given === 'string') return given
-      if ('file' in given) return this.#read(given.file, option).replace(/\r?\n$/, '')
+      if ('file' in given) return this.read(given.file, option).replace(/\r?\n$/, '')
       const value = process.env[given.env]
-      if (value === undefined) throw this.#invalid(`${option}: the environment variable ${given.env} is not set`)
+      if (value === undefined) throw this.invalid(`${option}: the environment variable ${given.env} is not set`)
       return value
     }
     get()
@@ -81,8 +81,8 @@ export class ConnectionOptionReader {
     if (tls === undefined || tls === false) return undefined
     if (tls === true) return {}
     if ((tls.certificate === undefined) !== (tls.key === undefined))
-      throw this.#invalid('tls.certificate and tls.key must be set together')
-    const pem = (given: string, option: string): string => (given.includes('-----BEGIN') ? given : this.#read(given, option))
+      throw this.invalid('tls.certificate and tls.key must be set together')
+    const pem = (given: string, option: string): string => (given.includes('-----BEGIN') ? given : this.read(given, option))
     return {
       ...(tls.ca === undefined ? {} : { ca: pem(tls.ca, 'tls.ca') }),
       ...(tls.certificate === undefined ? {} : { cert: pem(tls.certificate, 'tls.certificate') }),
@@ -92,12 +92,12 @@ export class ConnectionOptionReader {
     }
   }
 
-  #read(path: string, option: string): string {
-    const file = this.#base === undefined ? path : fileURLToPath(new URL(path, this.#base))
+  private read(path: string, option: string): string {
+    const file = this.base === undefined ? path : fileURLToPath(new URL(path, this.base))
     try {
       return readFileSync(file, 'utf8')
     } catch (error) {
-      throw this.#invalid(`${option}: ${file} cannot be read: ${messageOf(error)}`)
+      throw this.invalid(`${option}: ${file} cannot be read: ${messageOf(error)}`)
     }
   }
 }

@@ -10,17 +10,17 @@ export class Handlers {
   readonly messages = new Map<string, MessageHandler>()
   readonly requests = new Map<string, RequestHandler>()
   readonly streams = new Map<string, StreamHandler>()
-  readonly #self: string
+  private readonly self: string
 
   constructor(self: string) {
-    this.#self = self
+    this.self = self
   }
 
   /** @throws TransportError TRANSPORT_BAD_HANDLER if a handler is already registered */
   register<H>(handlers: Map<string, H>, service: string, channel: string, handler: H): void {
     const key = serviceKey(service, channel)
     if (handlers.has(key)) {
-      const message = `${this.#self} already has a handler for ${service} of ${channel}`
+      const message = `${this.self} already has a handler for ${service} of ${channel}`
       throw new TransportError('TRANSPORT_BAD_HANDLER', message, { service, channel })
     }
     handlers.set(key, handler)

@@ -26,8 +26,8 @@ const MESSAGES_PER_TICK = 256
  */
 export class InProcessHub {
   readonly limits: Required<HubOptions>
-  readonly #nodes = new Map<string, InProcessTransport>()
-  readonly #partitions = new Set<string>()
+  private readonly nodes = new Map<string, InProcessTransport>()
+  private readonly partitions = new Set<string>()
 
   constructor(options: HubOptions = {}) {
     this.limits = { maxMessageBytes: 128 << 20, maxQueue: 4096, maxRequests: 4096, ...options }
@@ -44,98 +44,98 @@ export class InProcessHub {
 
   /** Makes a running node present another identity from now on, after its certificate was renewed. */
   rotate({ name, identity }: RemoteNode): void {
-    this.#nodes.get(name)?.rotate({ name, identity })
+    this.nodes.get(name)?.rotate({ name, identity })
   }
 
   /** Partitions two nodes, for tests. Messages are lost, requests fail and streams end. */
   cut(a: string, b: string): void {
-    this.#partitions.add(linkKey(a, b))
-    this.#nodes.get(a)?.dropLinks(b)
-    this.#nodes.get(b)?.dropLinks(a)
+    this.partitions.add(linkKey(a, b))
+    this.nodes.get(a)?.dropLinks(b)
+    this.nodes.get(b)?.dropLinks(a)
   }
 
   /** Heals the partition between two nodes, or all partitions if called without arguments. */
   heal(a?: string, b?: string): void {
-    if (a === undefined || b === undefined) this.#partitions.clear()
-    else this.#partitions.delete(linkKey(a, b))
+    if (a === undefined || b === undefined) this.partitions.clear()
+    else this.partitions.delete(linkKey(a, b))
   }
 
   /** @internal */
   add(transport: InProcessTransport): void {
-    const known = this.#nodes.get(transport.self)
+    const known = this.nodes.get(transport.self)
     if (known !== undefined && known !== transport) {
       throw new TransportError('TRANSPORT_BAD_HANDLER', `two nodes have the name ${transport.self}`, { node: transport.self })
     }
-    this.#nodes.set(transport.self, transport)
+    this.nodes.set(transport.self, transport)
   }
 
   /** @internal */
   drop(transport: InProcessTransport): void {
-    if (this.#nodes.get(transport.self) === transport) this.#nodes.delete(transport.self)
-    for (const other of this.#nodes.values()) other.dropLinks(transport.self)
+    if (this.nodes.get(transport.self) === transport) this.nodes.delete(transport.self)
+    for (const other of this.nodes.values()) other.dropLinks(transport.self)
   }
 
   /** @internal */
   find(from: string, to: string): InProcessTransport | undefined {
-    return this.#partitions.has(linkKey(from, to)) ? undefined : this.#nodes.get(to)
+    return this.partitions.has(linkKey(from, to)) ? undefined : this.nodes.get(to)
   }
 }
 
 class InProcessTransport implements Transport {
   readonly self: string
-  readonly #hub: InProcessHub
-  #identity: RemoteNode
-  readonly #dropped: Counter
-  readonly #handlers: Handlers
+  private readonly hub: InProcessHub
+  private identity: RemoteNode
+  private readonly dropped: Counter
+  private readonly handlers: Handlers
   /** The queued one-way messages, by sender. */
-  readonly #inbox = new Map<string, { readonly from: RemoteNode; readonly key: string; readonly message: Uint8Array }[]>()
+  private readonly inbox = new Map<string, { readonly from: RemoteNode; readonly key: string; readonly message: Uint8Array }[]>()
   /** The in-flight requests and streams, by remote node. */
-  readonly #links = new Map<string, Set<AbortController>>()
-  #draining = false
-  #started = false
+  private readonly links = new Map<string, Set<AbortController>>()
+  private draining = false
+  private started = false
 
   constructor(hub: InProcessHub, identity: RemoteNode, metrics: Metrics, handlers: Handlers) {
     this.self = identity.name
-    this.#hub = hub
-    this.#handlers = handlers
-    this.#identity = identity
-    this.#dropped = metrics.counter(
+    this.hub = hub
+    this.handlers = handlers
+    this.identity = identity
+    this.dropped = metrics.counter(
       'heddle_transport_dropped_messages_total',
       'One-way messages dropped because the receiver was slow',
     )
   }
 
   async start(): Promise<void> {
-    this.#hub.add(this)
-    this.#started = true
+    this.hub.add(this)
+    this.started = true
   }
 
   async stop(): Promise<void> {
-    if (!this.#started) return
-    this.#started = false
-    this.#hub.drop(this)
-    for (const to of [...this.#links.keys()]) this.dropLinks(to)
-    this.#inbox.clear()
+    if (!this.started) return
+    this.started = false
+    this.hub.drop(this)
+    for (const to of [...this.links.keys()]) this.dropLinks(to)
+    this.inbox.clear()
   }
 
   send(route: Route, message: Uint8Array): void {
-    this.#checkSize(message)
-    if (!this.#started) return
-    this.#hub.find(this.self, route.to)?.receive(this.#identity, serviceKey(route.service, route.channel), message)
+    this.checkSize(message)
+    if (!this.started) return
+    this.hub.find(this.self, route.to)?.receive(this.identity, serviceKey(route.service, route.channel), message)
   }
 
   onMessage(service: string, channel: string, handler: MessageHandler): void {
-    this.#handlers.register(this.#handlers.messages, service, channel, handler)
+    this.handlers.register(this.handlers.messages, service, channel, handler)
   }
 
   async request(route: Route, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    const { target, link, end } = this.#open(route, message, signal)
+    const { target, link, end } = this.open(route, message, signal)
     try {
       // As on a network, the handler never runs synchronously within the caller's call.
       await undefined
-      const handler = target.#handlers.requests.get(serviceKey(route.service, route.channel))
+      const handler = target.handlers.requests.get(serviceKey(route.service, route.channel))
       if (handler === undefined) throw noService(route)
-      return await raceAbort(handler(this.#identity, message, link.signal), link)
+      return await raceAbort(handler(this.identity, message, link.signal), link)
     } catch (error) {
       throw remoteError(error, route, link)
     } finally {
@@ -144,21 +144,21 @@ class InProcessTransport implements Transport {
   }
 
   onRequest(service: string, channel: string, handler: RequestHandler): void {
-    this.#handlers.register(this.#handlers.requests, service, channel, handler)
+    this.handlers.register(this.handlers.requests, service, channel, handler)
   }
 
   async *stream(route: Route, message: Uint8Array, signal?: AbortSignal): AsyncIterable<Uint8Array> {
-    const { target, link, end } = this.#open(route, message, signal)
+    const { target, link, end } = this.open(route, message, signal)
     let items: AsyncIterator<Uint8Array> | undefined
     try {
       await undefined
-      const handler = target.#handlers.streams.get(serviceKey(route.service, route.channel))
+      const handler = target.handlers.streams.get(serviceKey(route.service, route.channel))
       if (handler === undefined) throw noService(route)
-      items = handler(this.#identity, message, link.signal)[Symbol.asyncIterator]()
+      items = handler(this.identity, message, link.signal)[Symbol.asyncIterator]()
       for (;;) {
         const item = await raceAbort(items.next(), link)
         if (item.done === true) return
-        this.#checkSize(item.value)
+        this.checkSize(item.value)
         yield item.value
       }
     } catch (error) {
@@ -172,20 +172,20 @@ class InProcessTransport implements Transport {
   }
 
   onStream(service: string, channel: string, handler: StreamHandler): void {
-    this.#handlers.register(this.#handlers.streams, service, channel, handler)
+    this.handlers.register(this.handlers.streams, service, channel, handler)
   }
 
   withdraw(service: string, channel: string): void {
-    this.#handlers.withdraw(service, channel)
+    this.handlers.withdraw(service, channel)
   }
 
   rotate(identity: RemoteNode): void {
-    this.#identity = identity
+    this.identity = identity
   }
 
   /** Fails everything that is in flight with another node. */
   dropLinks(to: string): void {
-    for (const link of this.#links.get(to) ?? []) {
+    for (const link of this.links.get(to) ?? []) {
       link.abort(
         new TransportError('TRANSPORT_CLOSED', `the connection between ${this.self} and ${to} was closed`, {
           from: this.self,
@@ -193,40 +193,40 @@ class InProcessTransport implements Transport {
         }),
       )
     }
-    this.#inbox.delete(to)
+    this.inbox.delete(to)
   }
 
   /** Queues a one-way message from another node. */
   receive(from: RemoteNode, key: string, message: Uint8Array): void {
-    let queue = this.#inbox.get(from.name)
+    let queue = this.inbox.get(from.name)
     if (queue === undefined) {
       queue = []
-      this.#inbox.set(from.name, queue)
+      this.inbox.set(from.name, queue)
     }
-    if (queue.length >= this.#hub.limits.maxQueue) {
+    if (queue.length >= this.hub.limits.maxQueue) {
       queue.shift()
-      this.#dropped.add()
+      this.dropped.add()
     }
     queue.push({ from, key, message })
-    if (this.#draining) return
-    this.#draining = true
-    microtask(() => this.#drain())
+    if (this.draining) return
+    this.draining = true
+    microtask(() => this.drain())
   }
 
-  #drain(): void {
+  private drain(): void {
     let left = MESSAGES_PER_TICK
-    for (const [name, queue] of this.#inbox) {
-      this.#inbox.delete(name)
+    for (const [name, queue] of this.inbox) {
+      this.inbox.delete(name)
       for (let i = 0; i < queue.length; i++) {
         if (left-- === 0) {
           const rest = queue.slice(i)
-          this.#inbox.set(name, rest.concat(this.#inbox.get(name) ?? []))
-          setImmediate(() => this.#drain())
+          this.inbox.set(name, rest.concat(this.inbox.get(name) ?? []))
+          setImmediate(() => this.drain())
           return
         }
         const { from, key, message } = queue[i]!
         try {
-          this.#handlers.messages.get(key)?.(from, message)
+          this.handlers.messages.get(key)?.(from, message)
         } catch (error) {
           // Rethrow asynchronously. The handler's error crashes the process like any uncaught error, but does not
           // interrupt delivery.
@@ -236,30 +236,30 @@ class InProcessTransport implements Transport {
         }
       }
     }
-    this.#draining = false
+    this.draining = false
   }
 
-  #open(
+  private open(
     route: Route,
     message: Uint8Array,
     signal: AbortSignal | undefined,
   ): { target: InProcessTransport; link: AbortController; end(): void } {
-    this.#checkSize(message)
-    if (!this.#started) throw new TransportError('TRANSPORT_CLOSED', `${this.self} is stopped`, { node: this.self })
+    this.checkSize(message)
+    if (!this.started) throw new TransportError('TRANSPORT_CLOSED', `${this.self} is stopped`, { node: this.self })
     if (signal?.aborted === true) throw aborted(route, signal)
-    const target = this.#hub.find(this.self, route.to)
+    const target = this.hub.find(this.self, route.to)
     if (target === undefined) {
       throw new TransportError('TRANSPORT_UNREACHABLE', `${this.self} cannot reach ${route.to}`, {
         from: this.self,
         to: route.to,
       })
     }
-    let links = this.#links.get(route.to)
+    let links = this.links.get(route.to)
     if (links === undefined) {
       links = new Set()
-      this.#links.set(route.to, links)
+      this.links.set(route.to, links)
     }
-    if (links.size >= this.#hub.limits.maxRequests) {
+    if (links.size >= this.hub.limits.maxRequests) {
       throw new TransportError('TRANSPORT_BUSY', `${links.size} requests from ${this.self} to ${route.to} are in flight`, {
         to: route.to,
       })
@@ -275,8 +275,8 @@ class InProcessTransport implements Transport {
     return { target, link, end }
   }
 
-  #checkSize(message: Uint8Array): void {
-    const { maxMessageBytes } = this.#hub.limits
+  private checkSize(message: Uint8Array): void {
+    const { maxMessageBytes } = this.hub.limits
     if (message.length > maxMessageBytes) {
       const data = { bytes: message.length, limit: maxMessageBytes }
       throw new TransportError(

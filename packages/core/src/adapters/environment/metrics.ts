@@ -17,40 +17,40 @@ export function withLabels(metrics: Metrics, given: Labels): Metrics {
 
 /** In-memory metrics for tests, which can be read by name and labels. */
 export class MemoryMetrics implements Metrics {
-  readonly #values = new Map<string, number>()
-  readonly #observed = new Map<string, number[]>()
+  private readonly values = new Map<string, number>()
+  private readonly observations = new Map<string, number[]>()
 
   counter(name: string, _help: string, labels?: Labels): Counter {
     const key = instrumentKey(name, labels)
-    return { add: (value = 1) => void this.#values.set(key, (this.#values.get(key) ?? 0) + value) }
+    return { add: (value = 1) => void this.values.set(key, (this.values.get(key) ?? 0) + value) }
   }
 
   gauge(name: string, _help: string, labels?: Labels): Gauge {
     const key = instrumentKey(name, labels)
-    return { set: (value) => void this.#values.set(key, value) }
+    return { set: (value) => void this.values.set(key, value) }
   }
 
   histogram(name: string, _help: string, labels?: Labels): Histogram {
     const key = instrumentKey(name, labels)
     return {
       observe: (value) => {
-        const observed = this.#observed.get(key) ?? []
+        const observed = this.observations.get(key) ?? []
         // Keep only the latest thousand values, so that a long test uses bounded memory.
         if (observed.length >= 1000) observed.shift()
         observed.push(value)
-        this.#observed.set(key, observed)
+        this.observations.set(key, observed)
       },
     }
   }
 
   /** Returns the value of a counter or gauge, or undefined if it was never updated. */
   value(name: string, labels?: Labels): number | undefined {
-    return this.#values.get(instrumentKey(name, labels))
+    return this.values.get(instrumentKey(name, labels))
   }
 
   /** Returns the most recent values observed by a histogram. */
   observed(name: string, labels?: Labels): readonly number[] {
-    return this.#observed.get(instrumentKey(name, labels)) ?? []
+    return this.observations.get(instrumentKey(name, labels)) ?? []
   }
 }
 

@@ -19,86 +19,86 @@ const MAX_BUFFERED_BYTES = 1024 * 1024
 const STANDARD_FIELDS = ['level', 'time', 'msg']
 
 class PinoLogger implements Logger {
-  readonly #root: Pino
-  readonly #levels: LogLevels
-  readonly #fields: Readonly<Record<string, unknown>>
+  private readonly root: Pino
+  private readonly logLevels: LogLevels
+  private readonly fields: Readonly<Record<string, unknown>>
   /** The field names that a log call may not override. */
-  readonly #reserved: readonly string[]
-  readonly #pino: Pino
-  #version: number
+  private readonly reserved: readonly string[]
+  private readonly pino: Pino
+  private version: number
 
   constructor(root: Pino, levels: LogLevels, fields: Readonly<Record<string, unknown>> = {}) {
-    this.#root = root
-    this.#levels = levels
-    this.#fields = fields
-    this.#reserved = [...STANDARD_FIELDS, ...Object.keys(fields)]
-    this.#pino = root.child(fields, { level: levels.of(this.#subsystem) })
-    this.#version = levels.version
+    this.root = root
+    this.logLevels = levels
+    this.fields = fields
+    this.reserved = [...STANDARD_FIELDS, ...Object.keys(fields)]
+    this.pino = root.child(fields, { level: levels.of(this.subsystem) })
+    this.version = levels.version
   }
 
   /** The levels shared by a root logger and all its children. They can be changed at runtime. */
   get levels(): LogLevels {
-    return this.#levels
+    return this.logLevels
   }
 
   trace(fields: object, message: string): void {
-    this.#log('trace', fields, message)
+    this.log('trace', fields, message)
   }
   debug(fields: object, message: string): void {
-    this.#log('debug', fields, message)
+    this.log('debug', fields, message)
   }
   info(fields: object, message: string): void {
-    this.#log('info', fields, message)
+    this.log('info', fields, message)
   }
   warn(fields: object, message: string): void {
-    this.#log('warn', fields, message)
+    this.log('warn', fields, message)
   }
   error(fields: object, message: string): void {
-    this.#log('error', fields, message)
+    this.log('error', fields, message)
   }
   fatal(fields: object, message: string): void {
-    this.#log('fatal', fields, message)
+    this.log('fatal', fields, message)
   }
 
   child(fields: { subsystem?: string; [field: string]: unknown }): Logger {
-    return new PinoLogger(this.#root, this.#levels, { ...this.#fields, ...this.#withoutConflicts(fields, STANDARD_FIELDS) })
+    return new PinoLogger(this.root, this.logLevels, { ...this.fields, ...this.withoutConflicts(fields, STANDARD_FIELDS) })
   }
 
   isEnabled(level: LogLevel): boolean {
-    return this.#current().isLevelEnabled(level)
+    return this.current().isLevelEnabled(level)
   }
 
-  get #subsystem(): string | undefined {
-    return this.#fields.subsystem as string | undefined
+  private get subsystem(): string | undefined {
+    return this.fields.subsystem as string | undefined
   }
 
-  #log(level: LogLevel, fields: object, message: string): void {
-    const pino = this.#current()
-    if (pino.isLevelEnabled(level)) pino[level](this.#withoutConflicts(fields, this.#reserved), message)
+  private log(level: LogLevel, fields: object, message: string): void {
+    const pino = this.current()
+    if (pino.isLevelEnabled(level)) pino[level](this.withoutConflicts(fields, this.reserved), message)
   }
 
   /**
    * Renames conflicting fields to `other_NAME`. Pino would write the key twice, and a reader would attribute the line
    * to another node.
    */
-  #withoutConflicts(fields: object, taken: readonly string[]): object {
+  private withoutConflicts(fields: object, taken: readonly string[]): object {
     // Untyped JavaScript may log without fields.
     let own = (fields ?? {}) as Record<string, unknown>
     for (const name of taken) {
       if (!Object.hasOwn(own, name)) continue
       const { [name]: value, ...others } = own
-      own = value === this.#fields[name] ? others : { ...others, [`other_${name}`]: value }
+      own = value === this.fields[name] ? others : { ...others, [`other_${name}`]: value }
     }
     return own
   }
 
-  #current(): Pino {
-    const { version } = this.#levels
-    if (this.#version !== version) {
-      this.#version = version
-      this.#pino.level = this.#levels.of(this.#subsystem)
+  private current(): Pino {
+    const { version } = this.logLevels
+    if (this.version !== version) {
+      this.version = version
+      this.pino.level = this.logLevels.of(this.subsystem)
     }
-    return this.#pino
+    return this.pino
   }
 }
 

@@ -6,19 +6,19 @@ const POOL_BYTES = 4096
 
 /** Random numbers from the operating system, suitable for keys and nonces. */
 class SystemRandom implements Random {
-  readonly #pool = Buffer.allocUnsafeSlow(POOL_BYTES)
-  #used = POOL_BYTES
+  private readonly pool = Buffer.allocUnsafeSlow(POOL_BYTES)
+  private used = POOL_BYTES
 
   bytes(length: number): Uint8Array {
     if (length > POOL_BYTES / 4) return randomFillSync(new Uint8Array(length))
-    if (this.#used + length > POOL_BYTES) {
-      randomFillSync(this.#pool)
-      this.#used = 0
+    if (this.used + length > POOL_BYTES) {
+      randomFillSync(this.pool)
+      this.used = 0
     }
-    const bytes = new Uint8Array(this.#pool.subarray(this.#used, this.#used + length))
+    const bytes = new Uint8Array(this.pool.subarray(this.used, this.used + length))
     // Erase the returned bytes from the pool, because they may be the caller's secret.
-    this.#pool.fill(0, this.#used, this.#used + length)
-    this.#used += length
+    this.pool.fill(0, this.used, this.used + length)
+    this.used += length
     return bytes
   }
 
@@ -39,9 +39,9 @@ class SystemRandom implements Random {
  */
 class SeededRandom implements Random {
   readonly #key: Uint8Array
-  #counter = 0
-  #block = new Uint8Array(0)
-  #used = 0
+  private counter = 0
+  private block = new Uint8Array(0)
+  private used = 0
 
   constructor(key: Uint8Array) {
     this.#key = key
@@ -50,11 +50,11 @@ class SeededRandom implements Random {
   bytes(length: number): Uint8Array {
     const bytes = new Uint8Array(length)
     for (let done = 0; done < length; ) {
-      if (this.#used === this.#block.length) this.#next()
-      const part = this.#block.subarray(this.#used, this.#used + length - done)
+      if (this.used === this.block.length) this.next()
+      const part = this.block.subarray(this.used, this.used + length - done)
       bytes.set(part, done)
       done += part.length
-      this.#used += part.length
+      this.used += part.length
     }
     return bytes
   }
@@ -67,11 +67,11 @@ class SeededRandom implements Random {
     return new SeededRandom(createHash('sha256').update(this.#key).update('\0fork\0').update(label).digest())
   }
 
-  #next(): void {
+  private next(): void {
     const counter = Buffer.alloc(8)
-    counter.writeBigUInt64BE(BigInt(this.#counter++))
-    this.#block = new Uint8Array(createHash('sha256').update(this.#key).update(counter).digest())
-    this.#used = 0
+    counter.writeBigUInt64BE(BigInt(this.counter++))
+    this.block = new Uint8Array(createHash('sha256').update(this.#key).update(counter).digest())
+    this.used = 0
   }
 }
 

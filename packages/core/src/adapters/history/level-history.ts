@@ -15,20 +15,20 @@ const SAVE_POINT = 'p'
  * the block store.
  */
 export class LevelHistory implements HistoryStore {
-  readonly #store: LevelStore
-  readonly #path: string
-  #savePoint: number | undefined
-  #batch: LevelBatch | undefined
-  #blocks = 0
-  #records = 0
+  private readonly store: LevelStore
+  private readonly path: string
+  private saved: number | undefined
+  private batch: LevelBatch | undefined
+  private blocks = 0
+  private records = 0
   /** The last write that was started. Writes are sequential. */
-  #writing: Promise<void> = Promise.resolve()
+  private writing: Promise<void> = Promise.resolve()
 
   private constructor(store: LevelStore, path: string) {
-    this.#store = store
-    this.#path = path
+    this.store = store
+    this.path = path
     const savePoint = store.getText(SAVE_POINT)
-    this.#savePoint = savePoint === undefined ? undefined : Number(savePoint)
+    this.saved = savePoint === undefined ? undefined : Number(savePoint)
   }
 
   /** Opens or creates the history in a folder. Throws HistoryError; after HISTORY_CORRUPT it can be rebuilt from the blocks. */
@@ -49,21 +49,21 @@ export class LevelHistory implements HistoryStore {
   }
 
   savePoint(): number | undefined {
-    return this.#savePoint
+    return this.saved
   }
 
   async commit(blockNumber: number, writes: readonly HistoryWrite[]): Promise<void> {
     try {
-      this.#batch ??= this.#store.batch()
+      this.batch ??= this.store.batch()
       for (const { namespace, key, txNumber } of writes) {
-        this.#batch.put(`h${nameKey(namespace)}${nameKey(key)}${numberKey(blockNumber)}${numberKey(txNumber)}`, '')
+        this.batch.put(`h${nameKey(namespace)}${nameKey(key)}${numberKey(blockNumber)}${numberKey(txNumber)}`, '')
       }
-      this.#savePoint = blockNumber
-      this.#blocks++
-      this.#records += writes.length
-      if (this.#blocks >= BLOCKS_PER_BATCH || this.#records >= RECORDS_PER_BATCH) await this.#write()
+      this.saved = blockNumber
+      this.blocks++
+      this.records += writes.length
+      if (this.blocks >= BLOCKS_PER_BATCH || this.records >= RECORDS_PER_BATCH) await this.write()
     } catch (error) {
-      throw historyError(error, this.#path)
+      throw historyError(error, this.path)
     }
   }
 
@@ -72,33 +72,33 @@ export class LevelHistory implements HistoryStore {
     // Number keys start with a letter or digit, so all of them sort before a tilde.
     const end = before === undefined ? `${prefix}~` : prefix + numberKey(before.blockNumber) + numberKey(before.txNumber)
     try {
-      await this.#write()
-      const keys = await this.#store.db.keys({ gte: prefix, lt: end, reverse: true, limit: count }).all()
+      await this.write()
+      const keys = await this.store.db.keys({ gte: prefix, lt: end, reverse: true, limit: count }).all()
       return keys.map((stored) => {
         const block = parseNumberKey(stored, prefix.length)
         return { blockNumber: block.value, txNumber: parseNumberKey(stored, block.end).value }
       })
     } catch (error) {
-      throw historyError(error, this.#path)
+      throw historyError(error, this.path)
     }
   }
 
   async close(): Promise<void> {
     // Blocks that fail to be written are replayed at the next start.
-    await this.#write().catch(() => {})
-    await this.#store.close()
+    await this.write().catch(() => {})
+    await this.store.close()
   }
 
   /** Resolves when all committed blocks are in LevelDB. */
-  #write(): Promise<void> {
-    const batch = this.#batch
-    if (batch === undefined) return this.#writing
-    this.#batch = undefined
-    this.#blocks = 0
-    this.#records = 0
-    batch.put(SAVE_POINT, `${this.#savePoint}`)
-    this.#writing = this.#writing.then(() => this.#store.write(batch))
-    return this.#writing
+  private write(): Promise<void> {
+    const batch = this.batch
+    if (batch === undefined) return this.writing
+    this.batch = undefined
+    this.blocks = 0
+    this.records = 0
+    batch.put(SAVE_POINT, `${this.saved}`)
+    this.writing = this.writing.then(() => this.store.write(batch))
+    return this.writing
   }
 }
 

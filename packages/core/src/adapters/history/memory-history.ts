@@ -4,29 +4,29 @@ import { type Height, isAbove } from '../../ports/state-db.ts'
 /** In-memory key history, for networks whose blocks are in memory too. */
 export class MemoryHistory implements HistoryStore {
   /** Heights are stored oldest first. Most keys are written only once and have a single height instead of a list. */
-  readonly #namespaces = new Map<string, Map<string, Height | Height[]>>()
-  #savePoint: number | undefined
+  private readonly namespaces = new Map<string, Map<string, Height | Height[]>>()
+  private saved: number | undefined
 
   savePoint(): number | undefined {
-    return this.#savePoint
+    return this.saved
   }
 
   commit(blockNumber: number, writes: readonly HistoryWrite[]): void {
     let height: Height | undefined
     for (const { namespace, key, txNumber } of writes) {
       if (height?.txNumber !== txNumber) height = { blockNumber, txNumber }
-      const keys = this.#keysOf(namespace)
+      const keys = this.keysOf(namespace)
       const known = keys.get(key)
       if (known === undefined) keys.set(key, height)
       else if (Array.isArray(known)) {
         if (isAbove(height, known.at(-1)!)) known.push(height)
       } else if (isAbove(height, known)) keys.set(key, [known, height])
     }
-    this.#savePoint = blockNumber
+    this.saved = blockNumber
   }
 
   writes(namespace: string, key: string, count: number, before?: Height): readonly Height[] {
-    const known = this.#namespaces.get(namespace)?.get(key) ?? []
+    const known = this.namespaces.get(namespace)?.get(key) ?? []
     const heights = Array.isArray(known) ? known : [known]
     let end = heights.length
     if (before !== undefined) {
@@ -42,11 +42,11 @@ export class MemoryHistory implements HistoryStore {
 
   async close(): Promise<void> {}
 
-  #keysOf(namespace: string): Map<string, Height | Height[]> {
-    let keys = this.#namespaces.get(namespace)
+  private keysOf(namespace: string): Map<string, Height | Height[]> {
+    let keys = this.namespaces.get(namespace)
     if (keys === undefined) {
       keys = new Map()
-      this.#namespaces.set(namespace, keys)
+      this.namespaces.set(namespace, keys)
     }
     return keys
   }

@@ -12,43 +12,43 @@ interface Entry<V> {
  * recently used entries.
  */
 export class BytesCache<V> {
-  readonly #half: number
-  #young = new Map<number, Entry<V>[]>()
-  #old = new Map<number, Entry<V>[]>()
-  #count = 0
+  private readonly half: number
+  private young = new Map<number, Entry<V>[]>()
+  private old = new Map<number, Entry<V>[]>()
+  private count = 0
 
   constructor(capacity: number) {
-    this.#half = Math.max(1, capacity >> 1)
+    this.half = Math.max(1, capacity >> 1)
   }
 
   get(key: Uint8Array): V | undefined {
     const hash = sample(key)
-    const found = find(this.#young.get(hash), key)
+    const found = find(this.young.get(hash), key)
     if (found !== undefined) return found.value
-    const aged = find(this.#old.get(hash), key)
+    const aged = find(this.old.get(hash), key)
     if (aged === undefined) return undefined
-    this.#insert(hash, aged)
+    this.insert(hash, aged)
     return aged.value
   }
 
   /** Copies the key, because it may be a view of a larger buffer. */
   set(key: Uint8Array, value: V): void {
-    this.#insert(sample(key), { key: Uint8Array.from(key), value })
+    this.insert(sample(key), { key: Uint8Array.from(key), value })
   }
 
-  #insert(hash: number, entry: Entry<V>): void {
-    if (this.#count >= this.#half) {
-      this.#old = this.#young
-      this.#young = new Map()
-      this.#count = 0
+  private insert(hash: number, entry: Entry<V>): void {
+    if (this.count >= this.half) {
+      this.old = this.young
+      this.young = new Map()
+      this.count = 0
     }
-    const bucket = this.#young.get(hash)
-    if (bucket === undefined) this.#young.set(hash, [entry])
+    const bucket = this.young.get(hash)
+    if (bucket === undefined) this.young.set(hash, [entry])
     else {
       if (bucket.length >= MAX_BUCKET) bucket.shift()
       bucket.push(entry)
     }
-    this.#count++
+    this.count++
   }
 }
 

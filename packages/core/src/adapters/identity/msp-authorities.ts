@@ -39,26 +39,26 @@ export interface TrustedCertificate {
  */
 export class MspAuthorities {
   readonly mspId: string
-  readonly #crypto: CryptoProvider
-  readonly #pool: TrustPool
-  readonly #revocationLists: readonly RevocationList[]
+  private readonly crypto: CryptoProvider
+  private readonly pool: TrustPool
+  private readonly revocationLists: readonly RevocationList[]
   /** The reason why the MSP rejects every identity, if it does. */
   readonly closed: string | undefined
   /** The CAs that issued another CA. They may not issue member certificates. */
-  readonly #internal: readonly Certificate[]
-  readonly #hash: string
+  private readonly internal: readonly Certificate[]
+  private readonly hash: string
 
   /** Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
   constructor(config: FabricMSPConfig, crypto: CryptoProvider) {
     const mspId = config.name
     this.mspId = mspId
-    this.#crypto = crypto
+    this.crypto = crypto
     const family = config.cryptoConfig?.signatureHashFamily || 'SHA2'
     if (family !== 'SHA2') throw badConfig(mspId, `signature hash family ${family} is not supported, only SHA2`)
     const hashName = config.cryptoConfig?.identityIdentifierHashFunction || 'SHA256'
     const hash = HASH_FUNCTIONS[hashName]
     if (hash === undefined) throw badConfig(mspId, `unknown identity identifier hash function ${hashName}`)
-    this.#hash = hash
+    this.hash = hash
 
     if (config.rootCerts.length === 0) throw badConfig(mspId, 'it has no root certificate')
     const load = (pem: Uint8Array, what: string): Certificate => parsePem(mspId, pem, what)
@@ -76,20 +76,20 @@ export class MspAuthorities {
       // A root may also be listed here, as in a full chain file. The loop below checks that it is a trusted root.
       if (mayIssue(certificate) && verifySignedBy(certificate, certificate.publicKey, crypto))
         return withLowS(certificate, certificate.publicKey)
-      const chain = this.#uniqueChain(certificate, first)
+      const chain = this.uniqueChain(certificate, first)
       if (chain?.[1] === undefined) throw badConfig(mspId, `intermediate certificate ${i} has no unique valid chain to a root`)
       return withLowS(certificate, chain[1].publicKey)
     })
-    this.#pool = trustPool(lowRoots, lowIntermediates)
+    this.pool = trustPool(lowRoots, lowIntermediates)
 
-    this.#revocationLists = config.revocationList.map((bytes, i) => {
+    this.revocationLists = config.revocationList.map((bytes, i) => {
       try {
         return parseRevocationList(bytes)
       } catch (error) {
         throw badConfig(mspId, `revocation list ${i} cannot be parsed`, error)
       }
     })
-    const withoutIssuer = this.#revocationLists.findIndex(({ hasAuthorityKeyExtension }) => !hasAuthorityKeyExtension)
+    const withoutIssuer = this.revocationLists.findIndex(({ hasAuthorityKeyExtension }) => !hasAuthorityKeyExtension)
     if (withoutIssuer >= 0)
       this.closed = `revocation list ${withoutIssuer} does not identify its issuer: it has no authority key identifier (openssl ca -gencrl writes one with -crlexts)`
     const internal: Certificate[] = []
@@ -97,24 +97,24 @@ export class MspAuthorities {
       const name = authority.subject.commonName
       if (!authority.isCA) throw badConfig(mspId, `${name} is not a CA certificate`)
       if (authority.subjectKeyId === undefined) throw badConfig(mspId, `CA ${name} has no subject key identifier`)
-      const chain = this.#uniqueChain(authority, this.#pool)
+      const chain = this.uniqueChain(authority, this.pool)
       if (chain === undefined) throw badConfig(mspId, `CA ${name} has no unique valid chain`)
       if (chain.length > 1 && this.isRevoked(chain)) throw badConfig(mspId, `CA ${name} is revoked`)
       internal.push(...chain.slice(1))
     }
-    this.#internal = internal
-    this.#checkTlsAuthorities(config)
+    this.internal = internal
+    this.checkTlsAuthorities(config)
   }
 
-  #uniqueChain(certificate: Certificate, pool: TrustPool): Certificate[] | undefined {
-    const chains = findChains(certificate, pool, this.#crypto)
+  private uniqueChain(certificate: Certificate, pool: TrustPool): Certificate[] | undefined {
+    const chains = findChains(certificate, pool, this.crypto)
     return chains.length === 1 ? chains[0] : undefined
   }
 
   /** Returns whether one of the CAs signed the certificate, which every member certificate requires. */
   isSignedByCa(outline: CertificateOutline): boolean {
-    return [...this.#pool.roots, ...this.#pool.intermediates].some(
-      ({ subject, publicKey }) => sameBytes(subject.raw, outline.issuer) && verifySignedBy(outline, publicKey, this.#crypto),
+    return [...this.pool.roots, ...this.pool.intermediates].some(
+      ({ subject, publicKey }) => sameBytes(subject.raw, outline.issuer) && verifySignedBy(outline, publicKey, this.crypto),
     )
   }
 
@@ -128,10 +128,10 @@ export class MspAuthorities {
         reason,
       })
     if (parsed.isCA) throw untrusted('a CA certificate cannot be used as an identity')
-    const chain = this.#uniqueChain(parsed, this.#pool)
+    const chain = this.uniqueChain(parsed, this.pool)
     const issuer = chain?.[1]
     if (chain === undefined || issuer === undefined) throw untrusted('there is no unique valid chain to a root')
-    if (this.#internal.some((authority) => sameBytes(authority.raw, issuer.raw)))
+    if (this.internal.some((authority) => sameBytes(authority.raw, issuer.raw)))
       throw untrusted(`its issuer ${issuer.subject.commonName} has intermediate CAs and may not issue member certificates itself`)
     const certificate = withLowS(parsed, issuer.publicKey)
     return { certificate, chain: [certificate, ...chain.slice(1)] }
@@ -148,24 +148,24 @@ export class MspAuthorities {
     const [certificate, issuer] = chain
     if (certificate === undefined || issuer?.subjectKeyId === undefined) return false
     const keyId = issuer.subjectKeyId
-    return this.#revocationLists.some(
+    return this.revocationLists.some(
       (list) =>
         list.revoked.has(certificate.serialNumber) &&
         list.authorityKeyId !== undefined &&
         sameBytes(list.authorityKeyId, keyId) &&
-        verifySignedBy(list, issuer.publicKey, this.#crypto),
+        verifySignedBy(list, issuer.publicKey, this.crypto),
     )
   }
 
   /** TLS CAs do not affect identities, but an invalid one is rejected, as in Fabric. */
-  #checkTlsAuthorities(config: FabricMSPConfig): void {
+  private checkTlsAuthorities(config: FabricMSPConfig): void {
     const load = (pem: Uint8Array): Certificate => parsePem(config.name, pem, 'a TLS CA certificate')
     const pool = trustPool(config.tlsRootCerts.map(load), config.tlsIntermediateCerts.map(load))
     for (const authority of [...pool.roots, ...pool.intermediates]) {
       const name = authority.subject.commonName
       if (!authority.isCA || authority.subjectKeyId === undefined)
         throw badConfig(config.name, `TLS certificate ${name} is not a CA certificate with a subject key identifier`)
-      const chain = this.#uniqueChain(authority, pool)
+      const chain = this.uniqueChain(authority, pool)
       if (chain === undefined) throw badConfig(config.name, `TLS CA ${name} has no unique valid chain`)
       if (chain.length > 1 && this.isRevoked(chain)) throw badConfig(config.name, `TLS CA ${name} is revoked`)
     }
@@ -173,12 +173,12 @@ export class MspAuthorities {
 
   /** Returns the hex digest of a certificate, which identifies an identity within its MSP. */
   fingerprint(certificate: Certificate): string {
-    return createHash(this.#hash).update(certificate.raw).digest('hex')
+    return createHash(this.hash).update(certificate.raw).digest('hex')
   }
 
   /** Returns the certifiers identifier: the hash of a chain without its leaf. */
   certifiersOf(authorities: readonly Certificate[]): Uint8Array {
-    const hash = createHash(this.#hash)
+    const hash = createHash(this.hash)
     for (const authority of authorities) hash.update(authority.raw)
     return hash.digest()
   }
@@ -189,11 +189,11 @@ export class MspAuthorities {
    */
   certifiersFor(pem: Uint8Array, what: string): Uint8Array {
     const parsed = parsePem(this.mspId, pem, what)
-    const known = [...this.#pool.roots, ...this.#pool.intermediates].find((authority) => sameBytes(authority.tbs, parsed.tbs))
+    const known = [...this.pool.roots, ...this.pool.intermediates].find((authority) => sameBytes(authority.tbs, parsed.tbs))
     if (known === undefined) throw badConfig(this.mspId, `the certificate of ${what} is not one of its CA certificates`)
-    if (this.#pool.roots.includes(known)) return this.certifiersOf([known])
-    const chain = this.#uniqueChain(known, this.#pool)
-    if (chain === undefined || this.#internal.includes(known))
+    if (this.pool.roots.includes(known)) return this.certifiersOf([known])
+    const chain = this.uniqueChain(known, this.pool)
+    if (chain === undefined || this.internal.includes(known))
       throw badConfig(this.mspId, `the certificate of ${what} does not belong to a CA that issues member certificates`)
     return this.certifiersOf(chain)
   }

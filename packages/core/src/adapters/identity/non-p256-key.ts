@@ -14,14 +14,14 @@ export class NonP256Key implements PublicKey {
   readonly raw: Uint8Array
   readonly isEd25519: boolean
   /** The curve's group order, or 0 for Ed25519. */
-  readonly #order: bigint
-  readonly #handle: KeyObject
+  private readonly order: bigint
+  private readonly handle: KeyObject
 
   private constructor(key: SubjectPublicKey) {
     this.raw = key.spki
     this.isEd25519 = key.algorithm === Oid.ED25519
-    this.#order = ORDERS[key.curve ?? ''] ?? 0n
-    this.#handle = keyObjectOf(key)
+    this.order = ORDERS[key.curve ?? ''] ?? 0n
+    this.handle = keyObjectOf(key)
   }
 
   /** Returns undefined for a P-256 key or an unsupported one. Throws if the point is not on its curve. */
@@ -33,13 +33,13 @@ export class NonP256Key implements PublicKey {
 
   /** Verifies on the libuv thread pool, because P-521 takes milliseconds and any client can send such signatures. */
   async verify(message: Uint8Array, signature: Uint8Array): Promise<boolean> {
-    if (this.isEd25519) return check(null, message, this.#handle, signature)
+    if (this.isEd25519) return check(null, message, this.handle, signature)
     const scalars = scalarsOf(signature)
-    if (scalars === undefined || scalars[1] > this.#order / 2n) return false
-    const digits = this.#order.toString(16).length
+    if (scalars === undefined || scalars[1] > this.order / 2n) return false
+    const digits = this.order.toString(16).length
     const [r, s] = scalars.map((scalar) => scalar.toString(16).padStart(digits + (digits % 2), '0')) as [string, string]
     if (r.length !== s.length) return false
-    return check('sha256', message, { key: this.#handle, dsaEncoding: 'ieee-p1363' }, Buffer.from(r + s, 'hex'))
+    return check('sha256', message, { key: this.handle, dsaEncoding: 'ieee-p1363' }, Buffer.from(r + s, 'hex'))
   }
 }
 

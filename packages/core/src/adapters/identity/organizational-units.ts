@@ -18,16 +18,16 @@ interface NodeUnit {
  * only clients and peers.
  */
 export class OrganizationalUnits {
-  readonly #mspId: string
-  readonly #required: readonly { readonly unit: string; readonly certifiers: Uint8Array }[]
-  readonly #nodes: readonly NodeUnit[]
+  private readonly mspId: string
+  private readonly required: readonly { readonly unit: string; readonly certifiers: Uint8Array }[]
+  private readonly nodes: readonly NodeUnit[]
   /** Whether NodeOUs determine roles. */
   readonly enforced: boolean
 
   /** Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
   constructor(config: FabricMSPConfig, authorities: MspAuthorities, { twoRoles = false }: MembershipRules) {
-    this.#mspId = config.name
-    this.#required = config.organizationalUnitIdentifiers.map((entry) => ({
+    this.mspId = config.name
+    this.required = config.organizationalUnitIdentifiers.map((entry) => ({
       unit: entry.organizationalUnitIdentifier,
       certifiers: authorities.certifiersFor(entry.certificate, `organizational unit ${entry.organizationalUnitIdentifier}`),
     }))
@@ -46,33 +46,33 @@ export class OrganizationalUnits {
       add(MSPRoleType.ADMIN, nodeOus?.adminOuIdentifier)
       add(MSPRoleType.ORDERER, nodeOus?.ordererOuIdentifier)
     }
-    this.#nodes = nodes
+    this.nodes = nodes
     this.enforced = nodeOus?.enable === true && nodes.length > 0
   }
 
   /** Whether there is a NodeOU for admins. */
   get hasAdminUnit(): boolean {
-    return this.#nodes.some((node) => node.role === MSPRoleType.ADMIN)
+    return this.nodes.some((node) => node.role === MSPRoleType.ADMIN)
   }
 
   /** Throws IdentityError (IDENTITY_BAD_ROLE). */
   check(units: readonly string[], certifiers: Uint8Array): void {
     const badRole = (reason: string): IdentityError =>
-      new IdentityError('IDENTITY_BAD_ROLE', `MSP ${this.#mspId}: ${reason}; the certificate has [${units.join(', ')}]`, {
-        mspId: this.#mspId,
+      new IdentityError('IDENTITY_BAD_ROLE', `MSP ${this.mspId}: ${reason}; the certificate has [${units.join(', ')}]`, {
+        mspId: this.mspId,
         reason,
         organizationalUnits: units,
       })
     if (
-      this.#required.length > 0 &&
-      !units.some((unit) => this.#required.some((entry) => entry.unit === unit && sameBytes(entry.certifiers, certifiers)))
+      this.required.length > 0 &&
+      !units.some((unit) => this.required.some((entry) => entry.unit === unit && sameBytes(entry.certifiers, certifiers)))
     )
       throw badRole('none of the required organizational units')
     if (!this.enforced) return
     let found = 0
     for (const unit of units) {
       // If two roles have the same unit, the last one applies, as in Fabric.
-      const node = this.#nodes.findLast((candidate) => candidate.unit === unit)
+      const node = this.nodes.findLast((candidate) => candidate.unit === unit)
       if (node === undefined) continue
       if (node.certifiers.length > 0 && !sameBytes(node.certifiers, certifiers))
         throw badRole(`organizational unit ${unit} is certified by the wrong CA`)
@@ -86,7 +86,7 @@ export class OrganizationalUnits {
   roles(units: readonly string[]): number {
     if (!this.enforced) return 0
     let roles = 0
-    for (const node of this.#nodes) if (units.includes(node.unit)) roles |= 1 << node.role
+    for (const node of this.nodes) if (units.includes(node.unit)) roles |= 1 << node.role
     return roles
   }
 }

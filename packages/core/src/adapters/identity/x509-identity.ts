@@ -15,7 +15,7 @@ export class X509Identity implements Identity {
   readonly certifiers: Uint8Array
   /** Bit n is set when the identity has role n of msp.MSPRole. */
   readonly roles: number
-  #attributes: Readonly<Record<string, string>> | undefined
+  private parsedAttributes: Readonly<Record<string, string>> | undefined
 
   constructor(fields: {
     mspId: string
@@ -41,7 +41,7 @@ export class X509Identity implements Identity {
   }
 
   get attributes(): Readonly<Record<string, string>> {
-    this.#attributes ??= fabricAttributes(this.certificate)
-    return this.#attributes
+    this.parsedAttributes ??= fabricAttributes(this.certificate)
+    return this.parsedAttributes
   }
 }

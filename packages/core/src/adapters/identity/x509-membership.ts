@@ -24,9 +24,9 @@ type Rejection = Pick<IdentityError, 'code' | 'message' | 'data'>
 export class X509Membership implements Membership {
   readonly mspIds: readonly string[]
   readonly closedMsps: ReadonlyMap<string, string>
-  readonly #msps: ReadonlyMap<string, X509Msp>
-  readonly #verdicts: BytesCache<X509Identity | Rejection>
-  readonly #checks = new WeakMap<Principal, PrincipalCheck>()
+  private readonly msps: ReadonlyMap<string, X509Msp>
+  private readonly verdicts: BytesCache<X509Identity | Rejection>
+  private readonly checks = new WeakMap<Principal, PrincipalCheck>()
 
   /** Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
   constructor(configs: readonly Uint8Array[], known: MspCache, cacheSize: number, rules: MembershipRules = {}) {
@@ -40,34 +40,34 @@ export class X509Membership implements Membership {
       if (same !== undefined && !sameBytes(same.config, config)) throw badConfig(msp.mspId, 'it has two conflicting definitions')
       if (same === undefined) msps.set(msp.mspId, { config, msp })
     }
-    this.#msps = new Map([...msps].map(([mspId, { msp }]) => [mspId, msp]))
+    this.msps = new Map([...msps].map(([mspId, { msp }]) => [mspId, msp]))
     this.mspIds = [...msps.keys()]
     this.closedMsps = new Map([...msps].flatMap(([mspId, { msp }]) => (msp.closed === undefined ? [] : [[mspId, msp.closed]])))
-    this.#verdicts = new BytesCache(cacheSize)
+    this.verdicts = new BytesCache(cacheSize)
   }
 
   identity(serialized: Uint8Array): X509Identity {
-    const known = this.#verdicts.get(serialized)
+    const known = this.verdicts.get(serialized)
     if (known instanceof X509Identity) return known
     if (known !== undefined) throw new IdentityError(known.code, known.message, known.data)
     try {
-      const identity = this.#validate(serialized)
-      this.#verdicts.set(serialized, identity)
+      const identity = this.validate(serialized)
+      this.verdicts.set(serialized, identity)
       return identity
     } catch (error) {
       if (error instanceof IdentityError && serialized.length <= MAX_IDENTITY_BYTES) {
         const { code, message, data } = error as IdentityError
-        this.#verdicts.set(serialized, { code, message, data })
+        this.verdicts.set(serialized, { code, message, data })
       }
       throw error
     }
   }
 
-  #validate(serialized: Uint8Array): X509Identity {
+  private validate(serialized: Uint8Array): X509Identity {
     // Copy the bytes, so that the cached identity does not retain the buffer of the message that carried it.
     const bytes = serialized.length <= MAX_IDENTITY_BYTES ? Uint8Array.from(serialized) : serialized
     const { mspid, idBytes } = decodeSerializedIdentity(bytes)
-    const msp = this.#msps.get(mspid)
+    const msp = this.msps.get(mspid)
     if (msp === undefined)
       throw new IdentityError(
         'IDENTITY_UNKNOWN_MSP',
@@ -81,12 +81,12 @@ export class X509Membership implements Membership {
 
   satisfies(identity: Identity, principal: Principal): boolean {
     if (!(identity instanceof X509Identity)) return false
-    const msp = this.#msps.get(identity.mspId)
+    const msp = this.msps.get(identity.mspId)
     if (msp === undefined) return false
-    let check = this.#checks.get(principal)
+    let check = this.checks.get(principal)
     if (check === undefined) {
       check = compilePrincipal(principal)
-      this.#checks.set(principal, check)
+      this.checks.set(principal, check)
     }
     return check(identity, msp)
   }

@@ -16,45 +16,45 @@ import { X509Identity } from './x509-identity.ts'
 /** One MSP of a channel, which validates its members and determines their roles. It is immutable. */
 export class X509Msp {
   readonly mspId: string
-  readonly #crypto: CryptoProvider
-  readonly #authorities: MspAuthorities
-  readonly #units: OrganizationalUnits
+  private readonly crypto: CryptoProvider
+  private readonly authorities: MspAuthorities
+  private readonly units: OrganizationalUnits
   /** The explicitly listed admin certificates, in low-S form. */
-  readonly #admins: readonly Certificate[]
+  private readonly admins: readonly Certificate[]
 
-  readonly #rules: MembershipRules
+  private readonly rules: MembershipRules
 
   /** Parses an encoded msp.FabricMSPConfig. Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
   constructor(configBytes: Uint8Array, crypto: CryptoProvider, rules: MembershipRules) {
     const config = decodeConfig(configBytes)
     if (config.name === '') throw badConfig('', 'the MSP has no identifier')
     this.mspId = config.name
-    this.#crypto = crypto
-    this.#rules = rules
-    this.#authorities = new MspAuthorities(config, crypto)
-    this.#units = new OrganizationalUnits(config, this.#authorities, rules)
-    this.#admins = config.admins.map((pem, i) => this.#loadAdmin(pem, `administrator ${i}`))
-    if (this.#admins.length === 0 && rules.twoRoles !== true && !(this.#units.enforced && this.#units.hasAdminUnit))
+    this.crypto = crypto
+    this.rules = rules
+    this.authorities = new MspAuthorities(config, crypto)
+    this.units = new OrganizationalUnits(config, this.authorities, rules)
+    this.admins = config.admins.map((pem, i) => this.loadAdmin(pem, `administrator ${i}`))
+    if (this.admins.length === 0 && rules.twoRoles !== true && !(this.units.enforced && this.units.hasAdminUnit))
       throw badConfig(this.mspId, 'it names no administrators and has no organizational unit for them')
   }
 
   /** The reason why the MSP rejects every identity, if it does. */
   get closed(): string | undefined {
-    return this.#authorities.closed
+    return this.authorities.closed
   }
 
-  #loadAdmin(pem: Uint8Array, what: string): Certificate {
+  private loadAdmin(pem: Uint8Array, what: string): Certificate {
     try {
-      const { certificate, chain } = this.#authorities.chainOf(parsePem(this.mspId, pem, what))
-      const key = memberKey(this.mspId, certificate, this.#crypto)
+      const { certificate, chain } = this.authorities.chainOf(parsePem(this.mspId, pem, what))
+      const key = memberKey(this.mspId, certificate, this.crypto)
       const units = certificate.subject.organizationalUnits
-      if (this.#units.enforced) {
-        if ((this.#units.roles(units) & ((1 << MSPRoleType.CLIENT) | (1 << MSPRoleType.ADMIN))) === 0)
+      if (this.units.enforced) {
+        if ((this.units.roles(units) & ((1 << MSPRoleType.CLIENT) | (1 << MSPRoleType.ADMIN))) === 0)
           throw badConfig(this.mspId, `${what} is neither client nor admin by its organizational units`)
       } else {
-        this.#checkKey(key, certificate)
-        if (this.#authorities.isRevoked(chain)) throw badConfig(this.mspId, `${what} is revoked`)
-        this.#units.check(units, this.#authorities.certifiersOf(chain.slice(1)))
+        this.checkKey(key, certificate)
+        if (this.authorities.isRevoked(chain)) throw badConfig(this.mspId, `${what} is revoked`)
+        this.units.check(units, this.authorities.certifiersOf(chain.slice(1)))
       }
       return certificate
     } catch (error) {
@@ -65,29 +65,29 @@ export class X509Msp {
 
   /** Validates a PEM certificate and returns its identity. `bytes` is the serialized identity. Throws IdentityError. */
   identity(bytes: Uint8Array, pem: Uint8Array): X509Identity {
-    const parsed = this.#parse(pem)
-    const publicKey = memberKey(this.mspId, parsed, this.#crypto)
-    this.#checkKey(publicKey, parsed)
-    const { certificate, chain } = this.#authorities.chainOf(parsed)
-    if (this.#authorities.isRevoked(chain))
+    const parsed = this.parse(pem)
+    const publicKey = memberKey(this.mspId, parsed, this.crypto)
+    this.checkKey(publicKey, parsed)
+    const { certificate, chain } = this.authorities.chainOf(parsed)
+    if (this.authorities.isRevoked(chain))
       throw new IdentityError('IDENTITY_REVOKED', `MSP ${this.mspId} has revoked ${describe(certificate)}`, {
         mspId: this.mspId,
         subject: certificate.subject.commonName,
         serialNumber: certificate.serialNumber,
       })
-    const certifiers = this.#authorities.certifiersOf(chain.slice(1))
+    const certifiers = this.authorities.certifiersOf(chain.slice(1))
     const units = certificate.subject.organizationalUnits
-    this.#units.check(units, certifiers)
-    let roles = (1 << MSPRoleType.MEMBER) | this.#units.roles(units)
-    if (this.#admins.some((admin) => sameBytes(admin.raw, certificate.raw))) roles |= 1 << MSPRoleType.ADMIN
-    const id = `${this.mspId}:${this.#authorities.fingerprint(certificate)}`
+    this.units.check(units, certifiers)
+    let roles = (1 << MSPRoleType.MEMBER) | this.units.roles(units)
+    if (this.admins.some((admin) => sameBytes(admin.raw, certificate.raw))) roles |= 1 << MSPRoleType.ADMIN
+    const id = `${this.mspId}:${this.authorities.fingerprint(certificate)}`
     return new X509Identity({ mspId: this.mspId, bytes, id, publicKey, certificate, certifiers, roles })
   }
 
   /** Parses an identity's PEM certificate. Throws IdentityError (IDENTITY_MALFORMED). */
-  #parse(pem: Uint8Array): Certificate {
+  private parse(pem: Uint8Array): Certificate {
     try {
-      return parseCertificate(pemBlock(pem).bytes, (outline) => this.#authorities.isSignedByCa(outline))
+      return parseCertificate(pemBlock(pem).bytes, (outline) => this.authorities.isSignedByCa(outline))
     } catch (error) {
       const { mspId } = this
       const message = `an identity of MSP ${mspId} cannot be parsed: ${messageOf(error)}`
@@ -95,8 +95,8 @@ export class X509Msp {
     }
   }
 
-  #checkKey(key: PublicKey, certificate: Certificate): void {
-    if (this.#rules.ed25519 === true || !(key instanceof NonP256Key && key.isEd25519)) return
+  private checkKey(key: PublicKey, certificate: Certificate): void {
+    if (this.rules.ed25519 === true || !(key instanceof NonP256Key && key.isEd25519)) return
     throw new IdentityError(
       'IDENTITY_UNSUPPORTED_KEY',
       `MSP ${this.mspId}: ${describe(certificate)} has an Ed25519 key, which requires the channel capability V3_0`,
@@ -107,7 +107,7 @@ export class X509Msp {
   /** Returns the DER of a PEM certificate in low-S form, or undefined if it has no valid chain in this MSP. */
   certificateIn(pem: Uint8Array): Uint8Array | undefined {
     try {
-      return this.#authorities.chainOf(this.#parse(pem)).certificate.raw
+      return this.authorities.chainOf(this.parse(pem)).certificate.raw
     } catch {
       return undefined
     }

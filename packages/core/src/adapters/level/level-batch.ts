@@ -18,35 +18,35 @@ const MAX_REUSED_BYTES = 1 << 20
  * tiny and collected late, so with a new batch per block, hundreds of megabytes of written batches would accumulate.
  */
 export class LevelBatch {
-  readonly #native: NativeBatch
-  #bytes = 0
+  private readonly native: NativeBatch
+  private bytes = 0
 
   constructor(db: ClassicLevel<string, Buffer>) {
-    this.#native = db.batch() as unknown as NativeBatch
+    this.native = db.batch() as unknown as NativeBatch
   }
 
   put(key: string | Uint8Array, value: string | Uint8Array): this {
-    this.#native._put(key, value)
-    this.#bytes += key.length + value.length
+    this.native._put(key, value)
+    this.bytes += key.length + value.length
     return this
   }
 
   del(key: string | Uint8Array): this {
-    this.#native._del(key)
-    this.#bytes += key.length
+    this.native._del(key)
+    this.bytes += key.length
     return this
   }
 
   /** Writes the batch. The database must be open; the native layer does not check that. */
   write(): Promise<void> {
-    return this.#native._write({})
+    return this.native._write({})
   }
 
   /** Empties the batch. Returns false if it is too large to reuse. */
   clear(): boolean {
-    this.#native._clear()
-    const isSmall = this.#bytes <= MAX_REUSED_BYTES
-    this.#bytes = 0
+    this.native._clear()
+    const isSmall = this.bytes <= MAX_REUSED_BYTES
+    this.bytes = 0
     return isSmall
   }
 }

@@ -62,16 +62,16 @@ export class LevelStore {
   readonly db: ClassicLevel<string, Buffer>
   /** The format in which the store was found. */
   readonly format: string
-  readonly #path: string
-  #count: number
+  private readonly path: string
+  private count: number
   /** An empty batch that is ready for reuse. */
-  #idle: LevelBatch | undefined
+  private idle: LevelBatch | undefined
 
   private constructor(path: string, db: ClassicLevel<string, Buffer>, count: number, format: string) {
     this.format = format
-    this.#path = path
+    this.path = path
     this.db = db
-    this.#count = count
+    this.count = count
   }
 
   /** Opens or creates a store. Throws LevelFailure. */
@@ -126,7 +126,7 @@ export class LevelStore {
   async checkTables(): Promise<void> {
     for (const table of usedTables(this.db)) {
       // A compaction may remove a table meanwhile.
-      if (!(await isTableIntact(this.#path, table)) && usedTables(this.db).includes(table)) throw corruptTable(this.#path, table)
+      if (!(await isTableIntact(this.path, table)) && usedTables(this.db).includes(table)) throw corruptTable(this.path, table)
     }
   }
 
@@ -144,20 +144,20 @@ export class LevelStore {
   }
 
   batch(): LevelBatch {
-    if (this.db.status !== 'open') throw new LevelFailure('closed', `${this.#path} is not open`)
-    const batch = this.#idle ?? new LevelBatch(this.db)
-    this.#idle = undefined
+    if (this.db.status !== 'open') throw new LevelFailure('closed', `${this.path} is not open`)
+    const batch = this.idle ?? new LevelBatch(this.db)
+    this.idle = undefined
     return batch
   }
 
   /** Writes a batch atomically; the batch must not be used afterwards. Callers write one batch at a time. */
   async write(batch: LevelBatch): Promise<void> {
-    if (this.db.status !== 'open') throw new LevelFailure('closed', `${this.#path} is not open`)
-    const number = ++this.#count
+    if (this.db.status !== 'open') throw new LevelFailure('closed', `${this.path} is not open`)
+    const number = ++this.count
     batch.put(`\0m${number % MARK_RING_SIZE}`, `${number}`)
     batch.put('\0c', `${number}`)
     await batch.write()
-    if (batch.clear()) this.#idle = batch
+    if (batch.clear()) this.idle = batch
   }
 
   /** Flushes the write buffer into tables and closes the store, so that the next start has no log to replay. */
@@ -167,7 +167,7 @@ export class LevelStore {
       // Any compaction flushes the write buffer first, and one of a single reserved key is cheap.
       await this.db.compactRange('\0c', '\0c')
       // If this fails, the next start checks the marks.
-      await writeFile(join(this.#path, CLEAN_CLOSE_FILE), `${count}\n`).catch(() => {})
+      await writeFile(join(this.path, CLEAN_CLOSE_FILE), `${count}\n`).catch(() => {})
     }
     await this.db.close()
   }

@@ -8,15 +8,15 @@ import { cryptoProviders } from '../crypto/providers.ts'
  */
 export class InlineSignaturePool implements SignaturePool {
   readonly work = { signatures: 0, verifications: 0, busyNanoseconds: 0 }
-  readonly #providers: ReadonlyMap<string, CryptoProvider>
+  private readonly providers: ReadonlyMap<string, CryptoProvider>
 
   /** @param providers the providers of the keys that will be used. Default: the built-in ones. */
   constructor(providers: readonly CryptoProvider[] = cryptoProviders) {
-    this.#providers = new Map(providers.map((provider) => [provider.name, provider]))
+    this.providers = new Map(providers.map((provider) => [provider.name, provider]))
   }
 
-  #providerOf(key: PublicKey | PrivateKey): CryptoProvider {
-    const provider = this.#providers.get(key.provider)
+  private providerOf(key: PublicKey | PrivateKey): CryptoProvider {
+    const provider = this.providers.get(key.provider)
     if (provider === undefined)
       throw new CryptoError('CRYPTO_UNKNOWN_PROVIDER', `the signature pool has no crypto provider ${key.provider}`, {
         provider: key.provider,
@@ -25,7 +25,7 @@ export class InlineSignaturePool implements SignaturePool {
   }
 
   verify(job: VerifyJob): boolean {
-    const provider = this.#providerOf(job.key)
+    const provider = this.providerOf(job.key)
     const start = performance.now()
     const verdict = provider.verify(job.key, job.message, job.signature)
     this.work.busyNanoseconds += (performance.now() - start) * 1e6
@@ -38,7 +38,7 @@ export class InlineSignaturePool implements SignaturePool {
   }
 
   sign(key: PrivateKey, message: Uint8Array): Uint8Array {
-    const provider = this.#providerOf(key)
+    const provider = this.providerOf(key)
     const start = performance.now()
     const signature = provider.sign(key, message)
     this.work.busyNanoseconds += (performance.now() - start) * 1e6

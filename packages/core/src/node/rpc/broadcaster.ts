@@ -51,13 +51,13 @@ export interface BroadcasterDeps {
  * cost little more than one, and no caller waits for a batch to fill. Each call has its own outcome.
  */
 export class Broadcaster {
-  readonly #deps: BroadcasterDeps
-  #batch: PendingBroadcast[] = []
-  #batchBytes = 0
-  #scheduled = false
+  private readonly deps: BroadcasterDeps
+  private batch: PendingBroadcast[] = []
+  private batchBytes = 0
+  private scheduled = false
 
   constructor(deps: BroadcasterDeps) {
-    this.#deps = deps
+    this.deps = deps
   }
 
   /**
@@ -67,37 +67,37 @@ export class Broadcaster {
    */
   broadcast(envelope: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void): Promise<Ordered> {
     return new Promise((resolve, reject) => {
-      if (signal?.aborted === true) return reject(this.#aborted(signal))
+      if (signal?.aborted === true) return reject(this.aborted(signal))
       const waiting: PendingBroadcast = { envelope, signal, onUnresponsive, resolve, reject }
       if (envelope.length >= UNBATCHED_ENVELOPE_BYTES) {
         // Flush first to preserve the order of calls.
-        this.#flush()
-        this.#send([waiting])
+        this.flush()
+        this.send([waiting])
         return
       }
-      if (this.#batch.length === MAX_BATCH_ENVELOPES || this.#batchBytes + envelope.length > MAX_BATCH_BYTES) this.#flush()
-      this.#batch.push(waiting)
-      this.#batchBytes += envelope.length
-      if (this.#scheduled) return
-      this.#scheduled = true
+      if (this.batch.length === MAX_BATCH_ENVELOPES || this.batchBytes + envelope.length > MAX_BATCH_BYTES) this.flush()
+      this.batch.push(waiting)
+      this.batchBytes += envelope.length
+      if (this.scheduled) return
+      this.scheduled = true
       microtask(() => {
-        this.#scheduled = false
-        this.#flush()
+        this.scheduled = false
+        this.flush()
       })
     })
   }
 
-  #flush(): void {
-    if (this.#batch.length === 0) return
-    const batch = this.#batch
-    this.#batch = []
-    this.#batchBytes = 0
-    this.#send(batch)
+  private flush(): void {
+    if (this.batch.length === 0) return
+    const batch = this.batch
+    this.batch = []
+    this.batchBytes = 0
+    this.send(batch)
   }
 
-  #send(batch: readonly PendingBroadcast[]): void {
-    const { node, service, channel, via } = this.#deps
-    const { signal, settled } = this.#combineSignals(batch)
+  private send(batch: readonly PendingBroadcast[]): void {
+    const { node, service, channel, via } = this.deps
+    const { signal, settled } = this.combineSignals(batch)
     let request: Promise<Uint8Array>
     try {
       const message = encodeBatch(batch.map(({ envelope }) => envelope))
@@ -133,7 +133,7 @@ export class Broadcaster {
    * Combines the abort signals of a batch. An aborted call rejects immediately, and the request is aborted once all
    * calls are.
    */
-  #combineSignals(batch: readonly PendingBroadcast[]): { readonly signal: AbortSignal | undefined; settled(): void } {
+  private combineSignals(batch: readonly PendingBroadcast[]): { readonly signal: AbortSignal | undefined; settled(): void } {
     const only = batch.length === 1 ? batch[0]! : undefined
     if (only !== undefined) return { signal: only.signal, settled: () => {} }
     const withoutSignal = batch.filter(({ signal }) => signal === undefined).length
@@ -144,7 +144,7 @@ export class Broadcaster {
     for (const { signal, reject } of batch) {
       if (signal === undefined) continue
       const onAbort = (): void => {
-        reject(this.#aborted(signal))
+        reject(this.aborted(signal))
         if (--left === 0) all.abort(signal.reason)
       }
       if (signal.aborted) onAbort()
@@ -161,8 +161,8 @@ export class Broadcaster {
     }
   }
 
-  #aborted(signal: AbortSignal): TransportError {
-    const { node: to, service, channel } = this.#deps
+  private aborted(signal: AbortSignal): TransportError {
+    const { node: to, service, channel } = this.deps
     const data = { to, service, channel }
     return new TransportError('TRANSPORT_ABORTED', `${service} on ${to} was aborted`, data, { cause: signal.reason })
   }

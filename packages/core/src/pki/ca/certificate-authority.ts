@@ -36,21 +36,21 @@ export class CertificateAuthority {
   /** The issuing CA, or undefined for a root. */
   readonly parent: CertificateAuthority | undefined
   readonly commonName: string
-  readonly #environment: AuthorityEnvironment
-  readonly #crypto: CryptoProvider
+  private readonly environment: AuthorityEnvironment
+  private readonly crypto: CryptoProvider
   readonly #key: AuthorityKey
-  readonly #subject: Name
-  readonly #keyId: Uint8Array
-  readonly #organization: string | undefined
-  readonly #subjects: CertificateSubjects | undefined
-  readonly #maxPathLength: number | undefined
-  readonly #notBefore: number
-  readonly #notAfter: number
-  readonly #formerEnd: number | undefined
-  readonly #issued = new Map<string, { readonly enrollmentId: string }>()
-  readonly #revoked = new Map<string, number>()
-  #listNumber = 0
-  #entries: readonly RegistryEntry[] | undefined
+  private readonly subject: Name
+  private readonly keyId: Uint8Array
+  private readonly organization: string | undefined
+  private readonly subjects: CertificateSubjects | undefined
+  private readonly maxPathLength: number | undefined
+  private readonly notBefore: number
+  private readonly notAfter: number
+  private readonly formerEnd: number | undefined
+  private readonly issued = new Map<string, { readonly enrollmentId: string }>()
+  private readonly revoked = new Map<string, number>()
+  private listNumber = 0
+  private cachedEntries: readonly RegistryEntry[] | undefined
 
   private constructor(
     options: AuthorityOptions,
@@ -61,30 +61,30 @@ export class CertificateAuthority {
     record?: AuthorityRecord,
   ) {
     this.parent = parent
-    this.#environment = environment
-    this.#crypto = cryptoProvider(environment.crypto)
+    this.environment = environment
+    this.crypto = cryptoProvider(environment.crypto)
     this.commonName = options.commonName
-    this.#organization = options.organization
-    this.#subjects = options.subjects
-    this.#maxPathLength = maxPathLength
+    this.organization = options.organization
+    this.subjects = options.subjects
+    this.maxPathLength = maxPathLength
     this.#key = authorityKey(options, environment, record)
     const { point } = this.#key
     if (record !== undefined) {
       // Taken from the certificate, which another tool may have created.
       const { notBefore, notAfter, subject, subjectKeyId } = parseCertificate(pemBlock(record.certificate).bytes)
-      this.#keyId = subjectKeyId ?? keyId(point)
-      this.#subject = encoding.decodeName(subject.raw)
-      this.#notBefore = notBefore
-      this.#notAfter = notAfter
-      this.#formerEnd = record.formerEnd
+      this.keyId = subjectKeyId ?? keyId(point)
+      this.subject = encoding.decodeName(subject.raw)
+      this.notBefore = notBefore
+      this.notAfter = notAfter
+      this.formerEnd = record.formerEnd
       this.certificate = record.certificate
-      for (const [serial, enrollmentId] of Object.entries(record.issued)) this.#issued.set(serial, { enrollmentId })
-      for (const [serial, at] of Object.entries(record.revoked)) this.#revoked.set(serial, at)
-      this.#listNumber = record.listNumber
+      for (const [serial, enrollmentId] of Object.entries(record.issued)) this.issued.set(serial, { enrollmentId })
+      for (const [serial, at] of Object.entries(record.revoked)) this.revoked.set(serial, at)
+      this.listNumber = record.listNumber
       return
     }
-    this.#keyId = keyId(point)
-    this.#subject = encoding.encodeName({
+    this.keyId = keyId(point)
+    this.subject = encoding.encodeName({
       ...options.subjects?.ca,
       organization: options.organization,
       commonName: options.commonName,
@@ -95,19 +95,19 @@ export class CertificateAuthority {
       })
     // Backdated by one hour, so that machines with slow clocks accept the certificate immediately.
     const issuedAt = floorToSeconds(environment.clock.now()) - HOUR_MS
-    const validity = parent === undefined ? checkedValidity(issuedAt, issuedAt + lifetime) : parent.#validity(lifetime)
-    this.#notBefore = validity.notBefore
-    this.#notAfter = validity.notAfter
+    const validity = parent === undefined ? checkedValidity(issuedAt, issuedAt + lifetime) : parent.validity(lifetime)
+    this.notBefore = validity.notBefore
+    this.notAfter = validity.notAfter
     const issuer = parent ?? this
-    const { raw, serialNumber } = issuer.#sign({
-      subject: this.#subject,
+    const { raw, serialNumber } = issuer.sign({
+      subject: this.subject,
       publicKey: point,
-      notBefore: this.#notBefore,
-      notAfter: this.#notAfter,
-      extensions: authorityExtensions(maxPathLength, this.#keyId, issuer.#keyId),
+      notBefore: this.notBefore,
+      notAfter: this.notAfter,
+      extensions: authorityExtensions(maxPathLength, this.keyId, issuer.keyId),
     })
     this.certificate = encodePem('CERTIFICATE', raw)
-    if (parent !== undefined) parent.#issued.set(serialNumber, { enrollmentId: options.commonName })
+    if (parent !== undefined) parent.issued.set(serialNumber, { enrollmentId: options.commonName })
   }
 
   static createRoot(options: AuthorityOptions, environment: AuthorityEnvironment): CertificateAuthority {
@@ -130,18 +130,18 @@ export class CertificateAuthority {
   renewed(lifetime = 15 * YEAR_MS): CertificateAuthority {
     if (this.parent !== undefined) throw new CaError('CA_BAD_ARGUMENT', `${this.commonName} is not a root CA`)
     const { maxPathLength } = parseCertificate(pemBlock(this.certificate).bytes)
-    const { raw } = this.#sign({
-      subject: this.#subject,
+    const { raw } = this.sign({
+      subject: this.subject,
       publicKey: this.#key.point,
-      ...checkedValidity(this.#notBefore, floorToSeconds(this.#environment.clock.now()) + lifetime),
-      extensions: authorityExtensions(maxPathLength, this.#keyId, this.#keyId),
+      ...checkedValidity(this.notBefore, floorToSeconds(this.environment.clock.now()) + lifetime),
+      extensions: authorityExtensions(maxPathLength, this.keyId, this.keyId),
     })
     // After a second renewal, channels may still know only the first certificate.
-    const isFormerNeeded = Number.isFinite(this.#latestStartUnderFormerCa(this.#environment.clock.now()))
-    const formerEnd = isFormerNeeded ? this.#formerEnd : this.#notAfter
+    const isFormerNeeded = Number.isFinite(this.latestStartUnderFormerCa(this.environment.clock.now()))
+    const formerEnd = isFormerNeeded ? this.formerEnd : this.notAfter
     return CertificateAuthority.restoreRoot(
       { ...this.record(), certificate: encodePem('CERTIFICATE', raw), formerEnd },
-      this.#environment,
+      this.environment,
     )
   }
 
@@ -149,14 +149,14 @@ export class CertificateAuthority {
   record(): AuthorityRecord {
     return {
       commonName: this.commonName,
-      organization: this.#organization,
-      ...(this.#subjects === undefined ? {} : { subjects: this.#subjects }),
+      organization: this.organization,
+      ...(this.subjects === undefined ? {} : { subjects: this.subjects }),
       certificate: this.certificate,
       privateKey: this.#key.privateKey,
-      issued: Object.fromEntries([...this.#issued].map(([serial, { enrollmentId }]) => [serial, enrollmentId])),
-      revoked: Object.fromEntries(this.#revoked),
-      listNumber: this.#listNumber,
-      ...(this.#formerEnd === undefined ? {} : { formerEnd: this.#formerEnd }),
+      issued: Object.fromEntries([...this.issued].map(([serial, { enrollmentId }]) => [serial, enrollmentId])),
+      revoked: Object.fromEntries(this.revoked),
+      listNumber: this.listNumber,
+      ...(this.formerEnd === undefined ? {} : { formerEnd: this.formerEnd }),
     }
   }
 
@@ -166,7 +166,7 @@ export class CertificateAuthority {
    * @throws CaError CA_PATH_LENGTH
    */
   createIntermediate(options: AuthorityOptions): CertificateAuthority {
-    const allowed = this.#maxPathLength === undefined ? undefined : this.#maxPathLength - 1
+    const allowed = this.maxPathLength === undefined ? undefined : this.maxPathLength - 1
     const wanted = options.maxPathLength ?? 0
     if (allowed !== undefined && wanted > allowed)
       throw new CaError('CA_PATH_LENGTH', `${this.commonName} may not issue authorities with path length ${wanted}`, {
@@ -175,9 +175,9 @@ export class CertificateAuthority {
       })
     const own = {
       ...options,
-      ...(options.organization === undefined && this.#organization !== undefined ? { organization: this.#organization } : {}),
+      ...(options.organization === undefined && this.organization !== undefined ? { organization: this.organization } : {}),
     }
-    return new CertificateAuthority(own, this.#environment, this, wanted, options.lifetime ?? 5 * YEAR_MS)
+    return new CertificateAuthority(own, this.environment, this, wanted, options.lifetime ?? 5 * YEAR_MS)
   }
 
   /** The certificates (PEM) from this CA up to its root. */
@@ -193,7 +193,7 @@ export class CertificateAuthority {
   issue(registration: Registration, options: EnrollmentOptions = {}): Enrollment {
     checkRole(registration.role)
     // The keys that a seed produces depend on skipping these bytes.
-    this.#environment.random.bytes(18)
+    this.environment.random.bytes(18)
     return this.renew(registration, options)
   }
 
@@ -203,14 +203,14 @@ export class CertificateAuthority {
    * @throws CaError CA_BAD_REQUEST, CA_EXPIRED
    */
   renew(registration: Registration, options: EnrollmentOptions = {}): Enrollment {
-    return this.#issueMember(registration, this.#keyFor(options), options)
+    return this.issueMember(registration, this.keyFor(options), options)
   }
 
   /** Issues a TLS server and client certificate with subject alternative names. Use a separate CA for TLS, as Fabric does. */
   issueTls(commonName: string, hosts: readonly string[], options: Omit<EnrollmentOptions, 'hosts'> = {}): Enrollment {
-    const subject = encoding.encodeName({ organization: this.#organization, commonName })
+    const subject = encoding.encodeName({ organization: this.organization, commonName })
     const usage = KeyUsage.DIGITAL_SIGNATURE | KeyUsage.KEY_ENCIPHERMENT
-    return this.#issue(commonName, subject, this.#keyFor(options), options, [
+    return this.issueCertificate(commonName, subject, this.keyFor(options), options, [
       encoding.keyUsage(usage),
       encoding.extendedKeyUsage(Oid.SERVER_AUTH, Oid.CLIENT_AUTH),
       ...(hosts.length === 0 ? [] : [encoding.subjectAltNames(hosts)]),
@@ -228,55 +228,55 @@ export class CertificateAuthority {
     // OpenSSL prints serial numbers in uppercase or with colons.
     const serialNumber = given?.serialNumber ?? serialNumberOrCertificate.replaceAll(':', '').toLowerCase()
     // A CA that was restored from an older backup does not know every certificate that it signed.
-    if (!this.#issued.has(serialNumber) && given?.isIssuedBy(this.certificate) !== true)
+    if (!this.issued.has(serialNumber) && given?.isIssuedBy(this.certificate) !== true)
       throw new CaError('CA_UNKNOWN_CERTIFICATE', `${this.commonName} issued no certificate ${serialNumber}`, { serialNumber })
-    if (this.#revoked.has(serialNumber)) return
-    this.#revoked.set(serialNumber, this.#environment.clock.now())
-    this.#entries = undefined
+    if (this.revoked.has(serialNumber)) return
+    this.revoked.set(serialNumber, this.environment.clock.now())
+    this.cachedEntries = undefined
   }
 
   /** @internal Returns all issued and revoked certificates. The same array is returned for as long as nothing changes. */
   entries(): readonly RegistryEntry[] {
-    this.#entries ??= [...new Set([...this.#issued.keys(), ...this.#revoked.keys()])].map((serialNumber) => ({
-      name: this.#issued.get(serialNumber)?.enrollmentId ?? '',
+    this.cachedEntries ??= [...new Set([...this.issued.keys(), ...this.revoked.keys()])].map((serialNumber) => ({
+      name: this.issued.get(serialNumber)?.enrollmentId ?? '',
       serialNumber,
-      revokedAt: this.#revoked.get(serialNumber),
+      revokedAt: this.revoked.get(serialNumber),
     }))
-    return this.#entries
+    return this.cachedEntries
   }
 
   /** @internal Records certificates that the CA's service issued, so that they can be revoked here. Returns the new ones. */
   importIssued(entries: readonly RegistryEntry[]): readonly RegistryEntry[] {
-    const added = entries.filter(({ serialNumber }) => !this.#issued.has(serialNumber))
-    for (const { serialNumber, name } of added) this.#issued.set(serialNumber, { enrollmentId: name })
-    if (added.length > 0) this.#entries = undefined
+    const added = entries.filter(({ serialNumber }) => !this.issued.has(serialNumber))
+    for (const { serialNumber, name } of added) this.issued.set(serialNumber, { enrollmentId: name })
+    if (added.length > 0) this.cachedEntries = undefined
     return added
   }
 
   /** Revokes all certificates issued to an enrollment ID. After a renewal, several can be valid at the same time. */
   revokeAll(enrollmentId: string): void {
-    for (const [serialNumber, issued] of this.#issued) if (issued.enrollmentId === enrollmentId) this.revoke(serialNumber)
+    for (const [serialNumber, issued] of this.issued) if (issued.enrollmentId === enrollmentId) this.revoke(serialNumber)
   }
 
   /** @internal Returns the current revocations, for {@link CertificateAuthority.restoreRevocations}. */
   revocations(): ReadonlyMap<string, number> {
-    return new Map(this.#revoked)
+    return new Map(this.revoked)
   }
 
   /** @internal Discards all later revocations. Used when an in-memory network is reverted or a config update is rejected. */
   restoreRevocations(revocations: ReadonlyMap<string, number>): void {
-    for (const serialNumber of this.#revoked.keys()) if (!revocations.has(serialNumber)) this.#revoked.delete(serialNumber)
-    this.#entries = undefined
+    for (const serialNumber of this.revoked.keys()) if (!revocations.has(serialNumber)) this.revoked.delete(serialNumber)
+    this.cachedEntries = undefined
   }
 
   /** Whether any certificate has been revoked. */
   get hasRevoked(): boolean {
-    return this.#revoked.size > 0
+    return this.revoked.size > 0
   }
 
   /** Returns when a certificate (PEM) was revoked, in milliseconds since 1970, or undefined if it was not. */
   revokedAt(certificate: string): number | undefined {
-    return this.#revoked.get(parseCertificate(pemBlock(certificate).bytes).serialNumber)
+    return this.revoked.get(parseCertificate(pemBlock(certificate).bytes).serialNumber)
   }
 
   /**
@@ -284,8 +284,8 @@ export class CertificateAuthority {
    * ignores its expiry.
    */
   revocationList(): string {
-    const revoked = [...this.#revoked].map(([serialNumber, at]) => ({ serialNumber, at, reason: 0 }))
-    return this.signRevocationList(++this.#listNumber, 168 * HOUR_MS, revoked)
+    const revoked = [...this.revoked].map(([serialNumber, at]) => ({ serialNumber, at, reason: 0 }))
+    return this.signRevocationList(++this.listNumber, 168 * HOUR_MS, revoked)
   }
 
   /**
@@ -296,20 +296,20 @@ export class CertificateAuthority {
    */
   certify({ point }: CertificationRequest, content: CertificateContent): IssuedCertificate {
     const { purpose, subject, hosts = [], attributes, lifetime } = content
-    if (purpose === 'authority' && this.#maxPathLength === 0)
+    if (purpose === 'authority' && this.maxPathLength === 0)
       throw new CaError('CA_PATH_LENGTH', `${this.commonName} may not issue authorities`, { allowed: 0, wanted: 0 })
     const names = hosts.length === 0 ? [] : [encoding.subjectAltNames(hosts)]
     const attributeExtensions = attributes === undefined ? [] : [encoding.fabricAttributes(attributes)]
     const extensions = [...EXTENSIONS[purpose](), ...names, ...attributeExtensions]
-    const validity = this.#validity(lifetime)
-    const { raw, serialNumber } = this.#sign({
+    const validity = this.validity(lifetime)
+    const { raw, serialNumber } = this.sign({
       subject: encoding.encodeName(subject),
       publicKey: point,
       ...validity,
       extensions: [
         purpose === 'authority' ? encoding.basicConstraints(true, 0) : encoding.basicConstraints(false),
         encoding.subjectKeyId(keyId(point)),
-        encoding.authorityKeyId(this.#keyId),
+        encoding.authorityKeyId(this.keyId),
         ...extensions,
       ],
     })
@@ -329,14 +329,14 @@ export class CertificateAuthority {
       const parts = [revoked.slice(0, MAX_LIST_ENTRIES), revoked.slice(MAX_LIST_ENTRIES)]
       return parts.map((part) => this.signRevocationList(number, lifetime, part)).join('')
     }
-    const now = floorToSeconds(this.#environment.clock.now())
+    const now = floorToSeconds(this.environment.clock.now())
     const list = encoding.encodeRevocationList(
       {
-        issuer: this.#subject,
+        issuer: this.subject,
         thisUpdate: now,
         nextUpdate: now + lifetime,
         number,
-        authorityKeyId: this.#keyId,
+        authorityKeyId: this.keyId,
         revoked: revoked.map(({ serialNumber, at, reason }) => ({ serialNumber: Buffer.from(serialNumber, 'hex'), at, reason })),
       },
       this.#key.sign,
@@ -344,13 +344,13 @@ export class CertificateAuthority {
     return encodePem('X509 CRL', list)
   }
 
-  #validity(lifetime: number, from?: number): { readonly notBefore: number; readonly notAfter: number } {
-    const now = this.#environment.clock.now()
-    if (now > this.#notAfter)
-      throw new CaError('CA_EXPIRED', `the certificate of ${this.commonName} has expired`, { notAfter: this.#notAfter })
+  private validity(lifetime: number, from?: number): { readonly notBefore: number; readonly notAfter: number } {
+    const now = this.environment.clock.now()
+    if (now > this.notAfter)
+      throw new CaError('CA_EXPIRED', `the certificate of ${this.commonName} has expired`, { notAfter: this.notAfter })
     const start = from ?? now - HOUR_MS
-    const notBefore = Math.max(floorToSeconds(Math.min(start, this.#latestStartUnderFormerCa(now))), this.#notBefore)
-    return checkedValidity(notBefore, Math.min(Math.max(floorToSeconds(start), this.#notBefore) + lifetime, this.#notAfter))
+    const notBefore = Math.max(floorToSeconds(Math.min(start, this.latestStartUnderFormerCa(now))), this.notBefore)
+    return checkedValidity(notBefore, Math.min(Math.max(floorToSeconds(start), this.notBefore) + lifetime, this.notAfter))
   }
 
   /**
@@ -358,19 +358,19 @@ export class CertificateAuthority {
    * accepts a member if the CA was valid at the member's `notBefore`, so backdating lets members update a channel that
    * knows only the expired CA certificate. This applies for one year after the expiry.
    */
-  #latestStartUnderFormerCa(now: number): number {
-    const end = this.#formerEnd
+  private latestStartUnderFormerCa(now: number): number {
+    const end = this.formerEnd
     return end === undefined || now - end > YEAR_MS ? Number.POSITIVE_INFINITY : end - HOUR_MS
   }
 
-  #issueMember(registration: Registration, key: MemberKey, options: EnrollmentOptions): Enrollment {
+  private issueMember(registration: Registration, key: MemberKey, options: EnrollmentOptions): Enrollment {
     const { enrollmentId, role, affiliation = '' } = registration
     checkRole(role)
     const units = [role, ...affiliation.split('.').filter((part) => part !== ''), ...(registration.organizationalUnits ?? [])]
-    const { members, commonNames = {} } = this.#subjects ?? {}
+    const { members, commonNames = {} } = this.subjects ?? {}
     const commonName = Object.hasOwn(commonNames, enrollmentId) ? commonNames[enrollmentId]! : enrollmentId
     const subject = encoding.encodeName({
-      organization: this.#organization,
+      organization: this.organization,
       ...members,
       organizationalUnits: units,
       commonName,
@@ -381,52 +381,52 @@ export class CertificateAuthority {
       'hf.EnrollmentID': commonName,
       'hf.Type': role,
     }
-    return this.#issue(enrollmentId, subject, key, options, [
+    return this.issueCertificate(enrollmentId, subject, key, options, [
       encoding.keyUsage(KeyUsage.DIGITAL_SIGNATURE),
       ...(options.hosts === undefined || options.hosts.length === 0 ? [] : [encoding.subjectAltNames(options.hosts)]),
       encoding.fabricAttributes(attributes),
     ])
   }
 
-  #issue(
+  private issueCertificate(
     enrollmentId: string,
     subject: Name,
     key: MemberKey,
     options: EnrollmentOptions,
     extensions: readonly Extension[],
   ): Enrollment {
-    const { raw, serialNumber } = this.#sign({
+    const { raw, serialNumber } = this.sign({
       subject,
       publicKey: key.point,
-      ...this.#validity(options.lifetime ?? YEAR_MS, options.notBefore),
+      ...this.validity(options.lifetime ?? YEAR_MS, options.notBefore),
       extensions: [
         encoding.basicConstraints(false),
         encoding.subjectKeyId(keyId(key.point)),
-        encoding.authorityKeyId(this.#keyId),
+        encoding.authorityKeyId(this.keyId),
         ...extensions,
       ],
     })
-    this.#issued.set(serialNumber, { enrollmentId })
-    this.#entries = undefined
+    this.issued.set(serialNumber, { enrollmentId })
+    this.cachedEntries = undefined
     const privateKey = key.pkcs8 === undefined ? undefined : encodePem('PRIVATE KEY', key.pkcs8)
     return { certificate: encodePem('CERTIFICATE', raw), privateKey, serialNumber }
   }
 
-  #sign(certificate: Omit<encoding.CertificateToSign, 'serialNumber' | 'issuer'>): {
+  private sign(certificate: Omit<encoding.CertificateToSign, 'serialNumber' | 'issuer'>): {
     readonly raw: Uint8Array
     readonly serialNumber: string
   } {
-    const serialNumber = this.#environment.random.bytes(16)
+    const serialNumber = this.environment.random.bytes(16)
     // Makes the serial number positive and 127 bits long, which exceeds the required 64 bits of entropy.
     serialNumber[0] = (serialNumber[0]! & 0x3f) | 0x40
-    const raw = encoding.encodeCertificate({ ...certificate, serialNumber, issuer: this.#subject }, this.#key.sign)
+    const raw = encoding.encodeCertificate({ ...certificate, serialNumber, issuer: this.subject }, this.#key.sign)
     return { raw, serialNumber: Buffer.from(serialNumber).toString('hex') }
   }
 
-  #keyFor({ request, publicKey }: EnrollmentOptions): MemberKey {
-    if (publicKey !== undefined) return { point: this.#crypto.importPublicKey(publicKey).raw, pkcs8: undefined }
-    if (request === undefined) return newKey(this.#environment)
-    return { point: readSigningRequest(request, this.#environment.crypto).point, pkcs8: undefined }
+  private keyFor({ request, publicKey }: EnrollmentOptions): MemberKey {
+    if (publicKey !== undefined) return { point: this.crypto.importPublicKey(publicKey).raw, pkcs8: undefined }
+    if (request === undefined) return newKey(this.environment)
+    return { point: readSigningRequest(request, this.environment.crypto).point, pkcs8: undefined }
   }
 }
 

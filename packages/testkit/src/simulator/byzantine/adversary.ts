@@ -34,55 +34,55 @@ function override<T extends object>(target: T, members: Partial<T>): T {
  * stands between the plugin and its transport, signer and host, which is why it works for any protocol.
  */
 export class Adversary implements Interposer {
-  readonly #signatures: SignatureChecker
+  private readonly signatures: SignatureChecker
   readonly reconfiguration: Reconfiguration
   /** The second copy of each twin. It shares the first copy's name and key, and has its own disk. */
   readonly twins: readonly SimNode[]
-  readonly #world: World
-  readonly #plan: ByzantinePlan
-  readonly #behaviors: Behaviors
-  readonly #processes = new Map<Incarnation, Partial<FaultyProcess>>()
-  readonly #tamperings = new Map<SimNode, Tampering[]>()
+  private readonly world: World
+  private readonly plan: ByzantinePlan
+  private readonly behaviors: Behaviors
+  private readonly processes = new Map<Incarnation, Partial<FaultyProcess>>()
+  private readonly tamperings = new Map<SimNode, Tampering[]>()
   /** The faulty nodes that wait to become the leader. */
-  readonly #pretenders = new Set<SimNode>()
+  private readonly pretenders = new Set<SimNode>()
   /** The honest leader whose consensus messages are dropped, so that a faulty node can take over. */
-  #silenced: string | undefined
-  #split: Split | undefined
-  #lastOverheard: Uint8Array | undefined
+  private silenced: string | undefined
+  private split: Split | undefined
+  private lastOverheard: Uint8Array | undefined
   /** The partition of a subject that cannot describe its messages. */
-  #partition: ((from: SimNode, to: SimNode) => boolean) | undefined
+  private partition: ((from: SimNode, to: SimNode) => boolean) | undefined
 
   constructor(world: World & NodeContext, behaviors: Behaviors) {
-    this.#world = world
-    this.#plan = world.plan.byzantine!
-    this.#behaviors = behaviors
-    this.#signatures = new SignatureChecker(world)
+    this.world = world
+    this.plan = world.plan.byzantine!
+    this.behaviors = behaviors
+    this.signatures = new SignatureChecker(world)
     this.reconfiguration = new Reconfiguration(world)
-    this.twins = this.#plan.twins.map((index) => new SimNode(world, index, true))
+    this.twins = this.plan.twins.map((index) => new SimNode(world, index, true))
   }
 
   /** Starts the twins and schedules the Byzantine faults of the plan. */
   start(): void {
-    const { scheduler, plan } = this.#world
+    const { scheduler, plan } = this.world
     for (const twin of this.twins) twin.start()
     for (const fault of plan.faults) {
-      if (fault.kind === 'attack') scheduler.after(fault.at, undefined, () => this.#prepareAttack(fault))
-      else if (fault.kind === 'split') scheduler.after(fault.at, undefined, () => this.#startSplit(fault))
+      if (fault.kind === 'attack') scheduler.after(fault.at, undefined, () => this.prepareAttack(fault))
+      else if (fault.kind === 'split') scheduler.after(fault.at, undefined, () => this.startSplit(fault))
       else if (fault.kind === 'reconfigure') scheduler.after(fault.at, undefined, () => this.reconfiguration.change(fault.number))
     }
   }
 
   /** Gives up control of the network. Faulty nodes stay faulty. */
   heal(): void {
-    this.#split = undefined
-    this.#partition = undefined
-    this.#silenced = undefined
+    this.split = undefined
+    this.partition = undefined
+    this.silenced = undefined
     this.reconfiguration.heal()
   }
 
   /** Called for each block that an honest node has stored. */
   stored(node: SimNode, block: Block): void {
-    this.#signatures.stored(node.name, block)
+    this.signatures.stored(node.name, block)
     this.reconfiguration.stored(block)
   }
 
@@ -94,9 +94,9 @@ export class Adversary implements Interposer {
     return override(inner, {
       self: node.name,
       send: (route, message) => {
-        if (!node.faulty && route.service === CONSENSUS_SERVICE) this.#overhear(node, message)
-        let pass = (bytes: Uint8Array): void => this.#transmit(node, inner, route, bytes)
-        for (const { send } of route.service === CONSENSUS_SERVICE ? this.#active(node) : []) {
+        if (!node.faulty && route.service === CONSENSUS_SERVICE) this.overhear(node, message)
+        let pass = (bytes: Uint8Array): void => this.transmit(node, inner, route, bytes)
+        for (const { send } of route.service === CONSENSUS_SERVICE ? this.active(node) : []) {
           const next = pass
           if (send !== undefined) pass = (bytes) => send(route.to, bytes, next)
         }
@@ -105,24 +105,24 @@ export class Adversary implements Interposer {
       onMessage: (service, channel, handler) =>
         inner.onMessage(service, channel, (sender, message) => {
           const from = named(sender)
-          if (this.#active(node).every(({ receive }) => receive?.(from.name, message) ?? true)) handler(from, message)
+          if (this.active(node).every(({ receive }) => receive?.(from.name, message) ?? true)) handler(from, message)
         }),
       onRequest: (service, channel, handler) =>
         inner.onRequest(service, channel, (from, message, signal) => handler(named(from), message, signal)),
       onStream: (service, channel, handler) =>
         inner.onStream(service, channel, (from, message, signal) => {
           const responses = handler(named(from), message, signal)
-          const tampering = service === 'deliver' ? this.#active(node).find((each) => each.deliver) : undefined
+          const tampering = service === 'deliver' ? this.active(node).find((each) => each.deliver) : undefined
           return tampering?.deliver?.(responses, signal) ?? responses
         }),
     })
   }
 
   signer(node: SimNode, inner: Signer): Signer {
-    if (node.faulty) this.#record(node, { signer: inner })
+    if (node.faulty) this.record(node, { signer: inner })
     const sign = (message: Uint8Array) => {
-      this.#signatures.signed(node, inner.identity, message)
-      return inner.sign(this.#active(node).reduce((bytes, tampering) => tampering.sign?.(bytes) ?? bytes, message))
+      this.signatures.signed(node, inner.identity, message)
+      return inner.sign(this.active(node).reduce((bytes, tampering) => tampering.sign?.(bytes) ?? bytes, message))
     }
     return { ...inner, sign }
   }
@@ -130,109 +130,109 @@ export class Adversary implements Interposer {
   consenter(node: SimNode, inner: Consenter): Consenter {
     const join = (host: ChannelHost): OrderingService => {
       if (!node.faulty) return inner.join(host)
-      const own = override(host, { cutter: <T>() => this.#cutter(node, host.cutter<T>()) })
-      const service = inner.join(overlay(own, () => this.#active(node).flatMap((tampering) => tampering.host?.(host) ?? [])))
-      this.#record(node, { host, service })
+      const own = override(host, { cutter: <T>() => this.cutter(node, host.cutter<T>()) })
+      const service = inner.join(overlay(own, () => this.active(node).flatMap((tampering) => tampering.host?.(host) ?? [])))
+      this.record(node, { host, service })
       return service
     }
     return override(inner, { join })
   }
 
-  #cutter<T>(node: SimNode, inner: BlockCutter<T>): BlockCutter<T> {
-    const tamper = (batch: readonly T[]) => this.#active(node).reduce((result, { cut }) => cut?.(result) ?? result, batch)
+  private cutter<T>(node: SimNode, inner: BlockCutter<T>): BlockCutter<T> {
+    const tamper = (batch: readonly T[]) => this.active(node).reduce((result, { cut }) => cut?.(result) ?? result, batch)
     return override(inner, { ordered: (item, size) => inner.ordered(item, size).map(tamper), cut: () => tamper(inner.cut()) })
   }
 
-  #record({ incarnation }: SimNode, parts: Partial<FaultyProcess>): void {
-    if (incarnation !== undefined) this.#processes.set(incarnation, { ...this.#processes.get(incarnation), ...parts })
+  private record({ incarnation }: SimNode, parts: Partial<FaultyProcess>): void {
+    if (incarnation !== undefined) this.processes.set(incarnation, { ...this.processes.get(incarnation), ...parts })
   }
 
-  #active(node: SimNode): readonly Tampering[] {
-    return this.#tamperings.get(node) ?? []
+  private active(node: SimNode): readonly Tampering[] {
+    return this.tamperings.get(node) ?? []
   }
 
-  #overhear(node: SimNode, message: Uint8Array): void {
+  private overhear(node: SimNode, message: Uint8Array): void {
     // A broadcast passes the same bytes once for each receiver.
-    if (message === this.#lastOverheard) return
-    this.#lastOverheard = message
-    this.#world.hooks.sent?.(node, message)
-    for (const tamperings of this.#tamperings.values())
+    if (message === this.lastOverheard) return
+    this.lastOverheard = message
+    this.world.hooks.sent?.(node, message)
+    for (const tamperings of this.tamperings.values())
       for (const tampering of tamperings) tampering.overhear?.(node.name, message)
   }
 
   /** Sends a message to each copy of its receiver that the current scenario lets it reach. */
-  #transmit(from: SimNode, transport: Transport, route: Route, message: Uint8Array): void {
-    const receiver = this.#world.node(route.to)
-    if (from.name === this.#silenced) return
-    if (receiver === undefined || this.#passes(from, receiver, route, message)) transport.send(route, message)
+  private transmit(from: SimNode, transport: Transport, route: Route, message: Uint8Array): void {
+    const receiver = this.world.node(route.to)
+    if (from.name === this.silenced) return
+    if (receiver === undefined || this.passes(from, receiver, route, message)) transport.send(route, message)
     for (const twin of this.twins)
-      if (twin.name === route.to && this.#passes(from, twin, route, message))
+      if (twin.name === route.to && this.passes(from, twin, route, message))
         transport.send({ ...route, to: twin.address }, message)
   }
 
-  #passes(from: SimNode, to: SimNode, { service }: Route, message: Uint8Array): boolean {
-    if (this.#split === undefined) return true
-    const position = service === CONSENSUS_SERVICE ? this.#world.hooks.describe?.(message) : undefined
+  private passes(from: SimNode, to: SimNode, { service }: Route, message: Uint8Array): boolean {
+    if (this.split === undefined) return true
+    const position = service === CONSENSUS_SERVICE ? this.world.hooks.describe?.(message) : undefined
     const passes =
-      this.#partition?.(from, to) ??
-      (position === undefined ? this.#split.passesOther(from, to) : this.#split.passes(from, to, position))
-    if (!passes) this.#world.count('messages dropped by a split')
+      this.partition?.(from, to) ??
+      (position === undefined ? this.split.passesOther(from, to) : this.split.passes(from, to, position))
+    if (!passes) this.world.count('messages dropped by a split')
     return passes
   }
 
-  #startSplit({ rounds, time, number }: Omit<Extract<Fault, { kind: 'split' }>, 'at' | 'kind'>): void {
-    const { scheduler, trace, rng, nodes, hooks, clients, healed } = this.#world
+  private startSplit({ rounds, time, number }: Omit<Extract<Fault, { kind: 'split' }>, 'at' | 'kind'>): void {
+    const { scheduler, trace, rng, nodes, hooks, clients, healed } = this.world
     if (healed) return
     const split = new Split([...nodes, ...this.twins], rounds, rng.fork(`split ${number}`))
     const end = scheduler.now + time
     trace.record('adversary', `splits the first ${rounds + 1} rounds of each height`)
-    this.#world.count(this.twins.length > 0 ? 'splits with twins' : 'splits without twins')
-    this.#split = split
+    this.world.count(this.twins.length > 0 ? 'splits with twins' : 'splits without twins')
+    this.split = split
     const step = (): void => {
-      if (this.#split !== split) return
+      if (this.split !== split) return
       if (scheduler.now >= end) {
         trace.record('adversary', 'ends the split')
-        this.#split = undefined
+        this.split = undefined
         return
       }
-      if (hooks.describe === undefined) this.#partition = split.shuffle()
+      if (hooks.describe === undefined) this.partition = split.shuffle()
       // Each leader needs an envelope that the earlier ones lacked, or all would propose the same block.
       clients.send()
       for (const twin of this.twins) clients.send(twin)
-      scheduler.after(this.#plan.timeoutMs * (hooks.describe === undefined ? 2 : 1), undefined, step)
+      scheduler.after(this.plan.timeoutMs * (hooks.describe === undefined ? 2 : 1), undefined, step)
     }
     step()
   }
 
   /** Starts an attack, after deposing leaders until the faulty node leads if its behavior needs that. */
-  #prepareAttack(fault: Extract<Fault, { kind: 'attack' }>): void {
-    const { scheduler, nodes, hooks, healed } = this.#world
+  private prepareAttack(fault: Extract<Fault, { kind: 'attack' }>): void {
+    const { scheduler, nodes, hooks, healed } = this.world
     const node = nodes[fault.node]!
-    const behavior = this.#behaviors[fault.behavior]
+    const behavior = this.behaviors[fault.behavior]
     if (behavior === undefined) throw new RangeError(`the plan names the unknown behavior "${fault.behavior}"`)
     const leader = hooks.leader?.()
     const waits = behavior.leads === true && hooks.leader !== undefined && leader !== node.name && !healed
-    if (waits && isConsenter(this.#world, node)) {
-      this.#pretenders.add(node)
-      if (this.#pretenders.values().next().value === node) this.#silenced = leader
-      scheduler.after(this.#plan.timeoutMs / 4, undefined, () => this.#prepareAttack(fault))
+    if (waits && isConsenter(this.world, node)) {
+      this.pretenders.add(node)
+      if (this.pretenders.values().next().value === node) this.silenced = leader
+      scheduler.after(this.plan.timeoutMs / 4, undefined, () => this.prepareAttack(fault))
       return
     }
-    if (behavior.leads === true && this.#pretenders.delete(node)) this.#silenced = undefined
-    this.#attack(node, fault)
+    if (behavior.leads === true && this.pretenders.delete(node)) this.silenced = undefined
+    this.attack(node, fault)
   }
 
-  #attack(node: SimNode, { behavior, time, number }: Extract<Fault, { kind: 'attack' }>): void {
-    const world = this.#world
+  private attack(node: SimNode, { behavior, time, number }: Extract<Fault, { kind: 'attack' }>): void {
+    const world = this.world
     const { scheduler, trace } = world
     const end = time === undefined ? Number.POSITIVE_INFINITY : scheduler.now + time
     const running = (): FaultyProcess | undefined =>
-      node.state === 'up' ? (this.#processes.get(node.incarnation!) as FaultyProcess) : undefined
+      node.state === 'up' ? (this.processes.get(node.incarnation!) as FaultyProcess) : undefined
     const attack: Attack = {
       world,
       node,
       rng: world.rng.fork(`attack ${number}`),
-      timeoutMs: this.#plan.timeoutMs,
+      timeoutMs: this.plan.timeoutMs,
       get process() {
         return running()
       },
@@ -242,10 +242,9 @@ export class Adversary implements Interposer {
       count: () => world.count(attackCounter(behavior)),
       send: (to, message) => {
         const transport = node.incarnation?.transport
-        if (transport !== undefined)
-          this.#transmit(node, transport, { to, service: CONSENSUS_SERVICE, channel: CHANNEL }, message)
+        if (transport !== undefined) this.transmit(node, transport, { to, service: CONSENSUS_SERVICE, channel: CHANNEL }, message)
       },
-      split: (time) => this.#startSplit({ rounds: 2, time, number }),
+      split: (time) => this.startSplit({ rounds: 2, time, number }),
       every(intervalMs, task) {
         const repeat = (): void => {
           if (scheduler.now >= end) return
@@ -257,18 +256,18 @@ export class Adversary implements Interposer {
       },
     }
     trace.record(node.name, `attacks: ${behavior}`)
-    const tampering = this.#behaviors[behavior]!.start(attack)
-    this.#tamperings.set(node, [...this.#active(node), tampering])
+    const tampering = this.behaviors[behavior]!.start(attack)
+    this.tamperings.set(node, [...this.active(node), tampering])
     // Most attacks need a block to work on.
-    attack.every(this.#plan.timeoutMs, () => {
+    attack.every(this.plan.timeoutMs, () => {
       if (!world.healed) world.clients.send()
     })
     if (time === undefined) return
     scheduler.after(time, undefined, () => {
       trace.record(node.name, `ends the attack: ${behavior}`)
-      this.#tamperings.set(
+      this.tamperings.set(
         node,
-        this.#active(node).filter((each) => each !== tampering),
+        this.active(node).filter((each) => each !== tampering),
       )
       tampering.end?.()
     })

@@ -31,26 +31,26 @@ export function remove(world: World, node: SimNode): void {
 
 /** Removes consenters, adds them back and replaces their keys, as an operator would. */
 export class Reconfiguration {
-  readonly #world: World
-  #sequence = 0
+  private readonly world: World
+  private sequence = 0
 
   constructor(world: World) {
-    this.#world = world
+    this.world = world
   }
 
   /** Whether every node is a consenter again. */
   get settled(): boolean {
-    return this.#absent() === undefined
+    return this.absent() === undefined
   }
 
   /** Submits one change. `number` selects it. */
   change(number: number): void {
-    const world = this.#world
+    const world = this.world
     const rng = world.rng.fork(`reconfiguration ${number}`)
-    const absent = this.#absent()
+    const absent = this.absent()
     const leader = world.node(world.hooks.leader?.() ?? '')
     const node = (rng.chance(0.5) ? leader : undefined) ?? rng.pick(world.nodes)
-    if (absent !== undefined && rng.chance(0.7)) this.#add(absent)
+    if (absent !== undefined && rng.chance(0.7)) this.add(absent)
     else if (node.faulty || (world.nodes.length > MIN_CONSENTERS && rng.chance(0.6))) remove(world, node)
     else {
       const identity = node.nextIdentity
@@ -64,18 +64,18 @@ export class Reconfiguration {
 
   /** Adds removed consenters back, including any whose removal is still in flight. */
   heal(): void {
-    const { administrator, scheduler } = this.#world
-    const absent = this.#absent()
-    if (absent !== undefined && administrator.open === 0) this.#add(absent)
-    scheduler.after(this.#world.plan.byzantine!.timeoutMs / 2, undefined, () => this.heal())
+    const { administrator, scheduler } = this.world
+    const absent = this.absent()
+    if (absent !== undefined && administrator.open === 0) this.add(absent)
+    scheduler.after(this.world.plan.byzantine!.timeoutMs / 2, undefined, () => this.heal())
   }
 
   /** Counts the changes in a new config block, and restarts a node with the key that the config now names. */
   stored({ number }: Block): void {
-    const world = this.#world
+    const world = this.world
     const [before, after] = [world.checker.configBefore(number), world.checker.configBefore(number + 1)]
-    if (before === undefined || after === undefined || after.sequence <= this.#sequence) return
-    this.#sequence = after.sequence
+    if (before === undefined || after === undefined || after.sequence <= this.sequence) return
+    this.sequence = after.sequence
     const growth = after.ordering.consenters.length - before.ordering.consenters.length
     if (growth !== 0) world.count(growth > 0 ? 'consenters added' : 'consenters removed')
     for (const { host, identity } of after.ordering.consenters) {
@@ -92,12 +92,12 @@ export class Reconfiguration {
     }
   }
 
-  #absent(): SimNode | undefined {
-    return this.#world.nodes.find((node) => !isConsenter(this.#world, node))
+  private absent(): SimNode | undefined {
+    return this.world.nodes.find((node) => !isConsenter(this.world, node))
   }
 
-  #add(node: SimNode): void {
-    this.#world.administrator.change((config) =>
+  private add(node: SimNode): void {
+    this.world.administrator.change((config) =>
       idOf(config, node) === undefined
         ? addConsenter(config, { name: node.name, mspId: 'OrdererMSP', identity: node.identity })
         : undefined,

@@ -21,32 +21,32 @@ const text = (...parts: Uint8Array[]): string => Buffer.concat(parts).toString('
  * can pool all that honest nodes ever created and add f of its own. Only the decided block of a height may reach q.
  */
 export class SignatureChecker {
-  readonly #world: SimContext
+  private readonly world: SimContext
   /** For each height and each signed metadata and header, the honest identities that signed it. */
-  readonly #pool = new Map<number, Map<string, Set<string>>>()
+  private readonly pool = new Map<number, Map<string, Set<string>>>()
 
   constructor(world: SimContext) {
-    this.#world = world
+    this.world = world
   }
 
   /** Records bytes that a node signs, whether or not it sends the signature. */
   signed(node: SimNode, identity: Uint8Array, message: Uint8Array): void {
-    const { faulty, forgetful } = this.#world.plan.byzantine!
+    const { faulty, forgetful } = this.world.plan.byzantine!
     // A node that loses its disk forgets its votes, so it counts among the f.
     if (faulty.includes(node.index) || forgetful.includes(node.index)) return
     const signed = parseSignedBlock(message)
     if (signed === undefined) return
     const { number } = signed.header
-    const candidates = this.#pool.get(number) ?? new Map<string, Set<string>>()
+    const candidates = this.pool.get(number) ?? new Map<string, Set<string>>()
     const key = text(signed.value, signed.der)
-    this.#pool.set(number, candidates.set(key, (candidates.get(key) ?? new Set<string>()).add(text(identity))))
-    this.#world.count('block signatures pooled')
-    this.#checkPool(number)
+    this.pool.set(number, candidates.set(key, (candidates.get(key) ?? new Set<string>()).add(text(identity))))
+    this.world.count('block signatures pooled')
+    this.checkPool(number)
   }
 
   /** Checks a block that an honest node has stored. Each copy has its own set of signatures. */
   stored(node: string, block: Block): void {
-    const config = this.#world.checker.configBefore(block.number)
+    const config = this.world.checker.configBefore(block.number)
     if (config === undefined) return
     const consenters = identitiesOf(config)
     const { value, signatures } = Metadata.decode(block.metadataAt(BlockMetadataIndex.SIGNATURES))
@@ -63,15 +63,15 @@ export class SignatureChecker {
     }
     const quorum = quorumOf(consenters.size)
     if (signers.size < quorum)
-      this.#world.violate('quorum signatures', `block ${block.number} of ${node} has ${signers.size} valid signers of ${quorum}`)
+      this.world.violate('quorum signatures', `block ${block.number} of ${node} has ${signers.size} valid signers of ${quorum}`)
     // The config of the next height is known only now.
-    for (const number of [block.number, block.number + 1]) this.#checkPool(number)
+    for (const number of [block.number, block.number + 1]) this.checkPool(number)
   }
 
-  #checkPool(number: number): void {
-    const { checker } = this.#world
+  private checkPool(number: number): void {
+    const { checker } = this.world
     const config = checker.configBefore(number)
-    const candidates = this.#pool.get(number)
+    const candidates = this.pool.get(number)
     if (config === undefined || candidates === undefined) return
     const consenters = [...identitiesOf(config).values()]
     const final = new Set<string>()
@@ -82,7 +82,7 @@ export class SignatureChecker {
     const decided = checker.agreed[number]
     if (decided !== undefined) final.add(text(decided.metadata, headerBytes(decided.block)))
     if (final.size > 1)
-      this.#world.violate('pooled signatures', `honest signatures and f forged ones make ${final.size} blocks ${number} final`)
+      this.world.violate('pooled signatures', `honest signatures and f forged ones make ${final.size} blocks ${number} final`)
   }
 }
 

@@ -41,37 +41,37 @@ const AFTER_ENTRIES = Buffer.of(0xff)
  * resumes after a crash.
  */
 export class LevelIndexes {
-  readonly #store: LevelStore
+  private readonly store: LevelStore
   /** The mutex under which every batch of the store is filled and written. */
-  readonly #writes: Mutex
-  readonly #changes = new Mutex()
+  private readonly writes: Mutex
+  private readonly changes = new Mutex()
   /** The indexes that commits maintain, by namespace. */
-  readonly #maintained = new Map<string, readonly OrderedIndex[]>()
-  #isClosed = false
+  private readonly maintained = new Map<string, readonly OrderedIndex[]>()
+  private isClosed = false
 
   constructor(store: LevelStore, writes: Mutex) {
-    this.#store = store
-    this.#writes = writes
+    this.store = store
+    this.writes = writes
   }
 
   async open(): Promise<void> {
-    for (const key of await this.#store.db.keys({ gte: 'x', lt: 'y' }).all()) {
+    for (const key of await this.store.db.keys({ gte: 'x', lt: 'y' }).all()) {
       const { name } = splitName(key.slice(1))
-      const records = this.#catalog(name)
+      const records = this.catalog(name)
       // Commits cannot maintain an index that was built with another collation.
       const current = records.map((each) => (new OrderedIndex(each.definition).id === each.id ? each : dropping(each)))
-      await this.#save(name, current, this.#store.batch())
+      await this.save(name, current, this.store.batch())
     }
   }
 
   /** Interrupts a build after its current slice. */
   close(): void {
-    this.#isClosed = true
+    this.isClosed = true
   }
 
   /** Returns the indexes that are complete in a snapshot. */
   ready(namespace: string, snapshot: AbstractSnapshot): OrderedIndex[] {
-    return this.#catalog(namespace, snapshot).flatMap(({ state, definition }) =>
+    return this.catalog(namespace, snapshot).flatMap(({ state, definition }) =>
       state === 'ready' ? new OrderedIndex(definition) : [],
     )
   }
@@ -82,11 +82,11 @@ export class LevelIndexes {
     writes: readonly StateWrite[],
     previous: (namespace: string, key: string) => VersionedValue | undefined,
   ): void {
-    if (this.#maintained.size === 0) return
+    if (this.maintained.size === 0) return
     const seen = new Set<string>()
     // Of several writes to one key, the last counts.
     for (const { namespace, key, value } of writes.toReversed()) {
-      const indexes = this.#maintained.get(namespace)
+      const indexes = this.maintained.get(namespace)
       if (indexes === undefined || seen.has(nameKey(namespace) + key)) continue
       seen.add(nameKey(namespace) + key)
       const old = previous(namespace, key)?.value
@@ -111,7 +111,7 @@ export class LevelIndexes {
       if (!range.descending && last.compare(gte) >= 0) gte = Buffer.concat([last, Buffer.of(0)])
     }
     const options = { gte, lt, reverse: range.descending, snapshot, keyEncoding: 'buffer', highWaterMarkBytes: 256 << 10 }
-    const rows = this.#store.db.iterator<Buffer, Buffer>(options)
+    const rows = this.store.db.iterator<Buffer, Buffer>(options)
     const keyOf = ([row, value]: [Buffer, Buffer]): { key: string } => {
       if (value.length !== ROW_VALUE_BYTES || !value.equals(rowValue(row, value.readUInt16LE())))
         throw new LevelFailure('corrupt', `an index of ${namespace} does not match its checksums`)
@@ -122,7 +122,7 @@ export class LevelIndexes {
         rows
           .nextv(count)
           .then((page) => page.map(keyOf))
-          .catch((error: unknown) => Promise.reject(levelStateError(this.#store.db.location, error))),
+          .catch((error: unknown) => Promise.reject(levelStateError(this.store.db.location, error))),
       close: () => rows.close(),
     }
   }
@@ -132,37 +132,37 @@ export class LevelIndexes {
     // Definitions with the same fields share one index, under the first name.
     const wanted = new Map(definitions.toReversed().map((each) => [new OrderedIndex(each).id, each]))
     const change = (records: readonly IndexRecord[]): Promise<void> =>
-      this.#slice(() => this.#save(namespace, records, this.#store.batch()))
-    return this.#changes.run(async () => {
-      if (wanted.size === 0 && !this.#isClosed && this.#catalog(namespace).length === 0) return
-      const marked = this.#catalog(namespace).map((each) => (wanted.has(each.id) ? each : dropping(each)))
+      this.slice(() => this.save(namespace, records, this.store.batch()))
+    return this.changes.run(async () => {
+      if (wanted.size === 0 && !this.isClosed && this.catalog(namespace).length === 0) return
+      const marked = this.catalog(namespace).map((each) => (wanted.has(each.id) ? each : dropping(each)))
       await change(marked)
-      for (const { id, state } of marked) if (state === 'dropping') await this.#deleteRows(prefixOf(namespace, id))
+      for (const { id, state } of marked) if (state === 'dropping') await this.deleteRows(prefixOf(namespace, id))
       const kept = (id: string) => marked.find((each) => each.id === id && each.state !== 'dropping')
       await change([...wanted].reverse().map(([id, definition]) => ({ id, state: 'building', ...kept(id), definition })))
-      while (await this.#slice(() => this.#buildSlice(namespace)));
+      while (await this.slice(() => this.buildSlice(namespace)));
     })
   }
 
-  #slice<T>(work: () => Promise<T>): Promise<T> {
-    return this.#writes.run(() => {
-      if (this.#isClosed) throw new LevelFailure('closed', 'the state database is closed')
+  private slice<T>(work: () => Promise<T>): Promise<T> {
+    return this.writes.run(() => {
+      if (this.isClosed) throw new LevelFailure('closed', 'the state database is closed')
       return work()
     })
   }
 
   /** Indexes the next values for the first unfinished index. Returns false if there is none. */
-  async #buildSlice(namespace: string): Promise<boolean> {
-    const records = this.#catalog(namespace)
+  private async buildSlice(namespace: string): Promise<boolean> {
+    const records = this.catalog(namespace)
     const record = records.find(({ state }) => state === 'building')
     if (record === undefined) return false
     const index = new OrderedIndex(record.definition)
     const rows = prefixOf(namespace, index.id)
     const prefix = `s${nameKey(namespace)}`
     const start = record.cursor === undefined ? prefix : `${prefix}${record.cursor}\0`
-    const values = this.#store.db.iterator({ gte: start, lt: `s${nameEnd(namespace)}`, ...SLICE })
+    const values = this.store.db.iterator({ gte: start, lt: `s${nameEnd(namespace)}`, ...SLICE })
     const page = await values.nextv(SLICE_ENTRIES).finally(() => values.close())
-    const batch = this.#store.batch()
+    const batch = this.store.batch()
     let cursor: string | undefined
     for (const [stored, bytes] of page) {
       cursor = stored.slice(prefix.length)
@@ -170,39 +170,39 @@ export class LevelIndexes {
       if (entry !== undefined) putRow(batch, rows, entry, cursor)
     }
     const next: IndexRecord = { ...record, state: cursor === undefined ? 'ready' : 'building', cursor }
-    await this.#save(namespace, records.with(records.indexOf(record), next), batch)
+    await this.save(namespace, records.with(records.indexOf(record), next), batch)
     return true
   }
 
-  async #deleteRows(prefix: Buffer): Promise<void> {
+  private async deleteRows(prefix: Buffer): Promise<void> {
     const range = { lt: Buffer.concat([prefix, AFTER_ENTRIES]), keyEncoding: 'buffer', ...SLICE }
     for (let last: Buffer | undefined = prefix; last !== undefined; ) {
       const gt: Buffer = last
-      last = await this.#slice(async () => {
-        const rows = await this.#store.db.keys<Buffer>({ gt, ...range }).all()
-        const batch = this.#store.batch()
+      last = await this.slice(async () => {
+        const rows = await this.store.db.keys<Buffer>({ gt, ...range }).all()
+        const batch = this.store.batch()
         for (const row of rows) batch.del(row)
-        await this.#store.write(batch)
+        await this.store.write(batch)
         return rows.at(-1)
       })
     }
   }
 
-  #catalog(namespace: string, snapshot?: AbstractSnapshot): readonly IndexRecord[] {
+  private catalog(namespace: string, snapshot?: AbstractSnapshot): readonly IndexRecord[] {
     const key = `x${nameKey(namespace)}`
-    const bytes = this.#store.db.getSync(key, { snapshot } as never) as Buffer | undefined
+    const bytes = this.store.db.getSync(key, { snapshot } as never) as Buffer | undefined
     return bytes === undefined ? [] : JSON.parse(Buffer.from(decodeValue('', key, bytes).value).toString())
   }
 
   /** Writes a batch together with a namespace's catalog. */
-  async #save(namespace: string, records: readonly IndexRecord[], batch: LevelBatch): Promise<void> {
+  private async save(namespace: string, records: readonly IndexRecord[], batch: LevelBatch): Promise<void> {
     const key = `x${nameKey(namespace)}`
     if (records.length === 0) batch.del(key)
     else batch.put(key, encodeValue('', key, Buffer.from(JSON.stringify(records)), undefined, CATALOG_VERSION))
-    await this.#store.write(batch)
+    await this.store.write(batch)
     const indexes = records.flatMap(({ state, definition }) => (state === 'dropping' ? [] : new OrderedIndex(definition)))
-    if (indexes.length === 0) this.#maintained.delete(namespace)
-    else this.#maintained.set(namespace, indexes)
+    if (indexes.length === 0) this.maintained.delete(namespace)
+    else this.maintained.set(namespace, indexes)
   }
 }
 

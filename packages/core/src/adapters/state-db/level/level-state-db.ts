@@ -61,68 +61,70 @@ const MIN_ASYNC_READ_KEYS = 64
  */
 export class LevelStateDB implements StateDB {
   readonly capabilities = { snapshot: true, richQuery: true, durable: true }
-  readonly #path: string
-  readonly #options: Required<LevelStateOptions>
-  readonly #cache: ValueCache
-  readonly #prefixes = new BoundedMap<string, string>(10_000)
-  readonly #writes = new Mutex()
-  #store: LevelStore | undefined
-  #indexes: LevelIndexes | undefined
-  #savePoint: Height | undefined
+  private readonly path: string
+  private readonly options: Required<LevelStateOptions>
+  private readonly cache: ValueCache
+  private readonly prefixes = new BoundedMap<string, string>(10_000)
+  private readonly writes = new Mutex()
+  private store: LevelStore | undefined
+  private indexes: LevelIndexes | undefined
+  private saved: Height | undefined
   /** The number of batches committed since the database was opened. */
-  #batch = 0
-  readonly #snapshots = new SharedSnapshots(() => new SharedSnapshot(this.#open().db.snapshot(), this.#batch, this.#savePoint))
+  private batch = 0
+  private readonly snapshots = new SharedSnapshots(
+    () => new SharedSnapshot(this.openedStore().db.snapshot(), this.batch, this.saved),
+  )
 
   constructor(path: string, options: LevelStateOptions = {}) {
-    this.#path = path
+    this.path = path
     const sizes = { cacheBytes: 32 << 20, blockCacheBytes: 16 << 20, writeBufferBytes: 16 << 20 }
-    this.#options = { ...sizes, checkTables: true, ...options }
-    this.#cache = new ValueCache(this.#options.cacheBytes)
+    this.options = { ...sizes, checkTables: true, ...options }
+    this.cache = new ValueCache(this.options.cacheBytes)
   }
 
   async open(): Promise<void> {
-    if (this.#store !== undefined) return
+    if (this.store !== undefined) return
     try {
-      this.#store = await LevelStore.open(this.#path, {
+      this.store = await LevelStore.open(this.path, {
         contents: 'a world state',
         format: FORMAT,
         olderFormat: UNCHECKED_FORMAT,
-        cacheBytes: this.#options.blockCacheBytes,
-        writeBufferBytes: this.#options.writeBufferBytes,
-        checkTables: this.#options.checkTables,
+        cacheBytes: this.options.blockCacheBytes,
+        writeBufferBytes: this.options.writeBufferBytes,
+        checkTables: this.options.checkTables,
         recheckedBytes: RECHECKED_TABLE_BYTES,
       })
-      await addChecksums(this.#store)
-      const savePoint = this.#store.get(SAVE_POINT_KEY)
-      this.#savePoint = savePoint && decodeSavePoint(savePoint)
-      this.#indexes = new LevelIndexes(this.#store, this.#writes)
-      await this.#indexes.open()
+      await addChecksums(this.store)
+      const savePoint = this.store.get(SAVE_POINT_KEY)
+      this.saved = savePoint && decodeSavePoint(savePoint)
+      this.indexes = new LevelIndexes(this.store, this.writes)
+      await this.indexes.open()
     } catch (error) {
       await this.close()
-      throw this.#error(error)
+      throw this.error(error)
     }
   }
 
   async close(): Promise<void> {
-    const store = this.#store
-    this.#store = undefined
-    this.#indexes?.close()
-    await this.#writes.idle()
-    this.#cache.clear()
+    const store = this.store
+    this.store = undefined
+    this.indexes?.close()
+    await this.writes.idle()
+    this.cache.clear()
     await store?.close()
   }
 
   savePoint(): Height | undefined {
-    return this.#savePoint
+    return this.saved
   }
 
   get(namespace: string, key: string): VersionedValue | undefined {
-    const cached = this.#cache.get(namespace, key)
+    const cached = this.cache.get(namespace, key)
     if (cached !== undefined) return cached.value
-    const value = this.#load(namespace, key, this.#snapshots.beforeCommit)
+    const value = this.load(namespace, key, this.snapshots.beforeCommit)
     // The cache copies small values into slabs, because a separate buffer per value is expensive for the garbage
     // collector.
-    this.#cache.store(namespace, key, value, this.#batch)
+    this.cache.store(namespace, key, value, this.batch)
     return value
   }
 
@@ -133,7 +135,7 @@ export class LevelStateDB implements StateDB {
     const values = new Array<VersionedValue | undefined>(keys.length)
     let missing: number[] | undefined
     for (let i = 0; i < keys.length; i++) {
-      const cached = this.#cache.get(namespace, keys[i]!)
+      const cached = this.cache.get(namespace, keys[i]!)
       if (cached !== undefined) values[i] = cached.value
       else if (missing === undefined) missing = [i]
       else missing.push(i)
@@ -143,17 +145,17 @@ export class LevelStateDB implements StateDB {
       for (const i of missing) values[i] = this.get(namespace, keys[i]!)
       return values
     }
-    const shared = this.#snapshots.acquire()
-    return this.#loadMany(namespace, keys, missing, values, shared).finally(() => this.#snapshots.release(shared))
+    const shared = this.snapshots.acquire()
+    return this.loadMany(namespace, keys, missing, values, shared).finally(() => this.snapshots.release(shared))
   }
 
   range(namespace: string, start: string, end: string): StateIterator {
-    const shared = this.#snapshots.acquire()
-    return this.#iterate(namespace, start, end, shared, () => this.#snapshots.release(shared))
+    const shared = this.snapshots.acquire()
+    return this.iterate(namespace, start, end, shared, () => this.snapshots.release(shared))
   }
 
   snapshot(): StateSnapshot {
-    const shared = this.#snapshots.acquire()
+    const shared = this.snapshots.acquire()
     let released = false
     const check = (): void => {
       if (released) throw new StateError('STATE_SNAPSHOT_RELEASED', 'the snapshot was released')
@@ -162,22 +164,22 @@ export class LevelStateDB implements StateDB {
       height: shared.height,
       get: (namespace, key) => {
         check()
-        return this.#getAt(namespace, key, shared)
+        return this.getAt(namespace, key, shared)
       },
       getMany: (namespace, keys) => {
         check()
-        return keys.map((key) => this.#getAt(namespace, key, shared))
+        return keys.map((key) => this.getAt(namespace, key, shared))
       },
       range: (namespace, start, end) => {
         check()
         shared.hold()
-        return this.#iterate(namespace, start, end, shared, () => this.#snapshots.drop(shared))
+        return this.iterate(namespace, start, end, shared, () => this.snapshots.drop(shared))
       },
       query: (namespace, query, page) => {
         check()
         shared.hold()
         return openJsonQuery(
-          this.#querySource(namespace, shared, () => this.#snapshots.drop(shared)),
+          this.querySource(namespace, shared, () => this.snapshots.drop(shared)),
           query,
           page,
         )
@@ -185,31 +187,31 @@ export class LevelStateDB implements StateDB {
       release: () => {
         if (released) return
         released = true
-        this.#snapshots.release(shared)
+        this.snapshots.release(shared)
       },
     }
     return snapshot
   }
 
   query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
-    const shared = this.#snapshots.acquire()
+    const shared = this.snapshots.acquire()
     return openJsonQuery(
-      this.#querySource(namespace, shared, () => this.#snapshots.release(shared)),
+      this.querySource(namespace, shared, () => this.snapshots.release(shared)),
       query,
       page,
     )
   }
 
   async setIndexes(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
-    this.#open()
-    await this.#indexes!.set(namespace, definitions).catch((error: unknown) => Promise.reject(this.#error(error)))
-    this.#snapshots.renew()
+    this.openedStore()
+    await this.indexes!.set(namespace, definitions).catch((error: unknown) => Promise.reject(this.error(error)))
+    this.snapshots.renew()
   }
 
   async commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {
-    const store = this.#open()
-    const last = this.#savePoint
-    if (this.#snapshots.beforeCommit !== undefined || (last !== undefined && !isAbove(savePoint, last))) {
+    const store = this.openedStore()
+    const last = this.saved
+    if (this.snapshots.beforeCommit !== undefined || (last !== undefined && !isAbove(savePoint, last))) {
       const data = { savePoint, last }
       throw new StateError(
         'STATE_DB_NOT_ASCENDING',
@@ -217,19 +219,19 @@ export class LevelStateDB implements StateDB {
         data,
       )
     }
-    this.#snapshots.beginCommit()
+    this.snapshots.beginCommit()
     try {
-      await this.#writes.run(() => store.write(this.#fill(store.batch(), writes).put(SAVE_POINT_KEY, encodeSavePoint(savePoint))))
-      this.#batch++
-      this.#savePoint = savePoint
+      await this.writes.run(() => store.write(this.fill(store.batch(), writes).put(SAVE_POINT_KEY, encodeSavePoint(savePoint))))
+      this.batch++
+      this.saved = savePoint
       for (let i = 0; i < writes.length; i++) {
         const { namespace, key, value, metadata, version } = writes[i]!
-        this.#cache.store(namespace, key, value && { value, metadata, version }, this.#batch)
+        this.cache.store(namespace, key, value && { value, metadata, version }, this.batch)
       }
     } catch (error) {
-      throw this.#error(error)
+      throw this.error(error)
     } finally {
-      this.#snapshots.endCommit()
+      this.snapshots.endCommit()
     }
   }
 
@@ -238,14 +240,14 @@ export class LevelStateDB implements StateDB {
     const ranges = namespaces.flatMap((name) =>
       ['i', 's'].map((kind) => [kind + nameKey(name).slice(0, -1), kind + nameEnd(name)] as const),
     )
-    await eraseRanges(this.#open().db, ranges, () => this.#snapshots.readersEnded()).catch((error) =>
-      Promise.reject(this.#error(error)),
+    await eraseRanges(this.openedStore().db, ranges, () => this.snapshots.readersEnded()).catch((error) =>
+      Promise.reject(this.error(error)),
     )
   }
 
   async *entries(): AsyncIterable<StateWrite & { value: Uint8Array }> {
-    const shared = this.#snapshots.acquire()
-    const iterator = this.#open().db.iterator({ gte: 's', lt: 't', snapshot: shared.level, highWaterMarkBytes: 1 << 20 })
+    const shared = this.snapshots.acquire()
+    const iterator = this.openedStore().db.iterator({ gte: 's', lt: 't', snapshot: shared.level, highWaterMarkBytes: 1 << 20 })
     try {
       for (let page = await iterator.nextv(1000); page.length > 0; page = await iterator.nextv(1000)) {
         for (const [stored, bytes] of page) {
@@ -254,31 +256,31 @@ export class LevelStateDB implements StateDB {
         }
       }
     } catch (error) {
-      throw this.#error(error)
+      throw this.error(error)
     } finally {
       await iterator.close()
-      this.#snapshots.release(shared)
+      this.snapshots.release(shared)
     }
   }
 
-  #fill(batch: LevelBatch, writes: readonly StateWrite[]): LevelBatch {
-    this.#indexes!.update(batch, writes, (namespace, key) => this.get(namespace, key))
+  private fill(batch: LevelBatch, writes: readonly StateWrite[]): LevelBatch {
+    this.indexes!.update(batch, writes, (namespace, key) => this.get(namespace, key))
     for (let i = 0; i < writes.length; i++) {
       const write = writes[i]!
-      const key = this.#prefix(write.namespace) + write.key
+      const key = this.prefix(write.namespace) + write.key
       if (write.value === undefined) batch.del(key)
       else batch.put(key, encodeValue(write.namespace, write.key, write.value, write.metadata, write.version))
     }
     return batch
   }
 
-  #querySource(namespace: string, shared: SharedSnapshot, close: () => void): QuerySource {
-    const indexes = this.#indexes!
-    const range = (start: string): StateIterator => this.#iterate(namespace, start, '', shared, () => {})
+  private querySource(namespace: string, shared: SharedSnapshot, close: () => void): QuerySource {
+    const indexes = this.indexes!
+    const range = (start: string): StateIterator => this.iterate(namespace, start, '', shared, () => {})
     const getMany: IndexedSource['getMany'] = (keys, maxBytes) => {
       const values: (VersionedValue | undefined)[] = []
       for (let bytes = 0; values.length < keys.length && bytes < maxBytes; ) {
-        const found = this.#load(namespace, keys[values.length]!, shared)
+        const found = this.load(namespace, keys[values.length]!, shared)
         values.push(found)
         bytes += (found?.value.length ?? 0) + (found?.metadata?.length ?? 0)
       }
@@ -287,7 +289,7 @@ export class LevelStateDB implements StateDB {
     return {
       range,
       find: (query, after) => {
-        this.#open()
+        this.openedStore()
         const scan: IndexedSource['scan'] = (index, rows) => indexes.scan(namespace, index, rows, shared.level)
         return findInIndexes({ range, getMany, scan, indexes: indexes.ready(namespace, shared.level) }, query, after)
       },
@@ -295,57 +297,57 @@ export class LevelStateDB implements StateDB {
     }
   }
 
-  #getAt(namespace: string, key: string, shared: SharedSnapshot): VersionedValue | undefined {
-    const cached = this.#cache.get(namespace, key)
+  private getAt(namespace: string, key: string, shared: SharedSnapshot): VersionedValue | undefined {
+    const cached = this.cache.get(namespace, key)
     if (cached !== undefined && cached.since <= shared.batch) return cached.value
-    const value = this.#load(namespace, key, shared)
-    if (shared.batch === this.#batch) this.#cache.store(namespace, key, value, shared.batch)
+    const value = this.load(namespace, key, shared)
+    if (shared.batch === this.batch) this.cache.store(namespace, key, value, shared.batch)
     return value
   }
 
-  #load(namespace: string, key: string, shared: SharedSnapshot | undefined): VersionedValue | undefined {
-    const { db } = this.#open()
+  private load(namespace: string, key: string, shared: SharedSnapshot | undefined): VersionedValue | undefined {
+    const { db } = this.openedStore()
     let bytes: Buffer | undefined
     try {
-      const stored = this.#prefix(namespace) + key
+      const stored = this.prefix(namespace) + key
       bytes = shared === undefined ? db.getSync(stored) : db.getSync(stored, { snapshot: shared.level } as never)
     } catch (error) {
-      throw this.#error(error)
+      throw this.error(error)
     }
     return bytes && decodeValue(namespace, key, bytes)
   }
 
-  async #loadMany(
+  private async loadMany(
     namespace: string,
     keys: readonly string[],
     missing: readonly number[],
     values: (VersionedValue | undefined)[],
     shared: SharedSnapshot,
   ): Promise<(VersionedValue | undefined)[]> {
-    const prefix = this.#prefix(namespace)
+    const prefix = this.prefix(namespace)
     let found: (Buffer | undefined)[]
     try {
-      found = await this.#open().db.getMany(
+      found = await this.openedStore().db.getMany(
         missing.map((i) => prefix + keys[i]!),
         { snapshot: shared.level } as never,
       )
     } catch (error) {
-      throw this.#error(error)
+      throw this.error(error)
     }
     for (let j = 0; j < missing.length; j++) {
       const i = missing[j]!
       const bytes = found[j]
       values[i] = bytes && decodeValue(namespace, keys[i]!, bytes)
       // If a commit happened meanwhile, the value may be stale and must not be cached.
-      if (shared.batch === this.#batch) this.#cache.store(namespace, keys[i]!, values[i], shared.batch)
+      if (shared.batch === this.batch) this.cache.store(namespace, keys[i]!, values[i], shared.batch)
     }
     return values
   }
 
-  #iterate(namespace: string, start: string, end: string, shared: SharedSnapshot, done: () => void): StateIterator {
-    const prefix = this.#prefix(namespace)
+  private iterate(namespace: string, start: string, end: string, shared: SharedSnapshot, done: () => void): StateIterator {
+    const prefix = this.prefix(namespace)
     const limit = end === '' ? `s${nameEnd(namespace)}` : prefix + end
-    const iterator = this.#open().db.iterator({
+    const iterator = this.openedStore().db.iterator({
       gte: prefix + start,
       lt: limit,
       snapshot: shared.level,
@@ -365,7 +367,7 @@ export class LevelStateDB implements StateDB {
         try {
           page = await iterator.nextv(count)
         } catch (error) {
-          throw this.#error(error)
+          throw this.error(error)
         }
         // An exhausted iterator closes itself.
         if (page.length === 0) await close()
@@ -379,21 +381,21 @@ export class LevelStateDB implements StateDB {
     }
   }
 
-  #prefix(namespace: string): string {
-    let prefix = this.#prefixes.get(namespace)
+  private prefix(namespace: string): string {
+    let prefix = this.prefixes.get(namespace)
     if (prefix === undefined) {
       prefix = `s${nameKey(namespace)}`
-      this.#prefixes.set(namespace, prefix)
+      this.prefixes.set(namespace, prefix)
     }
     return prefix
   }
 
-  #open(): LevelStore {
-    if (this.#store === undefined) throw new StateError('STATE_DB_CLOSED', 'the state database is not open')
-    return this.#store
+  private openedStore(): LevelStore {
+    if (this.store === undefined) throw new StateError('STATE_DB_CLOSED', 'the state database is not open')
+    return this.store
   }
 
-  #error(error: unknown): StateError {
-    return levelStateError(this.#path, error)
+  private error(error: unknown): StateError {
+    return levelStateError(this.path, error)
   }
 }

@@ -13,7 +13,7 @@ export class SharedSnapshot {
   readonly level: AbstractSnapshot
   readonly batch: number
   readonly height: Height | undefined
-  #holders = 0
+  private holders = 0
   /** Called when the last holder is removed. */
   onClose: (() => void) | undefined
 
@@ -24,12 +24,12 @@ export class SharedSnapshot {
   }
 
   hold(): void {
-    this.#holders++
+    this.holders++
   }
 
   /** Removes a holder. Returns true if it was the last one, in which case the snapshot is closed. */
   drop(): boolean {
-    if (--this.#holders > 0) return false
+    if (--this.holders > 0) return false
     // classic-level closes a snapshot synchronously, so the promise need not be awaited.
     this.level.close().catch(() => {})
     this.onClose?.()
@@ -39,70 +39,70 @@ export class SharedSnapshot {
 
 /** The open snapshots of one database. While a commit is being written, new readers get the state before it. */
 export class SharedSnapshots {
-  readonly #create: () => SharedSnapshot
-  readonly #open = new Set<SharedSnapshot>()
+  private readonly create: () => SharedSnapshot
+  private readonly open = new Set<SharedSnapshot>()
   /** The snapshot that new readers get, while it has holders. */
-  #latest: SharedSnapshot | undefined
-  #readers = 0
+  private latest: SharedSnapshot | undefined
+  private readers = 0
   /** The state before the commit in progress, if there is one. */
   beforeCommit: SharedSnapshot | undefined
 
   constructor(create: () => SharedSnapshot) {
-    this.#create = create
+    this.create = create
   }
 
   /** Returns the current snapshot for a reader, which must `release` it. */
   acquire(): SharedSnapshot {
-    if (this.#readers >= MAX_READERS) {
+    if (this.readers >= MAX_READERS) {
       throw new StateError('STATE_TOO_MANY_SNAPSHOTS', `${MAX_READERS} snapshots and ranges are open`, { limit: MAX_READERS })
     }
-    const shared = this.#share()
-    this.#readers++
+    const shared = this.share()
+    this.readers++
     return shared
   }
 
   release(shared: SharedSnapshot): void {
-    this.#readers--
+    this.readers--
     this.drop(shared)
   }
 
   /** Undoes `SharedSnapshot.hold`. */
   drop(shared: SharedSnapshot): void {
     if (!shared.drop()) return
-    this.#open.delete(shared)
-    if (this.#latest === shared) this.#latest = undefined
+    this.open.delete(shared)
+    if (this.latest === shared) this.latest = undefined
   }
 
   beginCommit(): void {
-    this.beforeCommit = this.#share()
+    this.beforeCommit = this.share()
   }
 
   endCommit(): void {
     this.drop(this.beforeCommit!)
-    this.beforeCommit = this.#latest = undefined
+    this.beforeCommit = this.latest = undefined
   }
 
   /** Gives later readers a new snapshot. A commit in progress does that when it ends. */
   renew(): void {
-    if (this.beforeCommit === undefined) this.#latest = undefined
+    if (this.beforeCommit === undefined) this.latest = undefined
   }
 
   /** Resolves when all snapshots that are open now have been closed. */
   readersEnded(): Promise<void> {
     this.renew()
-    const closed = [...this.#open].map((shared) => new Promise<void>((resolve) => Object.assign(shared, { onClose: resolve })))
+    const closed = [...this.open].map((shared) => new Promise<void>((resolve) => Object.assign(shared, { onClose: resolve })))
     return new Promise((resolve, reject) => {
       const timer = systemClock.setTimer(READERS_TIMEOUT_MS, () => reject(new Error('a reader holds an old snapshot')), true)
       void Promise.all(closed).then(() => resolve(timer.cancel()))
     })
   }
 
-  #share(): SharedSnapshot {
-    if (this.#latest === undefined) {
-      this.#latest = this.#create()
-      this.#open.add(this.#latest)
+  private share(): SharedSnapshot {
+    if (this.latest === undefined) {
+      this.latest = this.create()
+      this.open.add(this.latest)
     }
-    this.#latest.hold()
-    return this.#latest
+    this.latest.hold()
+    return this.latest
   }
 }

@@ -18,55 +18,55 @@ type Generation = Map<string, Map<string, CachedValue>>
  * full, it replaces the old one, whose entries are evicted. Unlike in an LRU list, a hit needs no reordering.
  */
 export class ValueCache {
-  readonly #limit: number
-  #young: Generation = new Map()
-  #old: Generation = new Map()
-  #bytes = 0
+  private readonly limit: number
+  private young: Generation = new Map()
+  private old: Generation = new Map()
+  private bytes = 0
   /** Values of one generation share slabs and are freed together. */
-  readonly #pool = new ValuePool()
+  private readonly pool = new ValuePool()
 
   /** `bytes` is the limit for both generations together. */
   constructor(bytes: number) {
-    this.#limit = bytes / 2
+    this.limit = bytes / 2
   }
 
   get(namespace: string, key: string): CachedValue | undefined {
-    const young = this.#young.get(namespace)?.get(key)
+    const young = this.young.get(namespace)?.get(key)
     if (young !== undefined) return young
-    const old = this.#old.get(namespace)?.get(key)
+    const old = this.old.get(namespace)?.get(key)
     if (old !== undefined) this.store(namespace, key, old.value, old.since)
     return old
   }
 
   /** Stores a copy of the value, because the argument may be a view of a larger buffer. */
   store(namespace: string, key: string, value: VersionedValue | undefined, since: number): void {
-    this.#insert(namespace, key, value && this.#copy(value), since)
+    this.insert(namespace, key, value && this.copy(value), since)
   }
 
-  #insert(namespace: string, key: string, value: VersionedValue | undefined, since: number): void {
-    let keys = this.#young.get(namespace)
+  private insert(namespace: string, key: string, value: VersionedValue | undefined, since: number): void {
+    let keys = this.young.get(namespace)
     if (keys === undefined) {
       keys = new Map()
-      this.#young.set(namespace, keys)
-      this.#bytes += ENTRY_OVERHEAD_BYTES + namespace.length
+      this.young.set(namespace, keys)
+      this.bytes += ENTRY_OVERHEAD_BYTES + namespace.length
     }
     // An overwritten entry is counted twice, which only ends the generation a little early.
-    this.#bytes +=
+    this.bytes +=
       ENTRY_OVERHEAD_BYTES + key.length + (value === undefined ? 0 : value.value.length + (value.metadata?.length ?? 0))
     keys.set(key, { value, since })
-    if (this.#bytes < this.#limit) return
-    this.#old = this.#young
-    this.#young = new Map()
-    this.#bytes = 0
+    if (this.bytes < this.limit) return
+    this.old = this.young
+    this.young = new Map()
+    this.bytes = 0
   }
 
-  #copy({ value, metadata, version }: VersionedValue): VersionedValue {
-    return { value: this.#pool.copy(value), metadata: metadata && this.#pool.copy(metadata), version }
+  private copy({ value, metadata, version }: VersionedValue): VersionedValue {
+    return { value: this.pool.copy(value), metadata: metadata && this.pool.copy(metadata), version }
   }
 
   clear(): void {
-    this.#young.clear()
-    this.#old.clear()
-    this.#bytes = 0
+    this.young.clear()
+    this.old.clear()
+    this.bytes = 0
   }
 }

@@ -61,31 +61,31 @@ const EMPTY = new Uint8Array(0)
  */
 export class MemoryStateDB implements StateDB {
   readonly capabilities = { snapshot: true, richQuery: true, durable: false }
-  readonly #namespaces = new Map<string, NamespaceState>()
-  readonly #values = new ValuePool()
-  #batch = 0
-  #savePoint: Height | undefined
+  private readonly namespaces = new Map<string, NamespaceState>()
+  private readonly values = new ValuePool()
+  private batch = 0
+  private saved: Height | undefined
   /** The holder counts of open snapshots by batch number. Insertion order is ascending. */
-  readonly #open = new Map<number, number>()
+  private readonly openSnapshots = new Map<number, number>()
   /** Slots with older versions or deletions, in the order in which they can be pruned. */
-  #pruneQueue: { readonly namespace: NamespaceState; readonly slot: Slot; readonly batch: number }[] = []
-  #pruned = 0
+  private pruneQueue: { readonly namespace: NamespaceState; readonly slot: Slot; readonly batch: number }[] = []
+  private pruned = 0
 
   async open(): Promise<void> {}
 
   async close(): Promise<void> {}
 
   savePoint(): Height | undefined {
-    return this.#savePoint
+    return this.saved
   }
 
   get(namespace: string, key: string): VersionedValue | undefined {
-    const newest = this.#namespaces.get(namespace)?.slots.get(key)?.newest
+    const newest = this.namespaces.get(namespace)?.slots.get(key)?.newest
     return newest === undefined || newest.deleted ? undefined : newest
   }
 
   getMany(namespace: string, keys: readonly string[]): (VersionedValue | undefined)[] {
-    const slots = this.#namespaces.get(namespace)?.slots
+    const slots = this.namespaces.get(namespace)?.slots
     const values = new Array<VersionedValue | undefined>(keys.length)
     for (let i = 0; i < keys.length; i++) {
       const newest = slots?.get(keys[i]!)?.newest
@@ -120,46 +120,46 @@ export class MemoryStateDB implements StateDB {
   }
 
   snapshot(): MemorySnapshot {
-    const holders = this.#open.get(this.#batch)
-    if (holders === undefined && this.#open.size >= MAX_SNAPSHOTS) {
+    const holders = this.openSnapshots.get(this.batch)
+    if (holders === undefined && this.openSnapshots.size >= MAX_SNAPSHOTS) {
       throw new StateError('STATE_TOO_MANY_SNAPSHOTS', `more than ${MAX_SNAPSHOTS} snapshots are open`, { limit: MAX_SNAPSHOTS })
     }
-    this.#open.set(this.#batch, (holders ?? 0) + 1)
-    return new MemorySnapshot(this.#namespaces, this.#batch, this.#savePoint, (batch) => this.#release(batch))
+    this.openSnapshots.set(this.batch, (holders ?? 0) + 1)
+    return new MemorySnapshot(this.namespaces, this.batch, this.saved, (batch) => this.release(batch))
   }
 
   commit(writes: readonly StateWrite[], savePoint: Height): void {
-    const last = this.#savePoint
+    const last = this.saved
     if (last !== undefined && !isAbove(savePoint, last)) {
       throw new StateError(
         'STATE_DB_NOT_ASCENDING',
         `cannot commit block ${savePoint.blockNumber}: the state is at block ${last.blockNumber}`,
       )
     }
-    const batch = ++this.#batch
-    const newestSnapshot = lastKey(this.#open)
+    const batch = ++this.batch
+    const newestSnapshot = lastKey(this.openSnapshots)
     let name: string | undefined
     let namespace: NamespaceState | undefined
     for (let i = 0; i < writes.length; i++) {
       const write = writes[i]!
       if (write.namespace !== name) {
         name = write.namespace
-        namespace = this.#namespaces.get(name)
+        namespace = this.namespaces.get(name)
         if (namespace === undefined) {
           namespace = new NamespaceState()
-          this.#namespaces.set(name, namespace)
+          this.namespaces.set(name, namespace)
         }
       }
-      this.#apply(namespace!, write, batch, newestSnapshot)
+      this.apply(namespace!, write, batch, newestSnapshot)
     }
-    this.#savePoint = savePoint
-    if (newestSnapshot === undefined) this.#prune()
+    this.saved = savePoint
+    if (newestSnapshot === undefined) this.prune()
   }
 
   async *entries(): AsyncIterable<StateWrite & { value: Uint8Array }> {
     const snapshot = this.snapshot()
     try {
-      const names = [...this.#namespaces.keys()].sort(compareUtf8)
+      const names = [...this.namespaces.keys()].sort(compareUtf8)
       for (const namespace of names) {
         const iterator = snapshot.range(namespace, '', '')
         for (let page = iterator.next(256); page.length > 0; page = iterator.next(256)) {
@@ -171,12 +171,12 @@ export class MemoryStateDB implements StateDB {
     }
   }
 
-  #apply(namespace: NamespaceState, write: StateWrite, batch: number, newestSnapshot: number | undefined): void {
+  private apply(namespace: NamespaceState, write: StateWrite, batch: number, newestSnapshot: number | undefined): void {
     const value = write.value
     const deleted = value === undefined
     const version = new Version(
-      deleted ? EMPTY : this.#values.copy(value),
-      deleted ? undefined : write.metadata && this.#values.copy(write.metadata),
+      deleted ? EMPTY : this.values.copy(value),
+      deleted ? undefined : write.metadata && this.values.copy(write.metadata),
       write.version,
       batch,
       deleted,
@@ -193,39 +193,39 @@ export class MemoryStateDB implements StateDB {
     // All open snapshots precede this batch, so one of them sees the previous version exactly if the newest does.
     version.older = newestSnapshot !== undefined && previous.batch <= newestSnapshot ? previous : previous.older
     slot.newest = version
-    if (deleted || version.older !== undefined) this.#queue(namespace, slot, batch)
+    if (deleted || version.older !== undefined) this.queue(namespace, slot, batch)
   }
 
-  #queue(namespace: NamespaceState, slot: Slot, batch: number): void {
+  private queue(namespace: NamespaceState, slot: Slot, batch: number): void {
     if (slot.queued) return
     slot.queued = true
-    this.#pruneQueue.push({ namespace, slot, batch })
+    this.pruneQueue.push({ namespace, slot, batch })
   }
 
-  #release(batch: number): void {
-    const holders = this.#open.get(batch)
+  private release(batch: number): void {
+    const holders = this.openSnapshots.get(batch)
     if (holders === undefined) return
     if (holders > 1) {
-      this.#open.set(batch, holders - 1)
+      this.openSnapshots.set(batch, holders - 1)
       return
     }
-    const oldest = firstKey(this.#open)
-    this.#open.delete(batch)
-    if (oldest === batch) this.#prune()
+    const oldest = firstKey(this.openSnapshots)
+    this.openSnapshots.delete(batch)
+    if (oldest === batch) this.prune()
   }
 
   /** Drops versions that no snapshot can see. Each slot is visited once per time it was queued. */
-  #prune(): void {
-    const oldest = firstKey(this.#open) ?? this.#batch
-    const queue = this.#pruneQueue
-    let i = this.#pruned
+  private prune(): void {
+    const oldest = firstKey(this.openSnapshots) ?? this.batch
+    const queue = this.pruneQueue
+    let i = this.pruned
     const end = queue.length
     for (; i < end; i++) {
       const { namespace, slot, batch } = queue[i]!
       if (batch > oldest) break
       slot.queued = false
       if (slot.newest.batch > oldest) {
-        this.#queue(namespace, slot, slot.newest.batch)
+        this.queue(namespace, slot, slot.newest.batch)
         continue
       }
       slot.newest.older = undefined
@@ -234,13 +234,13 @@ export class MemoryStateDB implements StateDB {
         namespace.order.remove(slot.key)
       }
     }
-    this.#pruned = i
+    this.pruned = i
     if (i > 1024 && i * 2 > queue.length) {
-      this.#pruneQueue = queue.slice(i)
-      this.#pruned = 0
+      this.pruneQueue = queue.slice(i)
+      this.pruned = 0
     } else if (i === queue.length) {
       queue.length = 0
-      this.#pruned = 0
+      this.pruned = 0
     }
   }
 }
@@ -248,9 +248,9 @@ export class MemoryStateDB implements StateDB {
 class MemorySnapshot implements StateSnapshot {
   readonly height: Height | undefined
   readonly batch: number
-  readonly #namespaces: ReadonlyMap<string, NamespaceState>
-  readonly #onRelease: (batch: number) => void
-  #released = false
+  private readonly namespaces: ReadonlyMap<string, NamespaceState>
+  private readonly onRelease: (batch: number) => void
+  private released = false
 
   constructor(
     namespaces: ReadonlyMap<string, NamespaceState>,
@@ -258,38 +258,38 @@ class MemorySnapshot implements StateSnapshot {
     height: Height | undefined,
     onRelease: (batch: number) => void,
   ) {
-    this.#namespaces = namespaces
+    this.namespaces = namespaces
     this.batch = batch
     this.height = height
-    this.#onRelease = onRelease
+    this.onRelease = onRelease
   }
 
   get(namespace: string, key: string): VersionedValue | undefined {
-    this.#check()
-    return this.#visible(this.#namespaces.get(namespace)?.slots.get(key))
+    this.check()
+    return this.visible(this.namespaces.get(namespace)?.slots.get(key))
   }
 
   getMany(namespace: string, keys: readonly string[]): (VersionedValue | undefined)[] {
-    this.#check()
-    const slots = this.#namespaces.get(namespace)?.slots
-    return keys.map((key) => this.#visible(slots?.get(key)))
+    this.check()
+    const slots = this.namespaces.get(namespace)?.slots
+    return keys.map((key) => this.visible(slots?.get(key)))
   }
 
   range(namespace: string, start: string, end: string): { next(count: number): readonly KeyedValue[]; close(): void } {
-    this.#check()
+    this.check()
     let position = start
     let after = false
     let ended = end !== '' && compareUtf8(start, end) >= 0
     return {
       next: (count: number): readonly KeyedValue[] => {
-        this.#check()
-        const state = this.#namespaces.get(namespace)
+        this.check()
+        const state = this.namespaces.get(namespace)
         const page: KeyedValue[] = []
         if (ended || state === undefined || count <= 0) return page
         // Each page seeks again, because commits may have moved the keys meanwhile.
         for (const key of state.order.from(position, after)) {
           if (end !== '' && compareUtf8(key, end) >= 0) break
-          const visible = this.#visible(state.slots.get(key))
+          const visible = this.visible(state.slots.get(key))
           if (visible === undefined) continue
           page.push({ key, value: visible.value, metadata: visible.metadata, version: visible.version })
           if (page.length === count) {
@@ -308,24 +308,24 @@ class MemorySnapshot implements StateSnapshot {
   }
 
   query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
-    this.#check()
+    this.check()
     return openJsonQuery({ range: (start) => this.range(namespace, start, '') }, query, page)
   }
 
   release(): void {
-    if (this.#released) return
-    this.#released = true
-    this.#onRelease(this.batch)
+    if (this.released) return
+    this.released = true
+    this.onRelease(this.batch)
   }
 
-  #visible(slot: Slot | undefined): VersionedValue | undefined {
+  private visible(slot: Slot | undefined): VersionedValue | undefined {
     let version = slot?.newest
     while (version !== undefined && version.batch > this.batch) version = version.older
     return version === undefined || version.deleted ? undefined : version
   }
 
-  #check(): void {
-    if (this.#released) throw new StateError('STATE_SNAPSHOT_RELEASED', 'the snapshot was released')
+  private check(): void {
+    if (this.released) throw new StateError('STATE_SNAPSHOT_RELEASED', 'the snapshot was released')
   }
 }
 

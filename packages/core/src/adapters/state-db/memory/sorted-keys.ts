@@ -10,15 +10,15 @@ const MAX_CHUNK_KEYS = 512
  * once per 256 insertions, so the cost barely depends on the number of keys.
  */
 export class SortedKeys {
-  readonly #chunks: string[][] = []
+  private readonly chunks: string[][] = []
 
   add(key: string): void {
-    const chunks = this.#chunks
+    const chunks = this.chunks
     if (chunks.length === 0) {
       chunks.push([key])
       return
     }
-    const at = this.#chunkOf(key)
+    const at = this.chunkOf(key)
     const chunk = chunks[at]!
     const i = lowerBound(chunk, key)
     if (chunk[i] === key) return
@@ -31,9 +31,9 @@ export class SortedKeys {
   }
 
   remove(key: string): void {
-    const chunks = this.#chunks
+    const chunks = this.chunks
     if (chunks.length === 0) return
-    const at = this.#chunkOf(key)
+    const at = this.chunkOf(key)
     const chunk = chunks[at]!
     const i = lowerBound(chunk, key)
     if (chunk[i] !== key) return
@@ -46,9 +46,9 @@ export class SortedKeys {
    * the iterator.
    */
   *from(start: string, after: boolean): Generator<string, void> {
-    const chunks = this.#chunks
+    const chunks = this.chunks
     if (chunks.length === 0) return
-    let at = this.#chunkOf(start)
+    let at = this.chunkOf(start)
     let i = lowerBound(chunks[at]!, start)
     if (after && chunks[at]![i] === start) i++
     for (; at < chunks.length; at++, i = 0) {
@@ -58,8 +58,8 @@ export class SortedKeys {
   }
 
   /** Returns the index of the last chunk whose first key is at or below `key`, or 0 if there is none. */
-  #chunkOf(key: string): number {
-    const chunks = this.#chunks
+  private chunkOf(key: string): number {
+    const chunks = this.chunks
     let low = 0
     let high = chunks.length - 1
     while (low < high) {

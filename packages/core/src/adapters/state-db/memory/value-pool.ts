@@ -10,19 +10,19 @@ const SLAB_BYTES = 4096
  * entire block alive.
  */
 export class ValuePool {
-  #slab = new Uint8Array(SLAB_BYTES)
-  #used = 0
+  private slab = new Uint8Array(SLAB_BYTES)
+  private used = 0
 
   copy(bytes: Uint8Array): Uint8Array {
     const length = bytes.length
     if (length <= MAX_INLINE_BYTES || length > MAX_POOLED_BYTES) return new Uint8Array(bytes)
-    if (this.#used + length > SLAB_BYTES) {
-      this.#slab = new Uint8Array(SLAB_BYTES)
-      this.#used = 0
+    if (this.used + length > SLAB_BYTES) {
+      this.slab = new Uint8Array(SLAB_BYTES)
+      this.used = 0
     }
-    const copy = this.#slab.subarray(this.#used, this.#used + length)
+    const copy = this.slab.subarray(this.used, this.used + length)
     copy.set(bytes)
-    this.#used += length
+    this.used += length
     return copy
   }
 }

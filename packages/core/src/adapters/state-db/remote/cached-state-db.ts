@@ -31,123 +31,123 @@ export class CachedStateDB implements StateDB {
   declare readonly query?: NonNullable<StateDB['query']>
   declare readonly setIndexes?: NonNullable<StateDB['setIndexes']>
   declare readonly erase?: NonNullable<StateDB['erase']>
-  readonly #store: StateDB
-  readonly #cache: ValueCache
-  readonly #scope: string
-  readonly #environment: Pick<Environment, 'clock' | 'logger'>
+  private readonly store: StateDB
+  private readonly cache: ValueCache
+  private readonly scope: string
+  private readonly environment: Pick<Environment, 'clock' | 'logger'>
   /** Keeps loads and commits apart, so that no value is cached after a commit has replaced it, or from half a block. */
-  readonly #lock = new CommitLock()
+  private readonly lock = new CommitLock()
   /** The newest batch of each namespace that is being read. */
-  readonly #batches = new Map<string, ReadBatch>()
-  #savePoint: Height | undefined
-  #probe: Timer | undefined
+  private readonly batches = new Map<string, ReadBatch>()
+  private saved: Height | undefined
+  private probe: Timer | undefined
   /** The error of all reads after a failed commit, because the cache and the store may then differ. */
-  #failure: { readonly error: unknown } | undefined
+  private failure: { readonly error: unknown } | undefined
 
   /** @param scope separates this store's entries from those of others in the same cache */
   constructor(store: StateDB, cache: ValueCache, scope: number, environment: Pick<Environment, 'clock' | 'logger'>) {
     this.capabilities = store.capabilities
-    this.#store = store
-    this.#cache = cache
-    this.#scope = `${scope} `
-    this.#environment = environment
+    this.store = store
+    this.cache = cache
+    this.scope = `${scope} `
+    this.environment = environment
     if (store.query) this.query = store.query.bind(store)
     if (store.setIndexes) this.setIndexes = store.setIndexes.bind(store)
     if (store.erase) this.erase = store.erase.bind(store)
   }
 
   async open(): Promise<void> {
-    if (this.#probe !== undefined) return
+    if (this.probe !== undefined) return
     // A store in plain JavaScript may have nothing to open.
-    await this.#store.open?.()
-    this.#savePoint = await this.#store.savePoint()
-    this.#scheduleProbe()
+    await this.store.open?.()
+    this.saved = await this.store.savePoint()
+    this.scheduleProbe()
   }
 
   close(): Promise<void> {
-    this.#probe?.cancel()
-    this.#probe = undefined
-    return this.#store.close()
+    this.probe?.cancel()
+    this.probe = undefined
+    return this.store.close()
   }
 
   savePoint(): Awaitable<Height | undefined> {
-    return this.#failure === undefined ? this.#savePoint : Promise.reject(this.#failure.error)
+    return this.failure === undefined ? this.saved : Promise.reject(this.failure.error)
   }
 
   get(namespace: string, key: string): Awaitable<VersionedValue | undefined> {
-    const cached = this.#cache.get(this.#scope + namespace, key)
+    const cached = this.cache.get(this.scope + namespace, key)
     if (cached !== undefined) return cached.value
-    const { keys, values } = this.#batchOf(namespace)
+    const { keys, values } = this.batchOf(namespace)
     const position = keys.get(key) ?? keys.size
     keys.set(key, position)
     return values.then((found) => found[position])
   }
 
   getMany(namespace: string, keys: readonly string[], maxBytes?: number): Awaitable<Values> {
-    const cached = this.#cached(namespace, keys)
-    return cached.includes(undefined) ? this.#load(namespace, keys, maxBytes) : cached.map((each) => each!.value)
+    const cached = this.cached(namespace, keys)
+    return cached.includes(undefined) ? this.load(namespace, keys, maxBytes) : cached.map((each) => each!.value)
   }
 
   range(namespace: string, start: string, end: string): StateIterator {
-    return this.#store.range(namespace, start, end)
+    return this.store.range(namespace, start, end)
   }
 
   snapshot(): Awaitable<StateSnapshot> {
-    return this.#store.snapshot()
+    return this.store.snapshot()
   }
 
   entries(): ReturnType<StateDB['entries']> {
-    return this.#store.entries()
+    return this.store.entries()
   }
 
   commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {
-    return this.#lock.write(async () => {
+    return this.lock.write(async () => {
       try {
-        await this.#store.commit(writes, savePoint)
+        await this.store.commit(writes, savePoint)
       } catch (error) {
         // Only the commit's outcome can be unknown. A read that waited for it had no effect.
-        this.#failure = {
+        this.failure = {
           error: isTransient(error) ? new StateError('STATE_DB_UNAVAILABLE', error.message, {}, { cause: error }) : error,
         }
         throw error
       }
       for (const { namespace, key, value, metadata, version } of writes)
-        this.#cache.store(this.#scope + namespace, key, value && { value, metadata, version }, 0)
-      this.#savePoint = savePoint
+        this.cache.store(this.scope + namespace, key, value && { value, metadata, version }, 0)
+      this.saved = savePoint
     })
   }
 
-  #cached(namespace: string, keys: readonly string[]): ReturnType<ValueCache['get']>[] {
-    const scoped = this.#scope + namespace
-    return keys.map((key) => this.#cache.get(scoped, key))
+  private cached(namespace: string, keys: readonly string[]): ReturnType<ValueCache['get']>[] {
+    const scoped = this.scope + namespace
+    return keys.map((key) => this.cache.get(scoped, key))
   }
 
   /** Returns a batch that has not been sent. It is sent when the one before it has returned, so batches grow with the load. */
-  #batchOf(namespace: string): ReadBatch {
-    const previous = this.#batches.get(namespace)
+  private batchOf(namespace: string): ReadBatch {
+    const previous = this.batches.get(namespace)
     if (previous?.isSent === false && previous.keys.size < MAX_BATCH_KEYS) return previous
     const send = async (): Promise<Values> => {
       await Promise.allSettled([previous?.values])
       batch.isSent = true
       try {
-        return await this.#load(namespace, [...batch.keys.keys()])
+        return await this.load(namespace, [...batch.keys.keys()])
       } finally {
-        if (this.#batches.get(namespace) === batch) this.#batches.delete(namespace)
+        if (this.batches.get(namespace) === batch) this.batches.delete(namespace)
       }
     }
     const batch: ReadBatch = { keys: new Map(), values: send(), isSent: false }
-    this.#batches.set(namespace, batch)
+    this.batches.set(namespace, batch)
     return batch
   }
 
-  async #load(namespace: string, keys: readonly string[], maxBytes?: number): Promise<Values> {
-    const release = await this.#lock.read()
+  private async load(namespace: string, keys: readonly string[], maxBytes?: number): Promise<Values> {
+    const release = await this.lock.read()
     try {
-      if (this.#failure !== undefined) throw this.#failure.error
-      const cached = this.#cached(namespace, keys)
+      if (this.failure !== undefined) throw this.failure.error
+      const cached = this.cached(namespace, keys)
       const missing = keys.filter((_, i) => cached[i] === undefined)
-      const loaded = missing.length === 0 ? [] : await this.#store.getMany(namespace, missing, maxBytes)
-      for (const [i, value] of loaded.entries()) this.#cache.store(this.#scope + namespace, missing[i]!, value, 0)
+      const loaded = missing.length === 0 ? [] : await this.store.getMany(namespace, missing, maxBytes)
+      for (const [i, value] of loaded.entries()) this.cache.store(this.scope + namespace, missing[i]!, value, 0)
       const values: Values[number][] = []
       let next = 0
       for (const each of cached) {
@@ -161,15 +161,15 @@ export class CachedStateDB implements StateDB {
   }
 
   /** During an outage the host repeats the call and reports that the peer is not ready. Any other error ends the probes. */
-  #scheduleProbe(): void {
-    const { clock, logger } = this.#environment
+  private scheduleProbe(): void {
+    const { clock, logger } = this.environment
     const probe = async (): Promise<void> => {
-      await this.#store.savePoint()
-      if (this.#probe !== undefined) this.#scheduleProbe()
+      await this.store.savePoint()
+      if (this.probe !== undefined) this.scheduleProbe()
     }
-    this.#probe = clock.setTimer(PROBE_INTERVAL_MS, () => {
+    this.probe = clock.setTimer(PROBE_INTERVAL_MS, () => {
       probe().catch((error) => {
-        if (this.#probe !== undefined && !isTransient(error)) logger.error({ err: error }, 'the state database is unusable')
+        if (this.probe !== undefined && !isTransient(error)) logger.error({ err: error }, 'the state database is unusable')
       })
     })
   }

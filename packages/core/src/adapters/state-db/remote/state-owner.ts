@@ -14,14 +14,14 @@ const HASH_DIGITS = 12
  * networks often have the same name, so the peer also keeps a random ID in its data folder.
  */
 export class StateOwner {
-  readonly #prefix: string
-  readonly #node: string
-  readonly #id: string
+  private readonly prefix: string
+  private readonly node: string
+  private readonly id: string
 
   private constructor(prefix: string, node: string, id: string) {
-    this.#prefix = prefix
-    this.#node = node
-    this.#id = id
+    this.prefix = prefix
+    this.node = node
+    this.id = id
   }
 
   /** Reads the peer's ID, or creates it. */
@@ -33,19 +33,19 @@ export class StateOwner {
 
   /** Returns `PREFIX_NODE_CHANNEL` in lowercase letters, digits and underscores, with a hash if that loses information. */
   databaseName(channel: string): string {
-    const parts = [this.#prefix, this.#node, channel]
+    const parts = [this.prefix, this.node, channel]
     const name = parts
       .join('_')
       .toLowerCase()
       .replace(/[^a-z0-9]/g, '_')
-    if (name.length <= MAX_NAME_LENGTH && /^[a-z0-9.]*$/.test(this.#node + channel)) return name
+    if (name.length <= MAX_NAME_LENGTH && /^[a-z0-9.]*$/.test(this.node + channel)) return name
     const hash = createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, HASH_DIGITS)
     return `${name.slice(0, MAX_NAME_LENGTH - HASH_DIGITS - 1)}_${hash}`
   }
 
   /** Returns the text that a new database records as its owner. */
   label(channel: string): string {
-    return `${this.#node} on channel ${channel} (data folder ${this.#id})`
+    return `${this.node} on channel ${channel} (data folder ${this.id})`
   }
 
   /**

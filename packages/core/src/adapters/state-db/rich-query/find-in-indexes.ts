@@ -77,55 +77,55 @@ async function load(source: IndexedSource, pending: string[], count: number): Pr
 class KeyOrder implements Candidates {
   readonly order = 'key'
   readonly index: string
-  readonly #source: IndexedSource
-  readonly #scan: () => IndexScan
-  readonly #collected = new Smallest<string>(MAX_PASS_RESULTS, compareUtf8, (key) => key.length)
-  #rows: IndexScan | undefined
-  #values: StateIterator | undefined
+  private readonly source: IndexedSource
+  private readonly scan: () => IndexScan
+  private readonly collected = new Smallest<string>(MAX_PASS_RESULTS, compareUtf8, (key) => key.length)
+  private rows: IndexScan | undefined
+  private values: StateIterator | undefined
   /** The keys from a finished pass that have not been returned. */
-  #keys: string[] = []
-  #isLastPass = false
+  private keys: string[] = []
+  private isLastPass = false
   /** The key up to which all candidates have been returned. */
-  #last: string | undefined
+  private last: string | undefined
 
   constructor(index: string, source: IndexedSource, scan: () => IndexScan, after: string | undefined) {
     this.index = index
-    this.#source = source
-    this.#scan = scan
-    this.#last = after
+    this.source = source
+    this.scan = scan
+    this.last = after
   }
 
   async next(count: number): Promise<readonly KeyedValue[]> {
     for (;;) {
-      let found: readonly KeyedValue[] = await load(this.#source, this.#keys, count)
-      if (found.length > 0 || this.#isLastPass) return found
-      if (await this.#collect()) continue
-      this.#values ??= this.#source.range(this.#last === undefined ? '' : `${this.#last}\0`)
-      found = await this.#values.next(Math.min(count, VALUES_PER_TURN))
-      this.#last = found.at(-1)?.key ?? this.#last
+      let found: readonly KeyedValue[] = await load(this.source, this.keys, count)
+      if (found.length > 0 || this.isLastPass) return found
+      if (await this.collect()) continue
+      this.values ??= this.source.range(this.last === undefined ? '' : `${this.last}\0`)
+      found = await this.values.next(Math.min(count, VALUES_PER_TURN))
+      this.last = found.at(-1)?.key ?? this.last
       return found
     }
   }
 
   async close(): Promise<void> {
-    const open = [this.#rows, this.#values]
-    this.#rows = this.#values = undefined
+    const open = [this.rows, this.values]
+    this.rows = this.values = undefined
     await Promise.all(open.map(async (iterator) => iterator?.close()))
   }
 
   /** Reads one turn of rows. Returns true if that finished the pass. */
-  async #collect(): Promise<boolean> {
-    const isAhead = (key: string): boolean => this.#last === undefined || compareUtf8(key, this.#last) > 0
-    this.#rows ??= this.#scan()
+  private async collect(): Promise<boolean> {
+    const isAhead = (key: string): boolean => this.last === undefined || compareUtf8(key, this.last) > 0
+    this.rows ??= this.scan()
     for (let read = 0; read < ROWS_PER_TURN; ) {
-      const rows = await this.#rows.next(ROWS_PER_TURN)
+      const rows = await this.rows.next(ROWS_PER_TURN)
       read += rows.length
-      for (const { key } of rows) if (isAhead(key)) this.#collected.add(key)
+      for (const { key } of rows) if (isAhead(key)) this.collected.add(key)
       if (rows.length > 0) continue
-      const { items, isComplete } = this.#collected.take()
-      this.#keys = items.filter(isAhead)
-      this.#isLastPass = isComplete
-      this.#last = this.#keys.at(-1) ?? this.#last
+      const { items, isComplete } = this.collected.take()
+      this.keys = items.filter(isAhead)
+      this.isLastPass = isComplete
+      this.last = this.keys.at(-1) ?? this.last
       await this.close()
       return true
     }

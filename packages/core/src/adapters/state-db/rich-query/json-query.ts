@@ -32,82 +32,82 @@ interface Match extends QueryPosition {
  * @throws QueryError from `next`
  */
 export class JsonQueryIterator implements StateQueryIterator {
-  readonly #source: QuerySource
-  readonly #text: string
-  readonly #pageSize: number
-  readonly #bookmark: string
-  readonly #meter = new StepMeter()
-  #sliceStart = 0
-  #results: AsyncGenerator<Match> | undefined
-  #last: Match | undefined
-  #index: string | undefined
-  #examined = 0
-  #closed = false
+  private readonly source: QuerySource
+  private readonly text: string
+  private readonly pageSize: number
+  private readonly initialBookmark: string
+  private readonly meter = new StepMeter()
+  private sliceStart = 0
+  private results: AsyncGenerator<Match> | undefined
+  private last: Match | undefined
+  private index: string | undefined
+  private examined = 0
+  private closed = false
 
   constructor(source: QuerySource, query: string, page?: { readonly size: number; readonly bookmark: string }) {
-    this.#source = source
-    this.#text = query
-    this.#pageSize = page?.size || MAX_PASS_RESULTS
-    this.#bookmark = page?.bookmark || NO_RESULTS
+    this.source = source
+    this.text = query
+    this.pageSize = page?.size || MAX_PASS_RESULTS
+    this.initialBookmark = page?.bookmark || NO_RESULTS
   }
 
   async next(count: number): Promise<readonly KeyedValue[]> {
-    this.#results ??= this.#run()
+    this.results ??= this.run()
     const page: KeyedValue[] = []
-    const before = this.#last
+    const before = this.last
     try {
-      while (page.length < count && !this.#closed) {
-        const { value, done } = await this.#results.next()
+      while (page.length < count && !this.closed) {
+        const { value, done } = await this.results.next()
         if (done) break
-        this.#last = value
+        this.last = value
         page.push(value.entry)
       }
     } catch (error) {
       // The failure has ended the generator. A repeated call must start a new one, or it would report the end of the results.
-      this.#results = undefined
-      this.#last = before
+      this.results = undefined
+      this.last = before
       throw error
     }
     return page
   }
 
   bookmark(): string {
-    return this.#last === undefined ? this.#bookmark : writeBookmark(this.#last)
+    return this.last === undefined ? this.initialBookmark : writeBookmark(this.last)
   }
 
   statistics(): QueryStatistics {
-    return { index: this.#index, examined: this.#examined }
+    return { index: this.index, examined: this.examined }
   }
 
   async close(): Promise<void> {
-    this.#closed = true
-    await this.#results?.return(undefined)
+    this.closed = true
+    await this.results?.return(undefined)
   }
 
-  get #isSliceOver(): boolean {
-    return performance.now() - this.#sliceStart > TIME_SLICE_MS
+  private get isSliceOver(): boolean {
+    return performance.now() - this.sliceStart > TIME_SLICE_MS
   }
 
-  async #yieldToEventLoop(): Promise<void> {
+  private async yieldToEventLoop(): Promise<void> {
     await setImmediate()
-    this.#sliceStart = performance.now()
+    this.sliceStart = performance.now()
   }
 
-  async *#run(): AsyncGenerator<Match, undefined> {
-    this.#sliceStart = performance.now()
-    this.#meter.begin('compiling the query')
-    const query = parseQuery(this.#text, this.#meter)
-    if (this.#isSliceOver) await this.#yieldToEventLoop()
-    let after: QueryPosition | undefined = this.#last
-    if (this.#bookmark !== NO_RESULTS) after ??= readBookmark(this.#bookmark, query.sort.length)
+  private async *run(): AsyncGenerator<Match, undefined> {
+    this.sliceStart = performance.now()
+    this.meter.begin('compiling the query')
+    const query = parseQuery(this.text, this.meter)
+    if (this.isSliceOver) await this.yieldToEventLoop()
+    let after: QueryPosition | undefined = this.last
+    if (this.initialBookmark !== NO_RESULTS) after ??= readBookmark(this.initialBookmark, query.sort.length)
     let skip = after === undefined ? query.skip : 0
-    const wanted = Math.min(this.#pageSize + skip, MAX_PASS_RESULTS)
-    for (const pass = { isComplete: false }; !pass.isComplete && !this.#closed; ) {
-      for await (const match of this.#pass(query, after, wanted, pass)) {
+    const wanted = Math.min(this.pageSize + skip, MAX_PASS_RESULTS)
+    for (const pass = { isComplete: false }; !pass.isComplete && !this.closed; ) {
+      for await (const match of this.pass(query, after, wanted, pass)) {
         after = match
-        if (this.#isSliceOver) await this.#yieldToEventLoop()
+        if (this.isSliceOver) await this.yieldToEventLoop()
         if (skip > 0) skip--
-        else yield query.fields === undefined ? match : { ...match, entry: project(query.fields, match.entry, this.#meter) }
+        else yield query.fields === undefined ? match : { ...match, entry: project(query.fields, match.entry, this.meter) }
       }
     }
   }
@@ -116,24 +116,24 @@ export class JsonQueryIterator implements StateQueryIterator {
    * Yields the results after a position, in order. Candidates arrive in runs: the runs are in order, but each must be
    * sorted. The pass ends early, and is not complete, after the first `wanted` results of a longer run.
    */
-  async *#pass(
+  private async *pass(
     query: JsonQuery,
     after: QueryPosition | undefined,
     wanted: number,
     pass: { isComplete: boolean },
   ): AsyncGenerator<Match, undefined> {
     const compare = (a: QueryPosition, b: QueryPosition): number => {
-      const order = this.#compareOrders(a.order, b.order) || compareUtf8(a.key, b.key)
+      const order = this.compareOrders(a.order, b.order) || compareUtf8(a.key, b.key)
       return query.descending ? -order : order
     }
-    const candidates = (await this.#source.find?.(query, after)) ?? this.#everything(query, after)
-    this.#index = candidates.index
+    const candidates = (await this.source.find?.(query, after)) ?? this.everything(query, after)
+    this.index = candidates.index
     const run = new Smallest<Match>(wanted, compare, ({ key, entry }) => key.length + entry.value.length)
     let current: string | undefined
-    for await (const match of this.#matches(query, candidates, wanted)) {
-      this.#meter.begin('sorting one document')
+    for await (const match of this.matches(query, candidates, wanted)) {
+      this.meter.begin('sorting one document')
       if (after !== undefined && compare(after, match) >= 0) continue
-      const name = runOf(match, candidates, query, this.#meter)
+      const name = runOf(match, candidates, query, this.meter)
       if (current !== undefined && name !== current) {
         const { items, isComplete } = run.take()
         yield* items
@@ -143,46 +143,46 @@ export class JsonQueryIterator implements StateQueryIterator {
       if (name === undefined) yield match
       else run.add(match)
     }
-    if (this.#closed) return
+    if (this.closed) return
     const { items, isComplete } = run.take()
     yield* items
     pass.isComplete = isComplete
   }
 
-  #compareOrders(a: readonly Json[], b: readonly Json[]): number {
+  private compareOrders(a: readonly Json[], b: readonly Json[]): number {
     for (let i = 0; i < a.length; i++) {
-      const order = this.#meter.compare(a[i]!, b[i]!)
+      const order = this.meter.compare(a[i]!, b[i]!)
       if (order !== 0) return order
     }
     return 0
   }
 
-  #everything({ sort }: JsonQuery, after: QueryPosition | undefined): Candidates {
+  private everything({ sort }: JsonQuery, after: QueryPosition | undefined): Candidates {
     // A key's immediate successor is the key followed by a zero byte.
-    const range = this.#source.range(after === undefined || sort.length > 0 ? '' : `${after.key}\0`)
+    const range = this.source.range(after === undefined || sort.length > 0 ? '' : `${after.key}\0`)
     return { order: 'key', next: (count) => range.next(count), close: () => range.close() }
   }
 
-  async *#matches({ matches, sort }: JsonQuery, candidates: Candidates, wanted: number): AsyncGenerator<Match, undefined> {
+  private async *matches({ matches, sort }: JsonQuery, candidates: Candidates, wanted: number): AsyncGenerator<Match, undefined> {
     try {
       // The first candidates of an index often fill the page.
-      for (let count = Math.min(wanted, VALUES_PER_SLICE); !this.#closed; count = Math.min(2 * count, VALUES_PER_SLICE)) {
+      for (let count = Math.min(wanted, VALUES_PER_SLICE); !this.closed; count = Math.min(2 * count, VALUES_PER_SLICE)) {
         const entries = await candidates.next(count)
         if (entries.length === 0) return
-        this.#examined += entries.length
+        this.examined += entries.length
         for (const entry of entries) {
-          if (this.#isSliceOver) await this.#yieldToEventLoop()
-          if (this.#closed) return
-          this.#meter.begin('testing one document')
+          if (this.isSliceOver) await this.yieldToEventLoop()
+          if (this.closed) return
+          this.meter.begin('testing one document')
           const document = documentOf(entry.key, entry.value) ?? { _id: entry.key }
           if (!matches(document)) continue
-          const order = sort.map((path) => meteredField(document, path, this.#meter))
+          const order = sort.map((path) => meteredField(document, path, this.meter))
           // A document that lacks a sort field is not in the index by which CouchDB sorts.
           if (order.every(isPresent)) yield { entry, order, key: entry.key }
         }
         // An in-memory state responds synchronously, so yield to the event loop for timers such as the chaincode
         // timeout.
-        await this.#yieldToEventLoop()
+        await this.yieldToEventLoop()
       }
     } finally {
       await candidates.close()

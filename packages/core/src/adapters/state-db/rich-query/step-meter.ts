@@ -14,9 +14,9 @@ const OTHER_CHAR_STEPS = 12
 
 /** Counts the work of one query. Every method charges before the work is done, and throws QueryError QUERY_TOO_EXPENSIVE. */
 export class StepMeter {
-  #total = 0
-  #current = 0
-  #task = 'compiling the query'
+  private total = 0
+  private current = 0
+  private task = 'compiling the query'
 
   /**
    * Starts a task that runs without interruption.
@@ -24,16 +24,16 @@ export class StepMeter {
    * @param task describes it in the error, and must not quote stored data
    */
   begin(task: string): void {
-    this.#total += this.#current
-    this.#current = 0
-    this.#task = task
-    if (this.#total > MAX_QUERY_STEPS) throw tooExpensive('the query takes too many steps', 'MAX_QUERY_STEPS', MAX_QUERY_STEPS)
+    this.total += this.current
+    this.current = 0
+    this.task = task
+    if (this.total > MAX_QUERY_STEPS) throw tooExpensive('the query takes too many steps', 'MAX_QUERY_STEPS', MAX_QUERY_STEPS)
   }
 
   spend(steps: number): void {
-    this.#current += steps
-    if (this.#current > MAX_STEPS_AT_ONCE)
-      throw tooExpensive(`${this.#task} takes too many steps`, 'MAX_STEPS_AT_ONCE', MAX_STEPS_AT_ONCE)
+    this.current += steps
+    if (this.current > MAX_STEPS_AT_ONCE)
+      throw tooExpensive(`${this.task} takes too many steps`, 'MAX_STEPS_AT_ONCE', MAX_STEPS_AT_ONCE)
   }
 
   /** Charges for comparing or serializing a value. */

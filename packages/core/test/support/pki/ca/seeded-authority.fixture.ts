@@ -4,18 +4,18 @@ import type { Random } from '../../../../src/ports/random.ts'
 
 /** A stream that a seed determines: SHA-256 in counter mode. */
 class SeededRandom implements Random {
-  readonly #seed: string
-  #counter = 0
+  private readonly seed: string
+  private counter = 0
 
   constructor(seed: string) {
-    this.#seed = seed
+    this.seed = seed
   }
 
   bytes(length: number): Uint8Array {
     const out = new Uint8Array(length)
     for (let at = 0; at < length; at += 32) {
       const block = createHash('sha256')
-        .update(`${this.#seed}/${this.#counter++}`)
+        .update(`${this.seed}/${this.counter++}`)
         .digest()
       out.set(block.subarray(0, Math.min(32, length - at)), at)
     }
@@ -27,7 +27,7 @@ class SeededRandom implements Random {
   }
 
   fork(label: string): Random {
-    return new SeededRandom(`${this.#seed}/${label}`)
+    return new SeededRandom(`${this.seed}/${label}`)
   }
 }
 
