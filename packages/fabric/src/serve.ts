@@ -75,8 +75,10 @@ export class FabricServices {
     this.admins.get(node)?.server.rotate(administratorsOnly(tls))
   }
 
-  async stop(): Promise<void> {
-    await Promise.all([...this.servers.values(), ...this.admins.values()].map(({ server }) => server.stop()))
+  /** Closes the listeners of the named nodes, or by default all. */
+  async stop(nodes?: readonly string[]): Promise<void> {
+    const listeners = [...this.servers, ...this.admins].filter(([node]) => nodes?.includes(node) ?? true)
+    await Promise.all(listeners.map(([, { server }]) => server.stop()))
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -21,7 +21,7 @@ function inCode(network: Network): Administrator {
   const channel = network.channel('main')
   return {
     setBatchTimeout: async (milliseconds) => (await channel.setBatchTimeout(milliseconds)).blockNumber,
-    requireInit: () => channel.deploy('store', { sequence: 2, initRequired: true }),
+    requireInit: () => channel.deploy('store', { initRequired: true }),
     init: () => network.gateway('Org1').contract('store').submit('init', { isInit: true }),
     migrate: () => channel.migrate(),
   }

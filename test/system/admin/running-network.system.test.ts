@@ -23,7 +23,12 @@ it.each([
   await project.configure('solo', 1, { hasNodes })
   await expect(project.run('channel', 'migrate', '--yes')).rejects.toThrow(/NETWORK_MIGRATION_NOT_CONFIRMED/)
 
+  // An orderer that retires and returns serves clients again.
+  await project.run('channel', 'migrate', '--yes', '--allow-weaker')
   await project.configure('raft', 3, { hasNodes })
+  await project.run('channel', 'migrate', '--yes')
+  expect(await project.run('channel', 'inspect', '--orderer', 'orderer2.orderer')).toMatch(/type: etcdraft/)
+
   await first.kill()
   const second = await project.up()
   for (const key of ['before', 'after']) expect(await project.run('query', 'store', 'get', key)).toBe(key)

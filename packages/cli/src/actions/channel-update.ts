@@ -19,7 +19,7 @@ import { administrators, mspIdOf, ordererIdentities, signedText } from '../chann
 import { configDiff, exactYaml } from '../channel/config-diff.ts'
 import { confirm } from '../channel/confirm.ts'
 import type { Edits, Inspected } from '../channel/edited-config.ts'
-import { countEdits, editedConfig, isInspected, readDocument } from '../channel/edited-config.ts'
+import { countEdits, editedConfig, isInspected, readDocument, signaturesIn } from '../channel/edited-config.ts'
 import type { KnownChannel } from '../channel/known-channel.ts'
 import { lastKnownChannel, liveChannel } from '../channel/known-channel.ts'
 import { joinNewMembers, newMembers } from '../channel/new-members.ts'
@@ -141,15 +141,14 @@ async function signWithoutBase(
 
 /** @throws CommandError COMMAND_BAD_CHANNEL_CONFIG */
 function signedUpdateIn(file: Inspected, channel: string): SignedUpdate {
+  const signatures = signaturesIn(file)
   try {
     const update = Buffer.from(file.update!, 'base64')
-    const signatures = (file.signatures ?? []).map((each) => ConfigSignature.decode(Buffer.from(each, 'base64')))
     // Decoding everything now reports a damaged file as such.
     writesOf(update)
-    signatures.forEach(mspIdOf)
     if (ConfigUpdate.decode(update).channelId === channel) return { update, signatures }
   } catch (cause) {
-    throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', "the file's update or signatures are damaged", {}, { cause })
+    throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', "the file's update is damaged", {}, { cause })
   }
   throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `the file's update is not for channel ${channel}`, { channel })
 }

@@ -141,11 +141,15 @@ async function addSignatures(config: NetworkConfig, options: MigrateCommandOptio
     for (const each of known.unverified) unverified.add(each)
     steps.push(...(await reviewSteps(signed.at(-1)!.updates, known.newest && readChannelConfig(channel, known.newest.config))))
   }
-  if (options.json !== true) for (const { text } of steps) output.print(text)
+  if (steps.some(({ preview }) => preview === undefined))
+    unverified.add('the effect of the steps that were not compared with the ledger')
+  for (const { text } of steps)
+    if (options.json === true) output.json({ event: 'compared', diff: text.trimEnd().split('\n') })
+    else output.print(text)
   if (options.dryRun === true) return
   await confirm(
     options,
-    unverified.size === 0 ? 'sign these updates?' : 'sign these updates, which no running node has verified?',
+    unverified.size === 0 ? 'sign these updates?' : 'sign these updates, although not all of them are verified?',
   )
   const previews = steps.flatMap(({ preview }) => preview ?? [])
   const missing = previews.length === steps.length && unverified.size === 0 ? missingInAny(previews) : undefined

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/core'
 import { DataFolder, formatAddress, openSnapshotFolder, organizationPath } from '@heddle/core/host'
-import { serveConfigured } from '@heddle/fabric'
+import { type FabricServices, serveConfigured } from '@heddle/fabric'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import type { Migrate } from '../network/control-socket.ts'
@@ -55,7 +55,7 @@ export async function up(options: UpOptions, selection: readonly string[] | 'loc
   await using network = await starting
   await using services = await serveConfigured(network)
   // The members of a consortium migrate together, through their nodes' addresses.
-  await using _control = only === undefined && !config.consortium ? await acceptMigrations(network, output) : undefined
+  await using _control = only === undefined && !config.consortium ? await acceptMigrations(network, services, output) : undefined
   const milliseconds = Math.round(performance.now() - started)
   const served = [...network.peers, ...network.orderers].map(({ name, mspId }) => ({
     name,
@@ -90,21 +90,25 @@ export async function up(options: UpOptions, selection: readonly string[] | 'loc
 }
 
 /** Lets `heddle channel migrate` move the channels to the ordering of an edited file, and serves the orderers that this adds. */
-async function acceptMigrations(network: Network, output: Output): Promise<AsyncDisposable | undefined> {
+async function acceptMigrations(network: Network, first: FabricServices, output: Output): Promise<AsyncDisposable | undefined> {
   const { folder } = network.config
   if (folder === undefined) return undefined
-  const known = new Set(network.orderers.map(({ name }) => name))
-  const added: AsyncDisposable[] = []
-  const serveNewOrderers = async (): Promise<void> => {
-    const nodes = network.orderers.map(({ name }) => name).filter((name) => !known.has(name))
-    for (const name of nodes) known.add(name)
+  let served = new Set(network.orderers.map(({ name }) => name))
+  const added: FabricServices[] = []
+  const serveOrderers = async (): Promise<void> => {
+    const before = served
+    served = new Set(network.orderers.map(({ name }) => name))
+    const nodes = [...served].filter((name) => !before.has(name))
+    const retired = [...before].filter((name) => !served.has(name))
+    // A later migration may bring a retired orderer back.
+    for (const each of [first, ...added]) await each.stop(retired)
     if (nodes.length > 0) added.push(await serveConfigured(network, { nodes }))
   }
   const control = await serveMigrations(folder, async (file, channel, options) => {
     try {
       return await network.channel(channel).migrate({ ...options, configuration: await loadNetwork(file) })
     } finally {
-      await serveNewOrderers().catch((error: Error) => output.log(`the new orderers serve no clients: ${error.message}`))
+      await serveOrderers().catch((error: Error) => output.log(`the new orderers serve no clients: ${error.message}`))
     }
   }).catch((error: Error) => void output.log(`\`heddle channel migrate\` cannot reach this process: ${error.message}`))
   return {

@@ -24,7 +24,7 @@ import { type Config, ConfigSignature } from '@heddle/core/model'
 import { parse } from 'yaml'
 import { CommandError } from '../errors.ts'
 import { organizationsOf } from '../network/selection.ts'
-import { ordererIdentities } from './administrators.ts'
+import { mspIdOf, ordererIdentities } from './administrators.ts'
 import { withBundle } from './admission.ts'
 import { withBftConsenter } from './bft-consenters.ts'
 import { applyDocument } from './config-document.ts'
@@ -94,7 +94,7 @@ export async function editedConfig(
       'specify a change: --file FILE, --set path=value, --add BUNDLE or NAME, --remove NAME, --recertify NAME, --block-signers, or --crl, --authority or --addresses ORGANIZATION',
     )
   let document: unknown = configDocument(current)
-  let signatures: readonly string[] = []
+  let signatures: readonly ConfigSignature[] = []
   let base = current
   let baseBlock: number | undefined
   if (file !== undefined) {
@@ -102,7 +102,7 @@ export async function editedConfig(
     if (isInspected(document)) {
       base = await baseOf(document, channel, current, configAt)
       baseBlock = document.block
-      signatures = document.signatures ?? []
+      signatures = signaturesIn(document)
       document = document.config
     }
   }
@@ -142,7 +142,18 @@ export async function editedConfig(
     config: applyDocument(base, configDocument(edited)),
     base,
     baseBlock,
-    signatures: signatures.map((each) => ConfigSignature.decode(Buffer.from(each, 'base64'))),
+    signatures,
+  }
+}
+
+/** @throws CommandError COMMAND_BAD_CHANNEL_CONFIG */
+export function signaturesIn({ signatures = [] }: Inspected): ConfigSignature[] {
+  try {
+    const decoded = signatures.map((each) => ConfigSignature.decode(Buffer.from(each, 'base64')))
+    decoded.forEach(mspIdOf)
+    return decoded
+  } catch (cause) {
+    throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', "the file's signatures are damaged", {}, { cause })
   }
 }
 

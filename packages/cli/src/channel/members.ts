@@ -36,6 +36,7 @@ export async function withMember(config: Config, name: string, channel: string, 
   const organization = network.organizations.find((each) => each.name === name)
   if (organization !== undefined) {
     const { group, mspId } = organization
+    if (config.channelGroup?.groups.get('Application')?.groups.has(group)) throw bad('add', name, 'it is already a member')
     const maker = network.nodes.length > 0 ? '`heddle node prepare`' : 'the next start of the network'
     const { definition } = await storedMsp(network, 'peer', { name, mspId }).catch((cause: Error) =>
       Promise.reject(bad('add', name, `${cause.message}; ${maker} creates its certificates`, cause)),

@@ -1,12 +1,14 @@
 import type { MigrationPlan, MigrationUpdate } from '@heddle/core'
-import { ConfigSignature } from '@heddle/core/model'
+import { ConfigSignature, ConfigUpdate } from '@heddle/core/model'
 import { parse, stringify } from 'yaml'
 import { CommandError } from '../errors.ts'
+import { printable } from '../output.ts'
 import { readInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
 import { mspIdOf } from './administrators.ts'
 import { YAML } from './config-diff.ts'
 import { writesOf } from './review.ts'
+import { writtenElements } from './written-elements.ts'
 
 /** The config updates that migrate one channel, as administrators pass them around for signing. */
 export type ChannelUpdates = Pick<MigrationPlan, 'channel' | 'updates'>
@@ -15,6 +17,21 @@ interface StoredChannel {
   readonly channel: string
   readonly updates: readonly { readonly step: MigrationUpdate['step']; readonly update: string; readonly signatures: string[] }[]
 }
+
+/** The steps that a file may have, in this order. An abort leaves maintenance mode, and then removes organizations. */
+const STEPS: readonly MigrationUpdate['step'][] = [
+  'add-organizations',
+  'enter-maintenance',
+  'hand-over',
+  'abort',
+  'abort',
+  'leave-maintenance',
+  'remove-organizations',
+]
+
+/** The existing elements that a migration writes, apart from the groups of orderer organizations. */
+const MIGRATED =
+  /^\/Channel(\/(Capabilities|OrdererAddresses|Orderer(\/(ConsensusType|Orderers|BlockValidation|[^/]+\/Endpoints))?))?$/
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
@@ -47,10 +64,36 @@ export async function readMigrationFile(file: string): Promise<readonly ChannelU
     // Decoding everything now reports a damaged file as such.
     for (const { updates } of channels) for (const { update } of updates) writesOf(update)
     signersOf(channels)
+    if (channels.length === 0 || new Set(channels.map(({ channel }) => channel)).size < channels.length)
+      throw new Error('expected each channel once')
+    for (const each of channels) checkIsMigration(file, each)
     return channels
   } catch (cause) {
+    if (cause instanceof CommandError) throw cause
     const message = `${file} was not written by \`heddle channel migrate --output\`, or is damaged`
     throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', message, { file }, { cause })
+  }
+}
+
+/**
+ * All steps but the first are signed for versions that the channel does not have yet. Other updates may lead to those versions too, so
+ * such a signature could undo them: an organization's MSP, rewritten as it is today, would later drop its revocations.
+ */
+function checkIsMigration(file: string, { channel, updates }: ChannelUpdates): void {
+  const refuse = (reason: string): never => {
+    const message = printable(`${file} is not a migration of channel ${channel}: ${reason}`)
+    throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', message, { file })
+  }
+  let next = 0
+  for (const { step, update } of updates) {
+    next = STEPS.indexOf(step, next) + 1
+    if (next === 0) refuse(`step ${step} is out of place`)
+    if (ConfigUpdate.decode(update).channelId !== channel) refuse(`step ${step} is for another channel`)
+    for (const { path, keys, element, isInNewGroup } of writtenElements(update)) {
+      const isAdmission = step === 'add-organizations' && isInNewGroup && path.startsWith('/Channel/Orderer/')
+      const isOrganization = 'groups' in element && keys.length === 2 && path.startsWith('/Channel/Orderer/') && !isInNewGroup
+      if (!isAdmission && !isOrganization && !MIGRATED.test(path)) refuse(`step ${step} writes ${path}`)
+    }
   }
 }
 

@@ -5,9 +5,11 @@ import { type ChannelConfig, ConfigUpdateError, type MigrationUpdate } from '@he
 import type { SignedUpdate } from '@heddle/core/host'
 import { previewConfigUpdate, readChannelConfig, type UpdatePreview } from '@heddle/core/host'
 import { configDocument } from '@heddle/core/inspect'
+import type { Config } from '@heddle/core/model'
 import { type ConfigGroup, ConfigUpdate } from '@heddle/core/model'
 import { printable } from '../output.ts'
 import { configDiff, readableText } from './config-diff.ts'
+import { elementAt, isUnchanged, isWritten, namesIn, writtenElements } from './written-elements.ts'
 
 /** One update. In a migration, it is applied to the result of those before it. */
 export interface ReviewedStep {
@@ -30,10 +32,14 @@ export async function reviewUpdate(
   const heading = printable(`channel ${ConfigUpdate.decode(update).channelId}${label}`)
   if (before === undefined || preview === undefined)
     return {
-      text: `${heading} was not compared with the ledger, so its effect is unverified. It writes:\n${writesOf(update)}`,
+      text: `${heading} was not compared with the ledger, so its effect is unverified. It writes:\n${writesOf(update, before?.config)}`,
       preview,
     }
-  return { text: `${heading}:\n${configDiff(before.config, preview.next).join('\n')}\n`, preview }
+  const lines = configDiff(before.config, preview.next)
+  // The signature also holds for any other content that has the same version one day, and would then restore this one.
+  for (const { path, keys, element } of writtenElements(update))
+    if (isUnchanged(element, elementAt(before.config, keys))) lines.push(printable(`! ${path} is written without a change`))
+  return { text: `${heading}:\n${lines.join('\n')}\n`, preview }
 }
 
 /** @param current the newest configuration that the reviewer's own organization knows, if any */
@@ -59,20 +65,31 @@ export async function reviewSteps(
 }
 
 /**
- * Returns the elements that an encoded ConfigUpdate writes.
+ * Describes the elements that an encoded ConfigUpdate writes. A written group loses the elements that it does not list.
  *
+ * @param known an earlier or later configuration, for naming those
  * @throws DecodeError
  */
-export function writesOf(update: Uint8Array): string {
-  return readableText(configDocument({ sequence: 0, channelGroup: withoutReferences(ConfigUpdate.decode(update).writeSet!) }))
+export function writesOf(update: Uint8Array, known?: Config): string {
+  const channelGroup = withoutReferences(ConfigUpdate.decode(update).writeSet!)
+  const removals = writtenElements(update).flatMap(({ path, keys, element }) => {
+    if (!('groups' in element) || element.version === 0) return []
+    const kept = namesIn(element)
+    const old = known && elementAt(known, keys)
+    const lost = old !== undefined && 'groups' in old ? namesIn(old).filter((name) => !kept.includes(name)) : []
+    return [
+      `! ${path} keeps only ${kept.join(', ') || 'nothing'}`,
+      ...lost.map((name) => `! ${path}/${name} is removed, if the channel still has it`),
+    ]
+  })
+  return readableText(configDocument({ sequence: 0, channelGroup })) + removals.map((line) => `${printable(line)}\n`).join('')
 }
 
-/** A write set lists unchanged values and policies by version only. They have no mod_policy, which every written element needs. */
 function withoutReferences(group: ConfigGroup): ConfigGroup {
   return {
     ...group,
     groups: new Map([...group.groups].map(([name, child]) => [name, withoutReferences(child)])),
-    values: new Map([...group.values].filter(([, { modPolicy }]) => modPolicy !== '')),
-    policies: new Map([...group.policies].filter(([, { modPolicy }]) => modPolicy !== '')),
+    values: new Map([...group.values].filter(([, value]) => isWritten(value))),
+    policies: new Map([...group.policies].filter(([, policy]) => isWritten(policy))),
   }
 }

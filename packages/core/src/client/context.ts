@@ -29,6 +29,7 @@ export class GatewayContext {
   constructor(
     connection: GatewayConnection,
     identity: ClientIdentity,
+    private readonly signer: ClientIdentity['signer'],
     timeouts: StepTimeouts,
     clock: Clock,
     random: Random,
@@ -73,7 +74,7 @@ export class GatewayContext {
     signal: AbortSignal | undefined,
     timeoutError: (cause: unknown) => Error,
   ): Awaitable<Uint8Array> {
-    const { signer } = this.identity
+    const { signer } = this
     if (signer === undefined)
       throw new GatewayError(
         'GATEWAY_NO_SIGNER',

@@ -124,6 +124,7 @@ export function connect(
 /**
  * Like {@link connect}, for gateways that share concurrency limits because they use the same peers.
  *
+ * @param signer signs for the identity
  * @throws GatewayError GATEWAY_BAD_ARGUMENT
  */
 export function connectWithLimits(
@@ -131,9 +132,19 @@ export function connectWithLimits(
   identity: ClientIdentity,
   options: GatewayOptions & { readonly ended?: AbortSignal },
   semaphores: StepSemaphores,
+  signer = identity?.signer,
 ): Gateway {
   checkGateway(identity, options)
   const { timeouts, clock = systemClock, random = systemRandom(), ended, channel } = options
-  const context = new GatewayContext(connection, identity, { ...DEFAULT_TIMEOUTS, ...timeouts }, clock, random, semaphores, ended)
+  const context = new GatewayContext(
+    connection,
+    identity,
+    signer,
+    { ...DEFAULT_TIMEOUTS, ...timeouts },
+    clock,
+    random,
+    semaphores,
+    ended,
+  )
   return new Gateway(context, channel)
 }

@@ -342,7 +342,8 @@ export class NetworkChannel {
   /**
    * Deploys or upgrades a chaincode: installs the code, approves the definition for each organization, and commits it.
    * An upgrade keeps every setting that it does not name. New code, and a new runtime, timeout or indexes, need a new
-   * version. Deployments of one chaincode run in the order of the calls.
+   * version. Deployments of one chaincode run in the order of the calls. Without a `sequence`, a definition that the channel already has
+   * is not committed again. Peers in other processes run the code that their own configuration names under the version.
    *
    * Transactions continue during an upgrade. Those that are endorsed before the definition commits and ordered after it
    * fail with an MVCC conflict and can be proposed again.
@@ -351,7 +352,7 @@ export class NetworkChannel {
    * members whose approvals the definition still needs.
    * @throws ConfigError if the definition is invalid or conflicts with the committed one
    * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED if it is rejected; NETWORK_DEPLOY_UNAVAILABLE if required nodes
-   * are down
+   * are down; NETWORK_DEPLOY_OUTCOME_UNKNOWN
    */
   async deploy(
     name: string,

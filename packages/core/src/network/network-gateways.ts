@@ -32,7 +32,7 @@ import type { Generation } from './generation.ts'
 import { reverted } from './generation.ts'
 import type { NodeRegistry } from './node-registry.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
-import { RevertibleGateway, revertibleIdentity } from './revertible-gateway.ts'
+import { RevertibleGateway, revertibleSigner } from './revertible-gateway.ts'
 import type { Topology } from './topology.ts'
 
 export interface NetworkGatewaysDeps {
@@ -83,8 +83,8 @@ export class NetworkGateways {
     const connection =
       !topology.hasAllNodes && nodes.peers.size === 0 ? this.remoteGateway(identity) : this.ofOrganization(identity.mspId)
     const settings = { ...options, clock, random, ended: this.stopped.signal }
-    const client = config.folder === undefined ? revertibleIdentity(identity, generation) : identity
-    return connectWithLimits(this.retrying(connection, options.timeouts?.submit), client, settings, this.semaphores)
+    const signer = config.folder === undefined ? revertibleSigner(identity, generation) : identity.signer
+    return connectWithLimits(this.retrying(connection, options.timeouts?.submit), identity, settings, this.semaphores, signer)
   }
 
   /** Returns the gateway of an organization's administrator. */

@@ -7,10 +7,9 @@ import type { ClientIdentity } from '../client/options.ts'
 import type { Cancellation } from '../concurrency/cancellation.ts'
 import type { Generation } from './generation.ts'
 
-/** Returns an identity whose signer fails with GATEWAY_REVERTED if the network is reverted while it signs. */
-export function revertibleIdentity(identity: ClientIdentity, generation: Generation): ClientIdentity {
-  const { signer } = identity
-  if (signer === undefined) return identity
+/** Returns an identity's signer, made to fail with GATEWAY_REVERTED if the network is reverted while it signs. */
+export function revertibleSigner({ signer }: ClientIdentity, generation: Generation): ClientIdentity['signer'] {
+  if (signer === undefined) return undefined
   const sign = (message: Uint8Array) => {
     const started = generation.current
     const signature = signer.sign(message)
@@ -20,7 +19,7 @@ export function revertibleIdentity(identity: ClientIdentity, generation: Generat
       return signed
     })
   }
-  return { ...identity, signer: { sign } }
+  return { sign }
 }
 
 /** A gateway whose endorsements, repeated submissions and streams fail if the network is reverted meanwhile. */

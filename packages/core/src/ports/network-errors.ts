@@ -104,6 +104,11 @@ export class NetworkError extends errorFamily('NetworkError', {
     meaning:
       'A chaincode definition was not approved or committed because required nodes are down or did not respond. The cause names them. Deploy again when they are back.',
   },
+  NETWORK_DEPLOY_OUTCOME_UNKNOWN: {
+    duty: 'ask-status',
+    meaning:
+      'The transaction that commits a chaincode definition was sent, and no node has told its outcome. Deploy again, which changes nothing if it is committed.',
+  },
   NETWORK_NOT_PREPARED: {
     duty: 'fix-config',
     meaning:

@@ -1,32 +1,36 @@
 import { expect, it } from 'vitest'
-import { ManualClock } from '../../adapters/environment/clock.ts'
 import { silentLogger } from '../../adapters/environment/silent-logger.ts'
-import { EvaluateError } from '../../client/errors.ts'
-import type { Gateway } from '../../client/gateway.ts'
-import { resolveChaincode } from '../../config/resolve-config.ts'
-import { QueryChaincodeDefinitionResult } from '../../model/messages/lifecycle.ts'
-import { parametersOf } from './definition-parameters.ts'
-import { deployChaincode } from './deploy-chaincode.ts'
-import { gatewayCalls } from './gateway-calls.ts'
-import { LifecycleClient } from './lifecycle-client.ts'
-import { remotePeers } from './remote-peers.ts'
+import type { ChaincodeConfig } from '../../config/definition.ts'
+import { OrderError } from '../../flow/order/errors.ts'
+import { type DeploymentPeers, deployChaincode, notDeployed } from './deploy-chaincode.ts'
+import type { LifecycleClient } from './lifecycle-client.ts'
 
-it('accepts that another process has already passed an intermediate sequence', async () => {
-  const chaincode = resolveChaincode('asset', { module: './asset.js', sequence: 3, channels: ['main'] }, [])
-  let queries = 0
-  const evaluate = async (): Promise<Uint8Array> => {
-    if (queries++ === 0) throw new EvaluateError('EVALUATE_REFUSED', 'not defined', { status: 404 } as never)
-    return QueryChaincodeDefinitionResult.encode({
-      ...parametersOf(chaincode, 3, undefined),
-      collections: undefined,
-      approvals: new Map([['Org1MSP', true]]),
-    })
+const chaincode = { name: 'store', version: '1', collections: [], unnamed: ['endorsement'] } as unknown as ChaincodeConfig
+const unreachable = new OrderError('ORDER_UNAVAILABLE', 'no node answers')
+
+/** Deploys through peers that answer until the commit is sent, and never again. */
+function deploy(commit: () => Promise<void>) {
+  const approver = { mspId: 'Org1MSP', approve: async () => {}, commit } as unknown as LifecycleClient
+  const giveUp = () => Promise.reject(notDeployed('main', 'store', unreachable.message, unreachable))
+  const peers: DeploymentPeers = {
+    approvers: () => [approver],
+    definition: async () => undefined,
+    complete: (step) => step.run().catch(giveUp),
+    waitForApprovals: (approvals) => approvals[0]!,
+    waitForDefinition: giveUp,
   }
-  const gateway = { identity: { mspId: 'Org1MSP' }, channel: () => ({ contract: () => ({ evaluate }) }) } as unknown as Gateway
-  const lifecycle = () => gatewayCalls(gateway, 'main', false)
-  const approvers = [
-    new LifecycleClient({ clock: new ManualClock(), closed: new AbortController().signal, lifecycle }, 'Org1MSP'),
-  ]
-  const peers = remotePeers('main', chaincode, approvers, ['Org1MSP'], { clock: new ManualClock(), logger: silentLogger })
-  expect(await deployChaincode('main', chaincode, peers, silentLogger)).toEqual({ isNew: true })
+  return deployChaincode('main', chaincode, peers, silentLogger)
+}
+
+it('succeeds once the definition is committed, even if no peer answers afterward', async () => {
+  expect(await deploy(async () => {})).toEqual({ isNew: true })
+})
+
+it('says that the outcome is unknown if the commit may have been ordered', async () => {
+  const lost = new OrderError('ORDER_OUTCOME_UNKNOWN', 'the response was lost')
+  await expect(deploy(() => Promise.reject(lost))).rejects.toMatchObject({ code: 'NETWORK_DEPLOY_OUTCOME_UNKNOWN', cause: lost })
+})
+
+it('says that the definition is not committed if the commit was never accepted', async () => {
+  await expect(deploy(() => Promise.reject(unreachable))).rejects.toMatchObject({ code: 'NETWORK_DEPLOY_UNAVAILABLE' })
 })

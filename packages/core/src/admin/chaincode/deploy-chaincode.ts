@@ -73,7 +73,7 @@ export interface DeploymentPeers {
  *
  * @param intermediate a sequence below the configured one to deploy instead
  * @throws ConfigError CONFIG_DIFFERS_FROM_LEDGER if the channel has a different definition and the sequence was not increased
- * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED, NETWORK_DEPLOY_UNAVAILABLE
+ * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED, NETWORK_DEPLOY_UNAVAILABLE, NETWORK_DEPLOY_OUTCOME_UNKNOWN
  */
 export async function deployChaincode(
   channel: string,
@@ -97,6 +97,8 @@ export async function deployChaincode(
   const configured = configuredPackageId(name, version)
   let needsApprovals = isNew
   let awaiting: readonly string[] = []
+  /** The error of a commit that may yet take effect. */
+  let inDoubt: HeddleError | undefined
   const approvals = new Map<string, Promise<LifecycleClient>>()
   const newApprovers = () => peers.approvers().filter(({ mspId }) => !approvals.has(mspId))
 
@@ -137,7 +139,11 @@ export async function deployChaincode(
         async run() {
           const readiness = await peers.readiness?.(committer, parameters)
           awaiting = readiness?.awaiting ?? []
-          if (awaiting.length === 0) await committer.commit(parameters, readiness?.approving)
+          if (awaiting.length > 0) return
+          await committer.commit(parameters, readiness?.approving).catch((error: unknown) => {
+            if (error instanceof HeddleError && error.duty === 'ask-status') inDoubt = error
+            throw error
+          })
         },
       })
     } catch (error) {
@@ -159,13 +165,21 @@ export async function deployChaincode(
       .catch(async (cause: unknown) => {
         // A deployment that a crash interrupted may have been ordered, and the peers have only now committed it.
         if (isCommitted(await peers.definitionAfterFailure?.())) return
+        if (inDoubt !== undefined && !(cause instanceof ConfigError)) {
+          const message = `it is not known whether chaincode ${name} is deployed to channel ${channel}: ${inDoubt.message}`
+          throw new NetworkError('NETWORK_DEPLOY_OUTCOME_UNKNOWN', message, { channel, chaincode: name }, { cause: inDoubt })
+        }
         throw isDeploymentError(cause) ? cause : notDeployed(channel, name, (cause as Error).message, cause)
       })
       .finally(() => {
         needsApprovals = false
       })
     if (awaiting.length > 0) return { ...result, awaiting }
-    await peers.waitForDefinition(parameters.sequence, [...approvals.values()])
+    // The definition is committed, so a peer that cannot be reached any more does not fail the deployment.
+    await peers.waitForDefinition(parameters.sequence, [...approvals.values()]).catch((err: unknown) => {
+      if (!isDeploymentError(err)) throw err
+      logger.warn({ err, channel, chaincode: name }, 'chaincode deployed, but not every peer has confirmed it')
+    })
   }
   for (const err of await rejections(startApprovals())) {
     // The organization's own approval is the only purpose of its deployment.
@@ -176,7 +190,11 @@ export async function deployChaincode(
 }
 
 /** Returns the package in an organization's approval of the committed definition, unless that is configured code. */
-async function installedPackage(approver: LifecycleClient, name: string, committed: Definition): Promise<string | undefined> {
+export async function installedPackage(
+  approver: LifecycleClient,
+  name: string,
+  committed: Definition,
+): Promise<string | undefined> {
   if ((await approver.definition(name))?.approvals.get(approver.mspId) !== true) return undefined
   const approval = (await approver.ownApprovals()).find((each) => each.name === name && each.sequence === committed.sequence)
   return approval?.packageId === configuredPackageId(name, committed.version) ? undefined : approval?.packageId

@@ -24,7 +24,7 @@ import {
 import { poll, realClock } from '../poll.ts'
 import type { MigrationConnection, MigrationTarget } from './connection.ts'
 import { migrationRefused } from './connection.ts'
-import type { MigrationGoal, PlannedStep } from './plan-steps.ts'
+import type { PlannedStep } from './plan-steps.ts'
 import { planSteps } from './plan-steps.ts'
 import type { MigrateOptions, MigrationPlan, MigrationResult, MigrationUpdate } from './types.ts'
 
@@ -51,8 +51,7 @@ export class Migration {
     const { channel } = connection
     const { config: current, isJustHandedOver } = await connection.latest()
     const { consensusType, maintenance } = current.ordering
-    if (options.abort === true && isJustHandedOver && maintenance)
-      throw this.refused(`${consensusType} has already taken over; run the migration again to finish it, then migrate back`)
+    if (options.abort === true && isJustHandedOver && maintenance) throw this.takenOver(consensusType)
     const target = await targetFrom(current)
     const { from, to, goal } = target
     const steps = planSteps(current, goal, connection.provider)
@@ -66,7 +65,7 @@ export class Migration {
     for (const step of steps) await this.checkAccepted(step)
 
     const isHandover = goal.consensus !== undefined
-    const writePauseMs = await this.execute(isHandover ? await this.prepare(current, target) : current, goal)
+    const writePauseMs = await this.execute(isHandover ? await this.prepare(current, target) : current, target, steps.length)
     // The channel has migrated, so nothing that follows may fail the call.
     const end = await poll(connection, LOST_RESPONSE_TIMEOUT_MS, () => connection.latest())
     return {
@@ -121,18 +120,37 @@ export class Migration {
   }
 
   /** Orders the remaining steps, and returns for how many milliseconds they paused writes. */
-  private async execute(start: ChannelConfig, goal: MigrationGoal): Promise<number | undefined> {
-    const { provider } = this.connection
+  private async execute(start: ChannelConfig, target: MigrationTarget, planned: number): Promise<number | undefined> {
     let pausedAt: number | undefined
     let pauseMs: number | undefined
-    for (let steps = planSteps(start, goal, provider); steps[0] !== undefined; ) {
-      const [planned, ...rest] = steps
-      if (planned.step === 'enter-maintenance') pausedAt ??= this.clock.monotonic()
-      const config = await this.order(planned)
+    for (let steps = this.replan(start, target, planned); steps[0] !== undefined; ) {
+      const [next, ...rest] = steps
+      if (next.step === 'enter-maintenance') pausedAt ??= this.clock.monotonic()
+      const config = await this.order(next)
       if (pausedAt !== undefined && !config.ordering.maintenance) pauseMs ??= this.clock.monotonic() - pausedAt
-      steps = config === planned.after ? rest : planSteps(config, goal, provider)
+      steps = config === next.after ? rest : this.replan(config, target, steps.length)
     }
     return pauseMs
+  }
+
+  /**
+   * Plans from a configuration that another administrator may have caused. The run ends if that one works toward a different goal: an
+   * abort that went on after the handover would remove the organizations that now order.
+   *
+   * @param remaining the number of steps that were left before
+   */
+  private replan(config: ChannelConfig, { from, to, goal }: MigrationTarget, remaining: number): readonly PlannedStep[] {
+    const { channel, provider } = this.connection
+    const { consensusType } = config.ordering
+    if (consensusType !== from.consensusType && consensusType !== to.consensusType) throw this.takenOver(consensusType)
+    const steps = planSteps(config, goal, provider)
+    if (steps.length <= remaining) return steps
+    const message = `another administrator has undone a step of migrating channel ${channel}; agree on the goal, and run the command again`
+    throw new NetworkError('NETWORK_MIGRATION_INTERRUPTED', message, { channel, step: steps[0]!.step })
+  }
+
+  private takenOver(consensusType: string): NetworkError {
+    return this.refused(`${consensusType} has already taken over; run the migration again to finish it, then migrate back`)
   }
 
   /**

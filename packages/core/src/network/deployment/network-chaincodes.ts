@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
-import { checkSame, type Definition, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
+import { checkSame, type Definition, differences, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
 import type { DeploymentPeers } from '../../admin/chaincode/deploy-chaincode.ts'
-import { type DeploymentResult, deployChaincode, logChanges } from '../../admin/chaincode/deploy-chaincode.ts'
+import { type DeploymentResult, deployChaincode, installedPackage, logChanges } from '../../admin/chaincode/deploy-chaincode.ts'
 import { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
 import { readinessAt, remotePeers } from '../../admin/chaincode/remote-peers.ts'
 import type { SettingChange } from '../../admin/chaincode/upgrade.ts'
@@ -141,8 +141,13 @@ export class NetworkChaincodes {
   /** Peers identify code by name and version, so different code or settings under the same version would silently not apply. */
   private checkCode(chaincode: ChaincodeConfig): void {
     const { name, version } = chaincode
-    for (const peer of this.deps.nodes.peers.values()) {
-      const known = peer.chaincodes.find(name, version)
+    const { nodes, config } = this.deps
+    // A process without peers takes its own configuration for theirs.
+    const running =
+      nodes.peers.size > 0
+        ? [...nodes.peers.values()].map((peer) => peer.chaincodes.find(name, version))
+        : config.chaincodes.filter((each) => each.name === name && each.version === version)
+    for (const known of running) {
       if (known === undefined || (isSameCode(known, chaincode) && hasSameSettings(known, chaincode))) continue
       throw new NetworkError(
         'NETWORK_CHAINCODE_NOT_DEPLOYED',
@@ -160,7 +165,11 @@ export class NetworkChaincodes {
     definition: ChaincodeDefinition = {},
     generation: number,
   ): Promise<DeploymentResult> {
-    const { chaincode, changes } = await this.resolve(channel, name, definition, await this.committed(channel, name))
+    const committed = await this.committed(channel, name)
+    const { chaincode: next, changes } = await this.resolve(channel, name, definition, committed)
+    const isRepeated =
+      definition.sequence === undefined && committed !== undefined && (await this.repeats(channel, next, committed))
+    const chaincode = isRepeated ? { ...next, sequence: committed.sequence } : next
     this.deps.generation.assertStill(generation)
     const replaced = this.installed.get(channel)?.get(name)
     let isInstalled = false
@@ -186,6 +195,16 @@ export class NetworkChaincodes {
     if (replaced !== undefined) this.retire(replaced)
     await this.recordSettings()
     return result
+  }
+
+  /** Returns whether a deployment would change neither the committed definition nor the code that it runs. */
+  private async repeats(channel: string, chaincode: ChaincodeConfig, committed: Definition): Promise<boolean> {
+    if (differences(parametersOf(chaincode, committed.sequence, committed), committed).length > 0) return false
+    if (chaincode.unnamed?.includes('code') === true) return true
+    const approvers = this.peersOf(channel, chaincode).approvers()
+    // An organization whose peers are down cannot approve another sequence either.
+    const packages = approvers.map((approver) => installedPackage(approver, chaincode.name, committed).catch(() => undefined))
+    return (await Promise.all(packages)).every((each) => each === undefined)
   }
 
   /** Resolves a definition. If it is an upgrade, the code and the local settings that it does not name are the current ones. */
