@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import { defineConfig } from 'vitest/config'
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 
 const source = (path: string): string => fileURLToPath(new URL(`packages/${path}`, import.meta.url))
 
@@ -20,14 +20,24 @@ const withFabric = [
   'packages/core/src/{shim,adapters/chaincode}/**/*.test.ts',
 ]
 
-/** System tests are loaded by Node itself, so they use the build, as the processes that they start do. */
-const onTheBuild = {
-  experimental: { viteModuleRunner: false, nodeLoader: false },
-  // These timeouts only catch hangs. A hook may have to install a server.
-  testTimeout: 600_000,
-  hookTimeout: 900_000,
-  expect: { poll: { timeout: 120_000, interval: 20 } },
-}
+/** Defines a project whose files Node loads itself, so that they use the build, as the processes that they start do. */
+const onTheBuild = (name: string, include: string[]): TestProjectInlineConfiguration => ({
+  extends: true,
+  // Vitest would start Node with the condition `development`, under which some libraries resolve to their TypeScript sources.
+  // Options can only add conditions.
+  plugins: [{ name: 'node-conditions', configResolved: ({ ssr }) => void Object.assign(ssr, { resolve: { conditions: [] } }) }],
+  test: {
+    name,
+    include,
+    experimental: { viteModuleRunner: false, nodeLoader: false },
+    // Another file runs on each other core, so more concurrent tests would only make nodes miss their heartbeats.
+    maxConcurrency: 2,
+    // These timeouts only catch hangs. A hook may have to install a server.
+    testTimeout: 600_000,
+    hookTimeout: 900_000,
+    expect: { poll: { timeout: 120_000, interval: 20 } },
+  },
+})
 
 export default defineConfig({
   // Tests import the sources, not the build, so that there is only one copy of each class.
@@ -69,9 +79,8 @@ export default defineConfig({
       { extends: true, test: { name: 'slow', include: slowTests } },
       { extends: true, test: { name: 'chaincode', include: chaincodeTests } },
       { extends: true, test: { name: 'browser', include: browserTests, globalSetup: 'test/browser/chromium.ts' } },
-      // Another file runs on each other core, so more concurrent tests would only make nodes miss their heartbeats.
-      { extends: true, test: { ...onTheBuild, name: 'system', include: systemTests, maxConcurrency: 2 } },
-      { extends: true, test: { ...onTheBuild, name: 'soak', include: soakTests } },
+      onTheBuild('system', systemTests),
+      onTheBuild('soak', soakTests),
     ],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.
     maxWorkers: '100%',
