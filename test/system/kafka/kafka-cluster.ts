@@ -7,7 +7,8 @@ import { freePorts } from '@heddle/testkit'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { atExit } from '../support/at-exit.ts'
 
-const START_TIMEOUT_MS = 60_000
+/** It only catches hangs: other tests share the cores with a starting broker. */
+const START_TIMEOUT_MS = 180_000
 /** The time for a broker to shut down cleanly and write its class archive. */
 const STOP_TIMEOUT_MS = 30_000
 
