@@ -98,10 +98,10 @@ export function approve(name: string, options: DefinitionOptions, output: Output
     const isApproved = current?.approvals.get(client.mspId) === true
     // An organization that approved without a package can add one now. Replacing a package requires the next definition.
     const running = isApproved ? own.find(({ sequence }) => sequence === current.sequence)?.packageId : undefined
-    const replacesPackage = options.packageId !== undefined && running !== undefined
+    const replacesPackage = options.packageId !== undefined && running !== undefined && running !== options.packageId
     const isCurrent = current !== undefined && options.sequence === undefined && next.changes.length === 0 && !replacesPackage
     const proposed = isCurrent ? { ...next, ...current } : next
-    if (isCurrent && isApproved && options.packageId === undefined)
+    if (isCurrent && isApproved && (options.packageId ?? running) === running)
       return printDefinition(output, options, 'approved', proposed, client)
     const packageId = options.packageId ?? keptPackage(own, proposed)
     const packageChanges =

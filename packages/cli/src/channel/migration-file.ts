@@ -1,4 +1,5 @@
 import type { MigrationPlan, MigrationUpdate } from '@heddle/core'
+import { hasPrecondition } from '@heddle/core/host'
 import { ConfigSignature, ConfigUpdate } from '@heddle/core/model'
 import { parse, stringify } from 'yaml'
 import { CommandError } from '../errors.ts'
@@ -76,8 +77,8 @@ export async function readMigrationFile(file: string): Promise<readonly ChannelU
 }
 
 /**
- * All steps but the first are signed for versions that the channel does not have yet. Other updates may lead to those versions too, so
- * such a signature could undo them: an organization's MSP, rewritten as it is today, would later drop its revocations.
+ * All steps but the first are signed for versions that the channel does not have yet, which other updates may lead to as well. Each must
+ * therefore have a precondition. Orderers of Fabric and of release 0.2 ignore that, so a step may also write only what a migration does.
  */
 function checkIsMigration(file: string, { channel, updates }: ChannelUpdates): void {
   const refuse = (reason: string): never => {
@@ -94,6 +95,8 @@ function checkIsMigration(file: string, { channel, updates }: ChannelUpdates): v
       const isOrganization = 'groups' in element && keys.length === 2 && path.startsWith('/Channel/Orderer/') && !isInNewGroup
       if (!isAdmission && !isOrganization && !MIGRATED.test(path)) refuse(`step ${step} writes ${path}`)
     }
+    if (!hasPrecondition(ConfigUpdate.decode(update)))
+      refuse(`step ${step} does not say what it replaces; write the file again with this release`)
   }
 }
 

@@ -62,11 +62,12 @@ describe('a migration file', () => {
       )
   })
 
-  it('is refused if it repeats a step, or is for another channel', async () => {
-    const update = ConfigUpdate.encode(updateOf(configEdits.setMaintenance(copy(), true)))
-    const step = { step: 'enter-maintenance', update, signatures: [] } as const
+  it('is refused if it repeats a step, has no precondition, or is for another channel', async () => {
+    const step = (await network.channel('main').migrate({ ordering: 'solo', orderers: 1, dryRun: true })).plan.updates[0]!
     expect(await throughFile([step])).toHaveLength(1)
     await expect(throughFile([step, step])).rejects.toThrow('out of place')
+    const unbound = ConfigUpdate.encode({ ...ConfigUpdate.decode(step.update), isolatedData: new Map() })
+    await expect(throughFile([{ ...step, update: unbound }])).rejects.toThrow('does not say what it replaces')
     await expect(throughFile([step], 'other')).rejects.toThrow('for another channel')
   })
 })
@@ -79,10 +80,13 @@ describe('the review of an update', () => {
 
   it('names a removal that cannot be compared with the ledger', async () => {
     const update = updateOf(configEdits.removeOrganization(copy(), 'application', 'Org2'))
+    const { policies } = update.writeSet!.groups.get('Application')!
+    // Another kind of element with the same name must not hide it.
+    policies.set('Org2', copy().channelGroup!.policies.get('Readers')!)
     for (const set of [update.readSet!, update.writeSet!]) set.groups.get('Application')!.version++
     const review = async (known = false) =>
       (await reviewUpdate('', { update: ConfigUpdate.encode(update), signatures: [] }, known ? current() : undefined)).text
-    expect(await review()).toMatch(/unverified.*! \/Channel\/Application keeps only Org1, (?!.*Org2)/s)
-    expect(await review(true)).toMatch(/unverified.*! \/Channel\/Application\/Org2 is removed/s)
+    expect(await review()).toMatch(/unverified.*! \/Channel\/Application keeps only group Org1, (?!.*group Org2)/s)
+    expect(await review(true)).toMatch(/unverified.*! \/Channel\/Application loses the group Org2/s)
   })
 })

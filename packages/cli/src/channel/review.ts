@@ -79,7 +79,7 @@ export function writesOf(update: Uint8Array, known?: Config): string {
     const lost = old !== undefined && 'groups' in old ? namesIn(old).filter((name) => !kept.includes(name)) : []
     return [
       `! ${path} keeps only ${kept.join(', ') || 'nothing'}`,
-      ...lost.map((name) => `! ${path}/${name} is removed, if the channel still has it`),
+      ...lost.map((name) => `! ${path} loses the ${name}, if it still has that`),
     ]
   })
   return readableText(configDocument({ sequence: 0, channelGroup })) + removals.map((line) => `${printable(line)}\n`).join('')

@@ -17,6 +17,7 @@ export interface WrittenElement {
   readonly isInNewGroup: boolean
 }
 
+const SINGULAR = { groups: 'group', values: 'value', policies: 'policy' } as const
 const KINDS: readonly Kind[] = ['groups', 'values', 'policies']
 
 /** A write set lists unchanged elements by version only. They have no mod_policy, which every written element needs. */
@@ -45,7 +46,9 @@ export function elementAt({ channelGroup }: Config, keys: Keys): Element | undef
   return element
 }
 
-export const namesIn = (group: ConfigGroup): string[] => KINDS.flatMap((kind) => [...group[kind].keys()])
+/** Returns the elements of a group, as in `group Org1`. Elements of different kinds may have the same name. */
+export const namesIn = (group: ConfigGroup): string[] =>
+  KINDS.flatMap((kind) => [...group[kind].keys()].map((name) => `${SINGULAR[kind]} ${name}`))
 
 /** Returns whether a written element differs from the existing one by its version alone. */
 export function isUnchanged(written: Element, existing: Element | undefined): boolean {

@@ -7,6 +7,7 @@ import { BroadcastResponse } from '@heddle/core/model'
 import { GrpcClientStream } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
+import { printable } from '../output.ts'
 import { nodeIdentityCheck, type UserTls } from './endpoint.ts'
 
 const GRPC_OK = 0
@@ -73,7 +74,7 @@ export async function* callOrderer(
       keepaliveTimeout: NODE_REQUEST_TIMEOUT_MS,
       message: (message) => void (responses.push(message) || call?.pause()),
       closed(status) {
-        if (status.status !== GRPC_OK) failure = new Error(`${node}: ${status.message}`, { cause: status })
+        if (status.status !== GRPC_OK) failure = new Error(`${node}: ${printable(status.message)}`, { cause: status })
         responses.push(null)
       },
     })

@@ -4,6 +4,7 @@ import { ConfigUpdateError } from '../channel/errors.ts'
 import { RejectPolicy } from '../channel/policy/policy.ts'
 import { verifiedIdentities } from '../channel/policy/signed-data.ts'
 import { changesOf, policyFor, policyPathOf, signedData } from '../channel/update/authorize-update.ts'
+import { checkPrecondition } from '../channel/update/precondition.ts'
 import { type Config, type ConfigSignature, ConfigUpdate } from '../model/messages/configtx.ts'
 import type { IdentityProvider } from '../ports/identity.ts'
 import { RuleMarker } from './rule-marker.ts'
@@ -40,7 +41,9 @@ export async function previewUpdate(
   signatures: readonly ConfigSignature[],
   provider: IdentityProvider,
 ): Promise<UpdatePreview> {
-  const { elements, changes } = changesOf(current, ConfigUpdate.decode(configUpdate))
+  const update = ConfigUpdate.decode(configUpdate)
+  const { elements, changes } = changesOf(current, update)
+  checkPrecondition(current, update)
   const channelGroup = configTree(new Map([...elements, ...changes]))
   if (channelGroup === undefined)
     throw new ConfigUpdateError('CONFIG_UPDATE_INCOMPLETE', 'a group of the result lists an element that it lacks')

@@ -136,7 +136,7 @@ it('gives a new peer the code of a failed deployment, whose definition may have 
   const { height } = channel
   const peer = network.peer('peer0.org1')
   isDiskGone = true
-  await expect(channel.deploy('words', code('2'))).rejects.toMatchObject({ code: 'NETWORK_DEPLOY_UNAVAILABLE' })
+  await expect(channel.deploy('words', code('2'))).rejects.toMatchObject({ code: 'NETWORK_DEPLOY_OUTCOME_UNKNOWN' })
   await peer.stop()
   isDiskGone = false
   await peer.start()

@@ -68,7 +68,11 @@ export class GrpcClientStream {
     })
     const reader = new FrameReader(deps.messageBytes)
     this.stream.on('response', (headers) => this.responded(headers))
-    this.stream.on('trailers', (headers) => this.finish(statusOf(headers)))
+    this.stream.on('trailers', (headers) => {
+      // They arrive ahead of the messages that a paused stream still holds.
+      if (this.stream.readableEnded) this.finish(statusOf(headers))
+      else this.stream.once('end', () => this.finish(statusOf(headers)))
+    })
     this.stream.on('data', (chunk: Buffer) => {
       this.alive = true
       try {

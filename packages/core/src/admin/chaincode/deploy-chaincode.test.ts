@@ -2,7 +2,8 @@ import { expect, it } from 'vitest'
 import { silentLogger } from '../../adapters/environment/silent-logger.ts'
 import type { ChaincodeConfig } from '../../config/definition.ts'
 import { OrderError } from '../../flow/order/errors.ts'
-import { type DeploymentPeers, deployChaincode, notDeployed } from './deploy-chaincode.ts'
+import { parametersOf } from './definition-parameters.ts'
+import { type DeploymentPeers, deployChaincode, isRepetition, notDeployed } from './deploy-chaincode.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
 
 const chaincode = { name: 'store', version: '1', collections: [], unnamed: ['endorsement'] } as unknown as ChaincodeConfig
@@ -21,6 +22,15 @@ function deploy(commit: () => Promise<void>) {
   }
   return deployChaincode('main', chaincode, peers, silentLogger)
 }
+
+it('is a repetition only if no organization has a later approval to withdraw, or cannot be asked', async () => {
+  const committed = parametersOf(chaincode, 1, undefined)
+  const repeats = (ownApprovals: () => Promise<unknown>) =>
+    isRepetition(chaincode, committed, [{ ownApprovals, definition: async () => undefined } as unknown as LifecycleClient])
+  expect(await repeats(async () => [committed])).toBe(true)
+  expect(await repeats(async () => [{ ...committed, sequence: 2 }, committed])).toBe(false)
+  expect(await repeats(() => Promise.reject(unreachable))).toBe(false)
+})
 
 it('succeeds once the definition is committed, even if no peer answers afterward', async () => {
   expect(await deploy(async () => {})).toEqual({ isNew: true })

@@ -189,12 +189,25 @@ export async function deployChaincode(
   return result
 }
 
-/** Returns the package in an organization's approval of the committed definition, unless that is configured code. */
-export async function installedPackage(
-  approver: LifecycleClient,
-  name: string,
+/**
+ * Returns whether a deployment would change nothing: not the committed definition, not the code that it runs, and no approval of a later
+ * one, which an organization withdraws by deploying what the channel has. If an organization cannot be asked, the answer is no.
+ */
+export async function isRepetition(
+  chaincode: ChaincodeConfig,
   committed: Definition,
-): Promise<string | undefined> {
+  approvers: readonly LifecycleClient[],
+): Promise<boolean> {
+  const { name, unnamed = [] } = chaincode
+  if (differences(parametersOf(chaincode, committed.sequence, committed), committed).length > 0) return false
+  const isSettled = async (approver: LifecycleClient): Promise<boolean> =>
+    !(await approver.ownApprovals()).some((each) => each.name === name && each.sequence > committed.sequence) &&
+    (unnamed.includes('code') || (await installedPackage(approver, name, committed)) === undefined)
+  return (await Promise.all(approvers.map((approver) => isSettled(approver).catch(() => false)))).every(Boolean)
+}
+
+/** Returns the package in an organization's approval of the committed definition, unless that is configured code. */
+async function installedPackage(approver: LifecycleClient, name: string, committed: Definition): Promise<string | undefined> {
   if ((await approver.definition(name))?.approvals.get(approver.mspId) !== true) return undefined
   const approval = (await approver.ownApprovals()).find((each) => each.name === name && each.sequence === committed.sequence)
   return approval?.packageId === configuredPackageId(name, committed.version) ? undefined : approval?.packageId

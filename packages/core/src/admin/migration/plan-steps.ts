@@ -13,6 +13,7 @@ import {
   setMaintenance,
   setNodes,
 } from '../../channel/update/edit-config.ts'
+import { withPrecondition } from '../../channel/update/precondition.ts'
 import { type Config, type ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { MigrationStep } from './types.ts'
@@ -39,7 +40,7 @@ export function planSteps(current: ChannelConfig, goal: MigrationGoal, provider:
   const steps: PlannedStep[] = []
   for (let before = current, next = nextStep(before, goal); next !== undefined; next = nextStep(before, goal)) {
     const { step, edited } = next
-    const update = computeConfigUpdate(before.channel, before.config, edited)
+    const update = withPrecondition(before, computeConfigUpdate(before.channel, before.config, edited))
     copyVersions(update.writeSet!, channelGroupOf(edited))
     const after = channelConfigFrom(before.channel, { ...edited, sequence: nextVersion(before.config.sequence) }, provider)
     steps.push({ step, update: ConfigUpdate.encode(update), before, after })

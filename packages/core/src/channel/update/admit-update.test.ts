@@ -25,6 +25,7 @@ import { computeConfigUpdate } from './compute-update.ts'
 import { applyConfigUpdate } from './config-transaction.ts'
 import { editConfig, removeOrganization, revokeCertificates, setAnchorPeers, setBatchSize, setPolicy } from './edit-config.ts'
 import { groupAt } from './edit-tree.ts'
+import { withPrecondition } from './precondition.ts'
 import { configEnvelope } from './sign-update.ts'
 
 const ORG2 = '/Channel/Application/Org2'
@@ -64,6 +65,15 @@ const UNFIT: Record<string, readonly [code: string, create: (current: ChannelCon
       const same = groupAt(current.config.channelGroup!, ORG2).policies.get('Readers')!
       groupAt(update.writeSet!, ORG2).policies.set('Readers', { ...same, version: 1 })
       return signedUpdate(update, admin2)
+    },
+  ],
+  'a precondition on other content of the same version': [
+    'CONFIG_UPDATE_STALE',
+    (current) => {
+      const batchSize = (config: Config, maxMessageCount: number) => setBatchSize(config, { maxMessageCount })
+      const assumed = load(batchSize(current.config, 7))
+      const update = computeConfigUpdate('trade', assumed.config, batchSize(assumed.config, 8))
+      return signedUpdate(withPrecondition(assumed, update), ordererAdmin)
     },
   ],
   'padding beside the change': [

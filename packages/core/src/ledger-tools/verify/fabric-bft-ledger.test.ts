@@ -20,7 +20,7 @@ import { message } from '../../model/protobuf/message.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
 import { verifyLedger } from './verify-ledger.ts'
 
-const VECTORS = fileURLToPath(new URL('../../test/vectors/fabric-bft-ledger', import.meta.url))
+const VECTORS = fileURLToPath(new URL('../../../test/vectors/fabric-bft-ledger', import.meta.url))
 const { SIGNATURES } = BlockMetadataIndex
 
 const provider = new X509IdentityProvider(new InlineSignaturePool())

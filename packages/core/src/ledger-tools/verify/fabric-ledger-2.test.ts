@@ -13,7 +13,7 @@ import { verifyLedger } from './verify-ledger.ts'
 
 // Unusual and malformed transactions that a Fabric peer validated. The README next to them explains how they were
 // created.
-const VECTORS = fileURLToPath(new URL('../../test/vectors/fabric-ledger-2', import.meta.url))
+const VECTORS = fileURLToPath(new URL('../../../test/vectors/fabric-ledger-2', import.meta.url))
 
 interface Note {
   readonly block: number

@@ -22,7 +22,7 @@ import type { IdentityProvider } from '../../ports/identity.ts'
 import type { VerifyReport } from './report.ts'
 import { verifyLedger } from './verify-ledger.ts'
 
-const VECTORS = fileURLToPath(new URL('../../test/vectors/fabric-ledger', import.meta.url))
+const VECTORS = fileURLToPath(new URL('../../../test/vectors/fabric-ledger', import.meta.url))
 const COMMIT_HASH = '293a0e9404d31b6464347eb41e808efd3e37b97900f8e3098c06741ba97b32dc'
 
 let files: Uint8Array[]

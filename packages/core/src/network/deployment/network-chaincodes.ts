@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
-import { checkSame, type Definition, differences, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
+import { checkSame, type Definition, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
 import type { DeploymentPeers } from '../../admin/chaincode/deploy-chaincode.ts'
-import { type DeploymentResult, deployChaincode, installedPackage, logChanges } from '../../admin/chaincode/deploy-chaincode.ts'
+import { type DeploymentResult, deployChaincode, isRepetition, logChanges } from '../../admin/chaincode/deploy-chaincode.ts'
 import { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
 import { readinessAt, remotePeers } from '../../admin/chaincode/remote-peers.ts'
 import type { SettingChange } from '../../admin/chaincode/upgrade.ts'
@@ -168,7 +168,9 @@ export class NetworkChaincodes {
     const committed = await this.committed(channel, name)
     const { chaincode: next, changes } = await this.resolve(channel, name, definition, committed)
     const isRepeated =
-      definition.sequence === undefined && committed !== undefined && (await this.repeats(channel, next, committed))
+      definition.sequence === undefined &&
+      committed !== undefined &&
+      (await isRepetition(next, committed, this.peersOf(channel, next).approvers()))
     const chaincode = isRepeated ? { ...next, sequence: committed.sequence } : next
     this.deps.generation.assertStill(generation)
     const replaced = this.installed.get(channel)?.get(name)
@@ -195,16 +197,6 @@ export class NetworkChaincodes {
     if (replaced !== undefined) this.retire(replaced)
     await this.recordSettings()
     return result
-  }
-
-  /** Returns whether a deployment would change neither the committed definition nor the code that it runs. */
-  private async repeats(channel: string, chaincode: ChaincodeConfig, committed: Definition): Promise<boolean> {
-    if (differences(parametersOf(chaincode, committed.sequence, committed), committed).length > 0) return false
-    if (chaincode.unnamed?.includes('code') === true) return true
-    const approvers = this.peersOf(channel, chaincode).approvers()
-    // An organization whose peers are down cannot approve another sequence either.
-    const packages = approvers.map((approver) => installedPackage(approver, chaincode.name, committed).catch(() => undefined))
-    return (await Promise.all(packages)).every((each) => each === undefined)
   }
 
   /** Resolves a definition. If it is an upgrade, the code and the local settings that it does not name are the current ones. */
