@@ -105,7 +105,7 @@ ${nodes}services:
   // The first package is added to the same definition. A different one requires the next.
   const packaged = (digit: string) =>
     heddle('chaincode', 'approve', 'notes', '--package-id', `notes:${digit.repeat(64)}`, ...asOrg2)
-  expect(await packaged('1')).toMatchObject({ event: 'approved', sequence: 1 })
+  for (const _ of ['the first time', 'once more']) expect(await packaged('1')).toMatchObject({ event: 'approved', sequence: 1 })
   expect(await packaged('2')).toMatchObject({ event: 'approved', sequence: 2 })
 
   await stop(peer!)

@@ -4,7 +4,11 @@ import { join } from 'node:path'
 
 /** The paths in a data folder. Nothing here reads or creates a file. */
 export class DataFolder {
-  constructor(readonly root: string) {}
+  readonly root: string
+
+  constructor(root: string) {
+    this.root = root
+  }
 
   /** The authorities and the private keys of each organization, in the layout of Fabric's test network. */
   get organizations(): string {

@@ -247,8 +247,10 @@ it("bases a config update on the orderers' configuration, even if no peer has co
     return Object.create(real, { broadcast: { value: broadcast } })
   })
   disk = Promise.withResolvers()
-  await expect(channel.setBatchTimeout(5)).rejects.toMatchObject({ code: 'ORDER_OUTCOME_UNKNOWN' })
+  // The response is lost, but the orderer's ledger shows the block.
+  const first = await later(channel.setBatchTimeout(5)).catch((error: unknown) => error)
   endpoint.mockRestore()
+  expect(first).toMatchObject({ code: 'NETWORK_PEERS_STUCK', data: { blockNumber: 1 } })
   const next = channel.setBatchTimeout(6)
   next.catch(() => {})
   for (let i = 0; i < 200; i++) await turn()

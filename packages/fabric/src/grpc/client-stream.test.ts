@@ -66,6 +66,28 @@ describe('GrpcClientStream against a third-party server', () => {
     expect(messages).toEqual(['one', 'two'])
   })
 
+  it('delivers all messages before the status, even if it was paused when the status arrived', async () => {
+    const sent = Promise.withResolvers<void>()
+    const port = await listening(
+      speaking((stream) => {
+        stream.respond(grpc, { waitForTrailers: true })
+        stream.on('wantTrailers', () => {
+          stream.sendTrailers({ 'grpc-status': '0' })
+          // The client answers the ping after it has read the trailers.
+          setImmediate(() => session.ping(() => sent.resolve()))
+        })
+        const session = stream.session!
+        stream.end(frame(Buffer.from('one')))
+      }),
+    )
+    const { stream, messages, closed } = call(port)
+    stream.pause()
+    const delivered = closed.then(() => [...messages])
+    await sent.promise
+    stream.resume()
+    expect(await delivered).toEqual(['one'])
+  })
+
   it.each<[string, (stream: ServerHttp2Stream) => void, object]>([
     ['an HTTP status', (stream) => stream.respond({ ':status': 404 }, { endStream: true }), unavailable('HTTP status 404')],
     [

@@ -1,7 +1,7 @@
-import { setImmediate } from 'node:timers/promises'
 import { createNetwork, manualClock } from '@heddle/core'
 import { definePlugin, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/core/plugin'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
+import { CONFIG_UPDATE_TIMEOUT_MS } from '../../src/admin/limits.ts'
 
 /** Appends wait until this resolves. */
 let hanging: PromiseWithResolvers<void> | undefined
@@ -43,15 +43,15 @@ it('fails an unanswered config update with an unknown outcome, and does not bloc
   const clock = manualClock()
   const network = await createNetwork({ organizations: ['Org1'], ordering, clock, base: import.meta.url })
   const channel = network.channel('main')
+  const timers = vi.spyOn(clock, 'setTimer')
   hanging = Promise.withResolvers()
   const updates = [channel.setBatchTimeout(300), channel.setBatchTimeout(400)]
   const outcomes = Promise.allSettled(updates)
   for (const update of updates) {
-    const ended = update.then(
-      () => true,
-      () => true,
-    )
-    while ((await Promise.race([ended, setImmediate(false)])) === false) clock.advance(1_000)
+    await expect.poll(() => timers.mock.calls).toContainEqual([CONFIG_UPDATE_TIMEOUT_MS, expect.anything(), true])
+    timers.mockClear()
+    clock.advance(CONFIG_UPDATE_TIMEOUT_MS)
+    await update.catch(() => {})
   }
   // The second update was queued behind the first and was never sent.
   expect(await outcomes).toMatchObject([{ reason: { duty: 'ask-status' } }, { reason: { duty: 'retry' } }])
