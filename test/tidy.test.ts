@@ -191,7 +191,7 @@ describe('every rule has one home', () => {
 })
 
 describe('one style', () => {
-  it('members are `private`; `#name` is for secrets, which must not be logged, and for the base classes of plugins', () => {
+  it('members are `private`; `#name` is for what must not be logged or compared, and for the base classes of plugins', () => {
     const files = shipped.filter((file) => /\bthis\.#/.test(withoutComments(file.text))).map(({ path }) => path)
     expect(files.map((path) => path.replace(/^packages\/|src\//g, ''))).toEqual([
       'chaincode-sandbox/guest/crypto.ts',
@@ -200,6 +200,8 @@ describe('one style', () => {
       'core/adapters/signature-pool/threaded-signature-pool.ts',
       'core/adapters/signature-pool/worker-group.ts',
       'core/adapters/state-db/remote/remote-state-db.ts',
+      'core/client/context.ts',
+      'core/node/peer/snapshots/ledger-snapshot.ts',
       'core/pki/ca/certificate-authority.ts',
       'statedb-couchdb/client.ts',
       'transport-tcp/tcp-transport.ts',

@@ -9,7 +9,13 @@ const CHILD = fileURLToPath(new URL('./loaded-modules.fixture.ts', import.meta.u
 function loadedBy(ordering: string): string[] {
   const env = { ...process.env, HEDDLE_KAFKA_BROKERS: '' }
   return JSON.parse(
-    execFileSync(process.execPath, [CHILD, ordering], { encoding: 'utf8', env }).trim().split('\n').at(-1)!,
+    execFileSync(process.execPath, ['--experimental-transform-types', '--no-warnings', CHILD, ordering], {
+      encoding: 'utf8',
+      env,
+    })
+      .trim()
+      .split('\n')
+      .at(-1)!,
   ) as string[]
 }
 

@@ -8,8 +8,14 @@ export { type EventLoop, type FairScheduler, requestScheduler } from './adapters
 export { countRefusal } from './adapters/environment/metrics.ts'
 export { decodeError, encodeError } from './adapters/environment/wire-error.ts'
 export { supersedes as supersedesRevocationList } from './adapters/identity/revocation-list.ts'
-export type { DefinitionParameters } from './admin/chaincode/definition-parameters.ts'
-export { type Approval, LifecycleClient } from './admin/chaincode/lifecycle-client.ts'
+export type { Definition, DefinitionParameters } from './admin/chaincode/definition-parameters.ts'
+export {
+  type Approval,
+  type ApprovalStatus,
+  type CommittedDefinition,
+  type InstalledPackage,
+  LifecycleClient,
+} from './admin/chaincode/lifecycle-client.ts'
 export {
   describeChange,
   type LedgerSettings,

@@ -9,7 +9,9 @@ const SOURCES = fileURLToPath(new URL('../src', import.meta.url))
 const LIBP2P = /node_modules\/(libp2p|@libp2p|@chainsafe\/libp2p-gossipsub|@multiformats)\//
 
 const loadedFor = (what: string): string[] => {
-  const out = execFileSync(process.execPath, [CHILD, what], { encoding: 'utf8' })
+  const out = execFileSync(process.execPath, ['--experimental-transform-types', '--no-warnings', CHILD, what], {
+    encoding: 'utf8',
+  })
   return JSON.parse(out.trim().split('\n').at(-1)!) as string[]
 }
 

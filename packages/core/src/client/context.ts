@@ -14,7 +14,8 @@ const NONCE_BATCH_SIZE = 128
 /** The state shared by all transaction steps of one gateway. */
 export class GatewayContext {
   readonly connection: GatewayConnection
-  readonly identity: ClientIdentity
+  /** It may hold a private key, which must not appear in a logged contract or transaction. */
+  readonly #identity: ClientIdentity
   readonly clock: Clock
   readonly deadlines: Readonly<Record<keyof StepTimeouts, Deadlines>>
   /** Aborted when the gateway is closed. */
@@ -37,7 +38,7 @@ export class GatewayContext {
     ended?: AbortSignal,
   ) {
     this.connection = connection
-    this.identity = identity
+    this.#identity = identity
     this.clock = clock
     this.random = random
     this.semaphores = semaphores
@@ -48,6 +49,10 @@ export class GatewayContext {
       submit: new Deadlines(clock, timeouts.submit),
       commitStatus: new Deadlines(clock, timeouts.commitStatus),
     }
+  }
+
+  get identity(): ClientIdentity {
+    return this.#identity
   }
 
   /** Returns 24 random bytes. Nonces are generated in batches, because each call to the generator has a high fixed cost. */

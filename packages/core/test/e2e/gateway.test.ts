@@ -2,6 +2,7 @@ import { createHash, createPrivateKey, sign } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import {
   type ChaincodeEvent,
   type ChaincodeStub,
@@ -431,3 +432,8 @@ describe('events', () => {
 
 const decodeProposal = (bytes: Uint8Array) => ProposedTransaction.decode(bytes).proposal!
 const decodePrepared = (bytes: Uint8Array) => PreparedTransaction.decode(bytes).envelope!.payload
+
+it('does not reveal the private key if a transaction is logged', async () => {
+  const transaction = await network.gateway('Org1').contract('asset').newProposal('put', 'a', '1').endorse()
+  expect(inspect(transaction, { depth: 12 })).not.toContain('PRIVATE KEY')
+})

@@ -1,8 +1,11 @@
 import type { RemoteNode } from '../../ports/transport.ts'
 import { TransportError } from './transport-errors.ts'
 
+/** Receives a message that has no response. */
 export type MessageHandler = (from: RemoteNode, message: Uint8Array) => void
+/** Answers a request. The signal aborts when the caller no longer waits. */
 export type RequestHandler = (from: RemoteNode, message: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>
+/** Answers a request with a stream. The signal aborts when the caller no longer reads. */
 export type StreamHandler = (from: RemoteNode, message: Uint8Array, signal: AbortSignal) => AsyncIterable<Uint8Array>
 
 /** The handlers that a node offers to other nodes, by service and channel. */
@@ -34,6 +37,7 @@ export class Handlers {
   }
 }
 
+/** Returns the key of a handler in the maps of `Handlers`. */
 export function serviceKey(service: string, channel: string): string {
   return `${service}\0${channel}`
 }

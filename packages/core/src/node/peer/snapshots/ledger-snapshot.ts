@@ -27,7 +27,7 @@ export class LedgerSnapshot implements SnapshotInfo {
   readonly hash: string
   /** The folder of its files; undefined in an in-memory network. */
   readonly path: string | undefined
-  private readonly reader: SnapshotReader
+  readonly #reader: SnapshotReader
 
   /** @internal */
   constructor(reader: SnapshotReader, path: string | undefined) {
@@ -39,12 +39,12 @@ export class LedgerSnapshot implements SnapshotInfo {
     this.commitHash = info.commitHash
     this.hash = info.hash
     this.path = path
-    this.reader = reader
+    this.#reader = reader
   }
 
   /** @internal Opens a snapshot that is given as an object or as the path of its folder. */
   static async open(snapshot: LedgerSnapshot | string): Promise<SnapshotReader> {
-    if (typeof snapshot !== 'string') return snapshot.reader
+    if (typeof snapshot !== 'string') return snapshot.#reader
     const { openSnapshotFolder } = await import('../../../adapters/disk/snapshot-folder.ts')
     return openSnapshotFolder(snapshot)
   }
