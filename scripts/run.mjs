@@ -3,6 +3,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -95,7 +96,8 @@ const tasks = {
   },
   'test:slow': {
     about: 'run the test files named *.slow.test.ts',
-    steps: () => vitest('--project=slow'),
+    // These tests spend a third of their time waiting for timers and other processes.
+    steps: () => vitest('--project=slow', `--maxWorkers=${Math.ceil(availableParallelism() * 1.5)}`),
   },
   'test:chaincode': {
     about: 'run chaincode on three versions of fabric-shim, in Go, in Java and in the sandbox',

@@ -255,7 +255,7 @@ it("bases a config update on the orderers' configuration, even if no peer has co
   next.catch(() => {})
   for (let i = 0; i < 200; i++) await turn()
   disk.resolve()
-  await next
+  await later(next)
   expect(channel.config.ordering.batchTimeout).toBe(6)
 })
 
