@@ -72,7 +72,7 @@ export class OrganizationRegistry {
     const own = [...this.byName.values()].flatMap((each) => (each.hasAdminKey ? each.member('admin', { role: 'admin' }) : []))
     if (own.length > 0) return own
     const message =
-      "this process has no administrator's key; use one that runs no node (`only: []`) where the keys are, or `heddle channel`"
+      "this process has no administrator's key; use one that runs no node (`only: []`) where the keys are, or a command such as `heddle channel update`"
     throw new NetworkError('NETWORK_NOT_HERE', message, { channel })
   }
 

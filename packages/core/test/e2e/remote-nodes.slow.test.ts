@@ -226,7 +226,7 @@ describe('a network whose nodes have addresses', () => {
     const late = await start(config, ['peer0.org2'])
     await expect(late.channel('main').setBatchTimeout(600)).rejects.toMatchObject({
       code: 'NETWORK_NOT_HERE',
-      message: expect.stringContaining('`heddle channel`'),
+      message: expect.stringContaining('heddle channel update'),
     })
     expect(late.channel('main').config.ordering.batchTimeout).toBe(2000)
     await start(config, ['orderer0.orderer'])

@@ -485,19 +485,26 @@ describe('a chaincode that calls another', () => {
     expect(text((await peer.invoke({})).response?.payload)).toBe(String(defaultSimulationLimits.maxCallDepth))
   })
 
-  it('fails the transaction beyond the call limit, since two calls at each level would be billions', async () => {
-    const peer = await peerWith({ limits: { ...defaultSimulationLimits, maxCalls: 100 } })
-    let runs = 0
-    const multiplying = async (stub: ChaincodeStub) => {
-      runs++
-      await Promise.allSettled([stub.invokeChaincode('cc', []), stub.invokeChaincode('cc', [])])
-    }
-    await peer.define('cc', object(multiplying))
-    await expect(peer.invoke({})).rejects.toMatchObject({ code: 'CHAINCODE_TOO_MANY_CALLS' })
-    // Calls that have been counted but have not started are dropped.
-    expect(runs).toBeGreaterThan(1)
-    expect(runs).toBeLessThanOrEqual(101)
-  })
+  it.each([
+    ['in turn', 101],
+    // Calls that were counted but have not started when the limit is reached do not run.
+    ['at once', 51],
+  ])(
+    'fails the transaction beyond the call limit, since two calls at each level would be billions: %s',
+    async (how, expected) => {
+      const peer = await peerWith({ limits: { ...defaultSimulationLimits, maxCalls: 100 } })
+      let runs = 0
+      const multiplying = async (stub: ChaincodeStub) => {
+        runs++
+        const first = Promise.allSettled([stub.invokeChaincode('cc', [])])
+        if (how === 'in turn') await first
+        await Promise.allSettled([first, stub.invokeChaincode('cc', [])])
+      }
+      await peer.define('cc', object(multiplying))
+      await expect(peer.invoke({})).rejects.toMatchObject({ code: 'CHAINCODE_TOO_MANY_CALLS' })
+      expect(runs).toBe(expected)
+    },
+  )
 
   it('reads on another channel, and its writes there are discarded', async () => {
     const elsewhere = await peerWith()
