@@ -43,7 +43,7 @@ export async function previewUpdate(
 ): Promise<UpdatePreview> {
   const update = ConfigUpdate.decode(configUpdate)
   const { elements, changes } = changesOf(current, update)
-  checkPrecondition(current, update)
+  checkPrecondition(update, { elements, changes })
   const channelGroup = configTree(new Map([...elements, ...changes]))
   if (channelGroup === undefined)
     throw new ConfigUpdateError('CONFIG_UPDATE_INCOMPLETE', 'a group of the result lists an element that it lacks')

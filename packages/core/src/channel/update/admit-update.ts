@@ -39,7 +39,7 @@ export async function admitConfigUpdate(
   // An organization can give its own elements a mod_policy that no signature is needed for.
   if (signers.length === 0)
     throw new ConfigUpdateError('CONFIG_UPDATE_NOT_AUTHORIZED', 'no member of the channel has signed the update', { signers: [] })
-  checkPrecondition(current, update)
+  checkPrecondition(update, authorized)
   checkAllApplied(update, changes, configMap(channelGroup))
   // This throws CONFIG_UPDATE_NO_CHANGE if only versions differ.
   computeConfigUpdate(current.channel, current.config, { ...current.config, channelGroup })

@@ -26,6 +26,8 @@ export interface AppliedUpdate {
 export interface AuthorizedUpdate {
   readonly view: EnvelopeView
   readonly update: ConfigUpdate
+  /** The elements before the update. */
+  readonly elements: ConfigMap
   readonly changes: ConfigMap
   /** The members whose signatures verify. */
   readonly signers: readonly Identity[]
@@ -59,7 +61,7 @@ export async function authorizeEnvelope(
   const channelGroup = configTree(new Map([...elements, ...changes]))
   if (channelGroup === undefined)
     throw new ConfigUpdateError('CONFIG_UPDATE_INCOMPLETE', 'a group of the result lists an element that it lacks')
-  return { view, update, changes, signers, channelGroup }
+  return { view, update, elements, changes, signers, channelGroup }
 }
 
 /** The second step of {@link applyConfigUpdate}: validates the resulting configuration and the transition. */

@@ -11,9 +11,11 @@ import { changesOf } from './authorize-update.ts'
 
 const KEY = 'heddle.replaces'
 
+type Changes = Pick<ReturnType<typeof changesOf>, 'elements' | 'changes'>
+
 /** Returns an update that orderers accept only while the elements that it writes have the content that they have in `current`. */
 export function withPrecondition(current: ChannelConfig, update: ConfigUpdate): ConfigUpdate {
-  return { ...update, isolatedData: new Map([...update.isolatedData, [KEY, replacedHash(current, update)]]) }
+  return { ...update, isolatedData: new Map([...update.isolatedData, [KEY, replacedHash(changesOf(current, update))]]) }
 }
 
 /** Returns whether a config update is bound to the content that it replaces, and not only to its versions. */
@@ -22,16 +24,15 @@ export function hasPrecondition(update: ConfigUpdate): boolean {
 }
 
 /** @throws ConfigUpdateError CONFIG_UPDATE_STALE */
-export function checkPrecondition(current: ChannelConfig, update: ConfigUpdate): void {
+export function checkPrecondition(update: ConfigUpdate, changed: Changes): void {
   const expected = update.isolatedData.get(KEY)
-  if (expected === undefined || Buffer.compare(expected, replacedHash(current, update)) === 0) return
+  if (expected === undefined || Buffer.compare(expected, replacedHash(changed)) === 0) return
   throw new ConfigUpdateError('CONFIG_UPDATE_STALE', 'the update was signed for other content of the elements that it replaces', {
     isAhead: false,
   })
 }
 
-function replacedHash(current: ChannelConfig, update: ConfigUpdate): Uint8Array {
-  const { elements, changes } = changesOf(current, update)
+function replacedHash({ elements, changes }: Changes): Uint8Array {
   const parts = [...changes.keys()].sort().flatMap((key) => {
     const element = elements.get(key)
     return element === undefined ? [] : [Buffer.from(key), Buffer.from(element.item.modPolicy), contentOf(element)]
