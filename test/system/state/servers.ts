@@ -91,7 +91,6 @@ export async function startCouchDb(tls?: ServerCertificate): Promise<TestServer>
   const { folder, write } = dataFolder('couchdb')
   const [port, tlsPort] = await freePorts(2)
   const settings = [
-    // With Snappy, the default, conda-forge's build cannot read back some repetitive documents.
     `[couchdb]\nsingle_node = true\nfile_compression = none\ndatabase_dir = ${folder}\nview_index_dir = ${folder}`,
     `[chttpd]\nbind_address = 127.0.0.1\nport = ${port}`,
     `[admins]\n${USER} = ${PASSWORD}`,

@@ -1,5 +1,15 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  globSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -12,7 +22,11 @@ export class ServerUnavailableError extends Error {}
 
 /** Returns the folder of a CouchDB release, which contains `bin/couchdb` and `etc/default.ini`. */
 export function couchDbRelease(): string {
-  return join(condaPackage('couchdb', '3.3', orServer('HEDDLE_TEST_COUCHDB_URL')), 'lib/couchdb')
+  const release = join(condaPackage('couchdb', '3.3', orServer('HEDDLE_TEST_COUCHDB_URL')), 'lib/couchdb')
+  // The Snappy library of conda-forge's build silently damages long runs of one byte. Compaction uses it for document IDs
+  // whatever `file_compression` says, and documents then disappear. Without the library, CouchDB stores data uncompressed.
+  for (const library of globSync(join(release, 'lib/snappy-*/priv/*.so'))) rmSync(library, { force: true })
+  return release
 }
 
 /** Returns the folder of `initdb` and `postgres`: that of Debian's newest server package, or else conda-forge's. */
