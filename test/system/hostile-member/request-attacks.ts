@@ -176,15 +176,16 @@ const transportRequests: Attack = async (arena) => {
   }
 
   const transport = await attacker.transport(user, user.mspId)
-  const request = encodeGatewayMessage(GatewayCall.BLOCKS, { startBlock: 1e9 }, new Uint8Array(WAITING_STREAM_BYTES))
+  const request = encodeGatewayMessage(GatewayCall.BLOCKS, { startBlock: 0 }, new Uint8Array(WAITING_STREAM_BYTES))
   const route = { to: honest[0].peer.name, service: 'gateway', channel: SHARED }
-  const open = (message: Uint8Array) =>
-    transport.stream(route, message, new AbortController().signal)[Symbol.asyncIterator]().next()
   const before = heldBytes()
   for (let i = 0; i < WAITING_STREAMS; i++) {
-    open(request).catch(() => {})
-    // Requests on one route arrive in order, so the refusal of this one shows that the node has the last.
-    await open(new Uint8Array(0)).catch(() => {})
+    // The first block shows that the node has the whole request. The stream then stays open.
+    const blocks = transport.stream(route, request, new AbortController().signal)[Symbol.asyncIterator]()
+    await blocks.next().then(
+      () => arena.count('waiting stream'),
+      () => arena.count('waiting stream refused'),
+    )
   }
   const held = heldBytes() - before
   if (held > MAX_WAITING_STREAM_BYTES)

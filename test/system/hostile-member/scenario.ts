@@ -34,6 +34,8 @@ const scenario: Scenario<Plan> = {
       'transport call answered',
       'transport call refused',
       'unread responses',
+      'waiting stream',
+      'waiting stream refused',
     ].map((what) => [what, Math.floor(seeds / 20)])
     return Object.fromEntries([...often, ...rare])
   },
