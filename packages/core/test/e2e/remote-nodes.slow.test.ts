@@ -262,8 +262,11 @@ describe('a network whose nodes have addresses', () => {
     const contract = channel.contract('asset')
     await contract.submit('put', 'a', '1')
     expect(text(await contract.evaluate('get', 'a'))).toBe('1')
-    const heights = running.flatMap((network) => network.peers).map((peer) => peer.height('main'))
-    expect(Math.max(...heights)).toBeGreaterThanOrEqual(5)
+    // The genesis config, two approvals, one definition and the put. The approvals may share a block.
+    const peer = running.flatMap((network) => network.peers).find(({ name }) => name === 'peer0.org1')!
+    let transactions = 0
+    for await (const { data } of peer.blocks('main')) transactions += data.length
+    expect(transactions).toBe(5)
     await expect(contract.submit('nothing')).rejects.toMatchObject({ code: 'ENDORSE_REFUSED' })
   })
 
