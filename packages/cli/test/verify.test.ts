@@ -103,7 +103,7 @@ describe('heddle verify', () => {
     expect(report).toMatchObject({ verified: true, blocks: 20 })
 
     const blocks = join(folder, 'node/peer0/channels/ch1/blocks')
-    const segments = (await readdir(blocks)).sort()
+    const segments = (await readdir(blocks)).filter((name) => name.startsWith('blocks-')).sort()
     expect(segments.length).toBeGreaterThan(1)
     // A running node preallocates space, but only after its last block.
     for (const [segment, verified] of [

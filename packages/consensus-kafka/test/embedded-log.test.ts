@@ -2,6 +2,7 @@ import { cp, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Disk, HeddleError, LogRecord } from '@heddle/core/plugin'
+import { removeMarkedFile } from '@heddle/core/plugin'
 import { fileDisk, localNodes, noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
 import { type FaultyDisk, faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
@@ -37,6 +38,8 @@ const codeOf = (work: Promise<unknown>): Promise<string> =>
     () => 'no error',
     (error: HeddleError) => error.code,
   )
+
+const logFiles = async (disk: Disk): Promise<string[]> => (await disk.list(FOLDER)).filter((name) => name.startsWith('log-'))
 
 describe('a crash', () => {
   it('loses no acknowledged record, wherever unsynced data is torn', async () => {
@@ -87,7 +90,7 @@ describe('a crash', () => {
     const log = await opened(disk, { fileBytes: 100 })
     await log.append(texts('a'.repeat(200)))
     await log.close()
-    const [first] = await disk.list(FOLDER)
+    const [first] = await logFiles(disk)
     const size = disk.bytes(`${FOLDER}/${first}`).length
     // Empty, zeros, and a partial header followed by zeros: a file can have its full length but only part of its
     // content.
@@ -98,7 +101,7 @@ describe('a crash', () => {
       const again = await opened(disk, { fileBytes: 100 })
       expect(await all(again)).toContain('a'.repeat(200))
       await again.close()
-      for (const name of (await disk.list(FOLDER)).slice(1)) await disk.remove(`${FOLDER}/${name}`)
+      for (const name of (await logFiles(disk)).slice(1)) await removeMarkedFile(disk, `${FOLDER}/${name}`)
     }
   })
 })
@@ -123,7 +126,7 @@ describe('corruption', () => {
     const log = await opened(disk)
     for (let i = 0; i < 6; i++) await log.append(texts(`record ${i}`))
     await log.close()
-    const [name] = await disk.list(FOLDER)
+    const [name] = await logFiles(disk)
     const path = `${FOLDER}/${name}`
     const whole = disk.bytes(path)
     const expected = ['record 0', 'record 1', 'record 2', 'record 3', 'record 4']
@@ -146,7 +149,7 @@ describe('corruption', () => {
     const log = await opened(disk, { fileBytes: 100, tailBytes: 0 })
     for (let i = 0; i < 6; i++) await log.append(texts(`record ${i} ${'.'.repeat(50)}`))
     await log.close()
-    const [name] = await disk.list(FOLDER)
+    const [name] = await logFiles(disk)
     disk.flipBit(`${FOLDER}/${name}`, 80)
     const again = await opened(disk, { fileBytes: 100, tailBytes: 0 })
     expect(await codeOf(all(again))).toBe('LOG_CORRUPT')
@@ -157,7 +160,7 @@ describe('corruption', () => {
     const log = await opened(disk, { fileBytes: 100 })
     for (let i = 0; i < 6; i++) await log.append(texts(`record ${i} ${'.'.repeat(50)}`))
     await log.close()
-    const names = await disk.list(FOLDER)
+    const names = await logFiles(disk)
     expect(names.length).toBeGreaterThan(3)
     await disk.remove(`${FOLDER}/${names[1]}`)
     expect(await codeOf(opened(disk))).toBe('LOG_CORRUPT')
@@ -230,7 +233,8 @@ describe('a disk that is full when a new file is created', () => {
         disk.failNext(operation, 'DISK_FULL')
         expect(await codeOf(log.append(texts('no room')))).toBe('LOG_UNAVAILABLE')
       }
-      expect(open).toBe(1)
+      // The current file and its mark
+      expect(open).toBe(2)
       await log.append(texts('b'))
       expect(await all(log)).toEqual(['a'.repeat(200), 'b'])
       await log.close()

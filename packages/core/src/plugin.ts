@@ -142,6 +142,7 @@ export { RemoteLedger } from './shim/remote-ledger.ts'
 export { thrownResponse, toResponse } from './shim/response.ts'
 export type { SignedProposalView } from './shim/signed-proposal.ts'
 export { ByteReader, ByteWriter, MalformedError } from './storage/byte-codec.ts'
+export { durableMarkPath, type MarkedFile, removeMarkedFile, withDurableMark } from './storage/durable-mark.ts'
 export {
   asBuffer,
   classifyTail,
@@ -150,6 +151,7 @@ export {
   type FrameLayout,
   MAX_FRAME_BODY_BYTES,
   readFrame,
+  repairTail,
   scanFrames,
   type TailState,
 } from './storage/frame-scanner.ts'

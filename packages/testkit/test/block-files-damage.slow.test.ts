@@ -102,7 +102,7 @@ describe('block files: a full file', () => {
     await Promise.all(chain.slice(4).map((block) => store.append(block)))
     await cp(join(root!, 'blocks'), join(copy!, 'blocks'), { recursive: true })
     await store.close()
-    assert.equal((await readdir(join(copy!, 'blocks'))).length, 2)
+    assert.equal((await readdir(join(copy!, 'blocks'))).filter((name) => name.startsWith('blocks-')).length, 2)
     const again = await openStore(fileDisk(copy!))
     assert.equal(again.height, 7)
     await again.close()

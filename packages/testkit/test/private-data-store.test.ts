@@ -39,7 +39,7 @@ privateDataConformance(
 
 it.each(['put', 'erase'])('a power failure at any step of %s leaves the old or the new write sets', async (call) => {
   const outcomes = new Set<string>()
-  for (let steps = 0; steps < 120; steps++) {
+  for (let steps = 0; steps < 200; steps++) {
     const disk = newDisk(steps)
     const store = open(disk)
     await store.put(1, sets('a'))
@@ -51,7 +51,7 @@ it.each(['put', 'erase'])('a power failure at any step of %s leaves the old or t
     const after = open(disk)
     outcomes.add(`${await letterIn(after, 1)} ${await letterIn(after, 2)}`)
     await after.erase(new Map([[2, []]]))
-    expect(await disk.list(FOLDER)).toHaveLength(1)
+    expect(await disk.list(FOLDER)).toEqual(['.000000000000.private.durable', '000000000000.private'])
   }
   expect([...outcomes].sort()).toEqual(['a b', 'c b'])
 })

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import type { Disk, DiskFile } from '@heddle/core/plugin'
+import { type Disk, type DiskFile, type MarkedFile, withDurableMark } from '@heddle/core/plugin'
 import { CaServiceError } from '../errors.ts'
 
 const MAGIC = Buffer.from('HEDDLECA')
@@ -21,7 +21,7 @@ export interface Frame {
  */
 export class Journal {
   private readonly path: string
-  private readonly file: DiskFile
+  private readonly file: DiskFile & Partial<MarkedFile>
 
   private constructor(path: string, file: DiskFile) {
     this.path = path
@@ -43,10 +43,12 @@ export class Journal {
    * Opens a journal and passes each complete frame to `onFrame`, in order.
    *
    * @param readOnly leaves an incomplete last frame in place, because another process may be writing it
-   * @throws CaServiceError CA_SERVICE_REGISTER_CORRUPT if any frame but the last is damaged
+   * @throws CaServiceError CA_SERVICE_REGISTER_CORRUPT if an acknowledged frame is damaged
    */
   static async open(disk: Disk, path: string, onFrame: (frame: Frame) => void, readOnly = false): Promise<Journal> {
-    const file = await disk.open(path)
+    const opened = await disk.open(path)
+    // The mark of a running service may be ahead of the size that this process sees.
+    const file = readOnly ? opened : await withDurableMark(disk, path, opened, 0)
     const journal = new Journal(path, file)
     try {
       await journal.replay(onFrame, readOnly)
@@ -91,18 +93,14 @@ export class Journal {
     const format = header.readUInt32BE(MAGIC.length)
     if (format !== FORMAT) throw this.corrupt(`it has format version ${format}, this release knows ${FORMAT}`)
     let at = HEADER_BYTES
-    while (at < file.size) {
-      const payload = await this.frameAt(at)
-      if (payload === undefined) {
-        await this.checkTornTail(at)
-        if (readOnly) return
-        await file.truncate(at)
-        await file.datasync()
-        return
-      }
+    for (let payload = await this.frameAt(at); payload !== undefined; payload = await this.frameAt(at)) {
       onFrame({ offset: at + FRAME_HEADER_BYTES, payload })
       at += FRAME_HEADER_BYTES + payload.length
     }
+    await this.checkTornTail(at)
+    if (readOnly) return
+    await file.truncate(at)
+    await file.datasync()
   }
 
   private async frameAt(at: number): Promise<Uint8Array | undefined> {
@@ -115,9 +113,10 @@ export class Journal {
     return crc32(payload) === header.readUInt32BE(4) ? payload : undefined
   }
 
-  /** Checks that a damaged frame is the last one. A complete frame after it would mean that it had been acknowledged. */
+  /** Checks that nothing from `at` on had been acknowledged, as the file's mark or a complete frame would show. */
   private async checkTornTail(at: number): Promise<void> {
     const { file } = this
+    if (at < (file.durableSize ?? 0)) throw this.corrupt(`it is damaged at byte ${at}`)
     const rest = Buffer.from(await file.read(at, file.size - at))
     if (rest.length > MAX_FRAME_BYTES + FRAME_HEADER_BYTES) throw this.corrupt(`it is damaged at byte ${at}`)
     for (let start = 1; start + FRAME_HEADER_BYTES < rest.length; start++) {

@@ -129,6 +129,17 @@ describe('Registry', () => {
     }
   })
 
+  it('refuses to open if the last acknowledged frame is damaged or missing', async () => {
+    const disk = faultyDisk({ random: seededRandom('tail') })
+    const registry = await filled(disk)
+    const before = await fileOf(disk)
+    await registry.change({ t: 'affiliation', name: 'last' })
+    disk.flipBit(REGISTRY_FILE, before.length + 10)
+    await expect(Registry.open(disk)).rejects.toMatchObject({ code: 'CA_SERVICE_REGISTER_CORRUPT' })
+    disk.replace(REGISTRY_FILE, before)
+    await expect(Registry.open(disk)).rejects.toMatchObject({ code: 'CA_SERVICE_REGISTER_CORRUPT' })
+  })
+
   it('rejects all changes after a write failure', async () => {
     const disk = faultyDisk({ random: seededRandom('full') })
     const registry = await filled(disk)

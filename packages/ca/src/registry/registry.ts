@@ -1,4 +1,5 @@
 import type { Disk } from '@heddle/core/plugin'
+import { durableMarkPath } from '@heddle/core/plugin'
 import { CaServiceError } from '../errors.ts'
 import { COMPACTION_BATCH_SIZE, COMPACTION_THRESHOLD_BYTES } from '../limits.ts'
 import { Journal, MAX_FRAME_BYTES } from './journal.ts'
@@ -40,17 +41,19 @@ export class Registry {
    * @throws CaServiceError CA_SERVICE_REGISTER_CORRUPT
    */
   static async open(disk: Disk): Promise<Registry> {
+    if (!(await disk.exists(REGISTRY_FILE))) await install(disk, await Journal.create(disk, `${REGISTRY_FILE}.new`))
+    const { registry, live } = await Registry.load(disk)
+    return registry.journal.size - live > COMPACTION_THRESHOLD_BYTES ? registry.compacted(disk) : registry
+  }
+
+  /** Also returns the number of bytes in the journal that are not obsolete. */
+  private static async load(disk: Disk): Promise<{ readonly registry: Registry; readonly live: number }> {
     const registry = new Registry()
-    if (!(await disk.exists(REGISTRY_FILE))) {
-      registry.journal = await Journal.create(disk, `${REGISTRY_FILE}.new`)
-      await install(disk, registry.journal)
-      return registry
-    }
     let live = 0
     registry.journal = await Journal.open(disk, REGISTRY_FILE, ({ offset, payload }) => {
       live += registry.replay(offset, payload)
     })
-    return registry.journal.size - live > COMPACTION_THRESHOLD_BYTES ? registry.compacted(disk) : registry
+    return { registry, live }
   }
 
   /**
@@ -245,7 +248,7 @@ export class Registry {
     }
     await this.close()
     await install(disk, compact.journal)
-    return compact
+    return (await Registry.load(disk)).registry
   }
 
   private async *changes(): AsyncGenerator<Change, void> {
@@ -262,6 +265,9 @@ export class Registry {
 
 async function install(disk: Disk, journal: Journal): Promise<void> {
   await journal.sync()
+  await journal.close()
+  await disk.remove(durableMarkPath(REGISTRY_FILE))
+  await disk.syncFolder('')
   await disk.rename(`${REGISTRY_FILE}.new`, REGISTRY_FILE)
   await disk.syncFolder('')
 }

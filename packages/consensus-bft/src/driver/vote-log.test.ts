@@ -1,4 +1,4 @@
-import { type Disk, seededRandom } from '@heddle/core/plugin'
+import { type Disk, durableMarkPath, seededRandom } from '@heddle/core/plugin'
 import { memoryDisk } from '@heddle/core/testing'
 import { faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
@@ -37,7 +37,8 @@ describe('the vote log', () => {
     let tip = 0
     const { log } = await open(disk, () => tip, 1)
     for (const height of [1, 2, 3]) await log.append([round(height)])
-    expect(await disk.list('votes')).toHaveLength(3)
+    // Each segment has a mark.
+    expect(await disk.list('votes')).toHaveLength(6)
     tip = 2
     await log.append([round(4)])
     await log.close()
@@ -52,6 +53,8 @@ describe('the vote log', () => {
     for (const height of [1, 2, 3]) await log.append([round(height)])
     await log.close()
     disk.flipBit(FIRST_SEGMENT, disk.bytes(FIRST_SEGMENT).length - 1)
+    await expect(open(disk)).rejects.toMatchObject({ code: 'BFT_VOTE_LOG_CORRUPT' })
+    await disk.remove(durableMarkPath(FIRST_SEGMENT))
     const reopened = await open(disk)
     await reopened.log.close()
     expect(reopened.records).toEqual([round(1), round(2)])

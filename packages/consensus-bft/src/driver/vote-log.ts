@@ -8,6 +8,8 @@ import {
   type FrameLayout,
   Mutex,
   openSegmentFile,
+  removeMarkedFile,
+  repairTail,
   SEGMENT_HEADER_BYTES,
   type SegmentFile,
   type SegmentFormat,
@@ -104,9 +106,12 @@ export class VoteLog {
 
   /** Replaces the log with an empty one that knows nothing below `height`. A crash meanwhile may leave no log at all. */
   startAt(height: number): Promise<void> {
+    const { disk } = this.options.environment
     return this.mutex.run(async () => {
       await this.closeSegment()
-      for (const { index } of this.segments.splice(0)) await this.options.environment.disk.remove(this.path(index))
+      const old = this.segments.splice(0)
+      for (const { index } of old) await removeMarkedFile(disk, this.path(index))
+      if (old.length > 0) await disk.syncFolder(this.options.folder)
       this.nextBase = height
       await this.rotate()
     })
@@ -141,7 +146,7 @@ export class VoteLog {
     this.current = await createSegmentFile(environment.disk, this.path(index), FORMAT, this.nextBase, environment.random)
     this.segments.push({ index, base: this.nextBase })
     while (this.segments.length > 1 && this.segments[1]!.base <= durableTip() + 1) {
-      await environment.disk.remove(this.path(this.segments.shift()!.index))
+      await removeMarkedFile(environment.disk, this.path(this.segments.shift()!.index))
     }
   }
 
@@ -165,7 +170,7 @@ export class VoteLog {
     this.current = segment
     // After a gap, which an interrupted cleanup can leave, only the later segments are complete.
     if (this.segments.at(-1)?.index !== index - 1) {
-      for (const old of this.segments.splice(0)) await disk.remove(this.path(old.index))
+      for (const old of this.segments.splice(0)) await removeMarkedFile(disk, this.path(old.index))
     }
     this.segments.push({ index, base: segment.base })
     this.nextBase = Math.max(this.nextBase, segment.base)
@@ -178,11 +183,9 @@ export class VoteLog {
       if (record.height > this.options.durableTip()) records.push(record)
       end = each.end
     }
-    const tail = await classifyTail(file, layout, end, end)
-    if (tail === 'corrupt' || (tail === 'torn' && !isLast)) throw corrupt(end)
-    if (end < file.size) await file.truncate(end)
-    // After a process crash the records may be only in the page cache, and the core is about to repeat their votes.
-    await file.datasync()
+    // Earlier segments were synced completely, but may end with reserved space.
+    const isDamaged = !isLast && (await classifyTail(file, layout, end, end)) !== 'unwritten'
+    if (isDamaged || (await repairTail(file, layout, end, end)) === 'corrupt') throw corrupt(end)
   }
 
   private path(index: number): string {

@@ -1,5 +1,4 @@
 import {
-  classifyTail,
   createSegmentFile,
   type Disk,
   LogError,
@@ -8,6 +7,7 @@ import {
   openSegmentFile,
   type Random,
   readFrame,
+  repairTail,
   SEGMENT_HEADER_BYTES,
   type SegmentFile,
   scanFrames,
@@ -98,15 +98,10 @@ async function repair(log: LogFile, logger: Logger): Promise<void> {
   const layout = logFrames(log)
   let end = SEGMENT_HEADER_BYTES
   for await (const frame of scanFrames(file, layout, end)) end = frame.end
-  if (end < file.size) {
-    const tail = await classifyTail(file, layout, end, base + end)
-    if (tail === 'corrupt') throw corrupt(path, base + end, 'has a corrupt frame that had been durable')
-    if (tail === 'torn')
-      logger.warn({ file: path, offset: end, bytes: file.size - end }, 'truncated the torn tail of the ordered log')
-    await file.truncate(end)
-  }
-  // A killed process may have left frames in the page cache only, and readers are about to see them.
-  await file.datasync()
+  const bytes = file.size - end
+  const tail = await repairTail(file, layout, end, base + end)
+  if (tail === 'corrupt') throw corrupt(path, base + end, 'has a corrupt frame that had been durable')
+  if (tail === 'torn') logger.warn({ file: path, offset: end, bytes }, 'truncated the torn tail of the ordered log')
 }
 
 function corrupt(path: string, offset: number, reason: string): LogError {

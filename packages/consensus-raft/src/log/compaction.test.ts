@@ -28,7 +28,8 @@ describe('log size stays bounded', () => {
     }
     expect(most).toBeLessThan(2 * 25 * 300 + 5 * SEGMENT)
     await log.close()
-    expect((await faulty.list(FOLDER)).length).toBe(log.status().segments)
+    // Each segment has a mark.
+    expect((await faulty.list(FOLDER)).length).toBe(2 * log.status().segments)
   })
 
   it('with idle channels, whose entries are carried forward and recovered', async () => {

@@ -1,4 +1,4 @@
-import { classifyTail, type Disk, displayPath, type Frame, type Logger, scanFrames } from '@heddle/core/plugin'
+import { type Disk, displayPath, type Frame, type Logger, repairTail, scanFrames } from '@heddle/core/plugin'
 import type { Entry, HardState, Snapshot } from '../core/types.ts'
 import { RaftLogError } from '../errors.ts'
 import { Kind, type WalFrameHeader, walFrames } from './frame.ts'
@@ -203,24 +203,18 @@ export async function replay(disk: Disk, folder: string, owner: string, logger: 
       checkHeader(segment, owner, older.at(-1)?.size)
       const end = await replaySegment(segment, state)
       const isLast = i === sequences.length - 1
-      if (end < segment.file.size) {
-        // Checkpoints and earlier segments were fully synced, so they cannot be torn.
-        const mayBeTorn = isLast && end >= segment.start
-        const tail = mayBeTorn ? await classifyTail(segment.file, walFrames(segment.salt), end, end) : 'corrupt'
-        if (tail === 'corrupt') throw corrupt(segment, end, 'is corrupt')
-        if (tail === 'torn')
-          logger.warn({ file: segment.path, from: end, size: segment.file.size }, 'truncated the torn tail of the Raft log')
-        await segment.file.truncate(end)
-      }
+      const { size } = segment.file
+      // Checkpoints and earlier segments were fully synced, so they cannot be torn.
+      if (end < (isLast ? segment.start : size)) throw corrupt(segment, end, 'is corrupt')
       if (!isLast) {
         older.push({ sequence, size: segment.file.size, start: segment.start })
         await segment.file.close()
         continue
       }
-      // A killed process may have left records in the page cache only, and the truncation must be durable before new
-      // appends.
-      await segment.file.datasync()
-      // The same applies to the segment's directory entry. Losing it would lose later appends too.
+      const tail = await repairTail(segment.file, walFrames(segment.salt), end, end)
+      if (tail === 'corrupt') throw corrupt(segment, end, 'is corrupt')
+      if (tail === 'torn') logger.warn({ file: segment.path, from: end, size }, 'truncated the torn tail of the Raft log')
+      // A killed process may not have synced the segment's directory entry. Losing it would lose later appends too.
       await disk.syncFolder(folder)
       checkComplete(state.channels, displayPath(disk, folder))
       return { channels: state.channels, older, last: segment }

@@ -1,4 +1,4 @@
-import { type Disk, type DiskFile, displayPath, type Frame, readFrame } from '@heddle/core/plugin'
+import { type Disk, displayPath, type Frame, type MarkedFile, readFrame, withDurableMark } from '@heddle/core/plugin'
 import { RaftLogError } from '../errors.ts'
 import { decodeSegmentHeader, MAX_HEADER_BYTES, type SegmentHeader, type WalFrameHeader, walFrames } from './frame.ts'
 
@@ -8,7 +8,7 @@ const TEMP_SUFFIX = '.new'
 export interface Segment extends SegmentHeader {
   /** The path shown in messages. */
   readonly path: string
-  readonly file: DiskFile
+  readonly file: MarkedFile
 }
 
 export function segmentPath(folder: string, sequence: number): string {
@@ -50,7 +50,8 @@ export async function createSegment(
   await file.close()
   await disk.rename(temporary, path)
   await disk.syncFolder(folder)
-  return { ...header, path: displayPath(disk, path), file: await disk.open(path, { reserve: true }) }
+  const marked = await withDurableMark(disk, path, await disk.open(path, { reserve: true }), header.salt)
+  return { ...header, path: displayPath(disk, path), file: marked }
 }
 
 /** Opens a segment and reads its header. */
@@ -66,7 +67,7 @@ export async function openSegment(disk: Disk, folder: string, sequence: number):
       })
     if (file.size < header.start)
       throw new RaftLogError('RAFT_LOG_CORRUPT', `${path} ends within its checkpoint`, { path, offset: file.size })
-    return { ...header, path, file }
+    return { ...header, path, file: await withDurableMark(disk, segmentPath(folder, sequence), file, header.salt) }
   } catch (error) {
     await file.close()
     throw error

@@ -1,7 +1,7 @@
 import { cp, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Disk, seededRandom, silentLogger } from '@heddle/core/plugin'
+import { type Disk, durableMarkPath, seededRandom, silentLogger } from '@heddle/core/plugin'
 import { fileDisk } from '@heddle/core/testing'
 import { type FaultyDisk, faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
@@ -14,15 +14,17 @@ const SEGMENT = 600
 interface Sample {
   readonly files: ReadonlyMap<string, Uint8Array>
   readonly last: string
+  /** The durable mark of the last segment. */
+  readonly mark: Uint8Array | undefined
   /** The log's state after each step. */
   readonly history: readonly string[]
 }
 
-/** Creates a log with several segments that ends with a mark. */
+/** Creates a log with several segments. */
 async function sample(): Promise<Sample> {
   const disk = newDisk()
   const log = await openLog(disk, { segmentBytes: SEGMENT })
-  const steps: Step[] = Array.from({ length: 14 }, (_, i) =>
+  const steps: Step[] = Array.from({ length: 15 }, (_, i) =>
     i % 6 === 5
       ? { do: 'vote', channel: i % 4 < 2 ? 'a' : 'b' }
       : { do: 'append', channel: i % 2 === 0 ? 'a' : 'b', back: i % 5 === 4 ? 1 : 0, count: 1, bytes: 20 + 7 * i },
@@ -36,16 +38,25 @@ async function sample(): Promise<Sample> {
     await made.done
   }
   await log.close()
-  const names = await disk.list(FOLDER)
+  const names = (await disk.list(FOLDER)).filter((name) => name.startsWith('log-'))
   const files = new Map(names.map((name) => [`${FOLDER}/${name}`, disk.bytes(`${FOLDER}/${name}`)]))
   expect(names.length).toBeGreaterThan(2)
-  return { files, last: `${FOLDER}/${names.at(-1)}`, history }
+  const last = `${FOLDER}/${names.at(-1)}`
+  return { files, last, mark: disk.bytes(durableMarkPath(last)), history }
 }
 
+/** A power failure during a write leaves no mark of it. */
+const unmarked = (log: Sample): Sample => ({ ...log, mark: undefined })
+
 /** Opens the sample with one file replaced. Returns the recovered state or the error code. */
-async function openWith({ files }: Sample, path: string, bytes: Uint8Array): Promise<{ state?: string; code?: string }> {
+async function openWith(
+  { files, last, mark }: Sample,
+  path: string,
+  bytes: Uint8Array,
+): Promise<{ state?: string; code?: string }> {
   const disk = newDisk()
   for (const [name, content] of files) disk.replace(name, name === path ? bytes : content)
+  if (mark !== undefined) disk.replace(durableMarkPath(last), mark)
   try {
     const log = await openLog(disk, { segmentBytes: SEGMENT })
     const state = contentsOf(log)
@@ -79,13 +90,14 @@ it('a killed process leaves reserved zeros only in the last segment, and they ca
 })
 
 describe('a truncated log', () => {
-  it('loses only its tail if the cut is after the last segment’s checkpoint', async () => {
+  it('loses only its tail if the cut is after the last segment’s checkpoint, and is rejected if that was durable', async () => {
     const log = await sample()
     const bytes = log.files.get(log.last)!
     const start = Buffer.from(bytes).readUIntBE(26, 6)
     const found = new Set<string>()
     for (let length = bytes.length - 1; length >= start; length--) {
-      const { state, code } = await openWith(log, log.last, bytes.slice(0, length))
+      expect(await openWith(log, log.last, bytes.slice(0, length))).toEqual({ code: 'RAFT_LOG_CORRUPT' })
+      const { state, code } = await openWith(unmarked(log), log.last, bytes.slice(0, length))
       expect(code).toBeUndefined()
       expect(log.history).toContain(state)
       found.add(state!)
@@ -117,9 +129,7 @@ describe('a log with a corrupt byte', () => {
   it('is rejected wherever the byte is in the durable data', async () => {
     const log = await sample()
     for (const [path, bytes] of log.files) {
-      // The final mark only records what is durable, so its corruption is harmless.
-      const end = path === log.last ? bytes.length - 28 : bytes.length
-      for (let at = 0; at < end; at++) {
+      for (let at = 0; at < bytes.length; at++) {
         const damaged = bytes.slice()
         damaged[at]! ^= 1 << (at % 8)
         const { code } = await openWith(log, path, damaged)
@@ -130,11 +140,10 @@ describe('a log with a corrupt byte', () => {
 
   it('in its final mark is recovered completely', async () => {
     const log = await sample()
-    const bytes = log.files.get(log.last)!
-    for (let at = bytes.length - 28; at < bytes.length; at++) {
-      const damaged = bytes.slice()
-      damaged[at]! ^= 1 << (at % 8)
-      expect(await openWith(log, log.last, damaged)).toEqual({ state: log.history.at(-1) })
+    for (let at = 0; at < log.mark!.length; at++) {
+      const mark = log.mark!.slice()
+      mark[at]! ^= 1 << (at % 8)
+      expect(await openWith({ ...log, mark }, log.last, log.files.get(log.last)!)).toEqual({ state: log.history.at(-1) })
     }
   })
 
@@ -142,6 +151,7 @@ describe('a log with a corrupt byte', () => {
     const log = await sample()
     const disk = newDisk()
     for (const [name, content] of log.files) disk.replace(name, content)
+    disk.replace(durableMarkPath(log.last), log.mark!)
     const bytes = log.files.get(log.last)!
     const start = Buffer.from(bytes).readUIntBE(26, 6)
     disk.flipBit(log.last, start + 40)
@@ -154,10 +164,9 @@ describe('a log with a corrupt byte', () => {
 
   it('in its last write, with no mark after it, is treated as a torn tail', async () => {
     const log = await sample()
-    const bytes = log.files.get(log.last)!
-    const unmarked = bytes.slice(0, bytes.length - 28)
-    unmarked[unmarked.length - 1]! ^= 1
-    expect(log.history.slice(0, -1)).toContain((await openWith(log, log.last, unmarked)).state)
+    const bytes = log.files.get(log.last)!.slice()
+    bytes[bytes.length - 1]! ^= 1
+    expect(log.history.slice(0, -1)).toContain((await openWith(unmarked(log), log.last, bytes)).state)
   })
 
   it('is classified without a long search, whatever the payloads contain', async () => {
@@ -168,11 +177,11 @@ describe('a log with a corrupt byte', () => {
     const payload = new Uint8Array(Buffer.concat(Array(100_000).fill(Buffer.from('HDLR\0\x10\0\0'))))
     await log.append('a', { entries: [{ index: 1, term: 1, kind: 'normal', payload, membership: undefined }] })
     await log.close()
-    const [name] = await disk.list(FOLDER)
-    const path = `${FOLDER}/${name}`
+    const path = `${FOLDER}/${(await disk.list(FOLDER)).at(-1)}`
+    await disk.remove(durableMarkPath(path))
     const bytes = disk.bytes(path)
-    bytes[bytes.length - 29]! ^= 1
-    disk.replace(path, bytes.slice(0, bytes.length - 28))
+    bytes[bytes.length - 1]! ^= 1
+    disk.replace(path, bytes)
     let reads = 0
     const counting: Disk = {
       ...asDisk(disk),

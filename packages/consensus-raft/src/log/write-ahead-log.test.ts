@@ -286,7 +286,7 @@ describe('a failure is permanent', () => {
       while (faulty.syncs === before) await Promise.resolve()
       const second = log.append('a', { entries: entries(2, 2, 1) })
       const third = log.append('a', { hardState: hard(1, 1, 0) })
-      faulty.failNext(operation, code)
+      faulty.failNext(operation, code, `${FOLDER}/log-0000000001`)
       open()
       const results = await Promise.allSettled([first, second, third])
       // The failing sync is the one in flight; the failing write is the next one.

@@ -1,4 +1,4 @@
-import { type Environment, type Histogram, MAX_FRAME_BODY_BYTES } from '@heddle/core/plugin'
+import { type Environment, type Histogram, MAX_FRAME_BODY_BYTES, removeMarkedFile } from '@heddle/core/plugin'
 import type { Entry, HardState, Snapshot } from '../core/types.ts'
 import { RaftLogError } from '../errors.ts'
 import { type CarryPlan, oldestNeededSegment, planCarry, readEntries } from './carry.ts'
@@ -96,8 +96,6 @@ export class WriteAheadLog {
   private segment: Segment
   /** The bytes of the current segment that are on stable storage. */
   private durable: number
-  /** The durable size that the last mark recorded. */
-  private marked: number
   private pending: PendingRecord[] = []
   private pendingBytes = 0
   private running: Promise<void> | undefined
@@ -120,7 +118,6 @@ export class WriteAheadLog {
     this.older = [...older]
     this.segment = segment
     this.durable = segment.file.size
-    this.marked = this.durable
     this.nextId = Math.max(0, ...channels.keys()) + 1
     this.syncTime = deps.environment.metrics.histogram('raft_log_sync_seconds', 'Duration of a Raft log sync')
     for (const replayed of channels.values()) {
@@ -303,10 +300,7 @@ export class WriteAheadLog {
 
   private async run(): Promise<void> {
     try {
-      while (this.pending.length > 0 || this.mayShrink || this.durable > this.marked) {
-        if (this.pending.length > 0 || this.mayShrink) await this.flush()
-        else await this.mark()
-      }
+      while (this.pending.length > 0 || this.mayShrink) await this.flush()
     } catch (error) {
       this.fail(error)
     } finally {
@@ -361,18 +355,6 @@ export class WriteAheadLog {
     this.durable = size
   }
 
-  /**
-   * Records the durable size when there is nothing else to write, so that corruption of the last records can be
-   * distinguished from a torn tail. The mark itself is not synced.
-   */
-  private async mark(): Promise<void> {
-    const { file, salt } = this.segment
-    const chunks: Uint8Array[] = []
-    pushFrame(chunks, [], { kind: Kind.mark, channel: 0, durable: this.durable, salt })
-    this.marked = this.durable
-    await file.append(chunks)
-  }
-
   private isFull(): boolean {
     return this.segment.file.size - this.segment.start >= this.options.segmentBytes
   }
@@ -390,7 +372,6 @@ export class WriteAheadLog {
     this.older.push({ sequence, size, start })
     this.segment = next
     this.durable = next.file.size
-    this.marked = this.durable
     this.mayShrink = true
   }
 
@@ -427,7 +408,7 @@ export class WriteAheadLog {
   private async removeBefore(needed: number): Promise<void> {
     const { folder, environment } = this.deps
     while (this.older.length > 0 && this.older[0]!.sequence < needed) {
-      await environment.disk.remove(segmentPath(folder, this.older[0]!.sequence))
+      await removeMarkedFile(environment.disk, segmentPath(folder, this.older[0]!.sequence))
       await environment.disk.syncFolder(folder)
       this.older.shift()
     }
@@ -445,7 +426,6 @@ export class WriteAheadLog {
     this.pending = []
     this.pendingBytes = 0
     this.mayShrink = false
-    this.marked = this.durable
     return this.failed
   }
 }

@@ -97,16 +97,17 @@ export async function* scanFrames<Header extends FrameHeader>(
  * Classifies the bytes from `offset`, where a scan stopped, to the end of a log's last file.
  *
  * A crash can lose any unsynced write and keep a later one, so an intact frame after a bad one proves nothing by itself.
- * The bad frame is corrupt only if a later frame records that it was already durable.
+ * The bad frame is corrupt only if the file's `durableSize`, or a later frame, records that it was already durable.
  *
  * @param position the log position of the bad frame, in the unit of `FrameHeader.durable`
  */
 export async function classifyTail(
-  file: Pick<DiskFile, 'size' | 'read'>,
+  file: Pick<DiskFile, 'size' | 'read'> & { readonly durableSize?: number },
   layout: FrameLayout<FrameHeader>,
   offset: number,
   position: number,
 ): Promise<TailState> {
+  if (offset < (file.durableSize ?? 0)) return 'corrupt'
   if (await isUnwritten(file, offset)) return 'unwritten'
   const read = windowedReader(file)
   let at = offset
@@ -123,6 +124,24 @@ export async function classifyTail(
     at = frame?.end ?? at + found + 1
   }
   return 'torn'
+}
+
+/**
+ * Classifies what follows the last intact frame of a file, as {@link classifyTail} does. Unless that is `corrupt`, it truncates the file
+ * there and syncs it: a killed process may have left frames that only the page cache holds. Call it even if the frames end with the file,
+ * which may have lost its end.
+ */
+export async function repairTail(
+  file: DiskFile & { readonly durableSize: number },
+  layout: FrameLayout<FrameHeader>,
+  offset: number,
+  position: number,
+): Promise<TailState> {
+  const tail = await classifyTail(file, layout, offset, position)
+  if (tail === 'corrupt') return tail
+  await file.truncate(offset)
+  await file.datasync()
+  return tail
 }
 
 /** Returns a Buffer over the same memory. */

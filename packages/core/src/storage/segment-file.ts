@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
-import type { Disk, DiskFile } from '../ports/disk.ts'
+import type { Disk } from '../ports/disk.ts'
 import type { Random } from '../ports/random.ts'
+import { durableMarkPath, type MarkedFile, storedMark, withDurableMark } from './durable-mark.ts'
 import { asBuffer } from './frame-scanner.ts'
 import { folderOf } from './path.ts'
 
@@ -24,9 +25,9 @@ export interface SegmentHeader {
   readonly salt: number
 }
 
-/** An open segment file. */
+/** An open segment file. Remove it with `removeMarkedFile`. */
 export interface SegmentFile extends SegmentHeader {
-  readonly file: DiskFile
+  readonly file: MarkedFile
 }
 
 /** Creates a segment file. Its header and its directory entry are durable when the promise resolves. */
@@ -44,6 +45,11 @@ export async function createSegmentFile(
   header.writeUIntBE(base, 12, 6)
   header.writeUInt32BE(salt, 18)
   header.writeUInt32BE(crc32(header.subarray(0, 28)), 28)
+  // With the mark of a file that an operator has moved away, a torn header would pass for damage.
+  if (await disk.exists(durableMarkPath(path))) {
+    await disk.remove(durableMarkPath(path))
+    await disk.syncFolder(folderOf(path))
+  }
   const created = await disk.open(path, { create: true })
   try {
     // An earlier attempt on a full disk may have left a header.
@@ -55,7 +61,7 @@ export async function createSegmentFile(
   }
   await disk.syncFolder(folderOf(path))
   // Space is reserved only now: zeros after a torn header would make the file look corrupt.
-  return { file: await disk.open(path, { reserve: true }), base, salt }
+  return { file: await withDurableMark(disk, path, await disk.open(path, { reserve: true }), salt), base, salt }
 }
 
 /**
@@ -79,9 +85,9 @@ export async function openSegmentFile(
   } finally {
     if (header === undefined) await file.close()
   }
-  if (header !== undefined) return { ...header, file }
+  if (header !== undefined) return { ...header, file: await withDurableMark(disk, path, file, header.salt) }
   // Frames are written only after the header is durable.
-  return size > SEGMENT_HEADER_BYTES ? 'corrupt' : 'torn'
+  return size > SEGMENT_HEADER_BYTES || (await storedMark(disk, path)) !== undefined ? 'corrupt' : 'torn'
 }
 
 /** Returns undefined if the bytes are not a valid header. Throws the format's `versionError` for another version. */

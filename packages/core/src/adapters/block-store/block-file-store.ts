@@ -1,6 +1,6 @@
 import { LRUCache } from 'lru-cache'
 import { InFlightMap } from '../../concurrency/in-flight.ts'
-import { Block } from '../../model/block.ts'
+import type { Block } from '../../model/block.ts'
 import { BlockMetadataIndex, Metadata } from '../../model/messages/common.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import { ledgerTransactionId } from '../../model/transaction-id.ts'
@@ -10,6 +10,7 @@ import type { Disk } from '../../ports/disk.ts'
 import { DiskError, diskError } from '../../ports/disk-errors.ts'
 import type { Logger } from '../../ports/logger.ts'
 import type { Random } from '../../ports/random.ts'
+import { removeMarkedFile } from '../../storage/durable-mark.ts'
 import { displayPath, SEGMENT_HEADER_BYTES } from '../../storage/segment-file.ts'
 import type { LevelFailure } from '../level/level-store.ts'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
@@ -288,7 +289,7 @@ export class BlockFileStore implements BlockStore {
     for (const index of await segmentIndexes(disk, folder)) {
       if (index >= this.start.segment) break
       this.openSegments.delete(index)
-      await disk.remove(segmentPath(folder, index))
+      await removeMarkedFile(disk, segmentPath(folder, index))
     }
   }
 

@@ -1,7 +1,7 @@
 import type { Block } from '../../model/block.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Logger } from '../../ports/logger.ts'
-import { classifyTail, scanFrames } from '../../storage/frame-scanner.ts'
+import { repairTail, scanFrames } from '../../storage/frame-scanner.ts'
 import { displayPath, SEGMENT_HEADER_BYTES } from '../../storage/segment-file.ts'
 import type { BlockIndex } from './block-index.ts'
 import type { StoredStart } from './chain-start.ts'
@@ -80,16 +80,15 @@ export async function recover(
         height++
         offset = end
       }
-      if (offset === segment.file.size) continue
+      const { size } = segment.file
       // Only the last file can have a torn tail: each file is fully synced before the next is created.
-      const tail = isLast ? await classifyTail(segment.file, layout, offset, height) : 'corrupt'
-      if (tail === 'corrupt') throw corrupt(segment, offset, height)
-      if (tail === 'torn') {
-        const fields = { file: segment.path, block: height, offset, bytes: segment.file.size - offset }
-        logger.warn(fields, 'truncated the torn tail of a block file')
-      }
-      await segment.file.truncate(offset)
-      await segment.file.datasync()
+      const tail = isLast || offset === size ? await repairTail(segment.file, layout, offset, height) : 'corrupt'
+      if (tail === 'corrupt') throw corrupt(segment, offset, height, offset === size ? 'is missing' : undefined)
+      if (tail === 'torn')
+        logger.warn(
+          { file: segment.path, block: height, offset, bytes: size - offset },
+          'truncated the torn tail of a block file',
+        )
     }
     // A killed process may not have synced the last file's directory entry. Losing the entry would lose later appends too.
     if (last !== undefined) await disk.syncFolder(folder)

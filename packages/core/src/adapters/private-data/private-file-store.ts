@@ -5,7 +5,8 @@ import { message } from '../../model/protobuf/message.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { BlockWriteSet, PrivateDataStore } from '../../ports/private-data.ts'
 import type { Random } from '../../ports/random.ts'
-import { classifyTail, readFrame, scanFrames } from '../../storage/frame-scanner.ts'
+import { durableMarkPath } from '../../storage/durable-mark.ts'
+import { readFrame, repairTail, scanFrames } from '../../storage/frame-scanner.ts'
 import { folderOf, temporaryPath } from '../../storage/path.ts'
 import {
   createSegmentFile,
@@ -118,6 +119,7 @@ export class PrivateFileStore implements PrivateDataStore {
     }
     await this.evict(base)
     await disk.rename(temporaryPath(path), path)
+    if (next.file.durableSize > 0) await disk.rename(durableMarkPath(temporaryPath(path)), durableMarkPath(path))
     await disk.syncFolder(this.folder)
   }
 
@@ -148,12 +150,7 @@ export class PrivateFileStore implements PrivateDataStore {
         offsets.set(frame.number, frame.offset)
         end = frame.end
       }
-      if (end < file.size) {
-        if ((await classifyTail(file, blockFrames(salt), end, end)) === 'corrupt') throw this.corrupt(base, end)
-        await file.truncate(end)
-      }
-      // A killed process may have left frames that only the page cache holds.
-      await file.datasync()
+      if ((await repairTail(file, blockFrames(salt), end, end)) === 'corrupt') throw this.corrupt(base, end)
     } catch (error) {
       await file.close()
       throw error

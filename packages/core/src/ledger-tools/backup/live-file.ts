@@ -1,5 +1,6 @@
-import { type FileHandle, open } from 'node:fs/promises'
+import { type FileHandle, open, readFile } from 'node:fs/promises'
 import { blockFrames } from '../../adapters/block-store/frame.ts'
+import { type DurableMark, readMark } from '../../storage/durable-mark.ts'
 import { classifyTail, readFrame, scanFrames } from '../../storage/frame-scanner.ts'
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentFormat } from '../../storage/segment-file.ts'
 import { BackupError } from './errors.ts'
@@ -23,11 +24,14 @@ export class LiveFile implements AsyncDisposable {
     private readonly handle: FileHandle,
     /** The size when the file was opened. */
     readonly size: number,
+    private readonly mark: DurableMark | undefined,
   ) {}
 
   static async open(path: string): Promise<LiveFile> {
+    // The mark is read first, so that it cannot be ahead of the file.
+    const mark = await readMark((name) => readFile(name).catch(ignoreMissing), path)
     const handle = await open(path, 'r')
-    return new LiveFile(path, handle, (await handle.stat()).size)
+    return new LiveFile(path, handle, (await handle.stat()).size, mark)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -54,7 +58,7 @@ export class LiveFile implements AsyncDisposable {
    */
   async intactPart(format: SegmentFormat, unit: 'blocks' | 'bytes'): Promise<IntactPart> {
     const header = decodeSegmentHeader(format, await this.read(0, SEGMENT_HEADER_BYTES), this.path)
-    if (header === undefined && this.size > SEGMENT_HEADER_BYTES) throw this.damaged(0)
+    if (header === undefined && (this.size > SEGMENT_HEADER_BYTES || this.mark !== undefined)) throw this.damaged(0)
     if (header === undefined) return { bytes: 0, base: 0, frames: 0, firstFrame: undefined }
     const layout = blockFrames(header.salt)
     let bytes = SEGMENT_HEADER_BYTES
@@ -65,6 +69,7 @@ export class LiveFile implements AsyncDisposable {
       frames++
       bytes = end
     }
+    if (this.mark?.id === header.salt && bytes < this.mark.size) throw this.damaged(bytes)
     const tail = await classifyTail(this, layout, bytes, unit === 'bytes' ? bytes : header.base + frames)
     // The node may have written this frame and later ones since the scan passed.
     if (tail === 'corrupt' && (await readFrame(this, layout, bytes)) === undefined) throw this.damaged(bytes)
@@ -77,4 +82,8 @@ export class LiveFile implements AsyncDisposable {
   damaged(offset: number): BackupError {
     return new BackupError('BACKUP_SOURCE_DAMAGED', `${this.path} is damaged at byte ${offset}`, { path: this.path, offset })
   }
+}
+
+function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error
 }

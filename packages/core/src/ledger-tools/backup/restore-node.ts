@@ -1,5 +1,7 @@
 import { readdir } from 'node:fs/promises'
+import { BLOCK_FILE_FORMAT } from '../../adapters/block-store/frame.ts'
 import { fileDisk } from '../../adapters/disk/file-disk.ts'
+import { PRIVATE_FILE_FORMAT } from '../../adapters/private-data/private-file-store.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { CHAINCODE_SETTINGS_FILE } from '../../node/peer/chaincode/recorded-settings.ts'
@@ -9,6 +11,7 @@ import type { Disk } from '../../ports/disk.ts'
 import { DiskError } from '../../ports/disk-errors.ts'
 import { ledgerFolder } from '../../storage/data-folder.ts'
 import { folderOf } from '../../storage/path.ts'
+import { openSegmentFile } from '../../storage/segment-file.ts'
 import { stateDbOf } from '../stopped-node.ts'
 import { type BackupFile, type BackupInfo, isBackupPath, locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
@@ -112,6 +115,7 @@ async function stage(
       } finally {
         await file.close()
       }
+      await markAsDurable(staging, path)
       folders.add(folderOf(path))
     }
     for (const folder of folders) await staging.syncFolder(folder)
@@ -129,6 +133,20 @@ async function stage(
     throw error
   }
   return (await staging.list('')).some((name) => KEY_FOLDERS.includes(name))
+}
+
+/** Records that a restored file of blocks or private data is complete, so that later damage to its end is not taken for a torn write. */
+async function markAsDurable(disk: Disk, path: string): Promise<void> {
+  const format = path.endsWith('.private') ? PRIVATE_FILE_FORMAT : /\/blocks-\d+$/.test(path) ? BLOCK_FILE_FORMAT : undefined
+  const segment = format && (await openSegmentFile(disk, path, format))
+  if (typeof segment !== 'object') return
+  const { file } = segment
+  try {
+    await file.truncate(file.size)
+    await file.datasync()
+  } finally {
+    await file.close()
+  }
 }
 
 /** Returns whether a folder has more than the empty folders that mounting a new volume creates. */
