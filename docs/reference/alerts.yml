@@ -23,7 +23,7 @@ groups:
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.node }} needs an operator: {{ $labels.problem }}' }
       - alert: HeddleNodeNotReady
-        expr: heddle_node_problem{problem=~"stopped|backend_unavailable|catching_up"} == 1
+        expr: heddle_node_problem{problem=~"stopped|starting|backend_unavailable|catching_up"} == 1
         for: 10m
         labels: { severity: warning }
         annotations: { summary: '{{ $labels.node }} is not ready: {{ $labels.problem }}' }

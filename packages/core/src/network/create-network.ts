@@ -15,8 +15,8 @@ import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { Random } from '../ports/random.ts'
+import type { HealthMonitor } from './health/health-monitor.ts'
 import { Network, type NetworkServices } from './network.ts'
-import type { NodeRenewals } from './node-renewal.ts'
 import { type NetworkComponents, openNetwork, startNodes } from './open-network.ts'
 import { Topology } from './topology.ts'
 
@@ -127,48 +127,60 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
   checkRuntime()
   checkCodeOptions(options)
   return openNetwork(config, overridesOf(options), options.only, async (components) => {
-    await startNodes(components, options.allowMigration === true)
-    return startServices(components)
+    const services: NetworkServices = { authorities: new Map() }
+    const network = new Network(components, services)
+    let step: string | undefined = 'starting'
+    // First, because a node may replay its blocks or wait for its database for longer than a liveness probe would.
+    const health = await watchHealth(components, network, services, () => step)
+    await startNodes(components, options.allowMigration === true, (next) => (step = next))
+    step = 'starting its services'
+    await startServices(components, services)
+    if (health !== undefined) components.scope.own('health monitor', () => health.stop())
+    health?.start()
+    step = undefined
+    return network
   })
 }
 
-/** Starts what runs beside the nodes: certificate authorities, certificate renewal, health checks and the operations endpoint. */
-async function startServices(components: NetworkComponents): Promise<Network> {
-  const { config, topology, scope, environment, nodes, launcher } = components
-  const services: NetworkServices = { authorities: new Map() }
-  const network = new Network(components, services)
+/** Opens the operations endpoint, and returns the monitor behind it, which is not started yet. */
+async function watchHealth(
+  { config, topology: { operations }, scope, environment, nodes }: NetworkComponents,
+  network: Network,
+  services: NetworkServices,
+  starting: () => string | undefined,
+): Promise<HealthMonitor | undefined> {
+  // A network in memory without an operations endpoint is a test, which stops its nodes on purpose.
+  if (config.folder === undefined && operations === undefined) return undefined
+  const health = new (await import('./health/health-monitor.ts')).HealthMonitor({
+    ...environment,
+    status: () => network.status(),
+    starting,
+    peerChannels: () =>
+      [...nodes.peers.values()].flatMap(({ node }) => node?.channelNames.map((name) => node.channel(name)!.host) ?? []),
+    certificates: () => services.renewals?.expiries ?? [],
+  })
+  if (operations === undefined) return health
+  const { serveOperations } = await import('./operations-server.ts')
+  const server = await serveOperations(operations.listen, { ...environment, check: () => health.check() })
+  scope.own('operations endpoint', () => server.close())
+  const { host, port } = operations.address
+  services.operations = { port: server.port, url: `http://${formatAddress({ host, port: port || server.port })}` }
+  return health
+}
+
+/** Starts what runs beside the nodes: certificate authorities and certificate renewal. */
+async function startServices(components: NetworkComponents, services: NetworkServices): Promise<void> {
+  const { config, topology, nodes, launcher } = components
   if (config.authorities.some(({ name }) => topology.runs(name))) {
     const { authorityService, serveAuthorities } = await import('./authority-services.ts')
     services.authorities = await serveAuthorities(components, await authorityService(components))
   }
-  let renewals: NodeRenewals | undefined
   // A network in memory does not live long enough for a certificate to expire.
-  if (config.folder !== undefined) {
-    renewals = new (await import('./node-renewal.ts')).NodeRenewals(components)
-    renewals.manageNodes([...nodes.peers.values(), ...nodes.orderers.values()])
-    launcher.onNodesStarted = (started) => renewals!.manageNodes(started)
-    services.renewals = renewals
-  }
-  const { operations } = topology
-  // A network in memory without an operations endpoint is a test, which stops its nodes on purpose.
-  if (config.folder === undefined && operations === undefined) return network
-  const health = new (await import('./health/health-monitor.ts')).HealthMonitor({
-    ...environment,
-    status: () => network.status(),
-    peerChannels: () =>
-      [...nodes.peers.values()].flatMap(({ node }) => node?.channelNames.map((name) => node.channel(name)!.host) ?? []),
-    certificates: () => renewals?.expiries ?? [],
-  })
-  scope.own('health monitor', () => health.stop())
-  health.start()
-  if (operations !== undefined) {
-    const { serveOperations } = await import('./operations-server.ts')
-    const server = await serveOperations(operations.listen, { ...environment, check: () => health.check() })
-    scope.own('operations endpoint', () => server.close())
-    const { host, port } = operations.address
-    services.operations = { port: server.port, url: `http://${formatAddress({ host, port: port || server.port })}` }
-  }
-  return network
+  if (config.folder === undefined) return
+  const renewals = new (await import('./node-renewal.ts')).NodeRenewals(components)
+  renewals.manageNodes([...nodes.peers.values(), ...nodes.orderers.values()])
+  launcher.onNodesStarted = (started) => renewals.manageNodes(started)
+  services.renewals = renewals
 }
 
 /**

@@ -8,6 +8,7 @@ import type { NetworkConfig } from '../config/definition.ts'
 import type { Address } from '../model/address.ts'
 import type { Block } from '../model/block.ts'
 import { RemoteOrderer } from '../node/rpc/orderer-over-transport.ts'
+import type { CertificateExpiry } from '../pki/certificate-renewal.ts'
 import type { AuthorityEndpoint } from '../ports/certificate-authority.ts'
 import type { SignaturePool } from '../ports/crypto-provider.ts'
 import type { DeliverEndpoint } from '../ports/dissemination.ts'
@@ -55,7 +56,7 @@ export interface NetworkStatus {
 /** The services that a process runs in addition to its nodes. */
 export interface NetworkServices {
   authorities: ReadonlyMap<string, ServedAuthority>
-  renewals?: NetworkCertificates
+  renewals?: NetworkCertificates & { readonly expiries: readonly CertificateExpiry[] }
   operations?: { readonly port: number; readonly url: string }
 }
 

@@ -28,6 +28,8 @@ export interface NodeStatus<C> {
   readonly name: string
   readonly mspId: string
   readonly running: boolean
+  /** Present while the node starts. It says what the node is doing, as in `replaying channel main: 1200 of 5000 blocks`. */
+  readonly starting?: string
   /** Present while the node retries a call to a backend. It names the call and its last error. */
   readonly notReadyReason?: string
   readonly channels: readonly C[]
@@ -324,6 +326,6 @@ export class Orderer {
   }
 }
 
-function readinessOf({ notReadyReason }: PeerSupervisor | OrdererSupervisor): { notReadyReason?: string } {
-  return notReadyReason === undefined ? {} : { notReadyReason }
+function readinessOf({ starting, notReadyReason }: PeerSupervisor | OrdererSupervisor) {
+  return { ...(starting !== undefined && { starting }), ...(notReadyReason !== undefined && { notReadyReason }) }
 }

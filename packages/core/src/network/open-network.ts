@@ -149,8 +149,16 @@ async function prepare(network: NetworkComponents): Promise<void> {
   await publishIdentities(network)
 }
 
-/** Starts the orderers, then the peers, and deploys the configured chaincodes. */
-export async function startNodes(network: NetworkComponents, allowMigration: boolean): Promise<void> {
+/**
+ * Starts the orderers, then the peers, and deploys the configured chaincodes.
+ *
+ * @param onStep called with each step, as in `starting its peers`
+ */
+export async function startNodes(
+  network: NetworkComponents,
+  allowMigration: boolean,
+  onStep: (step: string) => void,
+): Promise<void> {
   const { config, topology, scope, clock, nodes, launcher, gateways, chaincodes } = network
   const missed = topology.isConsortium && joinedChannelNames(config.folder).find((name) => !network.channels.records.has(name))
   if (missed)
@@ -159,16 +167,21 @@ export async function startNodes(network: NetworkComponents, allowMigration: boo
   // A faulty gateway override should fail the start, not the first client.
   for (const { mspId } of config.organizations) gateways.ofOrganization(mspId)
   scope.own('orderers', () => stopAll(nodes.orderers.values()))
+  onStep('starting its orderers')
   await launcher.startOrderers()
+  onStep('starting its peers')
   scope.own('peers', () => stopAll(nodes.peers.values()))
   for (const organization of config.organizations) await launcher.startPeers(organization)
   if (config.folder !== undefined) await checkLedgers(network, allowMigration || config.previousOrdering !== undefined)
+  onStep('installing its chaincodes')
   for (const chaincode of config.chaincodes) await chaincodes.install(chaincode)
   await chaincodes.recordSettings()
   // With several processes, `Network.deploy` commits the definitions once all nodes run.
   if (!topology.hasAllNodes) return
+  onStep('waiting for its peers to catch up')
   // A peer that was behind at the last stop would answer from stale state, and its organization would approve a definition twice.
   await Promise.all(config.channels.map(({ name }) => nodes.waitForCatchUp(name, clock)))
+  onStep('deploying its chaincodes')
   await Promise.all(
     config.chaincodes.flatMap((chaincode) => chaincode.channels.map((channel) => chaincodes.define(channel, chaincode))),
   )

@@ -52,16 +52,24 @@ it('keeps serving when the system runs out of file descriptors', async () => {
   expect((await healthz()).status).toBe(200)
 })
 
-it('reports a port in use, even if the cleanup fails too', async () => {
+it('reports a port in use before it starts any node', async () => {
   const taken = createServer().listen(0, '127.0.0.1')
   await once(taken, 'listening')
   const { port } = taken.address() as AddressInfo
-  const stop = vi.spyOn(DeliverDissemination.prototype, 'stop').mockRejectedValueOnce(new Error('no answer'))
+  const start = vi.spyOn(DeliverDissemination.prototype, 'start')
   const starting = createNetwork({ organizations: ['Org1'], operations: { port }, logger: silentLogger })
   await expect(starting).rejects.toThrow(String(port))
-  expect(stop).toHaveBeenCalled()
-  stop.mockRestore()
+  expect(start).not.toHaveBeenCalled()
+  start.mockRestore()
   taken.close()
+})
+
+it('reports why the start failed, even if the cleanup fails too', async () => {
+  const join = vi.spyOn(DeliverDissemination.prototype, 'join').mockRejectedValueOnce(new Error('cannot join'))
+  const stop = vi.spyOn(DeliverDissemination.prototype, 'stop').mockRejectedValueOnce(new Error('no answer'))
+  await expect(createNetwork({ organizations: ['Org1'], logger: silentLogger })).rejects.toThrow('cannot join')
+  expect(stop).toHaveBeenCalled()
+  for (const each of [join, stop]) each.mockRestore()
 })
 
 it("reports a channel's height before any new block arrives", async () => {

@@ -29,6 +29,9 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   protected scope: Scope | undefined
   /** Undefined until the node has started. Its channels open afterwards. */
   protected current: N | undefined
+  /** What the node is doing, as in `opening channel main`. It is reported only during a start. */
+  protected activity = ''
+  private startingScope: Scope | undefined
   private readonly info: NodeScope
   private credentials: Member
   private rotateSigner: ((member: Member) => void) | undefined
@@ -76,6 +79,11 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   /** Why the node is waiting for a backend; undefined if it is not. */
   get notReadyReason(): string | undefined {
     return this.scope?.find(RetrierToken)?.notReadyReason
+  }
+
+  /** What the node is doing to start; undefined if it is stopped or has started. */
+  get starting(): string | undefined {
+    return this.scope !== undefined && this.scope === this.startingScope ? this.activity : undefined
   }
 
   /** Uses another certificate for signatures and new connections. Open connections continue. */
@@ -136,6 +144,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     const scope = new Scope('channel', `${name} of ${this.name}`, parent).set(Tokens.ChannelName, name)
     if (genesis !== undefined) scope.set(Context.Genesis, genesis)
     this.channelScopes.set(name, scope)
+    this.activity = `opening channel ${name}`
     return scope
   }
 
@@ -168,6 +177,8 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     }
     const scope = new Scope('node', this.name, network)
     this.scope = scope
+    this.startingScope = scope
+    this.activity = 'starting its plugins'
     this.channelScopes.clear()
     try {
       await keepAlive(network.get(Tokens.Clock), this.run(scope))
@@ -177,6 +188,8 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
       await this.lifecycle.stopped
       for (const each of [...this.channelScopes.values(), scope]) await each.stop().catch(() => {})
       throw explainLeftoverData(error, network)
+    } finally {
+      this.startingScope = undefined
     }
   }
 }

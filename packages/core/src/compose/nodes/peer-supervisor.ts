@@ -168,7 +168,17 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     const { scope: parent, current } = this
     const record = this.deps.channels.get(channel)
     if (parent === undefined || current === undefined || record === undefined || current.channel(channel) !== undefined) return
-    const scope = this.addChannelScope(parent, record).set(LedgerOriginToken, this.snapshotJoins.originOf(parent, record))
+    const origin = this.snapshotJoins.originOf(parent, record)
+    const scope = this.addChannelScope(parent, record).set(LedgerOriginToken, {
+      ...origin,
+      progress: (stage, records) => {
+        this.activity = `${stage} the snapshot of channel ${channel}: ${records} records`
+        origin.progress(stage, records)
+      },
+      onReplay: (done, height) => {
+        this.activity = `replaying channel ${channel}: ${done} of ${height} blocks`
+      },
+    })
     try {
       await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS])
       await scope.add(PEER_CHANNEL_SERVING)

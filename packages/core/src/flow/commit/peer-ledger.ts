@@ -48,6 +48,8 @@ export interface PeerLedgerDeps {
   readonly base?: SnapshotReader | undefined
   /** Called with the number of keys imported from `base` so far. It may throw to abort. */
   readonly onImport?: ((keys: number) => void) | undefined
+  /** Called before each block that is replayed into the state or the history, with its number and the height of the chain. */
+  readonly onReplay?: ((block: number, height: number) => void) | undefined
 }
 
 /** The fields of a validated block that a commit needs. */
@@ -112,7 +114,7 @@ export class PeerLedger {
   static async open(parts: PeerLedgerDeps): Promise<PeerLedger> {
     const ledger = new PeerLedger(parts)
     if (parts.base !== undefined) await ledger.restore(parts.base, parts)
-    await ledger.recover(parts.node === undefined ? `channel ${parts.channel}` : `channel ${parts.channel} of ${parts.node}`)
+    await ledger.recover(parts)
     await ledger.privateData.start()
     return ledger
   }
@@ -326,7 +328,8 @@ export class PeerLedger {
     return newest?.blockNumber === block.number && newest.txNumber === last.txNumber
   }
 
-  private async recover(label: string): Promise<void> {
+  private async recover({ channel, node, onReplay }: PeerLedgerDeps): Promise<void> {
+    const label = node === undefined ? `channel ${channel}` : `channel ${channel} of ${node}`
     const { blocks, state, historyStore } = this
     const height = blocks.height
     if (this.first > 0 && this.baseInfo === undefined) {
@@ -357,6 +360,7 @@ export class PeerLedger {
       this.logger.info({ from, height, channel: this.channel }, 'rolling state and history forward from the blocks')
     for await (const block of blocks.read(from)) {
       checkValidated(block, label)
+      onReplay?.(block.number, height)
       if (block.number >= stateFrom) await this.stateWriter.commit(block, await replay(block, state))
       if (block.number >= historyFrom) await historyStore?.commit(block.number, historyWrites(block))
       if ((block.number + 1) % PROGRESS_INTERVAL_BLOCKS === 0)

@@ -35,6 +35,7 @@ function monitored() {
     metrics,
     logger,
     status: () => ({ peers: [], authorities: [], orderers: [orderer()] }) as unknown as NetworkStatus,
+    starting: () => undefined,
     peerChannels: () => [channel],
     certificates: () => [{ node: 'peer', kind: 'tls', notAfter: world.notAfter }],
   })

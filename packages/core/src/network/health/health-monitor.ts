@@ -16,6 +16,8 @@ export interface ProbedChannel {
 
 export interface HealthMonitorDeps extends Pick<Environment, 'clock' | 'logger' | 'metrics'> {
   status(): NetworkStatus
+  /** What the process is doing to start the network; undefined once it has. */
+  starting(): string | undefined
   peerChannels(): readonly ProbedChannel[]
   certificates(): readonly CertificateExpiry[]
 }
@@ -72,7 +74,10 @@ export class HealthMonitor {
   /** Returns the current problems, and updates the log and the metric. */
   check(): readonly Problem[] {
     const { status, certificates, clock } = this.deps
-    const problems = [...statusProblems(status()), ...certificateProblems(certificates(), clock.now()), ...this.cutOff()]
+    const network = status()
+    const problems = [...statusProblems(network), ...certificateProblems(certificates(), clock.now()), ...this.cutOff()]
+    const activity = this.deps.starting()
+    if (activity !== undefined) problems.push({ kind: 'starting', node: network.name, reason: `${network.name} is ${activity}` })
     const current = new Map(problems.map((problem) => [`${problem.kind} ${problem.node} ${problem.channel}`, problem]))
     for (const [key, open] of this.open) if (!current.has(key)) this.resolve(key, open)
     for (const [key, problem] of current) this.report(key, problem)

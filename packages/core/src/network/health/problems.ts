@@ -6,6 +6,7 @@ export const PROBLEM_KINDS = [
   'authority_failed',
   'halted',
   'stopped',
+  'starting',
   'backend_unavailable',
   'cannot_order',
   'catching_up',
@@ -39,8 +40,9 @@ export function statusProblems({ peers, orderers, authorities }: NetworkStatus):
         const reason = `channel ${channel} is catching up: it has ${height} of ${catchingUp.ordered} blocks`
         found.push({ kind: 'catching_up', node, channel, reason })
       }
-  for (const { name: node, running, notReadyReason, channels } of [...peers, ...orderers]) {
-    if (!running) found.push({ kind: 'stopped', node, reason: `${node} is not running` })
+  for (const { name: node, running, starting, notReadyReason, channels } of [...peers, ...orderers]) {
+    if (starting !== undefined) found.push({ kind: 'starting', node, reason: `${node} is ${starting}` })
+    else if (!running) found.push({ kind: 'stopped', node, reason: `${node} is not running` })
     if (notReadyReason !== undefined) found.push({ kind: 'backend_unavailable', node, reason: notReadyReason })
     for (const { channel, halted, damage } of channels) {
       if (halted !== undefined)

@@ -23,6 +23,7 @@ export interface LedgerOrigin {
   readonly createBase?: (() => Promise<SnapshotReader>) | undefined
   /** It may throw to abort. */
   readonly progress: (stage: SnapshotProgress['stage'], records: number) => void
+  readonly onReplay?: PeerLedgerDeps['onReplay']
 }
 
 export const LedgerOriginToken = coreToken<LedgerOrigin>('LedgerOrigin')
@@ -34,7 +35,7 @@ export const LedgerOriginToken = coreToken<LedgerOrigin>('LedgerOrigin')
  */
 export async function openLedger(
   deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk },
-  { genesis, createBase, progress }: LedgerOrigin,
+  { genesis, createBase, progress, onReplay }: LedgerOrigin,
 ): Promise<PeerLedger> {
   const { disk, node, channel, blocks, state } = deps
   let base = await retainedSnapshot(disk, channel)
@@ -49,7 +50,7 @@ export async function openLedger(
   // A snapshot of the genesis block, such as a fork, need not replace that block.
   if (genesis !== undefined && blocks.height === 0 && base?.info.blockHash === Buffer.from(genesis.hash()).toString('hex'))
     await blocks.append(genesis.withMetadata({ [BlockMetadataIndex.TRANSACTIONS_FILTER]: new Uint8Array(genesis.data.length) }))
-  const ledger = await PeerLedger.open({ ...deps, base, onImport: (keys) => progress('importing', keys) })
+  const ledger = await PeerLedger.open({ ...deps, base, onReplay, onImport: (keys) => progress('importing', keys) })
   if (genesis !== undefined && ledger.first === 0)
     await (ledger.height === 0 ? ledger.commitGenesis(genesis) : checkGenesis(blocks, genesis, node, channel))
   await ledger.privateData.importValues(await legacyApprovals(deps.disk))
