@@ -33,3 +33,6 @@ export const LOCAL_PROBE_TIMEOUT_MS = 2000
 
 /** The largest block file that is read, which is Fabric's largest message. */
 export const MAX_BLOCK_FILE_BYTES = 100 * 1024 * 1024
+
+/** How many of the transactions that a recovery sets aside are printed. A file has them all. */
+export const MAX_LISTED_TRANSACTIONS = 20

@@ -33,3 +33,10 @@ export const FALSE_CLAIM_INITIAL_BACKOFF_MS = 1000
 export const FALSE_CLAIM_MAX_BACKOFF_MS = 60_000
 /** A fetch from all nodes that takes longer than this is accompanied by one from the consenters that claim the blocks. */
 export const DIRECT_FETCH_AFTER_MS = 1000
+
+/**
+ * How far a restored consenter may have voted beyond the last block of a correct witness, which the host has fetched. A consenter has at most
+ * two heights open. So its votes end two heights after its last block, and whichever consenter sealed that block had stored the one two
+ * heights before.
+ */
+export const MAX_VOTE_LEAD = 4

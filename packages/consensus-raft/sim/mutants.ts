@@ -102,8 +102,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'raft log: torn tail not truncated',
-    file: `${raft}/log/replay.ts`,
-    find: 'await segment.file.truncate(end)',
+    file: 'packages/core/src/storage/frame-scanner.ts',
+    find: 'await file.truncate(offset)',
     replace: '',
   },
   {

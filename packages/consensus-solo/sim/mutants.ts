@@ -15,8 +15,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'block store: new files not synced in their folder',
     file: 'packages/core/src/storage/segment-file.ts',
-    find: 'await disk.syncFolder(folderOf(path))',
-    replace: 'await undefined',
+    find: 'await disk.syncFolder(folderOf(path))\n  // Space',
+    replace: '// Space',
   },
   {
     name: 'block store: files of a killed process not synced in their folder',
@@ -33,8 +33,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'block store: torn tail not truncated',
-    file: `${blockFiles}/recover.ts`,
-    find: 'await segment.file.truncate(offset)',
+    file: 'packages/core/src/storage/frame-scanner.ts',
+    find: 'await file.truncate(offset)',
     replace: '',
   },
   {

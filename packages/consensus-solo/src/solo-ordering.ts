@@ -9,7 +9,6 @@ import {
   type Ordered,
   type OrdererChannelInfo,
   type OrderingService,
-  type Recovery,
   type Submission,
   type SubmissionChecker,
 } from '@heddle/core/plugin'
@@ -29,8 +28,6 @@ export class SoloOrdering implements OrderingService {
   private readonly cutter: BlockCutter<PendingSubmission>
   private readonly pacer: BatchPacer
   private readonly failure = Promise.withResolvers<never>()
-  private readonly stopping = new AbortController()
-  private recovering: Promise<void> | undefined
   private running = false
 
   constructor(host: OrdererChannelInfo & BlockProducer & SubmissionChecker, batching: Partial<BatchingOptions>) {
@@ -48,23 +45,16 @@ export class SoloOrdering implements OrderingService {
   }
 
   async start(): Promise<void> {
-    const { recovery } = this.host
-    if (recovery === undefined) this.running = true
-    else this.recovering = this.recover(recovery).catch(this.failure.reject)
-  }
-
-  get notReadyReason(): string | undefined {
-    const { recovery } = this.host
-    return recovery && `this orderer is recovering, and waits for the blocks of ${recovery.waitingFor.join(', ') || 'the peers'}`
+    this.running = true
+    // Solo keeps nothing but the chain, which the host has recovered.
+    await this.host.recovery?.complete()
   }
 
   /** Rejects the envelopes in the cutter, none of which has been acknowledged. */
   async stop(): Promise<void> {
     this.running = false
-    this.stopping.abort()
     this.pacer.stop()
     for (const { reject } of this.cutter.cut()) reject(this.stopped())
-    await this.recovering
   }
 
   submit(submission: Submission, signal?: AbortSignal): Promise<Ordered> {
@@ -92,15 +82,6 @@ export class SoloOrdering implements OrderingService {
 
   status(): Readonly<Record<string, unknown>> {
     return { pending: this.cutter.pending, pendingBytes: this.cutter.pendingBytes }
-  }
-
-  /** Any peer may have blocks that this orderer signed and lost. Reusing their numbers would fork the chain. */
-  private async recover(recovery: Recovery): Promise<void> {
-    const { signal } = this.stopping
-    await recovery.pullLongest(signal)
-    if (signal.aborted) return
-    await recovery.complete()
-    this.running = !signal.aborted
   }
 
   private accept(pending: PendingSubmission): void {
@@ -148,7 +129,7 @@ export class SoloOrdering implements OrderingService {
   }
 
   private stopped(): OrderError {
-    return new OrderError('ORDER_UNAVAILABLE', this.notReadyReason ?? 'the orderer is stopped', { channel: this.host.channel })
+    return new OrderError('ORDER_UNAVAILABLE', 'the orderer is stopped', { channel: this.host.channel })
   }
 }
 

@@ -77,6 +77,7 @@ export { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath } 
 export { BackupError } from './ledger-tools/backup/errors.ts'
 export { type RecoverOptions, type RecoveryPlan, recoverChannel } from './ledger-tools/backup/recover-channel.ts'
 export { type RestoreReport, restoreNode } from './ledger-tools/backup/restore-node.ts'
+export type { SetAside } from './ledger-tools/backup/set-aside.ts'
 export { RebuildError } from './ledger-tools/rebuild/errors.ts'
 export type { RebuildProgress, RebuiltChannel } from './ledger-tools/rebuild/rebuild-channel.ts'
 export { type RebuildOptions, type RebuildReport, rebuildState } from './ledger-tools/rebuild/rebuild-state.ts'

@@ -1,14 +1,16 @@
 import { type RecoveryPlan, recoverChannel } from '@heddle/core/host'
 import { confirm } from '../channel/confirm.ts'
 import { CommandError } from '../errors.ts'
+import { MAX_LISTED_TRANSACTIONS } from '../limits.ts'
 import { loadNetwork } from '../network/load-network.ts'
-import type { Output } from '../output.ts'
+import { type Output, printable } from '../output.ts'
 
 export interface RecoverCommandOptions {
   readonly config: string
   readonly channel?: string
   readonly node?: readonly string[]
   readonly lost?: readonly string[]
+  readonly setAside?: number
   readonly cancel?: true
   readonly yes?: true
   readonly json?: true
@@ -24,6 +26,7 @@ export async function recover(options: RecoverCommandOptions, output: Output): P
   const plan = await recoverChannel(config, channel, {
     orderers: options.node,
     lost: cancel ? undefined : (options.lost ?? []).flatMap((names) => names.split(',')),
+    setAside: options.setAside,
     async confirm(plan) {
       if (cancel) return
       if (!json) output.print(consequences(plan))
@@ -42,10 +45,22 @@ function consequences({ channel, consensusType, orderers, lost }: RecoveryPlan):
   return `${channel} (${consensusType}) will continue from the longest chain that any of its orderers or peers has.
 
 ${orderers.map(({ name, height }) => `  recovers  ${name}, which has ${height} blocks\n`).join('')}  lost      ${lost.join(', ') || 'none'}
-
+${orderers.map(setAsideText).join('')}
 Transactions that only lost nodes have are gone, even if they were acknowledged.
 If the lost orderers are in fact running, and merely unreachable from here, this forks the channel.
 `
+}
+
+function setAsideText({ name, setAside }: RecoveryPlan['orderers'][number]): string {
+  if (setAside === undefined) return ''
+  const { blocks, folder, transactions } = setAside
+  const listed = transactions.slice(0, MAX_LISTED_TRANSACTIONS).map(({ block, id }) => `  block ${block}  ${printable(id)}\n`)
+  const more = transactions.length > listed.length ? `  and ${transactions.length - listed.length} more\n` : ''
+  return `
+${name} moves its last ${blocks} blocks to ${folder}, where transactions.json lists their transactions.
+These may have been acknowledged. Submit again those that the other chain lacks:
+
+${listed.join('')}${more}`
 }
 
 function nextSteps(plan: RecoveryPlan): string {
@@ -53,7 +68,9 @@ function nextSteps(plan: RecoveryPlan): string {
   const isRaft = consensusType === 'etcdraft'
   const command = ['heddle channel recover --channel', channel, ...(lost.length > 0 ? ['--lost', lost.join(',')] : [])].join(' ')
   const steps = [
-    ...(isRaft && otherConsenters.length > 0 ? [`stop ${otherConsenters.join(', ')}, and run \`${command}\` there too`] : []),
+    ...(isRaft && otherConsenters.length > 0
+      ? [`stop ${otherConsenters.join(', ')}, and run \`${command}\` there too, unless the channel has a leader`]
+      : []),
     `start ${namesOf(plan)}; ordering resumes when all nodes that are not lost have responded`,
     ...(lost.length > 0 ? ['remove the lost nodes from the channel with `heddle channel update`'] : []),
   ]

@@ -172,6 +172,11 @@ ${example(
       collect,
     )
     .option('--node <name>', 'orderer that recovers (repeatable; default: the remaining ones on this machine)', collect)
+    .option(
+      '--set-aside <block>',
+      "give up the orderer's blocks from this number on, because the other nodes have another chain",
+      Number,
+    )
     .option('--cancel', 'withdraw a recovery that has not completed')
     .option('-y, --yes', 'do not ask for confirmation')
     .option('--json', 'print one JSON object')

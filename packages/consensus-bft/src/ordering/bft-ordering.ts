@@ -20,7 +20,7 @@ import type { Equivocation, VoteRecord } from '../core/types.ts'
 import { Replica, type ReplicaEvents } from '../driver/replica.ts'
 import { VOTES_FOLDER, VoteLog } from '../driver/vote-log.ts'
 import { BftError } from '../errors.ts'
-import { VOTE_SEGMENT_BYTES } from '../limits.ts'
+import { MAX_VOTE_LEAD, VOTE_SEGMENT_BYTES } from '../limits.ts'
 import { encodeMessage } from '../messages/codec.ts'
 import { type BftTimeouts, readTimeouts } from '../options.ts'
 import { BftMetrics } from './bft-metrics.ts'
@@ -30,7 +30,6 @@ import { ClusterLink } from './cluster-link.ts'
 import { EnvelopePool } from './envelope-pool.ts'
 import { ForwardIntake } from './forward-intake.ts'
 import { Proposer } from './proposer.ts'
-import { firstSafeHeight } from './restore.ts'
 
 /** Orders one channel on one node: as a consenter if the configuration lists the node, and otherwise as a chain follower. */
 export class BftOrdering implements OrderingService {
@@ -55,7 +54,6 @@ export class BftOrdering implements OrderingService {
   private leader: number | undefined
   private timer: Timer | undefined
   private readonly stopping = new AbortController()
-  private recovering: Promise<void> | undefined
   private state: 'new' | 'serving' | 'stopped' = 'new'
 
   constructor(host: ChannelHost, batching: BatchingOptions) {
@@ -104,14 +102,15 @@ export class BftOrdering implements OrderingService {
     if (this.state === 'stopped') return log.close()
     this.log = log
     this.records = records
-    this.state = 'serving'
     const { recovery } = this.host
-    if (recovery !== undefined) this.recovering = this.recover(recovery, log).catch((error) => this.fail(error))
+    if (recovery !== undefined) await this.recover(recovery, log)
     else if (log.firstHeight > this.host.tip.number + 1)
       this.logger.warn(
         { height: log.firstHeight },
         'this consenter may have voted on blocks that its chain lacks; it does not vote before it has them',
       )
+    if (this.state !== 'new') return
+    this.state = 'serving'
     this.follow(this.host.tip)
     this.tick()
   }
@@ -120,7 +119,6 @@ export class BftOrdering implements OrderingService {
     this.replica?.resign()
     this.shutDown('the orderer stopped before the envelope was ordered')
     await this.fetcher.stop()
-    await this.recovering
     await this.log?.close()
   }
 
@@ -196,22 +194,21 @@ export class BftOrdering implements OrderingService {
   private get inactiveReason(): string {
     if (this.state !== 'serving') return 'the orderer is stopped'
     if (this.ownId === undefined) return 'this orderer is not a consenter of the channel'
-    const { recovery } = this.host
-    if (recovery !== undefined) return `this orderer is recovering, and waits for the blocks of ${recovery.waitingFor.join(', ')}`
     return `this orderer has lost blocks or votes, and votes again from block ${this.log!.firstHeight}`
   }
 
+  /** Voting twice at one height would make this consenter one of the f faulty ones. */
   private async recover(recovery: Recovery, log: VoteLog): Promise<void> {
-    const height = await firstSafeHeight(this.host, recovery, this.stopping.signal)
-    if (this.state !== 'serving') return
+    const next = this.host.tip.number + 1
     // A consenter that has all its votes keeps them.
-    if (recovery.isRestored || log.firstHeight > this.host.tip.number + 1) {
+    if (recovery.isRestored || log.firstHeight > next) {
+      // With more than f consenters restored, none of them would ever vote. The operator has accepted the longest chain instead.
+      const height = recovery.lost === undefined ? next + MAX_VOTE_LEAD : 0
       this.records = []
       await log.startAt(height)
       this.logger.info({ height }, 'this consenter has caught up, and votes from the given height')
     }
     await recovery.complete()
-    if (this.state === 'serving') this.follow(this.host.tip)
   }
 
   /** Continues after a new tip, with a new replica if the configuration has changed. */
@@ -228,7 +225,7 @@ export class BftOrdering implements OrderingService {
     if (config !== this.config) this.timeouts = readTimeouts(config.consensusMetadata)
     this.config = config
     const self = this.ownId
-    if (self === undefined || this.host.recovery !== undefined || this.log!.firstHeight > tip.number + 1) {
+    if (self === undefined || this.log!.firstHeight > tip.number + 1) {
       if (wasVoting) this.logger.warn({ block: tip.number }, 'this node is no longer a consenter; following the chain')
       this.pool.abandonAll('this orderer is no longer a consenter of the channel')
       this.metrics.isLeader.set(0)

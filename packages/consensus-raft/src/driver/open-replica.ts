@@ -62,7 +62,9 @@ export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
     known = undefined
   }
   if (known === undefined) {
-    if (isInitialMember && metadata !== undefined) return { blockedBy: 'lost-log' }
+    // One of several may just have started late. If it has taken part before, the others say so when it probes them.
+    const mayBeNew = host.wasEmpty === true && initialIds.length > 1
+    if (isInitialMember && metadata !== undefined && !mayBeNew) return { blockedBy: 'lost-log' }
     // A sole initial consenter has no member to probe and would elect itself. Other orderers may have joined before it
     // lost its disk, which their chain heights reveal.
     const isSoleMember = isInitialMember && initialIds.length === 1 && bootstrap === 'probe'

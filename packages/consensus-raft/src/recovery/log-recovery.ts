@@ -54,8 +54,7 @@ export class LogRecovery {
   }
 
   get reason(): string {
-    const nodes = [...this.deps.recovery.waitingFor, ...this.waitingFor]
-    return `this orderer is recovering, and waits for ${nodes.join(', ') || 'the other consenters'}`
+    return `this orderer is recovering, and waits for ${this.waitingFor.join(', ') || 'the other consenters'}`
   }
 
   handleReport({ certificate }: Consenter, report: StateReport): void {
@@ -87,7 +86,6 @@ export class LogRecovery {
   private async decide(signal: AbortSignal): Promise<Outcome | undefined> {
     const { recovery, logger, ownId } = this.deps
     if (recovery.lost !== undefined) {
-      await recovery.pullLongest(signal)
       const outcome = await this.poll(signal, () => this.restart(recovery.lost!))
       if (outcome !== 'unchanged' || !recovery.isRestored) return outcome
       this.agreedPlan = undefined

@@ -8,7 +8,6 @@ import { OrdererNode, OrdererNodeToken } from '../node/orderer/orderer-node.ts'
 import { Context } from './context.ts'
 import { CHANNEL_BLOCK_STORE, NODE_PROVIDERS } from './node.ts'
 import { ConsenterSet, ConsenterSetToken } from './nodes/consenter-set.ts'
-import { pluginStep } from './plugins/plugin-step.ts'
 import { type Provider, useClass, useFactory } from './provider.ts'
 import { Tokens } from './tokens.ts'
 
@@ -45,8 +44,7 @@ export const ORDERER_CHANNEL_PROVIDERS: readonly Provider[] = [
 
   // Consensus: the plugin that the channel's configuration names, replaced at each handover
   useFactory(Tokens.OrderingService, [Consenter, ChannelHost, ChainSupportToken, OrderingOptionsToken], {
-    create: (consenter, host, support, { migration }) =>
-      pluginStep({ name: host.config.consensusType }, host, () => new ConsensusSwitch(consenter, host, support, migration)),
+    create: (consenter, host, support, { migration }) => new ConsensusSwitch(consenter, host, support, migration),
   }),
 
   // Broadcast and deliver. It starts and stops the ordering service.

@@ -194,6 +194,11 @@ export interface OrdererChannelInfo {
   readonly genesisConfig: OrderingConfig
   /** Set while the node must recover the channel, for example after a restore. */
   readonly recovery?: Recovery | undefined
+  /**
+   * True while the plugin starts if the ledger was empty, and the host has fetched all its blocks from other nodes. The node is then either
+   * new or has lost its disk, and the chain does not tell which.
+   */
+  readonly wasEmpty?: boolean
 }
 
 /** Turns ordered envelopes into blocks. Every ordering plugin needs this role. */

@@ -54,6 +54,11 @@ export interface BlockStoreProvider {
   open(channel: string): Promise<BlockStore>
   /** Deletes the blocks of a channel whose store is closed. If this method is omitted, the blocks are kept. */
   remove?(channel: string): Promise<void>
+  /**
+   * Durably deletes the blocks from number `height` on, of a channel whose store is closed and has that block. A crash may leave some of
+   * them, but no gap. If this method is omitted, `heddle channel recover --set-aside` refuses the node.
+   */
+  truncate?(channel: string, height: number): Promise<void>
   close(): Promise<void>
 }
 

@@ -1,8 +1,7 @@
 /**
- * A recovery that an ordering plugin must complete before it orders a channel on this node. It is pending after `heddle restore` or
- * `heddle channel recover`, across restarts, until the plugin calls `complete`.
- *
- * A plugin with the capability `externalLog` may ignore it.
+ * A recovery that is pending after `heddle restore` or `heddle channel recover`. The host has already fetched the longest verified chain
+ * when the plugin starts. A plugin that keeps votes or a log of its own must make up for them before it orders, and then calls `complete`.
+ * Any other may ignore it: the recovery also ends with the first block that the plugin decides.
  */
 export interface Recovery {
   /**
@@ -18,13 +17,12 @@ export interface Recovery {
   /** The nodes that `pullLongest` is waiting for. */
   readonly waitingFor: readonly string[]
   /**
-   * Fetches and verifies the blocks that the channel's orderers and peers have beyond the tip. It retries until every node that is not
-   * lost has confirmed that it has no more, or until `signal` aborts. The blocks are durable when it resolves.
+   * Waits until every orderer and peer that is not lost has confirmed that it has no block beyond the tip, fetching any that it has, or until
+   * `signal` aborts. The host has done so already if `lost` is set, or if it knows that no other orderer is a consenter.
    *
-   * @param isEnough ends the wait although the given nodes have not confirmed
-   * @throws OrderError ORDER_HANDED_OVER if a fetched block hands the channel to another plugin
+   * @throws OrderError ORDER_HANDED_OVER if a fetched block hands the channel to another plugin; ORDER_CHAIN_DIVERGED
    */
-  pullLongest(signal: AbortSignal, isEnough?: (unconfirmed: readonly string[]) => boolean): Promise<void>
+  pullLongest(signal: AbortSignal): Promise<void>
   /** Ends the recovery. Whatever the plugin needs after a crash must be durable first. */
   complete(): Promise<void>
 }

@@ -95,6 +95,9 @@ export class DataFolder {
 /** The folder of all ledgers, relative to a node's folder. */
 export const LEDGERS_FOLDER = 'ledgers'
 
+/** The folder of the blocks that a node gave up for those of another chain, relative to the node's folder. */
+export const SET_ASIDE_FOLDER = 'set-aside'
+
 /** Returns the folder of a ledger, relative to a node's. It contains `blocks`, `blocks-index`, `private`, `state` and `history`. */
 export function ledgerFolder(channel: string): string {
   return `${LEDGERS_FOLDER}/${channel}`

@@ -29,6 +29,7 @@ import {
   segmentIndexes,
   segmentPath,
 } from './segment.ts'
+import { truncateFiles } from './truncate.ts'
 
 /** The options of the built-in plugin `files`. */
 export interface BlockFilesOptions {
@@ -291,6 +292,13 @@ export class BlockFileStore implements BlockStore {
       this.openSegments.delete(index)
       await removeMarkedFile(disk, segmentPath(folder, index))
     }
+  }
+
+  /** Closes the store, and removes the blocks from number `height` on. */
+  async closeAndTruncate(height: number): Promise<void> {
+    const location = this.index.block(height)
+    await this.close()
+    if (location !== undefined) await truncateFiles(this.deps.disk, this.deps.folder, location)
   }
 
   async close(): Promise<void> {

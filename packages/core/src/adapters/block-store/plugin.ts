@@ -28,21 +28,23 @@ export const fileBlockStore: Plugin<'blockStore', Omit<BlockFilesOptions, 'trans
   },
   create({ environment, role }, options) {
     const { disk, random, logger } = environment
+    const open = async (channel: string) => {
+      // Loaded on demand, because it brings in native code.
+      const { BlockFileStore } = await import('./block-file-store.ts')
+      return BlockFileStore.open(
+        {
+          disk,
+          folder: `${ledgerFolder(channel)}/blocks`,
+          random: random.fork(`block files of ${channel}`),
+          logger: logger.child({ subsystem: 'ledger', channel }),
+        },
+        // Not configurable: a peer without the transaction index would commit duplicate transactions.
+        { ...options, transactions: role !== 'orderer' },
+      )
+    }
     return {
-      open: async (channel) => {
-        // Loaded on demand, because it brings in native code.
-        const { BlockFileStore } = await import('./block-file-store.ts')
-        return BlockFileStore.open(
-          {
-            disk,
-            folder: `${ledgerFolder(channel)}/blocks`,
-            random: random.fork(`block files of ${channel}`),
-            logger: logger.child({ subsystem: 'ledger', channel }),
-          },
-          // Not configurable: a peer without the transaction index would commit duplicate transactions.
-          { ...options, transactions: role !== 'orderer' },
-        )
-      },
+      open,
+      truncate: async (channel, height) => (await open(channel)).closeAndTruncate(height),
       remove: (channel) => disk.remove(ledgerFolder(channel)),
       close: async () => {},
     }

@@ -1,7 +1,13 @@
 import { awaitAll } from '../../concurrency/await-all.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
 import { OrderError } from '../../flow/order/errors.ts'
-import type { ChannelHost, Consenter, OrderingConfig, OrderingService } from '../../ports/ordering-service.ts'
+import type {
+  ChannelHost,
+  Consenter,
+  OrderingCapabilities,
+  OrderingConfig,
+  OrderingService,
+} from '../../ports/ordering-service.ts'
 import type { PluginContext } from '../../ports/plugin.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import type { OrderingSetup } from '../plugins/ordering-setup.ts'
@@ -9,9 +15,15 @@ import type { OrderingSetups } from '../plugins/ordering-setups.ts'
 
 export const ConsenterSetToken = coreToken<ConsenterSet>('ConsenterSet')
 
+interface RunningPlugin {
+  readonly setup: OrderingSetup
+  readonly capabilities: OrderingCapabilities
+  readonly consenter: Consenter
+}
+
 /** The ordering plugins of one orderer. Each call goes to the plugin for the consensus type of the channel concerned. */
 export class ConsenterSet implements Consenter {
-  private readonly running = new Map<string, { readonly setup: OrderingSetup; readonly consenter: Consenter }>()
+  private readonly running = new Map<string, RunningPlugin>()
   private readonly mutex = new Mutex()
   /** A plugin that is starting. `stop` does not wait for it, because its start may wait for other nodes. */
   private starting: Consenter | undefined
@@ -60,7 +72,8 @@ export class ConsenterSet implements Consenter {
       // It served an earlier epoch or a failed attempt, possibly with other options.
       this.running.delete(consensusType)
       await known?.consenter.stop()
-      const consenter = await (await setups.load(setup)).create(context)
+      const plugin = await setups.load(setup)
+      const consenter = await plugin.create(context)
       this.starting = consenter
       try {
         await consenter.start()
@@ -71,7 +84,7 @@ export class ConsenterSet implements Consenter {
         this.starting = undefined
       }
       if (this.isStopped) await consenter.stop()
-      else this.running.set(consensusType, { setup, consenter })
+      else this.running.set(consensusType, { setup, capabilities: plugin.capabilities, consenter })
       return consenter
     })
   }
@@ -80,6 +93,10 @@ export class ConsenterSet implements Consenter {
   runs(consensusType: string): boolean {
     const known = this.running.get(consensusType)
     return known !== undefined && known.setup === this.setups.get(consensusType)
+  }
+
+  capabilitiesOf(consensusType: string): OrderingCapabilities | undefined {
+    return this.running.get(consensusType)?.capabilities
   }
 
   join(host: ChannelHost): OrderingService {

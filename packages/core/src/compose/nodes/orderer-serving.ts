@@ -6,7 +6,7 @@ import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check
 import { OrderingHostToken } from '../../flow/order/ordering-host.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
-import { readRecovery } from '../../node/orderer/recovery-file.ts'
+import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { LocalTakeover } from '../../node/orderer/takeover.ts'
 import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-transport.ts'
 import { coreToken } from '../../ports/tokens.ts'
@@ -82,26 +82,32 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
         }),
     },
   ),
-  useFactory(OrderingOptionsToken, [ChannelName, ServedChannelToken, ChannelMigrationToken, Setups, NodeDepsToken, Tokens.Disk], {
-    async create(channel, { record, onConfig }, migration, setups, deps, disk) {
-      const { directory } = deps
-      return {
-        // The configured orderers remain members after a handover drops them from the config, because they may alone have its block.
-        members: () => [...new Set([...record.orderers, ...directory.orderers(channel).map(({ name }) => name)])],
-        recovery: await readRecovery(disk, channel),
-        peers: (config) =>
-          directory
-            .peers(channel)
-            .filter(({ mspId }) => config?.organizations.application.some((each) => each.mspId === mspId) ?? true)
-            .map(({ name }) => name),
-        // An orderer in another process may follow the chain without this process knowing.
-        acceptsMessagesFrom: (node) => ordererNames(setups).includes(node),
-        identityOf: (member) => directory.identityOf(member, channel) ?? storedIdentity(deps, member),
-        migration,
-        onConfig,
-      }
+  useFactory(
+    OrderingOptionsToken,
+    [ChannelName, ServedChannelToken, ChannelMigrationToken, Setups, ConsenterSetToken, NodeDepsToken, Tokens.Disk],
+    {
+      async create(channel, { record, onConfig }, migration, setups, consenters, deps, disk) {
+        const { directory } = deps
+        return {
+          // The configured orderers remain members after a handover drops them from the config, because they may alone have its block.
+          members: () => [...new Set([...record.orderers, ...directory.orderers(channel).map(({ name }) => name)])],
+          recovery: await readRecovery(disk, channel),
+          recordRecovery: (isRestored) => writeRecovery(disk, channel, { isRestored, lost: undefined }),
+          capabilitiesOf: (consensusType) => consenters.capabilitiesOf(consensusType),
+          peers: (config) =>
+            directory
+              .peers(channel)
+              .filter(({ mspId }) => config?.organizations.application.some((each) => each.mspId === mspId) ?? true)
+              .map(({ name }) => name),
+          // An orderer in another process may follow the chain without this process knowing.
+          acceptsMessagesFrom: (node) => ordererNames(setups).includes(node),
+          identityOf: (member) => directory.identityOf(member, channel) ?? storedIdentity(deps, member),
+          migration,
+          onConfig,
+        }
+      },
     },
-  }),
+  ),
 ]
 
 /** Puts a channel to work, in this order, once its pipeline is open. */

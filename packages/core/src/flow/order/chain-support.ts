@@ -15,13 +15,13 @@ import { DEFAULT_IN_FLIGHT_LIMITS } from './limits.ts'
 import type { MigrationSupport } from './migration/epoch.ts'
 import { OrderedChain, type OrderedChainEvents } from './ordered-chain.ts'
 import { PluginHost } from './plugin-host.ts'
-import { ChannelRecovery, type RecoveryRecord } from './recovery.ts'
+import { ChannelRecovery, type RecoveryOptions } from './recovery/channel-recovery.ts'
 
 const UNLISTED_SIGNER =
   'the BlockValidation policy does not list the key of this orderer; run `heddle channel update --block-signers` through an orderer that has a listed key'
 
 /** What an orderer's channel knows about the other nodes, and its limits. */
-export interface OrderingOptions {
+export interface OrderingOptions extends RecoveryOptions {
   /** Returns the names of the channel's orderers under a config, including this one. Default: only this one. */
   readonly members?: (config: ChannelConfig) => readonly string[]
   /** Returns the names of the peers that may have the channel, or with a config those of its members. Default: none. */
@@ -33,8 +33,6 @@ export interface OrderingOptions {
   /** Default: the orderer has one plugin, and rejects a change of consensus type. */
   readonly migration?: MigrationSupport
   readonly limits?: InFlightLimits
-  /** Set if the channel must be recovered before this node orders it. */
-  readonly recovery?: RecoveryRecord | undefined
   /** Called when a config block was decided or fetched, before the next decision. */
   readonly onConfig?: (next: ChannelConfig) => void
 }
@@ -65,6 +63,7 @@ export class ChainSupport {
   readonly configs: ConfigProcessor
   readonly inFlight: InFlightEnvelopes
   readonly catchUp: CatchUp
+  readonly recovery: ChannelRecovery
   /** What the ordering plugin may see and do. */
   readonly channelHost: ChannelHost
   /** The number of envelopes that are in the ingress filters. */
@@ -89,7 +88,19 @@ export class ChainSupport {
     const catchUp = new CatchUp({ ...deps, chain, members, mspIdOf, adopted: (...adopted) => this.listener?.adopted(...adopted) })
     const furthestPeer = new FurthestPeerFinder({ ...deps, chain, peers: deps.peers ?? (() => []) })
     const nodes = (): readonly string[] => [...members(), ...(deps.peers?.(chain.config) ?? [])]
-    const recovery = deps.recovery && new ChannelRecovery({ ...deps, record: deps.recovery, chain, catchUp, nodes, mspIdOf })
+    const recovery = new ChannelRecovery({
+      ...deps,
+      chain,
+      catchUp,
+      nodes,
+      members,
+      identityOf,
+      mspIdOf,
+      get identity() {
+        return deps.signer.identity
+      },
+      runs: (consensusType) => deps.migration?.runs(consensusType) ?? true,
+    })
     const support = this
     const load = {
       get ingress() {
@@ -105,6 +116,7 @@ export class ChainSupport {
     this.filters = filters
     this.configs = configs
     this.catchUp = catchUp
+    this.recovery = recovery
     this.inFlight = new InFlightEnvelopes(deps.limits ?? DEFAULT_IN_FLIGHT_LIMITS)
     this.channelHost = new PluginHost({
       ...deps,

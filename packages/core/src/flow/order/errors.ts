@@ -64,7 +64,7 @@ export class OrderError extends errorFamily('OrderError', {
   ORDER_CHAIN_DIVERGED: {
     duty: 'tell-operator',
     meaning:
-      'The channel was recovered without this orderer, which has blocks that the new chain lacks. It serves none of its blocks. Keep its folder, since those blocks may hold acknowledged transactions, and add the orderer again with an empty one.',
+      'The orderers have signed different blocks with the number `data.block`, and this one has another chain than other nodes. It serves none of its blocks. Choose a chain, and run `heddle channel recover --set-aside` for the nodes that have the other.',
   },
   ORDER_HANDED_OVER: {
     duty: 'retry',

@@ -44,8 +44,10 @@ export const CATCH_UP_MAX_PENDING_BLOCKS = 64
 export const RECOVERY_RETRY_INTERVAL_MS = 250
 export const RECOVERY_FIRST_WARNING_MS = 3_000
 export const RECOVERY_WARNING_INTERVAL_MS = 30_000
-/** The time allowed for a node to tell whether it has a block beyond the tip. */
+/** The time allowed for a node to show how its chain relates to this one. */
 export const RECOVERY_PROBE_TIMEOUT_MS = 5_000
+/** How often a node may prove a block and not deliver it before the others are asked for that block. */
+export const RECOVERY_MAX_FAILED_PULLS = 3
 
 export const ONBOARDING_INITIAL_BACKOFF_MS = 200
 export const ONBOARDING_MAX_BACKOFF_MS = 30_000

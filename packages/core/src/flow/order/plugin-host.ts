@@ -25,7 +25,7 @@ import { BatchCutter } from './block-cutter.ts'
 import type { CatchUp } from './catch-up.ts'
 import { type CompareChainsDeps, compareChains } from './compare-chains.ts'
 import type { FurthestPeerFinder } from './furthest-peer.ts'
-import type { ChannelRecovery } from './recovery.ts'
+import type { ChannelRecovery } from './recovery/channel-recovery.ts'
 import { type VerifyBatchDeps, verifyBatch } from './verify-batch.ts'
 
 export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {
@@ -33,7 +33,7 @@ export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {
   readonly load: OrderingLoad
   readonly catchUp: CatchUp
   readonly furthestPeer: FurthestPeerFinder
-  readonly recovery: ChannelRecovery | undefined
+  readonly recovery: ChannelRecovery
   readonly signer: Signer
   readonly environment: Environment
   readonly members: () => readonly string[]
@@ -87,7 +87,11 @@ export class PluginHost implements ChannelHost {
 
   get recovery(): Recovery | undefined {
     const { recovery } = this.deps
-    return recovery?.isComplete === true ? undefined : recovery
+    return recovery.isPending ? recovery : undefined
+  }
+
+  get wasEmpty(): boolean {
+    return this.deps.recovery.wasEmpty
   }
 
   identityOf(member: string): Uint8Array | undefined {
@@ -150,7 +154,11 @@ export class PluginHost implements ChannelHost {
   }
 
   decide(decision: Decision): Decided {
-    return this.deps.chain.decide(decision)
+    const { chain, recovery } = this.deps
+    const decided = chain.decide(decision)
+    // A plugin that has nothing of its own to recover need not know of recoveries.
+    if (recovery.isPending) decided.durable.then(() => recovery.complete()).catch((error: Error) => chain.halt(error))
+    return decided
   }
 
   pull(from: number, to: number, signal: AbortSignal): Promise<void> {

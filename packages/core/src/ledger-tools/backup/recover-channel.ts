@@ -8,21 +8,26 @@ import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
 import type { Block } from '../../model/block.ts'
 import { nodesOf, qualifiedName } from '../../node/channel-nodes.ts'
-import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { clearRecovery, readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
+import type { BlockStore } from '../../ports/block-store.ts'
+import type { Disk } from '../../ports/disk.ts'
+import type { BlockStoreProvider } from '../../ports/plugin.ts'
 import { DataFolder, LEDGERS_FOLDER } from '../../storage/data-folder.ts'
 import type { StoppedNode } from '../stopped-node.ts'
 import { openStoppedNode } from '../stopped-node.ts'
 import { locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 import { orderingPlugins } from './node-plugins.ts'
+import type { SetAside } from './set-aside.ts'
+import { copySetAside, listSetAside } from './set-aside.ts'
 
 /** What a recovery is going to do, as far as the orderers on this machine know the channel. */
 export interface RecoveryPlan {
   readonly channel: string
   readonly consensusType: string
-  /** The orderers on this machine that recover, with the heights of their chains. */
-  readonly orderers: readonly { readonly name: string; readonly height: number }[]
+  /** The orderers on this machine that recover, with the heights of their chains and the blocks that they give up. */
+  readonly orderers: readonly { readonly name: string; readonly height: number; readonly setAside?: SetAside }[]
   readonly lost: readonly string[]
   /** The other consenters that are not lost. A plugin with a majority rule needs each to start the same recovery. */
   readonly otherConsenters: readonly string[]
@@ -37,18 +42,20 @@ export interface RecoverOptions {
    * not completed.
    */
   readonly lost: readonly string[] | undefined
+  /** The number of the first block that the orderers give up, because their chain contradicts the one that is to continue. */
+  readonly setAside?: number | undefined
   /** Called before anything is written. It throws to abort. */
   readonly confirm: (plan: RecoveryPlan) => Promise<void>
 }
 
 /**
- * Makes stopped orderers continue a channel from the longest remaining chain when they start; see `Recovery`. It needs no key, and changes
- * no block and no log.
+ * Makes stopped orderers continue a channel from the longest remaining chain when they start; see `Recovery`. It needs no key, and deletes
+ * nothing: with `setAside`, blocks move to another folder.
  *
  * @throws BackupError RECOVERY_NOT_POSSIBLE, DiskError DISK_LOCKED if one of the orderers is running
  */
 export async function recoverChannel(config: NetworkConfig, channel: string, options: RecoverOptions): Promise<RecoveryPlan> {
-  const { lost = [] } = options
+  const { lost = [], setAside: from } = options
   const impossible = (reason: string) => new BackupError('RECOVERY_NOT_POSSIBLE', reason, { channel })
   const configured = config.orderers.flatMap(({ nodes }) => nodes)
   const isLost = (name: string, mspId = config.orderers.find(({ nodes }) => nodes.includes(name))?.mspId): boolean =>
@@ -61,20 +68,32 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       throw impossible(`${name} is not an orderer of this configuration${suggestion(name, configured)}`)
     if (isLost(name)) throw impossible(`${name} cannot both recover and be lost`)
   }
+  if (from !== undefined && !(Number.isSafeInteger(from) && from > 0 && options.lost !== undefined))
+    throw impossible('the first block to set aside must have a number of 1 or more, and the recovery cannot be canceled with it')
+  if (from !== undefined && options.orderers === undefined && names.length > 1)
+    throw impossible(`name the orderers that give up their blocks with --node; this machine has ${names.join(', ')}`)
   const stopped: StoppedNode[] = []
   try {
     const orderers = []
     for (const name of names) {
       const node = await openStoppedNode(config, locateNode(config, name, 'RECOVERY_NOT_POSSIBLE'))
       stopped.push(node)
-      orderers.push({ name, disk: node.disk, ...(await readChainEnd(node, channel)) })
+      const stores = await node.blockStores()
+      if (from !== undefined && stores.truncate === undefined) throw impossible(`the block store of ${name} cannot remove blocks`)
+      const read = <T>(use: (store: BlockStore) => Promise<T>) => withStore(node.disk, stores, channel, use)
+      const end = await read(async (store) => ({
+        height: store.height,
+        configBlock: await configBlockBefore(store, Math.min(store.height, from ?? store.height)),
+        ...(from !== undefined && from < store.height && { setAside: await listSetAside(node.disk, store, channel, from) }),
+      }))
+      orderers.push({ name, disk: node.disk, stores, read, height: 0, ...end })
     }
     const block = orderers.toSorted((a, b) => b.height - a.height)[0]!.configBlock ?? (await findGenesis(config.folder!, channel))
     if (block === undefined) throw impossible(`this machine has no block of channel ${channel}`)
     const channelConfig = channelConfigFromBlock(block, new X509IdentityProvider(new InlineSignaturePool()))
     const { consensusType } = channelConfig.ordering
     const plugin = (await orderingPlugins(config)).get(consensusType)
-    if (plugin?.capabilities.externalLog === true)
+    if (plugin?.capabilities.externalLog === true && from === undefined)
       throw impossible(`the orderers of ${channel} recover from the log of ${plugin.name} by themselves`)
     const nodes = nodesOf(channelConfig)
     const known = new Set([
@@ -89,16 +108,20 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     const plan = {
       channel,
       consensusType,
-      orderers: orderers.map(({ name, height }) => ({ name, height })),
+      orderers: orderers.map(({ name, height, setAside }) => ({ name, height, ...(setAside && { setAside }) })),
       lost,
       otherConsenters: nodes.flatMap(({ name, mspId, isConsenter }) =>
         isConsenter && !names.includes(name) && !isLost(name, mspId) ? name : [],
       ),
     }
     await options.confirm(plan)
-    for (const { disk } of orderers) {
-      const { isRestored = false } = (await readRecovery(disk, channel)) ?? {}
-      await writeRecovery(disk, channel, { isRestored, lost: options.lost })
+    for (const { disk, stores, read, setAside } of orderers) {
+      // The plugin's own log has the blocks that are set aside, and must be discarded as after a restore.
+      const isRestored = setAside !== undefined || (await readRecovery(disk, channel))?.isRestored === true
+      if (setAside !== undefined) await read((store) => copySetAside(disk, store, channel, from!, setAside))
+      if (isRestored || options.lost !== undefined) await writeRecovery(disk, channel, { isRestored, lost: options.lost })
+      else await clearRecovery(disk, channel)
+      if (setAside !== undefined) await stores.truncate!(channel, from!)
     }
     return plan
   } finally {
@@ -106,13 +129,24 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
   }
 }
 
-async function readChainEnd(
-  node: StoppedNode,
+/** Returns undefined if the node has no ledger of the channel. */
+async function withStore<T>(
+  disk: Disk,
+  stores: BlockStoreProvider,
   channel: string,
-): Promise<{ readonly height: number; readonly configBlock?: Block | undefined }> {
+  use: (store: BlockStore) => Promise<T>,
+): Promise<T | undefined> {
   // Opening the store would create the ledger of a mistyped channel.
-  if (!(await node.disk.list(LEDGERS_FOLDER)).includes(channel)) return { height: 0 }
-  const store = node.own(await (await node.blockStores()).open(channel))
-  const last = await store.get(store.height - 1)
-  return { height: store.height, configBlock: last && (await store.get(lastConfigOf(last))) }
+  if (!(await disk.list(LEDGERS_FOLDER)).includes(channel)) return undefined
+  const store = await stores.open(channel)
+  try {
+    return await use(store)
+  } finally {
+    await store.close()
+  }
+}
+
+async function configBlockBefore(store: BlockStore, height: number): Promise<Block | undefined> {
+  const last = await store.get(height - 1)
+  return last && store.get(lastConfigOf(last))
 }

@@ -1,4 +1,4 @@
-import type { RecoveryRecord } from '../../flow/order/recovery.ts'
+import type { RecoveryRecord } from '../../flow/order/recovery/channel-recovery.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import { readFile } from '../../storage/read-file.ts'
@@ -19,19 +19,21 @@ export async function readRecovery(disk: Disk, channel: string): Promise<Recover
   const { version, isRestored, lost } = parse((await readFile(disk, path)).toString())
   if (version !== VERSION || typeof isRestored !== 'boolean' || !(lost === undefined || Array.isArray(lost)))
     throw new NetworkError('NETWORK_DATA_CORRUPT', `${displayPath(disk, path)} is damaged, or from another release`, { path })
-  return { isRestored, lost, clear: () => writeRecovery(disk, channel, { isRestored: false, lost: undefined }) }
+  return { isRestored, lost, clear: () => clearRecovery(disk, channel) }
 }
 
-/** Durably records what a channel must recover from, and removes the record if that is nothing. */
+/** Durably records what a channel must recover from. */
 export async function writeRecovery(
   disk: Disk,
   channel: string,
   { isRestored, lost }: Omit<RecoveryRecord, 'clear'>,
-): Promise<void> {
-  const path = `${FOLDER}/${channel}`
-  if (isRestored || lost !== undefined)
-    return writeAtomic(disk, path, Buffer.from(`${JSON.stringify({ version: VERSION, isRestored, lost })}\n`))
-  await disk.remove(path)
+): Promise<RecoveryRecord> {
+  await writeAtomic(disk, `${FOLDER}/${channel}`, Buffer.from(`${JSON.stringify({ version: VERSION, isRestored, lost })}\n`))
+  return { isRestored, lost, clear: () => clearRecovery(disk, channel) }
+}
+
+export async function clearRecovery(disk: Disk, channel: string): Promise<void> {
+  await disk.remove(`${FOLDER}/${channel}`)
   if (await disk.exists(FOLDER)) await disk.syncFolder(FOLDER)
 }
 

@@ -1,6 +1,5 @@
 import { handled } from '../../../concurrency/handled.ts'
 import type { ConfigSubmission, Ordered, OrderingService, Submission } from '../../../ports/ordering-service.ts'
-import type { Recovery } from '../../../ports/recovery.ts'
 import { readFile } from '../../../storage/read-file.ts'
 import { displayPath } from '../../../storage/segment-file.ts'
 import { writeAtomic } from '../../../storage/write-atomic.ts'
@@ -13,29 +12,29 @@ import { logName } from './log-record.ts'
 const LOG_STARTS_FOLDER = 'log-starts'
 
 /**
- * Orders a channel through a log that is lost with its only orderer. A recovery fetches the blocks that the peers have, whose records
- * no log has any more, and continues in a new log.
+ * Orders a channel through a log that is lost with its only orderer. No log has the records of the blocks that a recovery has
+ * fetched, so the channel then continues in a new one.
  */
 export class LocalLogOrdering implements OrderingService {
   private readonly failure = Promise.withResolvers<never>()
   readonly failed = handled(this.failure.promise)
-  private readonly stopping = new AbortController()
-  private recovering: Promise<void> | undefined
+  private isStopped = false
   private current: LogOrdering | undefined
 
   constructor(private readonly deps: LogOrderingDeps) {}
 
   async start(): Promise<void> {
-    const { recovery } = this.deps.host
-    if (recovery === undefined) await this.openLog(await this.readStart())
-    // The peers may not start before this orderer has.
-    else this.recovering = this.recover(recovery).catch(this.failure.reject)
+    const { recovery, tip, environment } = this.deps.host
+    if (recovery !== undefined) {
+      await writeAtomic(environment.disk, this.path, Buffer.from(`${tip.number}\n`))
+      await recovery.complete()
+    }
+    await this.openLog(await this.readStart())
   }
 
   async stop(): Promise<void> {
-    this.stopping.abort()
+    this.isStopped = true
     await this.current?.stop()
-    await this.recovering
   }
 
   async submit(submission: Submission, signal?: AbortSignal): Promise<Ordered> {
@@ -55,9 +54,7 @@ export class LocalLogOrdering implements OrderingService {
   }
 
   get notReadyReason(): string | undefined {
-    const { recovery } = this.deps.host
-    if (recovery === undefined) return this.current?.notReadyReason
-    return `this orderer is recovering, and waits for the blocks of ${recovery.waitingFor.join(', ') || 'the peers'}`
+    return this.current?.notReadyReason
   }
 
   private running(): LogOrdering {
@@ -65,18 +62,8 @@ export class LocalLogOrdering implements OrderingService {
     throw new OrderError('ORDER_UNAVAILABLE', this.notReadyReason ?? 'the orderer is not started')
   }
 
-  private async recover(recovery: Recovery): Promise<void> {
-    const { host } = this.deps
-    await recovery.pullLongest(this.stopping.signal)
-    if (this.stopping.signal.aborted) return
-    const last = host.tip.number
-    await writeAtomic(host.environment.disk, this.path, Buffer.from(`${last}\n`))
-    await recovery.complete()
-    await this.openLog(last)
-  }
-
   private async openLog(lastRecovered: number): Promise<void> {
-    if (this.stopping.signal.aborted) return
+    if (this.isStopped) return
     const { host, provider } = this.deps
     // A migration since the recovery has started a later log.
     const last = Math.max(lastRecovered, host.genesisNumber)

@@ -57,8 +57,6 @@ export class ConsensusSwitch implements OrderingService {
   private confirmBy: number | undefined
   /** Whether another orderer has responded since the start, or since the last announcement. */
   private isInformed = false
-  /** Whether this node has been in the newest epoch at some time since its start. */
-  private hasBeenCurrent = false
   private takeoverError: string | undefined
   /** Why the last attempt to fetch blocks failed. */
   private followError: string | undefined
@@ -75,11 +73,6 @@ export class ConsensusSwitch implements OrderingService {
     this.logger = environment.logger.child({ subsystem: 'order', channel })
     this.positions = new ChainPositions(channel, environment, () => support.members())
     this.storedEpoch = this.chain.epoch.number
-    const runs = migration?.runs(this.consensusType) ?? true
-    // The chain of a node that is new or was retired may end in an earlier epoch of the same plugin. Ordering there would fork it.
-    if (runs && migration?.isNewcomer(this.consensusType) === true)
-      this.confirmBy = environment.clock.monotonic() + EPOCH_CONFIRMATION_TIMEOUT_MS
-    else if (runs) this.join()
     this.chain.onHandover((handover) => this.handOver(handover))
   }
 
@@ -94,8 +87,28 @@ export class ConsensusSwitch implements OrderingService {
         this.isInformed = false
         this.wakeUp.abort()
       })
-    if (this.active !== undefined) await this.startService(this.active)
-    if (this.migration !== undefined) this.loop = this.run(this.migration)
+    // A recovery may wait for peers, which may not start before this orderer has.
+    const delayed = Promise.withResolvers<void>()
+    const begun = this.begin(delayed.resolve)
+    this.loop = begun.then(
+      () => this.migration && this.run(this.migration),
+      (error: Error) => void delayed.promise.then(() => this.failure.reject(error)),
+    )
+    await Promise.race([begun, delayed.promise])
+  }
+
+  /** Recovers the chain if necessary, and starts the plugin that it names. */
+  private async begin(onDelay: () => void): Promise<void> {
+    const { migration, support, stopped } = this
+    if (support.recovery.isDue) {
+      await support.recovery.fetch(stopped.signal, onDelay)
+      await this.epochStored
+    }
+    if (stopped.signal.aborted || this.chain.halted !== undefined || migration?.runs(this.consensusType) === false) return
+    // The chain of a node that is new or was retired may end in an earlier epoch of the same plugin. Ordering there would fork it.
+    if (migration?.isNewcomer(this.consensusType) === true)
+      this.confirmBy = this.base.environment.clock.monotonic() + EPOCH_CONFIRMATION_TIMEOUT_MS
+    else await this.startService(this.join())
   }
 
   async stop(): Promise<void> {
@@ -141,6 +154,8 @@ export class ConsensusSwitch implements OrderingService {
 
   /** A node that only follows the chain is ready while it can fetch blocks. Otherwise its readers must fail over. */
   get notReadyReason(): string | undefined {
+    const recovering = this.support.recovery.notReadyReason
+    if (recovering !== undefined) return recovering
     if (this.takeoverError !== undefined) return `${this.consensusType} failed to take over: ${this.takeoverError}`
     if (this.active !== undefined) return this.active.service.notReadyReason
     return this.migration?.runs(this.consensusType) === true ? `${this.consensusType} has not taken over yet` : this.followError
@@ -172,6 +187,7 @@ export class ConsensusSwitch implements OrderingService {
       })
     await service.start()
     active.isStarted = true
+    if (this.support.recovery.wasEmpty) await this.support.recovery.complete()
   }
 
   private async stopService({ fence, service }: EpochService): Promise<void> {
@@ -186,9 +202,7 @@ export class ConsensusSwitch implements OrderingService {
   private handOver({ block, durable, previous }: Handover): void {
     this.logger.info({ block: block.number, from: previous.consensusType, to: this.consensusType }, 'consensus handed over')
     this.retire(previous, durable)
-    // A restored node has no forgotten votes in an epoch that begins after the restore. The old plugin may have ignored the recovery.
-    const recovery = this.hasBeenCurrent ? this.base.recovery : undefined
-    this.epochStored = (recovery === undefined ? durable : durable.then(() => recovery.complete())).then(
+    this.epochStored = durable.then(
       () => {
         this.storedEpoch = block.number
         if (this.migration !== undefined && !this.stopped.signal.aborted) this.positions.announce()
@@ -244,7 +258,9 @@ export class ConsensusSwitch implements OrderingService {
     if (!migration.runs(this.consensusType)) return
     await this.epochStored
     await this.retiring.get(this.consensusType)
-    if (this.stopped.signal.aborted || this.chain.epoch !== epoch) return
+    // The nodes that must be heard depend on the plugin.
+    if (this.support.recovery.isDue) await this.support.recovery.fetch(this.stopped.signal)
+    if (this.stopped.signal.aborted || this.chain.epoch !== epoch || this.chain.halted !== undefined) return
     try {
       await this.startService(this.join())
       this.takeoverError = undefined
@@ -275,7 +291,6 @@ export class ConsensusSwitch implements OrderingService {
     const ahead = positions.find(isAhead)
     if (ahead === undefined) {
       this.isInformed = positions.length > 0 || this.positions.others.length === 0
-      this.hasBeenCurrent ||= positions.length > 0
       if (this.confirmBy === undefined || (!this.isInformed && this.base.environment.clock.monotonic() < this.confirmBy))
         return false
       this.confirmBy = undefined

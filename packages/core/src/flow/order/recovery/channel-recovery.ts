@@ -1,0 +1,202 @@
+import { bftQuorum, consenterNode, findConsenter } from '../../../channel/config/consenters.ts'
+import type { Consenter, OrderingCapabilities } from '../../../ports/ordering-service.ts'
+import type { Recovery } from '../../../ports/recovery.ts'
+import { OrderError } from '../errors.ts'
+import { type LongestChainDeps, LongestChainSearch } from './longest-chain.ts'
+
+/**
+ * The durable record of a pending recovery. If it is neither `isRestored` nor has `lost`, an orderer with an empty ledger has begun to
+ * fetch the chain, and its plugin has not started since.
+ */
+export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
+  /** Removes the record durably. */
+  clear(): Promise<void>
+}
+
+/** What an orderer's channel knows about recovery. */
+export interface RecoveryOptions {
+  /** Set if the channel must be recovered before this node orders it. */
+  readonly recovery?: RecoveryRecord | undefined
+  /** Durably records that the orderer has found itself without blocks. Default: the record is kept in memory. */
+  readonly recordRecovery?: (isRestored: boolean) => Promise<RecoveryRecord>
+  /** Returns those of the plugin that this node runs for a consensus type. Default: unknown. */
+  readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
+}
+
+export interface ChannelRecoveryDeps extends LongestChainDeps, RecoveryOptions {
+  readonly consenter: Pick<Consenter, 'isConsenter'>
+  /** The SerializedIdentity of this node. */
+  readonly identity: Uint8Array
+  /** Returns the channel's orderers, including this one. */
+  readonly members: () => readonly string[]
+  readonly identityOf: (node: string) => Uint8Array | undefined
+  /** Returns the MSP ID of a node, if it is known. */
+  readonly mspIdOf: (node: string) => string | undefined
+  /** Returns whether this node runs the plugin for a consensus type. */
+  readonly runs: (consensusType: string) => boolean
+}
+
+/**
+ * Keeps an orderer that may have lost blocks from deciding their numbers again. Before a plugin starts, it fetches the longest chain that
+ * the channel's nodes can prove. It needs no plugin for that.
+ */
+export class ChannelRecovery implements Recovery {
+  private record: RecoveryRecord | undefined
+  private search: LongestChainSearch | undefined
+  /** The epoch in which the last search ended. */
+  private searchedEpoch: number | undefined
+  private completing: Promise<void> | undefined
+
+  constructor(private readonly deps: ChannelRecoveryDeps) {
+    this.record = deps.recovery
+  }
+
+  get isRestored(): boolean {
+    return this.record?.isRestored === true
+  }
+
+  /** The record may have `@MSPID` for all nodes of an organization, since a member can list any number of nodes under any names. */
+  get lost(): readonly string[] | undefined {
+    const { nodes, mspIdOf } = this.deps
+    return this.record?.lost?.flatMap((name) =>
+      name.startsWith('@') ? nodes().filter((node) => `@${mspIdOf(node)}` === name) : name,
+    )
+  }
+
+  /** Whether the plugin has to complete the recovery. */
+  get isPending(): boolean {
+    return this.isRestored || this.record?.lost !== undefined
+  }
+
+  /** See `OrdererChannelInfo.wasEmpty`. */
+  get wasEmpty(): boolean {
+    return this.record !== undefined && !this.isPending
+  }
+
+  /** Whether `fetch` must run before a plugin starts. */
+  get isDue(): boolean {
+    const { chain } = this.deps
+    if (this.searchedEpoch !== undefined) return this.isPending && this.searchedEpoch !== chain.epoch.number
+    // Nothing but the peers can tell a sole orderer that an old copy of its folder was put back.
+    return this.record !== undefined || chain.tip.number === 0 || this.isSoleOrderer()
+  }
+
+  get waitingFor(): readonly string[] {
+    return this.search?.waitingFor ?? []
+  }
+
+  get notReadyReason(): string | undefined {
+    return this.search?.reason
+  }
+
+  /**
+   * Fetches the longest chain. It halts the channel if verified chains contradict each other.
+   *
+   * @param onDelay called if it has to wait for a node, or takes more than a few seconds
+   */
+  async fetch(signal: AbortSignal, onDelay: () => void = () => {}): Promise<void> {
+    const { chain, runs } = this.deps
+    const start = chain.tip.number
+    // A new channel, a new orderer and a lost disk look alike, until a sole orderer finds blocks that only it can have made.
+    const isEnough = async (silent: readonly string[]): Promise<boolean> => {
+      const hasLostBlocks = chain.tip.number > chain.epoch.number && this.record !== undefined && this.isSoleOrderer()
+      if (hasLostBlocks && !this.isPending) await this.begin(true)
+      return this.mayEndWithout(silent)
+    }
+    const beforePull = async (): Promise<void> => (this.record === undefined ? this.begin(false) : undefined)
+    await this.runSearch(signal, isEnough, { beforePull, onDelay })
+    if (signal.aborted || chain.halted !== undefined) return
+    this.searchedEpoch = chain.epoch.number
+    if (chain.tip.number > start) this.deps.environment.logger.info({ block: chain.tip.number }, 'fetched the longest chain')
+    // A node that only follows the newest chain has forgotten no vote in any later epoch.
+    const isFollower = !runs(chain.config.ordering.consensusType)
+    if (isFollower || this.capabilities?.externalLog === true) await this.complete()
+  }
+
+  async pullLongest(signal: AbortSignal): Promise<void> {
+    const { chain, channel } = this.deps
+    const { epoch } = chain
+    await this.runSearch(signal, (silent) => silent.length === 0)
+    if (chain.halted !== undefined) throw chain.halted
+    if (chain.epoch !== epoch)
+      throw new OrderError('ORDER_HANDED_OVER', `channel ${channel} has changed its consensus`, { channel })
+  }
+
+  complete(): Promise<void> {
+    this.completing ??= Promise.resolve(this.record?.clear()).then(() => {
+      this.record = undefined
+      this.completing = undefined
+    })
+    return this.completing
+  }
+
+  private async begin(isRestored: boolean): Promise<void> {
+    this.record = (await this.deps.recordRecovery?.(isRestored)) ?? { isRestored, lost: undefined, clear: async () => {} }
+  }
+
+  private async runSearch(
+    signal: AbortSignal,
+    isEnough: (silent: readonly string[]) => boolean | Promise<boolean>,
+    { beforePull = async () => {}, onDelay = () => {} } = {},
+  ): Promise<void> {
+    const lost = (): readonly string[] => this.lost ?? []
+    // An orderer that has lost nothing keeps working, or a member could stop it with the key of a former orderer.
+    const stopsAtContradiction = (): boolean => this.record !== undefined
+    const search = new LongestChainSearch(this.deps, { lost, isEnough, stopsAtContradiction, beforePull, onDelay })
+    this.search = search
+    try {
+      await search.run(signal)
+    } catch (error) {
+      if (!signal.aborted) this.deps.chain.halt(error as Error)
+    } finally {
+      this.search = undefined
+    }
+  }
+
+  private mayEndWithout(silent: readonly string[]): boolean {
+    const { chain, members, runs, environment } = this.deps
+    if (silent.length === 0) return true
+    // Without the plugin, this node follows the other orderers. If they are gone or were restored too, the peers may have a handover to a plugin that it runs.
+    if (!runs(chain.config.ordering.consensusType))
+      return !this.isPending && members().some((node) => node !== environment.transport.self && !silent.includes(node))
+    if (!this.isPending || this.capabilities?.externalLog === true) return true
+    if (this.record?.lost !== undefined || this.isSoleOrderer()) return false
+    // Under crash fault tolerance, the other consenters have every decided block, and the plugin must hear from them.
+    return !chain.isBft || this.hasWitness(silent)
+  }
+
+  /**
+   * A quorum of q consenters sealed the last block that this one knew of, and at least q − 1 − f of the others in it are correct. To
+   * hear from one of these, it needs answers from all other consenters but q − 2 − f.
+   */
+  private hasWitness(silent: readonly string[]): boolean {
+    const { chain, identity, members, identityOf } = this.deps
+    const { ordering } = chain.config
+    const self = findConsenter(ordering, identity)
+    const unheard = ordering.consenters.filter((each) => {
+      const node = consenterNode(each, members(), identityOf)
+      return each !== self && (node === undefined || silent.includes(node))
+    })
+    return unheard.length <= ordering.quorum - 2 - bftQuorum(ordering.consenters.length).faults
+  }
+
+  private get capabilities(): OrderingCapabilities | undefined {
+    return this.deps.capabilitiesOf?.(this.deps.chain.config.ordering.consensusType)
+  }
+
+  /** Returns whether this orderer alone decides the blocks, so that only the peers can have those that it has lost. */
+  private isSoleOrderer(): boolean {
+    const { chain, runs, consenter, members, identity, identityOf, environment } = this.deps
+    const { ordering } = chain.config
+    if (!runs(ordering.consensusType) || this.capabilities?.externalLog === true) return false
+    if (this.capabilities?.faultModel === 'none') return true
+    const mayDecide = (node: string): boolean => {
+      const known = identityOf(node)
+      return known === undefined || consenter.isConsenter(ordering, known)
+    }
+    return (
+      consenter.isConsenter(ordering, identity) &&
+      !members().some((node) => node !== environment.transport.self && mayDecide(node))
+    )
+  }
+}

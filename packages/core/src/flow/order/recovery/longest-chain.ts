@@ -1,0 +1,195 @@
+import { sleep } from '../../../concurrency/sleep.ts'
+import { withTimeout } from '../../../concurrency/with-timeout.ts'
+import type { BlockStore } from '../../../ports/block-store.ts'
+import type { Environment } from '../../../ports/environment.ts'
+import type { IdentityProvider } from '../../../ports/identity.ts'
+import type { CatchUp } from '../catch-up.ts'
+import { OrderError } from '../errors.ts'
+import {
+  RECOVERY_FIRST_WARNING_MS,
+  RECOVERY_MAX_FAILED_PULLS,
+  RECOVERY_PROBE_TIMEOUT_MS,
+  RECOVERY_RETRY_INTERVAL_MS,
+  RECOVERY_WARNING_INTERVAL_MS,
+} from '../limits.ts'
+import type { OrderedChain } from '../ordered-chain.ts'
+import { type Finding, surveyNode } from './survey-node.ts'
+
+export interface LongestChainDeps {
+  readonly channel: string
+  readonly environment: Environment
+  readonly provider: IdentityProvider
+  readonly store: BlockStore
+  readonly chain: OrderedChain
+  readonly catchUp: CatchUp
+  /** Returns the channel's orderers and peers under the current configuration. */
+  readonly nodes: () => readonly string[]
+}
+
+/** How far one search goes. */
+export interface SearchRules {
+  /** Returns the nodes that the operator has given up. */
+  lost(): readonly string[]
+  /** Returns whether the search may end although these nodes, of which there may be none, have not answered. */
+  isEnough(silent: readonly string[]): boolean | Promise<boolean>
+  /** Returns whether a contradiction ends the search with an error. Otherwise it is logged. */
+  stopsAtContradiction(): boolean
+  /** Awaited before blocks are fetched. */
+  beforePull(): Promise<void>
+  /** Called when the search has to wait for a node, or takes more than a few seconds. */
+  onDelay(): void
+}
+
+/** One search for the longest verified chain among the orderers and peers of a channel. It follows the chain across handovers. */
+export class LongestChainSearch {
+  private readonly deps: LongestChainDeps
+  private readonly rules: SearchRules
+  /** The latest finding for each node. One that agrees is not asked again, because this chain only grows. */
+  private readonly findings = new Map<string, Finding>()
+  private readonly failedPulls = new Map<string, number>()
+
+  constructor(deps: LongestChainDeps, rules: SearchRules) {
+    this.deps = deps
+    this.rules = rules
+  }
+
+  /** The nodes that are not lost and have not confirmed that this orderer has all their blocks. */
+  get waitingFor(): readonly string[] {
+    const lost = this.rules.lost()
+    return this.others().filter((node) => !lost.includes(node) && this.findings.get(node)?.kind !== 'agrees')
+  }
+
+  /** Says what the search waits for. */
+  get reason(): string {
+    const waits = this.waitingFor.map((node) => {
+      const finding = this.findings.get(node)
+      if (finding?.kind !== 'ahead') return `${node}, which ${finding === undefined ? 'is being asked' : 'does not answer'}`
+      return `${node}, which has block ${finding.block}${finding.isPruned ? ' but has pruned those that this orderer needs first' : ''}`
+    })
+    return `this orderer is recovering at block ${this.deps.chain.tip.number}, and waits for ${waits.join('; ') || 'other nodes'}`
+  }
+
+  /**
+   * Resolves when the rules are satisfied or `signal` aborts. The fetched blocks are then durable.
+   *
+   * @throws OrderError ORDER_CHAIN_DIVERGED
+   */
+  async run(signal: AbortSignal): Promise<void> {
+    const timer = this.deps.environment.clock.setTimer(RECOVERY_FIRST_WARNING_MS, () => this.rules.onDelay())
+    try {
+      await this.search(signal)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  private async search(signal: AbortSignal): Promise<void> {
+    const { clock } = this.deps.environment
+    let warnAt = clock.monotonic() + RECOVERY_FIRST_WARNING_MS
+    while (!signal.aborted && this.deps.chain.halted === undefined) {
+      const before = this.deps.chain.tip.number
+      await this.ask(this.waitingFor, signal)
+      if (signal.aborted) return
+      this.checkContradictions()
+      if (await this.isOver()) {
+        // A lost node may still have the longest chain. It is asked last and once, so that it can neither delay nor outvote the others.
+        const lost = this.rules.lost().filter((node) => this.others().includes(node) && !this.findings.has(node))
+        const reached = this.deps.chain.tip.number
+        await this.ask(lost, signal)
+        if (this.deps.chain.tip.number === reached) return
+      }
+      // Nodes whose blocks another has supplied meanwhile are asked again at once.
+      if (this.deps.chain.tip.number > before) continue
+      this.rules.onDelay()
+      if (clock.monotonic() >= warnAt) {
+        warnAt = clock.monotonic() + RECOVERY_WARNING_INTERVAL_MS
+        this.warn()
+      }
+      await sleep(clock, RECOVERY_RETRY_INTERVAL_MS, signal)
+    }
+  }
+
+  private others(): readonly string[] {
+    const { nodes, environment } = this.deps
+    return [...new Set(nodes())].filter((node) => node !== environment.transport.self)
+  }
+
+  private async isOver(): Promise<boolean> {
+    const { waitingFor } = this
+    // A fetched config block may have added nodes, and a node that has proved a block must be heard out.
+    if (waitingFor.some((node) => (this.findings.get(node)?.kind ?? 'ahead') === 'ahead')) return false
+    return this.rules.isEnough(waitingFor)
+  }
+
+  /** Surveys nodes together, so that the silent ones share a timeout, and then fetches from each that is ahead. */
+  private async ask(nodes: readonly string[], signal: AbortSignal): Promise<void> {
+    const { chain, environment } = this.deps
+    const deps = { ...this.deps, transport: environment.transport, tip: chain.tip, config: chain.config }
+    const surveyAll = (bounded: AbortSignal) => Promise.all(nodes.map((node) => surveyNode(deps, node, bounded)))
+    const findings = await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, surveyAll, { signal })
+    for (const [i, node] of nodes.entries()) this.record(node, findings[i]!)
+    for (const [i, node] of nodes.entries()) {
+      const finding = findings[i]!
+      if (finding.kind === 'ahead' && !signal.aborted) await this.pull(node, finding.block, signal)
+    }
+  }
+
+  private record(node: string, finding: Finding): void {
+    const known = this.findings.get(node)
+    // A proof stands even if its node then fails.
+    const isProved = known?.kind === 'ahead' && known.block > this.deps.chain.tip.number
+    if (!isProved || finding.kind === 'ahead' || finding.kind === 'contradicts') this.findings.set(node, finding)
+  }
+
+  private async pull(node: string, proved: number, signal: AbortSignal): Promise<void> {
+    const { catchUp, chain } = this.deps
+    await this.rules.beforePull()
+    const before = chain.tip.number
+    const isExhausted = (await catchUp.pullFromEach([node], signal)).length > 0
+    // If the node supplied no block, it has yet to be compared with the blocks that others supplied since its survey.
+    if (isExhausted && chain.tip.number > before && chain.tip.number >= proved) {
+      this.findings.set(node, { kind: 'agrees' })
+      return
+    }
+    const failures = (this.failedPulls.get(node) ?? 0) + 1
+    this.failedPulls.set(node, failures)
+    if (failures < RECOVERY_MAX_FAILED_PULLS) return
+    // On a busy channel, a member could otherwise keep this orderer out by proving each new block and delivering none.
+    const agreeing = this.others().filter((other) => this.findings.get(other)?.kind === 'agrees')
+    await catchUp.pullFromEach(agreeing, signal)
+    if (chain.tip.number >= proved) this.findings.set(node, { kind: 'silent' })
+  }
+
+  private checkContradictions(): void {
+    const { channel, environment } = this.deps
+    const found = this.waitingFor.flatMap((node) => {
+      const finding = this.findings.get(node)
+      return finding?.kind === 'contradicts' ? { node, block: finding.block } : []
+    })
+    if (found.length === 0) return
+    const block = Math.min(...found.map((each) => each.block))
+    const nodes = found.map(({ node }) => node)
+    const command = `heddle channel recover --channel ${channel}`
+    const message =
+      `the chain of ${nodes.join(', ')} contradicts that of this orderer from block ${block} on, and both are signed; ` +
+      `to continue with theirs, stop this orderer and run \`${command} --node ${environment.transport.self} --set-aside ${block}\`; ` +
+      'to keep this one, stop those nodes, set their blocks aside instead, and restart this orderer'
+    const err = new OrderError('ORDER_CHAIN_DIVERGED', message, { channel, block, nodes })
+    if (this.rules.stopsAtContradiction()) throw err
+    environment.logger.error({ err, channel }, 'other nodes have a different chain')
+    for (const node of nodes) this.findings.set(node, { kind: 'silent' })
+  }
+
+  private warn(): void {
+    const { channel, environment } = this.deps
+    const nodes = this.waitingFor
+    const isPruned = nodes.some((node) => {
+      const finding = this.findings.get(node)
+      return finding?.kind === 'ahead' && finding.isPruned
+    })
+    const advice = isPruned
+      ? 'start a node that has the pruned blocks, or restore a newer backup'
+      : 'start them; only if their data is destroyed, give their names or @MSPID to `heddle channel recover --lost`'
+    environment.logger.warn({ channel, nodes }, `${this.reason}; ${advice}`)
+  }
+}

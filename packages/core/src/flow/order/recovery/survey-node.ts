@@ -1,0 +1,151 @@
+// Compares the chain of another node with this orderer's. The node may be hostile, so it is believed only as far as its blocks verify.
+
+import { checkBlockSignatures, checkData } from '../../../channel/block/block-acceptance.ts'
+import { lastConfigOf } from '../../../channel/block/block-metadata.ts'
+import { BlockRefused } from '../../../channel/block/errors.ts'
+import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
+import { channelConfigFromBlock } from '../../../channel/config/load-config.ts'
+import { Block } from '../../../model/block.ts'
+import { HeddleError } from '../../../model/errors.ts'
+import { SeekBehavior, SeekContentType, SeekInfo } from '../../../model/messages/orderer.ts'
+import { DecodeError } from '../../../model/protobuf/errors.ts'
+import type { BlockStore } from '../../../ports/block-store.ts'
+import type { IdentityProvider } from '../../../ports/identity.ts'
+import type { Tip } from '../../../ports/ordering-service.ts'
+import type { Transport } from '../../../ports/transport.ts'
+
+/**
+ * What a node has shown of its chain:
+ * - `agrees`: it has no block that this orderer lacks.
+ * - `ahead`: it has proved `block`, which is beyond the tip. With `isPruned`, it no longer has the block after the tip.
+ * - `contradicts`: it has proved that the orderers signed another block with the number `block`.
+ * - `silent`: it does not answer, or its answer proves nothing.
+ */
+export type Finding =
+  | { readonly kind: 'agrees' | 'silent' }
+  | { readonly kind: 'ahead'; readonly block: number; readonly isPruned: boolean }
+  | { readonly kind: 'contradicts'; readonly block: number }
+
+export interface SurveyDeps {
+  readonly channel: string
+  readonly transport: Transport
+  readonly provider: IdentityProvider
+  readonly store: BlockStore
+  readonly tip: Tip
+  readonly config: ChannelConfig
+}
+
+const AGREES: Finding = { kind: 'agrees' }
+const SILENT: Finding = { kind: 'silent' }
+
+/** A node's failure to answer, as opposed to a failure of this node, such as a damaged block. */
+class NoAnswer extends Error {}
+
+/**
+ * Asks a node how its chain relates to this one. It makes one or two small requests, and a logarithmic number if the chains differ.
+ *
+ * @throws if this node cannot read its own blocks
+ */
+export async function surveyNode(deps: SurveyDeps, node: string, signal: AbortSignal): Promise<Finding> {
+  try {
+    return await new Survey(deps, node, signal).run()
+  } catch (error) {
+    if (error instanceof NoAnswer || error instanceof BlockRefused || error instanceof DecodeError) return SILENT
+    throw error
+  }
+}
+
+class Survey {
+  private readonly deps: SurveyDeps
+  private readonly node: string
+  private readonly signal: AbortSignal
+
+  constructor(deps: SurveyDeps, node: string, signal: AbortSignal) {
+    this.deps = deps
+    this.node = node
+    this.signal = signal
+  }
+
+  async run(): Promise<Finding> {
+    const { tip } = this.deps
+    const next = await this.header(tip.number + 1)
+    const last = typeof next === 'string' ? await this.header('newest') : next
+    // A peer that has just joined by a snapshot has no block to compare.
+    if (typeof last === 'string') return next === 'missing' ? AGREES : SILENT
+    if (last.number > tip.number + 1) {
+      await this.verify(last)
+      return { kind: 'ahead', block: last.number, isPruned: next === 'pruned' }
+    }
+    if (await this.differs(last)) return this.firstDifference(last)
+    if (last.number <= tip.number) return AGREES
+    await this.verify(last)
+    return { kind: 'ahead', block: last.number, isPruned: false }
+  }
+
+  /** Bisects the chains. If the node has pruned the block at which they part, the result is a later one. */
+  private async firstDifference(differing: Block): Promise<Finding> {
+    let first = differing
+    for (let same = 0; first.number > same + 1; ) {
+      const middle = Math.floor((same + first.number) / 2)
+      const block = await this.header(middle)
+      if (typeof block !== 'string' && (await this.differs(block))) first = block
+      else same = middle
+    }
+    // The genesis block has no signature.
+    if (first.number === 0) return SILENT
+    await this.verify(first)
+    return { kind: 'contradicts', block: (await this.follows(first)) ? first.number : first.number - 1 }
+  }
+
+  private async differs(block: Block): Promise<boolean> {
+    if (block.number > this.deps.tip.number) return !(await this.follows(block))
+    return Buffer.compare(block.hash(), (await this.own(block.number)).hash()) !== 0
+  }
+
+  private async follows({ number, header }: Block): Promise<boolean> {
+    const { tip } = this.deps
+    if (number > tip.number + 1) return false
+    const previous = number > tip.number ? tip.headerHash : (await this.own(number - 1)).hash()
+    return Buffer.compare(header.previousHash, previous) === 0
+  }
+
+  /** Checks that the channel's orderers have signed a block. */
+  private async verify(header: Block): Promise<void> {
+    const { channel, provider, tip, config } = this.deps
+    const before = header.number > tip.number ? undefined : await this.own(lastConfigOf(await this.own(header.number - 1)))
+    await checkBlockSignatures(header, before === undefined ? config : channelConfigFromBlock(before, provider), provider)
+    if (await this.follows(header)) return
+    // A header does not name its channel, so this one might be from another channel of the same orderers.
+    const whole = await this.fetch(header.number, SeekContentType.BLOCK)
+    if (typeof whole === 'string' || Buffer.compare(whole.hash(), header.hash()) !== 0) throw new NoAnswer()
+    checkData(whole, channel)
+  }
+
+  private async own(number: number): Promise<Block> {
+    const block = await this.deps.store.get(number)
+    // A plugin that follows the chain may have fetched it just now. The next survey finds it durable.
+    if (block === undefined) throw new NoAnswer()
+    return block
+  }
+
+  private async header(at: number | 'newest'): Promise<Block | 'missing' | 'pruned'> {
+    const block = await this.fetch(at, SeekContentType.HEADER_WITH_SIG)
+    if (typeof block !== 'string' && at !== 'newest' && block.number !== at) throw new NoAnswer()
+    return block
+  }
+
+  private async fetch(at: number | 'newest', contentType: number): Promise<Block | 'missing' | 'pruned'> {
+    const { transport, channel } = this.deps
+    const position = at === 'newest' ? { newest: {} } : { specified: { number: at } }
+    const seek = SeekInfo.encode({ start: position, stop: position, behavior: SeekBehavior.FAIL_IF_NOT_READY, contentType })
+    try {
+      for await (const bytes of transport.stream({ to: this.node, service: 'deliver', channel }, seek, this.signal))
+        return Block.decode(bytes)
+    } catch (error) {
+      const code = error instanceof HeddleError ? error.code : undefined
+      if (code === 'ORDER_BLOCK_NOT_FOUND') return 'missing'
+      if (code === 'LEDGER_BLOCK_PRUNED') return 'pruned'
+    }
+    throw new NoAnswer()
+  }
+}
