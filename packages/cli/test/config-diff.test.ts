@@ -1,8 +1,11 @@
 import { configEdits, createNetwork } from '@heddle/core'
+import { computeConfigUpdate, forced, readChannelConfig } from '@heddle/core/host'
+import { ConfigUpdate } from '@heddle/core/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { configDiff, exactYaml, readableText } from '../src/channel/config-diff.ts'
+import { warningsOf } from '../src/channel/warnings.ts'
 
 it('heads each change with its path, and shows certificates by subject and fingerprint', async () => {
   await using network = await createNetwork({ organizations: ['Org1', 'Org2'] })
@@ -21,6 +24,18 @@ it('shows whose certificates a policy names', async () => {
   const { config, ordering } = network.channel('main').config
   const diff = configDiff(config, configEdits.removeConsenter(config, ordering.consenters[3]!.id)).join('\n')
   expect(diff.slice(diff.indexOf('BlockValidation'))).toMatch(/^- +certificate: certificate of .*CN=orderer3/m)
+  expect(diff).toMatch(/^- +rule: OutOf\(3, ("one identity of OrdererMSP"(, )?){4}\)$/m)
+})
+
+it('warns if an update raises the number of endorsements, or is forced', async () => {
+  await using network = await createNetwork({ organizations: ['Org1', 'Org2'] })
+  const both = network.channel('main').config
+  const one = readChannelConfig('main', configEdits.removeOrganization(both.config, 'application', 'Org2'))
+  const update = computeConfigUpdate('main', one.config, both.config)
+  const more = expect.stringContaining('endorsements of 2 peers instead of 1')
+  expect(warningsOf(ConfigUpdate.encode(update), [one, both])).toEqual([more, more])
+  expect(warningsOf(ConfigUpdate.encode(update), [both, one])).toEqual([])
+  expect(warningsOf(ConfigUpdate.encode(forced(update)))).toEqual([expect.stringContaining('forced')])
 })
 
 it('shows the removal of an organization that has filled its group', async () => {

@@ -30,7 +30,7 @@ const FOLDER = 'raft'
 export const raft = definePlugin<'ordering', RaftOptions>({
   name: '@heddle/consensus-raft',
   provides: 'ordering',
-  capabilities: { consensusType: 'etcdraft', faultModel: 'crash', simulable: true, nodes: { min: 1 } },
+  capabilities: { consensusType: 'etcdraft', faultModel: 'crash', simulable: true, nodes: { min: 1 }, addsLearners: true },
   options: optionsSchema,
   nodeFolders: () => [FOLDER],
   create: (context, options) => createConsenter(context, options),

@@ -1,5 +1,6 @@
 // `@heddle/core/inspect`: readable views of a ledger for explorers and other tools, with the reasons why transactions failed.
 
+export { describeSignaturePolicy } from './channel/policy/policy-text.ts'
 export { commitError } from './client/commit.ts'
 export { checkAccess, validMember } from './flow/endorse/access-control.ts'
 export { historyPage } from './flow/endorse/state-pages.ts'

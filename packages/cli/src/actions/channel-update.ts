@@ -6,6 +6,8 @@ import {
   computeConfigUpdate,
   describeMissing,
   findUpdate,
+  forced,
+  isForced,
   previewConfigUpdate,
   readChannelConfig,
   signUpdate,
@@ -25,6 +27,7 @@ import { lastKnownChannel, liveChannel } from '../channel/known-channel.ts'
 import { joinNewMembers, newMembers } from '../channel/new-members.ts'
 import { nextSteps } from '../channel/next-steps.ts'
 import { reviewUpdate, writesOf } from '../channel/review.ts'
+import { warningsOf } from '../channel/warnings.ts'
 import { CommandError } from '../errors.ts'
 import { withCommandErrors } from '../network/client.ts'
 import { grpcConnection, toCommandError } from '../network/grpc-connection.ts'
@@ -39,6 +42,7 @@ export interface UpdateOptions extends ChainOptions, Edits {
   readonly signedBy?: string
   readonly output?: string
   readonly dryRun?: true
+  readonly force?: true
   readonly yes?: true
   readonly json?: true
 }
@@ -71,7 +75,8 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   const { config, block } = known.newest!
   const current = readChannelConfig(channel, config)
   const edited = await editedConfig(channel, config, options, known.configAt)
-  const update = ConfigUpdate.encode(computeConfigUpdate(channel, edited.base, edited.config))
+  const computed = computeConfigUpdate(channel, edited.base, edited.config)
+  const update = ConfigUpdate.encode(isToBeForced(options, channel) ? forced(computed) : computed)
   using connection = chain && grpcConnection(chain)
   if (connection !== undefined && edited.base !== config) {
     const blockNumber = await findUpdate(connection, readChannelConfig(channel, edited.base), update)
@@ -82,9 +87,12 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   }
   // A file may be older than the configuration. This fails only if something that its update reads has changed.
   const { next: updated } = await previewConfigUpdate(current, update, [])
-  const diff = configDiff(config, updated)
-  if (options.json !== true) output.print(`${diff.join('\n')}\n`)
+  const changes = configDiff(config, updated)
+  if (options.json !== true) output.print(`${changes.join('\n')}\n`)
   checkConfigEdit(channel, config, updated, await ordererIdentities(network, current))
+  const warnings = warningsOf(update, [current, readChannelConfig(channel, updated)])
+  if (options.json !== true) for (const warning of warnings) output.print(`${warning}\n`)
+  const diff = [...changes, ...warnings]
   const signers = await administrators(network, config, options.signedBy)
   const signed = await signUpdate({ update, signatures: edited.signatures }, signers, systemRandom())
   const { signedBy, missing } = await previewConfigUpdate(current, update, signed.signatures)
@@ -116,6 +124,15 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   }
   const steps = nextSteps(chain!, options, current, readChannelConfig(channel, updated))
   for (const step of await steps.catch(logFailure('the next steps are not known'))) output.log(step)
+}
+
+/** The signatures in a file cover whether its update is forced, so the first signer decides. */
+function isToBeForced({ force, document }: UpdateOptions, channel: string): boolean {
+  if (!isInspected(document) || document.update === undefined) return force === true
+  const wasForced = isForced(ConfigUpdate.decode(signedUpdateIn(document, channel).update))
+  if (force && !wasForced)
+    throw new CommandError('COMMAND_BAD_ARGUMENT', 'the file was signed without --force; write it again with that option')
+  return wasForced
 }
 
 /** Signs the update in a file whose base this machine lacks. The file's `config` cannot be checked, so it is ignored. */

@@ -1,5 +1,5 @@
 import { hash, X509Certificate } from 'node:crypto'
-import { configDocument, type GroupDocument } from '@heddle/core/inspect'
+import { configDocument, describeSignaturePolicy, type GroupDocument } from '@heddle/core/inspect'
 import {
   type Config,
   decoded,
@@ -71,17 +71,19 @@ export function readableText(document: GroupDocument): string {
   return text.split('\n').map(printable).join('\n')
 }
 
-/** Adds the certificates that a policy names. Such a policy has no text form, and would be shown only by its hash. */
+/** Adds the rule of a policy that the document has only as bytes, and the certificates that it names. It would be shown by its hash. */
 function withSigners(key: unknown, value: unknown): unknown {
   const { type, value: text } = (value ?? {}) as { readonly type?: unknown; readonly value?: unknown }
   if (key !== 'policy' || type !== PolicyType.SIGNATURE || typeof text !== 'string') return value
-  const certificates = decoded(() =>
-    SignaturePolicyEnvelope.decode(Buffer.from(text.replace(/^base64:/, ''), 'base64'), requestDecodeLimits)
-      .identities.filter((each) => each.principalClassification === MSPPrincipalClassification.IDENTITY)
+  const described = decoded(() => {
+    const envelope = SignaturePolicyEnvelope.decode(Buffer.from(text.replace(/^base64:/, ''), 'base64'), requestDecodeLimits)
+    const certificates = envelope.identities
+      .filter((each) => each.principalClassification === MSPPrincipalClassification.IDENTITY)
       .map(({ principal }) => SerializedIdentity.decode(principal))
-      .map(({ mspid, idBytes }) => ({ mspId: mspid, certificate: Buffer.from(idBytes).toString() })),
-  )
-  return certificates?.length ? { type, value: text, certificates } : value
+      .map(({ mspid, idBytes }) => ({ mspId: mspid, certificate: Buffer.from(idBytes).toString() }))
+    return { rule: describeSignaturePolicy(envelope), ...(certificates.length > 0 && { certificates }) }
+  })
+  return { type, value: text, ...described }
 }
 
 function shortened(value: string): string {

@@ -9,6 +9,7 @@ import type { Config } from '@heddle/core/model'
 import { type ConfigGroup, ConfigUpdate } from '@heddle/core/model'
 import { printable } from '../output.ts'
 import { configDiff, readableText } from './config-diff.ts'
+import { warningsOf } from './warnings.ts'
 import { elementAt, isUnchanged, isWritten, namesIn, writtenElements } from './written-elements.ts'
 
 /** One update. In a migration, it is applied to the result of those before it. */
@@ -35,7 +36,8 @@ export async function reviewUpdate(
       text: `${heading} was not compared with the ledger, so its effect is unverified. It writes:\n${writesOf(update, before?.config)}`,
       preview,
     }
-  const lines = configDiff(before.config, preview.next)
+  const after = readChannelConfig(before.channel, preview.next)
+  const lines = [...configDiff(before.config, preview.next), ...warningsOf(update, [before, after])]
   // The signature also holds for any other content that has the same version one day, and would then restore this one.
   for (const { path, keys, element } of writtenElements(update))
     if (isUnchanged(element, elementAt(before.config, keys))) lines.push(printable(`! ${path} is written without a change`))
@@ -82,7 +84,10 @@ export function writesOf(update: Uint8Array, known?: Config): string {
       ...lost.map((name) => `! ${path} loses the ${name}, if it still has that`),
     ]
   })
-  return readableText(configDocument({ sequence: 0, channelGroup })) + removals.map((line) => `${printable(line)}\n`).join('')
+  return (
+    readableText(configDocument({ sequence: 0, channelGroup })) +
+    [...removals, ...warningsOf(update)].map((line) => `${printable(line)}\n`).join('')
+  )
 }
 
 function withoutReferences(group: ConfigGroup): ConfigGroup {

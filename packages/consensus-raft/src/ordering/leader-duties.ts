@@ -50,14 +50,15 @@ export class LeaderDuties {
    *
    * @throws OrderError ORDER_CONFIG_REFUSED if the change would lose the quorum
    */
-  admitConfig({ next }: ConfigSubmission): 'now' | 'later' {
+  admitConfig({ next, isForced = false }: ConfigSubmission): 'now' | 'later' {
     const { replica, id, consenters, isAlive } = this.deps
     const change = membershipChange(consenters(), next)
     if (change.added === 0 && change.removed === 0 && change.rotated === 0) return 'now'
     const { membership } = replica.status
     if (membership.outgoing.length > 0) return this.later()
     try {
-      assertQuorumRemains(membership, change, (member) => member === id || isAlive(member))
+      // The host has checked this too, but cannot know which consenters are still learners.
+      assertQuorumRemains(membership, change, (member) => isForced || member === id || isAlive(member))
       this.quorumWaitSince = undefined
     } catch (error) {
       // After this process was paused, all other members briefly appear to be down.

@@ -16,6 +16,7 @@ import {
   setBatchTimeout,
   setPolicy,
 } from '../channel/update/edit-config.ts'
+import { forced } from '../channel/update/force.ts'
 import type { ChaincodeDefinition, OrganizationDefinition } from '../config/definition.ts'
 import { suggestion } from '../config/nearest.ts'
 import { resolveOrganization } from '../config/resolve-config.ts'
@@ -69,6 +70,11 @@ export interface UpdateOptions {
    * orderer organizations, whose keys this process has.
    */
   readonly signedBy?: readonly string[]
+  /**
+   * Applies the update even if too few of the consenters that it leaves respond now. The channel then orders nothing until enough of them
+   * run. Default: false.
+   */
+  readonly force?: boolean
 }
 
 /** The result of a committed config update. */
@@ -84,7 +90,7 @@ export interface UpdateResult {
  *
  * @throws NetworkError NETWORK_BAD_ARGUMENT
  */
-function checkOptions(options: UpdateOptions, known: readonly string[] = ['signedBy']): void {
+function checkOptions(options: UpdateOptions, known: readonly string[] = ['signedBy', 'force']): void {
   const bad = (message: string) => new NetworkError('NETWORK_BAD_ARGUMENT', message)
   if (typeof options !== 'object' || options === null) throw bad(`options must be an object, not ${String(options)}`)
   for (const name of Object.keys(options))
@@ -191,7 +197,7 @@ export class NetworkChannel {
   /** Computes, checks and signs an update. Returns the function that submits it and resolves with the number of its block. */
   private async prepareUpdate(
     edit: (config: Config) => Config,
-    { signedBy }: UpdateOptions,
+    { signedBy, force }: UpdateOptions,
     generation: number,
   ): Promise<() => Promise<number>> {
     const { deps } = this
@@ -204,7 +210,8 @@ export class NetworkChannel {
     const edited = edit(Config.decode(Config.encode(current.config)))
     if (typeof edited !== 'object' || edited === null) throw bad('returns the edited configuration, but it returned nothing')
     if ('then' in edited) throw bad('returns the edited configuration, but it returned a promise')
-    const update = ConfigUpdate.encode(computeConfigUpdate(this.name, current.config, edited))
+    const computed = computeConfigUpdate(this.name, current.config, edited)
+    const update = ConfigUpdate.encode(force === true ? forced(computed) : computed)
     checkEditedConfig(current, edited, deps.organizations.provider, this.orderers)
     const signers = deps.organizations.updateSigners(current, signedBy)
     if (signers[0] === undefined)

@@ -54,6 +54,8 @@ export interface Submission {
  */
 export interface ConfigSubmission extends Submission {
   readonly next: OrderingConfig
+  /** Whether the administrators want the update even if it costs the channel its quorum. The host refuses any other such update. */
+  readonly isForced?: boolean
 }
 
 /** The envelopes of one block. A config envelope must be alone in its batch. */
@@ -449,4 +451,9 @@ export interface OrderingCapabilities {
    * `heddle channel recover` then refuses the channel. Default: false.
    */
   readonly externalLog?: boolean
+  /**
+   * Whether a new consenter counts toward the quorum only once it has caught up, so that adding one that does not run yet is safe.
+   * Default: false.
+   */
+  readonly addsLearners?: boolean
 }

@@ -190,16 +190,33 @@ export function signaturePolicyToString(envelope: SignaturePolicyEnvelope): stri
   return rule?.nOutOf === undefined ? `OR(${text})` : text
 }
 
-function print(rule: SignaturePolicy | undefined, identities: readonly MSPPrincipal[], budget: { left: number }): string {
+/** Returns a signature policy for display, with principals that the policy language lacks; undefined if it is malformed or too long. */
+export function describeSignaturePolicy({ rule, identities }: SignaturePolicyEnvelope): string | undefined {
+  const quoted = (principal: MSPPrincipal | undefined): string =>
+    JSON.stringify(principal ? describePrincipal(principal) : 'no one')
+  try {
+    return print(rule, identities, { left: MAX_PRINTED_BYTES }, quoted)
+  } catch (error) {
+    if (error instanceof PolicyError) return undefined
+    throw error
+  }
+}
+
+function print(
+  rule: SignaturePolicy | undefined,
+  identities: readonly MSPPrincipal[],
+  budget: { left: number },
+  name = printPrincipal,
+): string {
   const principal = identities[rule?.signedBy ?? -1]
   budget.left -= RULE_BYTES + (principal?.principal.length ?? 0)
   if (budget.left < 0) throw new PolicyError('POLICY_NOT_PRINTABLE', `the policy's text exceeds ${MAX_PRINTED_BYTES} bytes`)
-  if (rule?.nOutOf === undefined) return printPrincipal(principal)
+  if (rule?.nOutOf === undefined) return name(principal)
   const { n, rules } = rule.nOutOf
   if (rules.length === 0 || n < 0 || n > rules.length + 1) {
     throw new PolicyError('POLICY_NOT_PRINTABLE', `${n} out of ${rules.length} rules has no text form`)
   }
-  const parts = rules.map((each) => print(each, identities, budget)).join(', ')
+  const parts = rules.map((each) => print(each, identities, budget, name)).join(', ')
   if (n === 1) return `OR(${parts})`
   return n === rules.length ? `AND(${parts})` : `OutOf(${n}, ${parts})`
 }

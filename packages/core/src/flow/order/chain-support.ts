@@ -15,6 +15,7 @@ import { DEFAULT_IN_FLIGHT_LIMITS } from './limits.ts'
 import type { MigrationSupport } from './migration/epoch.ts'
 import { OrderedChain, type OrderedChainEvents } from './ordered-chain.ts'
 import { PluginHost } from './plugin-host.ts'
+import { checkQuorumRemains } from './quorum-guard.ts'
 import { ChannelRecovery, type RecoveryOptions } from './recovery/channel-recovery.ts'
 
 const UNLISTED_SIGNER =
@@ -78,9 +79,21 @@ export class ChainSupport {
   ) {
     const { clock, random } = deps.environment
     const filters = new IngressFilters(deps.channel, deps.provider, clock)
-    const configs = new ConfigProcessor({ ...deps, clock, random, filters, config: () => chain.config })
     const members = (): readonly string[] => this.members()
     const identityOf = deps.identityOf ?? (() => undefined)
+    const guarded = {
+      ...deps,
+      members,
+      identityOf: (node: string) => (node === deps.environment.transport.self ? deps.signer.identity : identityOf(node)),
+    }
+    const configs = new ConfigProcessor({
+      ...deps,
+      clock,
+      random,
+      filters,
+      config: () => chain.config,
+      checkQuorum: (current, next) => checkQuorumRemains(guarded, current, next),
+    })
     const mspIdOf = (node: string): string | undefined => {
       const identity = identityOf(node)
       return identity && SerializedIdentity.decode(identity).mspid

@@ -1,10 +1,12 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { admitConfigUpdate } from '../../channel/update/admit-update.ts'
 import { type AppliedUpdate, extractConfigUpdate, validateConfigTransaction } from '../../channel/update/config-transaction.ts'
+import { isForced } from '../../channel/update/force.ts'
 import { MAX_UPDATE_FRAMING_BYTES } from '../../channel/update/limits.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { isVerdict, messageOf } from '../../model/errors.ts'
+import { ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
 import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { IdentityProvider, Signer } from '../../ports/identity.ts'
@@ -27,6 +29,8 @@ export interface ConfigProcessorDeps {
   readonly random: Random
   /** Returns the current configuration. */
   readonly config: () => ChannelConfig
+  /** See `checkQuorumRemains`. */
+  readonly checkQuorum: (current: ChannelConfig, next: ChannelConfig) => Promise<void>
 }
 
 /** Converts config updates into CONFIG envelopes for ordering, and recomputes them when the configuration has changed. */
@@ -48,17 +52,19 @@ export class ConfigProcessor {
 
   /** Returns the submission for a CONFIG_UPDATE envelope that a client has broadcast. */
   async propose(update: EnvelopeView): Promise<ConfigSubmission> {
-    return this.compute(update, (next) => this.checkHandover(next))
+    return this.compute(update, async (current, next) => {
+      if (current.ordering.consensusType !== next.ordering.consensusType) await this.checkHandover(current, next)
+      else if (!isForcedIn(update)) await this.deps.checkQuorum(current, next)
+    })
   }
 
   /**
    * Rejects a change of consensus type unless the next plugin can take over. The answer depends on the orderers' local state, so the
    * rule applies at ingress only, and never to what another orderer proposes or a log replays.
    */
-  private async checkHandover(next: ChannelConfig): Promise<void> {
-    const { migration, config } = this.deps
-    const [from, to] = [config().ordering.consensusType, next.ordering.consensusType]
-    if (from === to) return
+  private async checkHandover(current: ChannelConfig, next: ChannelConfig): Promise<void> {
+    const { migration } = this.deps
+    const [from, to] = [current.ordering.consensusType, next.ordering.consensusType]
     if (migration !== undefined) return migration.checkTakeover(next)
     throw new OrderError('ORDER_CONFIG_REFUSED', `this orderer has no plugin for the consensus type ${to}`, {
       reason: 'CONFIG_UPDATE_FORBIDDEN',
@@ -71,13 +77,16 @@ export class ConfigProcessor {
    * Filters a CONFIG_UPDATE envelope, applies it to the current configuration, and returns the result signed by this
    * orderer. It starts over if the configuration changes in the meantime.
    */
-  private async compute(update: EnvelopeView, check?: (next: ChannelConfig) => Promise<void>): Promise<ConfigSubmission> {
+  private async compute(
+    update: EnvelopeView,
+    check?: (current: ChannelConfig, next: ChannelConfig) => Promise<void>,
+  ): Promise<ConfigSubmission> {
     const { deps } = this
     for (;;) {
       const current = deps.config()
       await deps.filters.pass(current, update, 'config-update')
       const { next, configEnvelope: data } = await this.apply(current, update)
-      if (check !== undefined) await check(next)
+      if (check !== undefined) await check(current, next)
       const envelope = await this.wrap(data)
       deps.filters.assertConfigSize(current, envelope)
       if (deps.config() !== current) continue
@@ -86,6 +95,7 @@ export class ConfigProcessor {
         size: envelopeSize(envelope),
         configSequence: current.sequence,
         next: withinEpoch(current.ordering, next.ordering),
+        isForced: isForcedIn(update),
       }
     }
   }
@@ -114,7 +124,7 @@ export class ConfigProcessor {
   }
 
   /**
-   * Validates a CONFIG envelope from another orderer by every rule of `propose` except expiry and the handover check.
+   * Validates a CONFIG envelope from another orderer by every rule of `propose` except expiry and the checks of the handover and the quorum.
    *
    * @throws OrderError
    */
@@ -134,6 +144,7 @@ export class ConfigProcessor {
       size: envelopeSize(envelope),
       configSequence: current.sequence,
       next: withinEpoch(current.ordering, next.ordering),
+      isForced: isForcedIn(update),
     }
   }
 
@@ -143,6 +154,10 @@ export class ConfigProcessor {
       await configEnvelope(channel, data, signer, { timestamp: clock.now(), nonce: random.bytes(NONCE_BYTES) }),
     )
   }
+}
+
+function isForcedIn({ data }: EnvelopeView): boolean {
+  return isForced(ConfigUpdate.decode(ConfigUpdateEnvelope.decode(data).configUpdate))
 }
 
 /** Compares sizes, not bytes, because another implementation may encode the same maps in another order. */

@@ -15,6 +15,9 @@ export const MAX_CONFIG_CHARGE_MS = 1_000
 /** How many times absoluteMaxBytes a config transaction may take while an organization exceeds its quota. */
 export const MAX_CONFIG_SIZE_FACTOR = 2
 
+/** The time allowed for a consenter to show that it runs, before a config update that depends on it. */
+export const CONSENTER_RESPONSE_TIMEOUT_MS = 2_000
+
 /** The number of config updates whose late copies a BFT channel still answers with their block number. */
 export const MAX_REMEMBERED_CONFIG_UPDATES = 8
 /** The number of verified block signatures that are remembered: those of ten blocks with 100 consenters. */

@@ -60,7 +60,8 @@ async function start(own: readonly Block[], peers: Record<string, Peer | undefin
       const { start, stop, contentType } = SeekInfo.decode(request)
       const [from, to] = [start, stop].map((each) => Number(each!.specified?.number ?? blocks.length - 1)) as [number, number]
       if (from < first) throw PrunedError.of(`block ${from}`, first)
-      if (withholds && contentType === SeekContentType.BLOCK && from < blocks.length) throw new OrderError('ORDER_UNAVAILABLE', 'no')
+      if (withholds && contentType === SeekContentType.BLOCK && from < blocks.length)
+        throw new OrderError('ORDER_UNAVAILABLE', 'no')
       for (const block of blocks.slice(from, to + 1)) yield block.encode()
       if (to >= blocks.length) throw new OrderError('ORDER_BLOCK_NOT_FOUND', 'not yet', { height: blocks.length })
     })
@@ -86,7 +87,10 @@ it('ignores blocks that the orderers of this channel have not signed', async () 
   const forged = Block.of({ ...next.header, dataHash: last.header.dataHash }, last.data, next.metadata)
   await using orderer = await start(common, {
     forger: { blocks: [...common, forged] },
-    boaster: { blocks: [...long, Block.of({ ...last.header, number: long.length }, last.data, last.metadata)], first: long.length },
+    boaster: {
+      blocks: [...long, Block.of({ ...last.header, number: long.length }, last.data, last.metadata)],
+      first: long.length,
+    },
     stranger: { blocks: other, first: other.length - 1 },
   })
   expect(orderer.host.status()).toMatchObject({ height: common.length, notReadyReason: undefined, halted: undefined })

@@ -13,7 +13,7 @@ import {
   RECOVERY_WARNING_INTERVAL_MS,
 } from '../limits.ts'
 import type { OrderedChain } from '../ordered-chain.ts'
-import { type Finding, surveyNode } from './survey-node.ts'
+import { type Finding, probeChain } from './probe-chain.ts'
 
 export interface LongestChainDeps {
   readonly channel: string
@@ -121,12 +121,12 @@ export class LongestChainSearch {
     return this.rules.isEnough(waitingFor)
   }
 
-  /** Surveys nodes together, so that the silent ones share a timeout, and then fetches from each that is ahead. */
+  /** Probes nodes together, so that the silent ones share a timeout, and then fetches from each that is ahead. */
   private async ask(nodes: readonly string[], signal: AbortSignal): Promise<void> {
     const { chain, environment } = this.deps
     const deps = { ...this.deps, transport: environment.transport, tip: chain.tip, config: chain.config }
-    const surveyAll = (bounded: AbortSignal) => Promise.all(nodes.map((node) => surveyNode(deps, node, bounded)))
-    const findings = await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, surveyAll, { signal })
+    const probeAll = (bounded: AbortSignal) => Promise.all(nodes.map((node) => probeChain(deps, node, bounded)))
+    const findings = await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, probeAll, { signal })
     for (const [i, node] of nodes.entries()) this.record(node, findings[i]!)
     for (const [i, node] of nodes.entries()) {
       const finding = findings[i]!
@@ -146,7 +146,7 @@ export class LongestChainSearch {
     await this.rules.beforePull()
     const before = chain.tip.number
     const isExhausted = (await catchUp.pullFromEach([node], signal)).length > 0
-    // If the node supplied no block, it has yet to be compared with the blocks that others supplied since its survey.
+    // If the node supplied no block, it has yet to be compared with the blocks that others supplied since its probe.
     if (isExhausted && chain.tip.number > before && chain.tip.number >= proved) {
       this.findings.set(node, { kind: 'agrees' })
       return

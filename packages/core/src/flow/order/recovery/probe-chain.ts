@@ -26,7 +26,7 @@ export type Finding =
   | { readonly kind: 'ahead'; readonly block: number; readonly isPruned: boolean }
   | { readonly kind: 'contradicts'; readonly block: number }
 
-export interface SurveyDeps {
+export interface ChainProbeDeps {
   readonly channel: string
   readonly transport: Transport
   readonly provider: IdentityProvider
@@ -46,21 +46,21 @@ class NoAnswer extends Error {}
  *
  * @throws if this node cannot read its own blocks
  */
-export async function surveyNode(deps: SurveyDeps, node: string, signal: AbortSignal): Promise<Finding> {
+export async function probeChain(deps: ChainProbeDeps, node: string, signal: AbortSignal): Promise<Finding> {
   try {
-    return await new Survey(deps, node, signal).run()
+    return await new ChainProbe(deps, node, signal).run()
   } catch (error) {
     if (error instanceof NoAnswer || error instanceof BlockRefused || error instanceof DecodeError) return SILENT
     throw error
   }
 }
 
-class Survey {
-  private readonly deps: SurveyDeps
+class ChainProbe {
+  private readonly deps: ChainProbeDeps
   private readonly node: string
   private readonly signal: AbortSignal
 
-  constructor(deps: SurveyDeps, node: string, signal: AbortSignal) {
+  constructor(deps: ChainProbeDeps, node: string, signal: AbortSignal) {
     this.deps = deps
     this.node = node
     this.signal = signal
@@ -123,7 +123,7 @@ class Survey {
 
   private async own(number: number): Promise<Block> {
     const block = await this.deps.store.get(number)
-    // A plugin that follows the chain may have fetched it just now. The next survey finds it durable.
+    // A plugin that follows the chain may have fetched it just now. The next probe finds it durable.
     if (block === undefined) throw new NoAnswer()
     return block
   }

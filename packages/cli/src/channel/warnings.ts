@@ -1,0 +1,25 @@
+import type { ChannelConfig } from '@heddle/core'
+import { fewestSignatures, isForced } from '@heddle/core/host'
+import { ConfigUpdate } from '@heddle/core/model'
+
+const ENDORSEMENT_POLICIES = {
+  '/Channel/Application/Endorsement': 'transactions of chaincodes without a policy of their own',
+  '/Channel/Application/LifecycleEndorsement': 'chaincode definitions',
+}
+
+/**
+ * Returns the consequences of an encoded ConfigUpdate that its changed lines do not show.
+ *
+ * @param configs before and after the update, if they are known
+ */
+export function warningsOf(update: Uint8Array, configs?: readonly [ChannelConfig, ChannelConfig]): string[] {
+  const warnings = Object.entries(ENDORSEMENT_POLICIES).flatMap(([path, what]) => {
+    const shapes = configs?.flatMap(({ policies }) => policies.policy(path)?.shape ?? []) ?? []
+    const [before, after] = shapes.map(fewestSignatures)
+    if (before === undefined || after === undefined || after <= before || !Number.isFinite(after)) return []
+    return `! ${what} will need the endorsements of ${after} peers instead of ${before}, and fail unless that many run and can endorse them`
+  })
+  if (isForced(ConfigUpdate.decode(update)))
+    warnings.push('! the update is forced: it is accepted even if it stops the channel for good')
+  return warnings
+}

@@ -1,0 +1,88 @@
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { consenterNode } from '../../channel/config/consenters.ts'
+import { memberOf } from '../../channel/policy/signed-data.ts'
+import { withTimeout } from '../../concurrency/with-timeout.ts'
+import { HeddleError } from '../../model/errors.ts'
+import type { Environment } from '../../ports/environment.ts'
+import type { Consenter, OrderingCapabilities } from '../../ports/ordering-service.ts'
+import { fetchBlocks } from './catch-up.ts'
+import { OrderError } from './errors.ts'
+import { CONSENTER_RESPONSE_TIMEOUT_MS } from './limits.ts'
+
+export interface QuorumGuardDeps {
+  readonly environment: Environment
+  readonly consenter: Pick<Consenter, 'isConsenter'>
+  /** Returns the channel's orderers, including this one. */
+  readonly members: () => readonly string[]
+  readonly identityOf: (node: string) => Uint8Array | undefined
+  readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
+}
+
+/** The consenters of a configuration. */
+interface Voters {
+  readonly count: number
+  /** The nodes of those that have one, and whose certificates the configuration accepts. */
+  readonly nodes: readonly string[]
+  readonly quorum: number
+}
+
+/**
+ * Refuses a config update after which fewer consenters would respond than the channel needs. No later update could undo it. The answer
+ * depends on the moment, so the rule applies at ingress only.
+ *
+ * @throws OrderError ORDER_CONFIG_REFUSED
+ */
+export async function checkQuorumRemains(deps: QuorumGuardDeps, current: ChannelConfig, next: ChannelConfig): Promise<void> {
+  const capabilities = deps.capabilitiesOf?.(current.ordering.consensusType)
+  if (capabilities === undefined) return
+  const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
+  if (after.quorum <= before.quorum && before.nodes.every((node) => after.nodes.includes(node))) return
+  const responding = await respondingAmong(deps.environment, current.channel, [...new Set([...before.nodes, ...after.nodes])])
+  const shortfall = ({ nodes, quorum }: Voters): number => quorum - nodes.filter((node) => responding.includes(node)).length
+  // If the channel works although it seems short already, the plugin does not count some consenters, such as those that never started.
+  if (shortfall(after) <= Math.max(0, shortfall(before))) return
+  const silent = after.nodes.filter((node) => !responding.includes(node))
+  const message =
+    `the update would stop channel ${current.channel}: it would need ${after.quorum} of ${after.count} consenters, and ` +
+    `${after.quorum - shortfall(after)} would be active, too few to order anything; ` +
+    `${silent.length > 0 ? `start ${silent.join(', ')} first` : 'add other consenters first'}, or force the update`
+  throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOSES_QUORUM', quorum: after.quorum, silent })
+}
+
+function votersOf(
+  { consenter, members, identityOf }: QuorumGuardDeps,
+  { externalLog = false, addsLearners = false }: OrderingCapabilities,
+  { ordering, membership }: ChannelConfig,
+  current: ChannelConfig,
+): Voters {
+  const isAccepted = (identity: Uint8Array): boolean => memberOf(membership, identity) !== undefined
+  if (ordering.quorum > 0) {
+    const accepted = ordering.consenters.filter(({ identity }) => isAccepted(identity))
+    const nodes = accepted.flatMap((each) => consenterNode(each, members(), identityOf) ?? [])
+    return { count: ordering.consenters.length, nodes, quorum: ordering.quorum }
+  }
+  const voters = members().filter((node) => {
+    const identity = identityOf(node)
+    if (identity === undefined || !consenter.isConsenter(ordering, identity)) return false
+    return !addsLearners || consenter.isConsenter(current.ordering, identity)
+  })
+  // No voter is left if the only one gets a new certificate, which the plugin can tell from its removal.
+  const quorum = Math.min(voters.length, externalLog ? 1 : Math.floor(voters.length / 2) + 1)
+  return { count: voters.length, nodes: voters.filter((node) => isAccepted(identityOf(node)!)), quorum }
+}
+
+/** Asks for a block that cannot exist, because orderers of every release answer that. */
+async function respondingAmong({ transport, clock }: Environment, channel: string, nodes: readonly string[]): Promise<string[]> {
+  const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }
+  const responds = async (node: string, signal: AbortSignal): Promise<boolean> =>
+    node === transport.self ||
+    fetchBlocks(transport, node, beyond, signal)
+      .next()
+      .then(
+        () => false,
+        (error: unknown) => error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND',
+      )
+  const askAll = (signal: AbortSignal) => Promise.all(nodes.map((node) => responds(node, signal)))
+  const answers = await withTimeout(clock, CONSENTER_RESPONSE_TIMEOUT_MS, askAll, { hold: true })
+  return nodes.filter((_, i) => answers[i])
+}
