@@ -93,6 +93,9 @@ describe('hostile messages', () => {
   it('that are empty, or forward an envelope without a payload, do not stop the leader (CVE-2021-43667)', async () => {
     const leader = await cluster.leader()
     const follower = await cluster.follower()
+    // With an empty ledger, the follower would fetch the blocks, and refuse them as a peer does.
+    await cluster.submit(leader, 'before')
+    await cluster.agree()
     await follower.stop()
     const impostor = await connectAs(follower.name)
     const { term } = leader.raft

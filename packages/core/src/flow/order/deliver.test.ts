@@ -158,8 +158,8 @@ describe('catch-up', () => {
   it('stores verified blocks from another orderer and notifies the plugin', async () => {
     const wire = new Wire()
     const members = ['orderer0', 'orderer1']
-    await using ahead = await chainOf(['a', 'b', 'c'], wire, members)
     await using behind = await testOrderer({ name: 'orderer1', wire, members })
+    await using ahead = await chainOf(['a', 'b', 'c'], wire, members)
     await behind.consensus.host.pull(1, 3, new AbortController().signal)
     expect(behind.store.blocks.map((block) => block.hash())).toEqual(ahead.store.blocks.map((block) => block.hash()))
     expect(behind.consensus.adoptedTips.map(({ number }) => number)).toEqual([1, 2, 3])

@@ -45,8 +45,9 @@ it('trusts the furthest peer only if its last block has valid signatures and bel
   }
   const transport = hub.connect({ name: 'orderer0', identity })
   await transport.start()
-  const peers = [...Object.keys(newest), 'absent']
+  const peers: string[] = []
   await using orderer = await testOrderer({ options: { environment: testEnvironment(transport), peers: () => peers } })
+  peers.push(...Object.keys(newest), 'absent')
   const { signal } = new AbortController()
   const found = await orderer.consensus.host.furthestPeer(signal)
   expect(found).toMatchObject({ peer: 'last', tip: { number: 2, headerHash: last.hash() } })

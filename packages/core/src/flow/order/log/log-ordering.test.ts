@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { plainProvider, plainSigner } from '../../../../test/support/channel/plain-identity.fixture.ts'
 import { HeldStore, testEnvironment, testGenesis, Wire } from '../../../../test/support/order/ordering.fixture.ts'
 import { openOrdererChannel } from '../../../compose/standalone.ts'
@@ -12,7 +12,8 @@ it('does not wait for the log to start if the orderer is stopped while opening i
     start: () => new Promise(() => void calls.push('start')),
     stop: async () => void calls.push('stop'),
   } as unknown as OrderedLog
-  const provider = { start: async () => {}, stop: async () => {}, open: () => opening.promise }
+  const open = vi.fn(() => opening.promise)
+  const provider = { start: async () => {}, stop: async () => {}, open }
   const signer = plainSigner('OrdererMSP', 'orderer', 'orderer0')
   const host = await openOrdererChannel({
     channel: 'trade',
@@ -23,6 +24,7 @@ it('does not wait for the log to start if the orderer is stopped while opening i
     environment: testEnvironment(new Wire().node('orderer0', signer.identity)),
   })
   const starting = host.start()
+  await vi.waitFor(() => expect(open).toHaveBeenCalled())
   await host.stop()
   opening.resolve(unreachable)
   await expect(starting).rejects.toMatchObject({ code: 'ORDER_UNAVAILABLE' })

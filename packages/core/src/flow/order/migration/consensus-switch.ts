@@ -89,11 +89,10 @@ export class ConsensusSwitch implements OrderingService {
       })
     // A recovery may wait for peers, which may not start before this orderer has.
     const delayed = Promise.withResolvers<void>()
-    const begun = this.begin(delayed.resolve)
-    this.loop = begun.then(
-      () => this.migration && this.run(this.migration),
-      (error: Error) => void delayed.promise.then(() => this.failure.reject(error)),
-    )
+    const begun = this.begin(delayed.resolve).then(() => {
+      if (this.migration !== undefined) this.loop = this.run(this.migration)
+    })
+    begun.catch((error: Error) => void delayed.promise.then(() => this.failure.reject(error)))
     await Promise.race([begun, delayed.promise])
   }
 
@@ -101,7 +100,9 @@ export class ConsensusSwitch implements OrderingService {
   private async begin(onDelay: () => void): Promise<void> {
     const { migration, support, stopped } = this
     if (support.recovery.isDue) {
-      await support.recovery.fetch(stopped.signal, onDelay)
+      // A stop waits for this, but not for the plugin's start, which may be blocked.
+      this.loop = support.recovery.fetch(stopped.signal, onDelay)
+      await this.loop
       await this.epochStored
     }
     if (stopped.signal.aborted || this.chain.halted !== undefined || migration?.runs(this.consensusType) === false) return
