@@ -288,7 +288,11 @@ describe('a network whose nodes have addresses', () => {
     await again.stop()
     await rm(data!, { recursive: true })
     await cp(copy!, data!, { recursive: true })
+    // A running peer would give the orderer its blocks back.
+    for (const each of peers) await each.stop()
     const old = await start(config, ['orderer0.orderer'])
+    await expect.poll(() => old.orderers[0]!.status().channels[0]!.notReadyReason).toBeUndefined()
+    for (const each of peers) await each.start()
     const transaction = await contract.newProposal('put', 'd', '1').endorse()
     await expect(transaction.submit()).rejects.toMatchObject({ code: 'SUBMIT_CHAIN_DIFFERS', duty: 'tell-operator' })
 
