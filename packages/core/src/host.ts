@@ -102,6 +102,8 @@ export type { EndorsementDescriptor, KnownPeer } from './node/peer/discovery/end
 export type { PeerAdministration } from './node/peer/endorser-options.ts'
 export type { PeerApi, ReadResource, SnapshotAdministration } from './node/peer/peer-api.ts'
 export type { PeerState, PublicEndpoint } from './node/peer-state.ts'
+export { assessChannel } from './node/status/assess-channel.ts'
+export type { ChannelObservation } from './node/status/channel-status.ts'
 export { checkBundles } from './pki/bundle.ts'
 export type { AuthorityEnvironment, AuthorityOptions, AuthorityRecord } from './pki/ca/certification.ts'
 export type { MspDefinition, NodeOus } from './pki/ca/msp-definition.ts'

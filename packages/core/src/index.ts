@@ -155,10 +155,18 @@ export type { ParticipationInfo } from './node/orderer/participation.ts'
 export type { CommitEvent, LedgerReader } from './node/peer/ledger-reader.ts'
 export type { PeerChannelStatus } from './node/peer/peer-channel.ts'
 export type { MissingPrivateData } from './node/peer/private-data/reconciler.ts'
-export type { ChannelNode, LocalUser, PeerHost } from './node/peer/service-plugins/peer-host.ts'
+export type { LocalUser, PeerHost } from './node/peer/service-plugins/peer-host.ts'
 export type { ServiceProgress, ServiceStatus } from './node/peer/service-plugins/service.ts'
 export type { ChannelSnapshots } from './node/peer/snapshots/channel-snapshots.ts'
 export type { JoinBySnapshotOptions, LedgerSnapshot, SnapshotProgress } from './node/peer/snapshots/ledger-snapshot.ts'
+export type {
+  AssessedNode,
+  ChainComparison,
+  ChannelFinding,
+  ChannelNode,
+  ChannelStatus,
+  FindingKind,
+} from './node/status/channel-status.ts'
 export { type BundleNode, type OrganizationBundle, parseBundle, readBundle } from './pki/bundle.ts'
 export { CertificateAuthority } from './pki/ca/certificate-authority.ts'
 export type { SubjectName } from './pki/ca/certificate-encoding.ts'

@@ -99,8 +99,16 @@ export type { ValidatedBlock } from './flow/validate/validated-block.ts'
 export { type ErrorFamily, errorFamily, HeddleError } from './model/errors.ts'
 export type { Committer } from './node/peer/committer.ts'
 export type { CommitEvent, LedgerReader } from './node/peer/ledger-reader.ts'
-export type { ChannelNode, LocalUser, PeerHost } from './node/peer/service-plugins/peer-host.ts'
+export type { LocalUser, PeerHost } from './node/peer/service-plugins/peer-host.ts'
 export type * from './node/peer/service-plugins/service.ts'
+export type {
+  AssessedNode,
+  ChainComparison,
+  ChannelFinding,
+  ChannelNode,
+  ChannelStatus,
+  FindingKind,
+} from './node/status/channel-status.ts'
 export { CertificateAuthority } from './pki/ca/certificate-authority.ts'
 export type { CertificateContent, IssuedCertificate } from './pki/ca/certification.ts'
 export { CaError } from './pki/ca/errors.ts'

@@ -48,7 +48,7 @@ export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users
     const { peer } = caller
     const { channel } = request.params
     caller.inspect(channel, 'qscc/GetChainInfo')
-    return { nodes: (await peer?.nodes(channel)) ?? [], activity: peer && activity.of(peer, channel) }
+    return { status: await peer?.status(channel), activity: peer && activity.of(peer, channel) }
   })
 
   app.get<InChannel>('/channels/:channel/conflicts', hidden, async (request) =>

@@ -1,10 +1,10 @@
 import process from 'node:process'
-import { type ChannelConfig, loadConfigFile } from '@heddle/core'
-import { blockSignerProblems, describeOrderers, readChannelConfig } from '@heddle/core/host'
+import { type AssessedNode, type ChannelConfig, type ChannelNode, type ChannelStatus, loadConfigFile } from '@heddle/core'
+import { assessChannel, blockSignerProblems, describeOrderers, readChannelConfig } from '@heddle/core/host'
 import { Config } from '@heddle/core/model'
-import type { ChannelNode } from '@heddle/core/plugin'
+import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
-import { type ClientOptions, connectTo } from '../network/client.ts'
+import { type ClientOptions, connectTo, type NetworkClient } from '../network/client.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { channelOf, organizationOf } from '../network/selection.ts'
 import { type Output, printable, table } from '../output.ts'
@@ -14,86 +14,120 @@ export interface StatusOptions extends ClientOptions {
 }
 
 const DAY_MS = 86_400_000
+/** A node that can renew its certificate does so months before this. */
+const EXPIRY_WARNING_DAYS = 30
+const CLAIMED = ' (claimed)'
 
-/** Shows the nodes of a channel as the connected peer sees them, or its orderers if the organization has no peer. */
+/** Shows whether a channel can commit and its nodes agree, as a peer sees it, or an orderer if the organization has no peer. */
 export async function status(options: StatusOptions, output: Output): Promise<void> {
-  const { peer, channel, nodes, warnings } = await nodesOf(options)
+  const view = await viewOf(options)
+  const { channel, observer, height, canCommit, nodesAgree, nodes, findings } = view.status
   const now = Date.now()
-  const report = summarize(nodes, now)
-  if (!report.healthy) process.exitCode = Exit.FAILED
-  if (options.json === true) return output.json({ peer, channel, ...report, warnings })
-  const rows = report.nodes.map(({ name, role, mspId, isLeader, height, behind, expires, problem }) => [
-    name,
-    isLeader ? `${role} (leader)` : role,
-    mspId,
-    String(height ?? '-'),
-    String(behind ?? '-'),
-    expires === null ? '-' : `${expires.slice(0, 10)} (${Math.trunc((Date.parse(expires) - now) / DAY_MS)} days)`,
-    // Another organization's node wrote this text, which must not control the terminal.
-    problem?.replace(/\p{Cc}/gu, ' ') ?? 'ok',
+  const warnings = [...view.warnings, ...nodeWarnings(view.status, now)]
+  if (findings.length > 0) process.exitCode = Exit.FAILED
+  if (options.json === true) {
+    const leader = nodes.find(({ isLeader }) => isLeader)?.name ?? null
+    const summary = { healthy: findings.length === 0, canCommit, nodesAgree, height, leader }
+    return output.json({
+      peer: view.peer,
+      observer: observer ?? null,
+      channel,
+      ...summary,
+      nodes: nodes.map(jsonOf),
+      findings,
+      warnings,
+    })
+  }
+  const rows = nodes.map((node) => [
+    node.name,
+    node.isLeader ? `${node.role} (leader)` : node.isFollower === true ? `${node.role} (follower)` : node.role,
+    node.mspId,
+    String(node.height ?? '-'),
+    String(node.behind ?? '-'),
+    expiryOf(node) === null ? '-' : `${expiryOf(node)!.slice(0, 10)} (${Math.trunc((node.expiresAt! - now) / DAY_MS)} days)`,
+    node.problem === undefined ? 'ok' : printable(node.problem) + (node.isClaim ? CLAIMED : ''),
   ])
-  output.print(
-    `channel ${channel} at height ${report.height}, as seen by ${peer ?? 'this command; peers do not report to an organization that has none'}\n`,
-  )
+  output.print(`channel ${channel} at height ${height}, as seen by ${observer ?? 'this command'}\n`)
   output.print(table([['node', 'role', 'organization', 'height', 'behind', 'certificate expires', 'state'], ...rows]))
+  output.print(`can commit: ${canCommit ? 'yes' : 'no'}\nnodes agree: ${agreementOf(view.status)}\n`)
+  for (const { nodes, problem, remedy, isClaim } of findings)
+    output.print(`problem: ${printable(`${nodes.join(', ')}: ${problem}${isClaim ? CLAIMED : ''}; ${remedy}`)}\n`)
   for (const warning of warnings) output.print(`warning: ${printable(warning)}\n`)
 }
 
 interface ChannelView {
   readonly peer: string | null
-  readonly channel: string
-  readonly nodes: readonly ChannelNode[]
+  readonly status: ChannelStatus
   readonly warnings: readonly string[]
 }
 
-async function nodesOf(options: StatusOptions): Promise<ChannelView> {
+async function viewOf(options: StatusOptions): Promise<ChannelView> {
   const network = await loadConfigFile(options.config)
   if (
     options.peer === undefined &&
     network.nodes.length > 0 &&
     organizationOf(network, options.organization).kind === 'orderer'
   ) {
-    const channel = channelOf(network, options.channel)
-    const { nodes, config } = await describeOrderers(await loadNetwork(options.config), channel)
-    return { peer: null, channel, nodes, warnings: warningsOf(config) }
+    const { status, config } = await describeOrderers(await loadNetwork(options.config), channelOf(network, options.channel))
+    return { peer: null, status, warnings: configWarnings(config) }
   }
   using client = await connectTo(options)
   const { peer, channel } = client
-  const bytes = await client.readPeer(channel, 'qscc', 'GetChannelNodes', channel)
   // The channel's ACLs may keep the config from this user.
-  const warnings = await client
+  const warnings = client
     .readPeer('', 'cscc', 'GetChannelConfig', channel)
-    .then((config) => warningsOf(readChannelConfig(channel, Config.decode(config))))
+    .then((config) => configWarnings(readChannelConfig(channel, Config.decode(config))))
     .catch((error: Error) => [`cannot check who may sign blocks: ${error.message}`])
-  return { peer, channel, nodes: JSON.parse(Buffer.from(bytes).toString()) as readonly ChannelNode[], warnings }
+  return { peer, status: await statusAt(client), warnings: await warnings }
 }
 
-function warningsOf(config: ChannelConfig): readonly string[] {
+async function statusAt({ readPeer, channel, peer, mspId }: NetworkClient): Promise<ChannelStatus> {
+  const read = async (name: string) => JSON.parse(Buffer.from(await readPeer(channel, 'qscc', name, channel)).toString())
+  try {
+    return await read('GetChannelStatus')
+  } catch (error) {
+    if (!(error instanceof CommandError && error.message.includes('GetChannelStatus not found'))) throw error
+    // A peer of release 0.2 lists the nodes, but compares no chains.
+    const nodes: readonly ChannelNode[] = await read('GetChannelNodes')
+    return assessChannel({ channel, observer: peer, mspId, bft: undefined, nodes }, Date.now())
+  }
+}
+
+function configWarnings(config: ChannelConfig): readonly string[] {
   const remedy = `run \`heddle channel update --channel ${config.channel} --block-signers\``
   return blockSignerProblems(config).map((problem) => `${problem}; ${remedy}`)
 }
 
-/** Compares the nodes with the highest one. Unknown values are null, so that the JSON output always has the same keys. */
-function summarize(all: readonly ChannelNode[], now: number) {
-  const highest = Math.max(0, ...all.map(({ height }) => height ?? 0))
-  const nodes = all
-    .toSorted((a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name, 'en', { numeric: true }))
-    .map((node) => ({
-      name: node.name,
-      role: node.role,
-      mspId: node.mspId,
-      isLeader: node.isLeader,
-      height: node.height ?? null,
-      behind: node.height === undefined ? null : highest - node.height,
-      // Null also for a time beyond the range of Date.
-      expires: new Date(node.expiresAt ?? Number.NaN).toJSON() as string | null,
-      problem: problemOf(node, now),
-    }))
-  const leader = nodes.find(({ isLeader }) => isLeader)?.name ?? null
-  return { healthy: nodes.every(({ problem }) => problem === null), height: highest, leader, nodes }
+function nodeWarnings({ channel, nodes }: ChannelStatus, now: number): string[] {
+  return nodes.flatMap(({ name, expiresAt = Infinity, isFollower, isConsenter }) => [
+    ...(expiresAt >= now && expiresAt < now + EXPIRY_WARNING_DAYS * DAY_MS
+      ? [
+          `the certificate of ${name} expires within ${EXPIRY_WARNING_DAYS} days; renew it with \`heddle node prepare\`, and restart the node`,
+        ]
+      : []),
+    ...(isFollower === true && isConsenter === false
+      ? [
+          `${name} follows the chain and is not a consenter; \`heddle channel update --channel ${channel} --add ${name}\` makes it one`,
+        ]
+      : []),
+  ])
 }
 
-function problemOf({ height, expiresAt, problem }: ChannelNode, now: number): string | null {
-  if (expiresAt !== undefined && expiresAt < now) return 'certificate expired'
-  return height === undefined ? 'no response' : (problem ?? null)
+function agreementOf({ nodesAgree, nodes }: ChannelStatus): string {
+  if (!nodesAgree) return 'no'
+  const unknown = nodes.filter(({ chain }) => chain === undefined).map(({ name }) => name)
+  if (unknown.length >= Math.max(nodes.length - 1, 1)) return 'unknown'
+  return unknown.length === 0 ? 'yes' : `yes, but not compared: ${unknown.join(', ')}`
+}
+
+/** Null also for a time beyond the range of Date. */
+function expiryOf({ expiresAt }: AssessedNode): string | null {
+  return new Date(expiresAt ?? Number.NaN).toJSON()
+}
+
+/** Unknown values are null, so that the output always has the same keys. */
+function jsonOf(node: AssessedNode) {
+  const { name, role, mspId, isLeader, isFollower = false, isClaim } = node
+  const { height = null, behind = null, chain = null, problem = null } = node
+  return { name, role, mspId, isLeader, isFollower, height, behind, expires: expiryOf(node), chain, problem, isClaim }
 }

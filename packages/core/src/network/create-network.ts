@@ -157,6 +157,7 @@ async function watchHealth(
     starting,
     peerChannels: () =>
       [...nodes.peers.values()].flatMap(({ node }) => node?.channelNames.map((name) => node.channel(name)!.host) ?? []),
+    observers: () => [...nodes.peers.values(), ...nodes.orderers.values()].flatMap(({ observers }) => observers),
     certificates: () => services.renewals?.expiries ?? [],
   })
   if (operations === undefined) return health

@@ -3,21 +3,13 @@ import { memberOf } from '../channel/policy/signed-data.ts'
 import type { PeerSupervisor } from '../compose/nodes/peer-supervisor.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
-import type { EndorserEndpoint } from '../node/directory.ts'
-import type { ChannelNode, LocalUser, PeerHost } from '../node/peer/service-plugins/peer-host.ts'
-import { statedIdentity } from '../node/peer-state.ts'
-import { type OrdererProgress, ordererProgress } from '../node/rpc/orderer-over-transport.ts'
+import type { LocalUser, PeerHost } from '../node/peer/service-plugins/peer-host.ts'
 import type { Environment } from '../ports/environment.ts'
-import type { ChannelRegistry } from './channel-registry.ts'
-import { nodeDescriber } from './describe-node.ts'
 import type { NetworkGateways } from './network-gateways.ts'
-import type { NodeRegistry } from './node-registry.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
 
 export interface PeerHostDeps {
   readonly environment: Environment
-  readonly nodes: NodeRegistry
-  readonly channels: ChannelRegistry
   readonly organizations: OrganizationRegistry
   readonly gateways: NetworkGateways
 }
@@ -48,7 +40,8 @@ export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
       return membership!.satisfies(identity, rolePrincipal(mspId, MSPRoleType.ADMIN))
     },
     mspIdsOf: (certificate) => mspIdsOf(organizations, certificate),
-    nodes: (channel) => channelNodes(deps, peer, channel),
+    status: (channel) => peer.status(channel),
+    nodes: async (channel) => (await peer.status(channel)).nodes,
   }
 }
 
@@ -68,34 +61,4 @@ function localUsers(organizations: OrganizationRegistry): readonly LocalUser[] {
       return { name, organization, role, ...organizations.clientIdentity(member) }
     }),
   )
-}
-
-async function peerProgress(endpoint: EndorserEndpoint): Promise<Partial<OrdererProgress> | undefined> {
-  const state = await endpoint.state()
-  return state && { height: state.height, identity: statedIdentity(state) ?? new Uint8Array(0), problem: state.problem ?? '' }
-}
-
-function channelNodes(
-  { nodes, channels, gateways, environment }: PeerHostDeps,
-  peer: PeerSupervisor,
-  channel: string,
-): Promise<ChannelNode[]> {
-  const record = channels.records.get(channel)
-  const { transport } = peer
-  const remote = transport && gateways.remoteNodes(() => transport)
-  const describe = nodeDescriber(environment.clock, () => peer.channel(channel)?.config.membership)
-  const localOrderers = [...nodes.orderers.values()].filter((each) => record?.orderers.has(each.name) || each.host(channel))
-  return Promise.all([
-    ...gateways.endorsers(channel).map((endpoint) => describe('peer', endpoint, () => peerProgress(endpoint))),
-    ...nodes.stoppedPeers(channel, record?.peers ?? []).map((stopped) => describe('peer', stopped, () => undefined)),
-    ...localOrderers.map((orderer) => {
-      const host = orderer.host(channel)
-      return describe(
-        'orderer',
-        { node: orderer.name, mspId: orderer.mspId },
-        () => host && ordererProgress(host, orderer.member.identity),
-      )
-    }),
-    ...(remote?.orderers(channel) ?? []).map((orderer) => describe('orderer', orderer, (signal) => orderer.progress(signal))),
-  ])
 }

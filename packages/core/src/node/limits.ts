@@ -12,6 +12,12 @@ export const HEIGHT_POLL_INTERVAL_MS = 2_000
 /** The height reported by an orderer that is now down is discarded after this long without a commit. */
 export const STALE_HEIGHT_TIMEOUT_MS = 30_000
 
+/** How long the nodes of a channel have to report their progress and to show their blocks, when its status is assessed. */
+export const OBSERVATION_TIMEOUT_MS = 2_000
+
+/** A node that lacks blocks and commits none for this long is stalled. A failover or a large block takes less. */
+export const STALLED_AFTER_MS = 30_000
+
 /** How long a request waits for a received block to commit. After that the disk is presumed to hang; reading state does not need it. */
 export const SETTLE_TIMEOUT_MS = 1_000
 

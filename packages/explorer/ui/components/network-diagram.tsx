@@ -1,16 +1,15 @@
-import type { ChannelNode } from '@heddle/core'
+import type { AssessedNode } from '@heddle/core'
 import type { ChannelView } from '@heddle/rest'
 import { Badge, Box, Group, Paper, Text } from '@mantine/core'
 import { Data } from './fields.tsx'
 import { Note } from './value.tsx'
 
 /** The ordering service and the organizations of a channel, with the height of each node. A ledger folder knows no nodes. */
-export function NetworkDiagram({ channel, nodes }: { readonly channel: ChannelView; readonly nodes: readonly ChannelNode[] }) {
-  const highest = Math.max(channel.height, ...nodes.map(({ height = 0 }) => height))
-  const list = (role: ChannelNode['role'], mspId: string) =>
+export function NetworkDiagram({ channel, nodes }: { readonly channel: ChannelView; readonly nodes: readonly AssessedNode[] }) {
+  const list = (role: AssessedNode['role'], mspId: string) =>
     nodes
       .filter((node) => node.role === role && node.mspId === mspId)
-      .map((node) => <NodeCard key={node.name} node={node} highest={highest} />)
+      .map((node) => <NodeCard key={node.name} node={node} />)
   return (
     <Box>
       <Paper withBorder p="sm" w="fit-content" maw="100%" mx="auto" bg="var(--page)">
@@ -55,10 +54,8 @@ function Organization({ mspId, nodes }: { readonly mspId: string; readonly nodes
   )
 }
 
-function NodeCard({ node: { name, height, isLeader }, highest }: { readonly node: ChannelNode; readonly highest: number }) {
-  const lag = highest - (height ?? 0)
-  // Nodes are asked at different moments, and a block takes a moment to reach them all.
-  const [state, isGood] = height === undefined ? ['down', false] : lag === 0 ? ['in sync', true] : [`${lag} behind`, lag <= 2]
+function NodeCard({ node: { name, height, behind, isLeader, problem, isClaim } }: { readonly node: AssessedNode }) {
+  const state = height === undefined ? 'down' : (problem ?? (behind === 0 ? 'in sync' : `${behind} behind`))
   return (
     <Paper withBorder px="sm" py={6} data-node={name}>
       <Group gap={6}>
@@ -67,7 +64,7 @@ function NodeCard({ node: { name, height, isLeader }, highest }: { readonly node
       </Group>
       <Group gap={6} justify="space-between" mt={4}>
         <Note>{height === undefined ? 'no answer' : `height ${height.toLocaleString('en')}`}</Note>
-        <span className={`status ${isGood ? 'good' : 'bad'}`}>{state}</span>
+        <span className={`status ${problem === undefined ? 'good' : 'bad'}`}>{isClaim ? `${state} (claimed)` : state}</span>
       </Group>
     </Paper>
   )

@@ -1,10 +1,11 @@
-import type { ChannelNode } from '@heddle/core'
+import type { ChannelStatus } from '@heddle/core'
 import type { BlockSummary } from '@heddle/core/inspect'
 import type { ChannelView } from '@heddle/rest'
 import { SimpleGrid, Skeleton } from '@mantine/core'
 import { lazy, Suspense } from 'react'
 import type { Activity } from '../../src/activity.ts'
 import { useApi, usePaths, useSession } from '../api.ts'
+import { ChannelFindings } from '../components/channel-findings.tsx'
 import type { CountChartProps } from '../components/count-chart.tsx'
 import { To } from '../components/fields.tsx'
 import { NetworkDiagram } from '../components/network-diagram.tsx'
@@ -20,7 +21,7 @@ export function OverviewPage() {
   const { root } = usePaths()
   const isLive = useSession().data!.node !== undefined
   const channel = useApi<ChannelView>(root)
-  const network = useApi<{ nodes: ChannelNode[]; activity: Activity[] }>(`${root}/network`, {
+  const network = useApi<{ status?: ChannelStatus; activity: Activity[] }>(`${root}/network`, {
     every: 1_000,
     enabled: isLive,
   }).data
@@ -39,7 +40,8 @@ export function OverviewPage() {
   return (
     <Page title="Overview">
       <Section title="Network">
-        <Loaded query={channel}>{(view) => <NetworkDiagram channel={view} nodes={network?.nodes ?? []} />}</Loaded>
+        {network?.status && <ChannelFindings status={network.status} />}
+        <Loaded query={channel}>{(view) => <NetworkDiagram channel={view} nodes={network?.status?.nodes ?? []} />}</Loaded>
       </Section>
       <SimpleGrid cols={{ base: 1, md: 2 }}>
         <Chart

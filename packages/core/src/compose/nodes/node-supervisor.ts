@@ -6,6 +6,8 @@ import { HeddleError } from '../../model/errors.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { NodeError } from '../../node/errors.ts'
 import { NodeLifecycle } from '../../node/node-lifecycle.ts'
+import type { ChannelObserver } from '../../node/status/channel-observer.ts'
+import { ChannelObserverToken } from '../../node/status/channel-observer.ts'
 import { delegateTls, signerOf } from '../../pki/external-key.ts'
 import type { Member } from '../../pki/identities.ts'
 import type { Transport } from '../../ports/transport.ts'
@@ -74,6 +76,13 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   /** Undefined while the node is stopped. */
   get transport(): Transport | undefined {
     return this.current === undefined ? undefined : this.openedTransport
+  }
+
+  /** The observers of the channels that the node serves. */
+  get observers(): readonly ChannelObserver[] {
+    return this.current === undefined
+      ? []
+      : [...this.channelScopes.values()].flatMap((scope) => scope.find(ChannelObserverToken) ?? [])
   }
 
   /** Why the node is waiting for a backend; undefined if it is not. */

@@ -9,6 +9,9 @@ import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { LocalTakeover } from '../../node/orderer/takeover.ts'
 import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-transport.ts'
+import { ChannelObserver, ChannelObserverToken } from '../../node/status/channel-observer.ts'
+import { reportedProblem, serveProgress } from '../../node/status/node-progress.ts'
+import { serveStatus } from '../../node/status/status-over-transport.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import { Context } from '../context.ts'
 import { ordererNames } from '../plugins/ordering-setup.ts'
@@ -121,14 +124,41 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
   useStep('Order', [OrdererNodeToken, OrderingHostToken, Setups, PluginContext], (node, host, setups, context) =>
     pluginStep(setups.preferred, context, () => node.join(host)),
   ),
-  useStep(
-    'ServeBroadcast',
-    [Transport, ChannelName, OrderingHostToken, ServedChannelToken],
-    (transport, channel, host, { identity }) => {
-      serveBroadcast(transport, host, identity)
-      return () => withdrawBroadcast(transport, channel)
+  useStep('ServeBroadcast', [Transport, ChannelName, OrderingHostToken], (transport, channel, host) => {
+    serveBroadcast(transport, host)
+    return () => withdrawBroadcast(transport, channel)
+  }),
+  useFactory(
+    ChannelObserverToken,
+    [OrderingHostToken, ServedChannelToken, ConsenterSetToken, Context.Node, NodeDepsToken, Environment, IdentityProvider],
+    {
+      create: (host, { identity }, consenters, self, { directory }, environment, provider) =>
+        new ChannelObserver({
+          channel: host.channel,
+          self,
+          environment,
+          provider,
+          directory,
+          chain: { config: () => host.config, height: () => host.height, block: (at) => host.block(at) },
+          report() {
+            const status = host.status()
+            const { ordering } = host.config
+            return {
+              identity: identity(),
+              problem: reportedProblem(status, false),
+              // A plugin that has a leader reports this role in the status of that node.
+              isLeader: status.consensus.role === 'leader',
+              isFollower: !(consenters.runs(ordering.consensusType) && consenters.isConsenter(ordering, identity())),
+            }
+          },
+        }),
+      stop: (observer) => observer.stop(),
     },
   ),
+  useStep('ServeProgress', [Transport, ChannelObserverToken], (transport, observer) =>
+    serveProgress(transport, observer.channel, () => observer.progress()),
+  ),
+  useStep('ServeStatus', [Transport, ChannelObserverToken], serveStatus),
   useStep('ServeTakeover', [Transport, LocalTakeoverToken], (transport, takeover) => takeover.serve(transport)),
   useDirectorySync(OrderingHostToken, (host) => ({
     config: () => host.config,

@@ -14,6 +14,7 @@ import { type PeerNode, PeerNodeToken } from '../../node/peer/peer-node.ts'
 import type { PeerHost } from '../../node/peer/service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../../node/peer/snapshots/ledger-snapshot.ts'
 import type { PublicEndpoint } from '../../node/peer-state.ts'
+import type { ChannelStatus } from '../../node/status/channel-status.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
 import type { IdentityProvider, Membership } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
@@ -77,6 +78,13 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     return this.current?.channel(name)
   }
 
+  /** @throws NodeError NODE_STOPPED if the peer does not serve the channel now */
+  async status(channel: string): Promise<ChannelStatus> {
+    const observer = this.observers.find((each) => each.channel === channel)
+    if (observer === undefined) throw notRunning('peer', this.name)
+    return observer.status()
+  }
+
   /** Records where the peer serves clients. It also applies after a restart. */
   announce(endpoint: PublicEndpoint): void {
     this.publicEndpoint = endpoint
@@ -119,7 +127,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       join: (genesis) => this.joinByGenesis(genesis),
       joinBySnapshot: (folder, options) => this.joinBySnapshot(folder, options),
       startJoinBySnapshot: (folder) => continueInBackground(scope, this.joinBySnapshot(folder, {})),
-      nodes: (channel) => this.deps.hostOf(this).nodes(channel),
+      status: (channel) => this.status(channel),
       joining: () => this.snapshotJoins.joining,
     }
     scope.set(PeerAdministrationToken, this.administration)

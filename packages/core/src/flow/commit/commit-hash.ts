@@ -1,4 +1,5 @@
-import { Metadata } from '../../model/messages/common.ts'
+import type { Block } from '../../model/block.ts'
+import { BlockMetadataIndex, Metadata } from '../../model/messages/common.ts'
 import { varint } from '../../model/protobuf/varint.ts'
 import { Writer } from '../../model/protobuf/writer.ts'
 import { sha256 } from '../../model/sha256.ts'
@@ -31,6 +32,11 @@ export function commitHashMetadata(hash: Uint8Array): Uint8Array {
 /** Decodes the commit hash in COMMIT_HASH metadata; empty if there is none. */
 export function commitHashOf(metadata: Uint8Array): Uint8Array {
   return metadata.length === 0 ? NONE : Metadata.decode(metadata).value
+}
+
+/** Returns the commit hash that a peer has stored with a block; empty if there is none. */
+export function commitHashIn(block: Block): Uint8Array {
+  return commitHashOf(block.metadataAt(BlockMetadataIndex.COMMIT_HASH))
 }
 
 /**

@@ -24,7 +24,7 @@ import type { ValidationContext } from '../validate/block-validator.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import { replay } from '../validate/replay.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
-import { commitHash, commitHashMetadata, commitHashOf } from './commit-hash.ts'
+import { commitHash, commitHashIn, commitHashMetadata } from './commit-hash.ts'
 import { CommitLock, type StateHolder } from './commit-lock.ts'
 import { contentHash } from './content-hash.ts'
 import { PeerLedgerError } from './errors.ts'
@@ -366,10 +366,7 @@ export class PeerLedger {
       if ((block.number + 1) % PROGRESS_INTERVAL_BLOCKS === 0)
         this.logger.info({ block: block.number, height }, 'recovery in progress')
     }
-    this.hash =
-      last === undefined
-        ? Buffer.from(this.baseInfo?.commitHash ?? '', 'hex')
-        : commitHashOf(last.metadataAt(BlockMetadataIndex.COMMIT_HASH))
+    this.hash = last === undefined ? Buffer.from(this.baseInfo?.commitHash ?? '', 'hex') : commitHashIn(last)
     this.next = height
   }
 }

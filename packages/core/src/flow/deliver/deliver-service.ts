@@ -27,7 +27,7 @@ export interface DeliverServiceDeps {
   readonly provider: IdentityProvider
   readonly clock: Clock
   /** Throws if a member may not read. Default: check the channel's Readers policy, as an orderer does. */
-  readonly authorize?: (config: ChannelConfig, identity: Identity) => void
+  readonly authorize?: (config: ChannelConfig, identity: Identity, isHeadersOnly: boolean) => void
   /**
    * Returns why the chain is not growing on this node. If the reason persists, streams that wait for the next block
    * fail. Default: they keep waiting.
@@ -89,7 +89,8 @@ export class DeliverService {
   ): AsyncGenerator<Block, void, undefined> {
     const { chain } = this.deps
     let config = chain.config
-    const identity = this.reader(config, reader)
+    const isHeadersOnly = seekInfo.contentType === SeekContentType.HEADER_WITH_SIG
+    const identity = this.reader(config, reader, isHeadersOnly)
     const tenant = node === undefined ? identity : nodeTenant(identity.mspId, node)
     let { expiresAt } = identity
     const from = this.position(seekInfo.start)
@@ -109,10 +110,10 @@ export class DeliverService {
       )) {
         if (chain.config !== config || expiresAt <= clock.now()) {
           config = chain.config
-          expiresAt = this.reader(config, reader).expiresAt
+          expiresAt = this.reader(config, reader, isHeadersOnly).expiresAt
         }
         idleMonitor?.delivered(block.number)
-        yield seekInfo.contentType === SeekContentType.HEADER_WITH_SIG ? block.once(headerWithSignatures) : block
+        yield isHeadersOnly ? block.once(headerWithSignatures) : block
       }
     } finally {
       idleMonitor?.stop()
@@ -125,11 +126,11 @@ export class DeliverService {
   }
 
   /** @throws OrderError if the identity may not read */
-  private reader(config: ChannelConfig, serialized: Uint8Array): Identity {
+  private reader(config: ChannelConfig, serialized: Uint8Array, isHeadersOnly = false): Identity {
     const identity = memberOf(config, serialized, 'reader', this.deps.clock.now())
     if (this.deps.authorize !== undefined) {
       try {
-        this.deps.authorize(config, identity)
+        this.deps.authorize(config, identity, isHeadersOnly)
       } catch (cause) {
         if (!(cause instanceof HeddleError)) throw cause
         throw new OrderError('ORDER_FORBIDDEN', cause.message, { reason: cause.code }, { cause })

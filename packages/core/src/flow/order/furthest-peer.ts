@@ -32,10 +32,17 @@ export function serveNewestBlock(transport: Transport, channel: string, newest: 
   })
 }
 
-/** Lets orderers, and no other readers, fetch blocks that they have lost from a peer. */
-export function serveBlocksToOrderers(transport: Transport, deps: Omit<DeliverServiceDeps, 'admit' | 'notReadyReason'>): void {
-  const admit = ({ policies }: ChannelConfig, identity: Identity): void => {
-    if (policies.policy(ORDERER_READERS_POLICY)?.evaluate([identity]) === true) return
+/**
+ * Lets orderers, and no other readers, fetch blocks that they have lost from a peer. Those who could get the headers from an orderer may
+ * fetch them here too, to compare their chain.
+ */
+export function serveBlocksToOrderers(
+  transport: Transport,
+  deps: Omit<DeliverServiceDeps, 'authorize' | 'notReadyReason'>,
+): void {
+  const admit = ({ policies }: ChannelConfig, identity: Identity, isHeadersOnly: boolean): void => {
+    const allowed = isHeadersOnly ? [ORDERER_READERS_POLICY, '/Channel/Readers'] : [ORDERER_READERS_POLICY]
+    if (allowed.some((policy) => policies.policy(policy)?.evaluate([identity]) === true)) return
     throw new OrderError('ORDER_FORBIDDEN', `the reader (${identity.mspId}) does not satisfy ${ORDERER_READERS_POLICY}`, {
       policy: ORDERER_READERS_POLICY,
     })

@@ -17,10 +17,10 @@ import { tipOf } from './block-assembly.ts'
 import { type ChainSupport, ChainSupportToken, type OrderingOptions, OrderingOptionsToken } from './chain-support.ts'
 import { ConfigScheduler } from './config-scheduler.ts'
 import { OrderError } from './errors.ts'
-import { InFlightEnvelopes, type PendingEnvelope } from './in-flight-envelopes.ts'
+import type { InFlightEnvelopes, PendingEnvelope } from './in-flight-envelopes.ts'
 import { envelopeSize } from './ingress-filters.ts'
 import type { Epoch, Handover } from './migration/epoch.ts'
-import { OrderedChain } from './ordered-chain.ts'
+import type { OrderedChain } from './ordered-chain.ts'
 import { replayKey } from './ordered-envelopes.ts'
 import { OrderingMetrics } from './ordering-metrics.ts'
 
@@ -37,6 +37,8 @@ export interface OrderingStatus {
   readonly halted: { readonly code: string; readonly message: string } | undefined
   /** Describes a damaged block that the node has read. */
   readonly damage: string | undefined
+  /** Whether the channel accepts only the config updates of a migration. */
+  readonly isMaintenance: boolean
   /** Why this running orderer cannot order at the moment, for example because there is no leader or the log is unreachable. */
   readonly notReadyReason: string | undefined
   readonly consensus: Readonly<Record<string, unknown>>
@@ -228,6 +230,7 @@ export class OrderingHost {
       inFlight: { envelopes: this.inFlight.count, bytes: this.inFlight.bytes },
       halted: halted && { code: halted instanceof HeddleError ? halted.code : halted.name, message: halted.message },
       damage: this.store.damage,
+      isMaintenance: config.ordering.maintenance,
       notReadyReason: halted === undefined ? (this.service.notReadyReason ?? this.support.signerProblem) : undefined,
       consensus: this.service.status(),
     }

@@ -37,6 +37,7 @@ function monitored() {
     status: () => ({ peers: [], authorities: [], orderers: [orderer()] }) as unknown as NetworkStatus,
     starting: () => undefined,
     peerChannels: () => [channel],
+    observers: () => [],
     certificates: () => [{ node: 'peer', kind: 'tls', notAfter: world.notAfter }],
   })
   monitor.start()

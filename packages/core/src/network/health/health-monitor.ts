@@ -1,3 +1,5 @@
+import type { ChannelObserver } from '../../node/status/channel-observer.ts'
+import type { ChannelStatus } from '../../node/status/channel-status.ts'
 import type { CertificateExpiry } from '../../pki/certificate-renewal.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { DeliverEndpoint } from '../../ports/dissemination.ts'
@@ -5,7 +7,7 @@ import type { Environment } from '../../ports/environment.ts'
 import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '../limits.ts'
 import type { NetworkStatus } from '../network.ts'
 import { OrdererProbe } from './orderer-probe.ts'
-import { certificateProblems, type Problem, type ProblemKind, statusProblems } from './problems.ts'
+import { certificateProblems, observedProblems, type Problem, type ProblemKind, statusProblems } from './problems.ts'
 
 /** A channel of a running peer. The object changes when the peer restarts. */
 export interface ProbedChannel {
@@ -14,11 +16,15 @@ export interface ProbedChannel {
   orderers(): readonly DeliverEndpoint[]
 }
 
+type Observer = Pick<ChannelObserver, 'node' | 'channel' | 'status'>
+
 export interface HealthMonitorDeps extends Pick<Environment, 'clock' | 'logger' | 'metrics'> {
   status(): NetworkStatus
   /** What the process is doing to start the network; undefined once it has. */
   starting(): string | undefined
   peerChannels(): readonly ProbedChannel[]
+  /** Returns the observers of all channels of the running nodes. */
+  observers(): readonly Observer[]
   certificates(): readonly CertificateExpiry[]
 }
 
@@ -29,6 +35,9 @@ export interface HealthMonitorDeps extends Pick<Environment, 'clock' | 'logger' 
 const LOGGED: Partial<Record<ProblemKind, { readonly afterMs: number; readonly message: string }>> = {
   cannot_order: { afterMs: 10_000, message: 'orderer cannot order transactions; the channel may have lost its quorum' },
   no_orderer: { afterMs: 0, message: 'peer cannot reach any orderer; it cannot submit transactions and its ledger may be stale' },
+  diverged: { afterMs: 0, message: 'node has another chain or commit hash than the other nodes' },
+  stalled: { afterMs: 0, message: 'node lacks blocks and does not get them' },
+  not_consenter: { afterMs: 10_000, message: 'orderer is a consenter in the channel config, but takes no part in consensus' },
   certificate_expired: { afterMs: 0, message: 'certificate has expired and is rejected by others; renew it' },
 }
 
@@ -44,6 +53,8 @@ export class HealthMonitor {
   private readonly deps: HealthMonitorDeps
   private readonly open = new Map<string, OpenProblem>()
   private readonly probes = new Map<ProbedChannel, OrdererProbe>()
+  /** The latest result of each observer. */
+  private readonly assessments = new WeakMap<Observer, ChannelStatus>()
   private timer: Timer | undefined
   private isStopped = false
 
@@ -56,6 +67,7 @@ export class HealthMonitor {
     this.timer = this.deps.clock.setTimer(HEALTH_CHECK_INTERVAL_MS, () => {
       try {
         this.probe()
+        for (const observer of this.deps.observers()) void this.assess(observer)
         this.check()
       } catch (err) {
         this.deps.logger.error({ err }, 'health check failed')
@@ -75,13 +87,40 @@ export class HealthMonitor {
   check(): readonly Problem[] {
     const { status, certificates, clock } = this.deps
     const network = status()
-    const problems = [...statusProblems(network), ...certificateProblems(certificates(), clock.now()), ...this.cutOff()]
+    const observed = this.deps.observers().flatMap((observer) => this.assessments.get(observer) ?? [])
+    const problems = [
+      ...statusProblems(network),
+      ...certificateProblems(certificates(), clock.now()),
+      ...this.cutOff(),
+      ...observed.flatMap(observedProblems),
+    ]
     const activity = this.deps.starting()
     if (activity !== undefined) problems.push({ kind: 'starting', node: network.name, reason: `${network.name} is ${activity}` })
     const current = new Map(problems.map((problem) => [`${problem.kind} ${problem.node} ${problem.channel}`, problem]))
     for (const [key, open] of this.open) if (!current.has(key)) this.resolve(key, open)
     for (const [key, problem] of current) this.report(key, problem)
     return problems
+  }
+
+  private async assess(observer: Observer): Promise<void> {
+    const { node, channel } = observer
+    const { metrics, logger } = this.deps
+    try {
+      const status = await observer.status()
+      // The requests of a node that is stopping fail, which says nothing about the channel.
+      if (this.isStopped || !this.deps.observers().includes(observer)) return
+      this.assessments.set(observer, status)
+      const canCommit = '1 if the channel can commit transactions as far as the node can tell, and 0 if not.'
+      metrics.gauge('heddle_channel_can_commit', canCommit, { node, channel }).set(Number(status.canCommit))
+      const diverged = status.nodes.filter(({ chain }) => chain?.result === 'other-block' || chain?.result === 'other-commit')
+      for (const evidence of ['trusted', 'claimed']) {
+        const help = 'The nodes that have another block or commit hash than this node.'
+        const count = diverged.filter(({ isClaim }) => isClaim === (evidence === 'claimed')).length
+        metrics.gauge('heddle_channel_diverged_nodes', help, { node, channel, evidence }).set(count)
+      }
+    } catch (err) {
+      if (!this.isStopped) logger.error({ err, node, channel }, 'failed to assess a channel')
+    }
   }
 
   private probe(): void {

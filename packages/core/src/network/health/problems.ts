@@ -1,3 +1,5 @@
+import type { ChannelStatus } from '../../node/status/channel-status.ts'
+import { maintenanceRemedy } from '../../node/status/remedies.ts'
 import type { CertificateExpiry } from '../../pki/certificate-renewal.ts'
 import type { NetworkStatus } from '../network.ts'
 
@@ -8,7 +10,11 @@ export const PROBLEM_KINDS = [
   'stopped',
   'starting',
   'backend_unavailable',
+  'maintenance',
   'cannot_order',
+  'not_consenter',
+  'diverged',
+  'stalled',
   'catching_up',
   'no_orderer',
   'block_damaged',
@@ -44,7 +50,14 @@ export function statusProblems({ peers, orderers, authorities }: NetworkStatus):
     if (starting !== undefined) found.push({ kind: 'starting', node, reason: `${node} is ${starting}` })
     else if (!running) found.push({ kind: 'stopped', node, reason: `${node} is not running` })
     if (notReadyReason !== undefined) found.push({ kind: 'backend_unavailable', node, reason: notReadyReason })
-    for (const { channel, halted, damage } of channels) {
+    for (const { channel, halted, damage, isMaintenance } of channels) {
+      if (isMaintenance)
+        found.push({
+          kind: 'maintenance',
+          node,
+          channel,
+          reason: `channel ${channel} is in maintenance mode; ${maintenanceRemedy(channel)}`,
+        })
       if (halted !== undefined)
         found.push({ kind: 'halted', node, channel, reason: `channel ${channel} halted: ${halted.message}` })
       if (damage !== undefined)
@@ -52,6 +65,16 @@ export function statusProblems({ peers, orderers, authorities }: NetworkStatus):
     }
   }
   return found
+}
+
+/** Returns the problems of a node that only its assessment of a channel reveals. */
+export function observedProblems({ channel, observer, ownFindings }: ChannelStatus): Problem[] {
+  return ownFindings.map(({ kind, problem, remedy }) => ({
+    kind,
+    node: observer!,
+    channel,
+    reason: `channel ${channel}: ${problem}; ${remedy}`,
+  }))
 }
 
 /** Returns a problem for each certificate that has expired at `now`, in milliseconds since 1970. */

@@ -13,9 +13,9 @@ import type { Block } from '../../model/block.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Membership, Signer } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
+import type { ChannelStatus } from '../status/channel-status.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
 import { checkStaysInSandbox } from './chaincode/recorded-settings.ts'
-import type { ChannelNode } from './service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
 /** What requests without a channel need from the peer. */
@@ -28,8 +28,8 @@ export interface PeerAdministration {
   joinBySnapshot(folder: string, options: JoinBySnapshotOptions): Promise<SnapshotInfo>
   /** Like `joinBySnapshot`, but a long join continues in the background, where a failure is logged. */
   startJoinBySnapshot(folder: string): Promise<void>
-  /** Asks the nodes of a channel for their state. */
-  nodes(channel: string): Promise<readonly ChannelNode[]>
+  /** Finds out whether a channel can commit and its nodes agree. */
+  status(channel: string): Promise<ChannelStatus>
   /** Returns the join by snapshot that is in progress. */
   joining(): { readonly folder: string; readonly progress: SnapshotProgress | undefined } | undefined
 }
@@ -57,7 +57,7 @@ export function endorserOptions(
         () => packageReferences(all(), mspId),
         (approval) => checkStaysInSandbox(disk, registry, approval),
       ),
-      new LedgerChaincode(channel, (name) => administration.nodes(name)),
+      new LedgerChaincode(channel, (name) => administration.status(name)),
       new StateChaincode(channel),
       new ConfigChaincode({
         all,

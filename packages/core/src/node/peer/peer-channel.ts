@@ -33,6 +33,8 @@ export interface PeerChannelStatus {
   readonly halted: { readonly code: string; readonly message: string } | undefined
   /** Describes a damaged block that the node has read. */
   readonly damage: string | undefined
+  /** Whether the peer's config has the channel in maintenance mode. Orderers may not send it that config. */
+  readonly isMaintenance: boolean
 }
 
 export const PeerChannelToken = coreToken<PeerChannel>('PeerChannel')
@@ -122,6 +124,7 @@ export class PeerChannel {
       catchingUp: catchUpTarget === undefined ? undefined : { ordered: catchUpTarget },
       halted: failure === undefined ? undefined : { code: failure.code ?? 'UNKNOWN', message: failure.message },
       damage: this.blockStore.damage,
+      isMaintenance: committer.config.ordering.maintenance,
     }
   }
 

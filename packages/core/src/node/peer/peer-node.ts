@@ -13,7 +13,7 @@ import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import type { EndorserEndpoint } from '../directory.ts'
 import { notRunning } from '../errors.ts'
 import { type PeerState, type PublicEndpoint, signedPeerState } from '../peer-state.ts'
-import { reportedProblem } from '../reported-problem.ts'
+import { reportedProblem } from '../status/node-progress.ts'
 import type { PeerChannel } from './peer-channel.ts'
 
 interface CachedState {
@@ -147,9 +147,14 @@ export class PeerNode {
   /** Returns the peer's signed state on a channel; undefined if it is not running or has not joined. */
   async state(channel: string): Promise<PeerState | undefined> {
     const state = await this.signedState(channel)
+    const problem = this.problem(channel)
+    return state === undefined || problem === '' ? state : { ...state, problem }
+  }
+
+  /** Returns what the peer tells other members about its worst problem on a channel; empty if it has none. */
+  problem(channel: string): string {
     const joined = this.joined.get(channel)
-    const problem = joined && reportedProblem(joined.status())
-    return state === undefined || problem === undefined ? state : { ...state, problem }
+    return joined === undefined ? '' : reportedProblem(joined.status(), this.retrier.isOutage)
   }
 
   private async signedState(channel: string): Promise<PeerState | undefined> {

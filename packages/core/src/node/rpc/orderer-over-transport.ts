@@ -4,56 +4,27 @@ import { Block } from '../../model/block.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeddleError } from '../../model/errors.ts'
 import { SeekBehavior, SeekContentType, SeekInfo } from '../../model/messages/orderer.ts'
-import { bool, bytes as bytesField, string, uint64 } from '../../model/protobuf/field.ts'
-import { message } from '../../model/protobuf/message.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import type { Ordered } from '../../ports/ordering-service.ts'
 import type { Transport } from '../../ports/transport.ts'
 import { NodeError } from '../errors.ts'
-import { reportedProblem } from '../reported-problem.ts'
 import { Broadcaster, serveEnvelopes } from './broadcaster.ts'
 import { Reachability } from './reachability.ts'
 
 const BROADCAST = 'broadcast'
 const DELIVER = 'deliver'
-const PROGRESS = 'orderer-progress'
-
-/** How far an orderer is on a channel. */
-export interface OrdererProgress {
-  readonly height: number
-  readonly isLeader: boolean
-  /** Its current serialized identity. */
-  readonly identity: Uint8Array
-  /** Its worst problem, in a few words. Empty if it has none. */
-  readonly problem: string
-}
-
-const Progress = message('heddle.OrdererProgress', {
-  height: uint64(1),
-  isLeader: bool(2),
-  identity: bytesField(3),
-  problem: string(4),
-})
-
-/** An ordering plugin that has a leader reports `role: 'leader'` in the status of that node. */
-export function ordererProgress(host: OrderingHost, identity: Uint8Array): OrdererProgress {
-  const status = host.status()
-  return { height: status.height, isLeader: status.consensus.role === 'leader', identity, problem: reportedProblem(status) ?? '' }
-}
 
 /**
  * Serves a channel's broadcast requests from remote nodes, and responds when the envelopes are durably ordered. As for
  * any client, authorization is based on the envelope's signature. The ordering host serves `deliver` itself.
  */
-export function serveBroadcast(transport: Transport, host: OrderingHost, identity: () => Uint8Array): void {
+export function serveBroadcast(transport: Transport, host: OrderingHost): void {
   serveEnvelopes(transport, BROADCAST, host.channel, (envelope) => host.broadcast(envelope))
-  transport.onRequest(PROGRESS, host.channel, async () => Progress.encode(ordererProgress(host, identity())))
 }
 
 export function withdrawBroadcast(transport: Transport, channel: string): void {
   transport.withdraw(BROADCAST, channel)
-  transport.withdraw(PROGRESS, channel)
 }
 
 /** The dependencies of {@link RemoteOrderer}. */
@@ -131,13 +102,6 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
     })
     const blocks = via().stream({ to: node, service: DELIVER, channel }, seek, signal, onUnresponsive)
     for await (const bytes of blocks) yield Block.decode(bytes)
-  }
-
-  /** @throws TransportError if the orderer is unreachable, or too old to know this request */
-  async progress(signal: AbortSignal): Promise<OrdererProgress> {
-    const { node, channel, via } = this.deps
-    const progress = Progress.decode(await via().request({ to: node, service: PROGRESS, channel }, new Uint8Array(0), signal))
-    return { ...progress, height: Number(progress.height) }
   }
 
   /** Returns the orderer's height, which it reports in the error for a block that cannot exist. */

@@ -14,11 +14,12 @@ const NUMBER = /^\d{1,20}$/
 const ADDITIONS: ReadonlyMap<string, string> = new Map([
   ['GetMissingPrivateData', 'GetChainInfo'],
   ['GetChannelNodes', 'GetChainInfo'],
+  ['GetChannelStatus', 'GetChainInfo'],
   ['ExplainTransaction', 'GetTransactionByID'],
 ])
 
 /** The functions that load no block. GetChainInfo loads the last one. */
-const WITHOUT_BLOCK: ReadonlySet<string> = new Set(['GetMissingPrivateData', 'GetChannelNodes'])
+const WITHOUT_BLOCK: ReadonlySet<string> = new Set(['GetMissingPrivateData', 'GetChannelNodes', 'GetChannelStatus'])
 
 type Query = (blocks: EndorserBlocks, argument: Uint8Array, channel: EndorserChannel) => Promise<Uint8Array | undefined>
 
@@ -39,12 +40,15 @@ export class LedgerChaincode implements SystemChaincode {
   private readonly channel: (name: string) => EndorserChannel | undefined
   private readonly queries: ReadonlyMap<string, Query>
 
-  /** @param nodes returns the state of a channel's nodes as JSON data */
-  constructor(channel: (name: string) => EndorserChannel | undefined, nodes?: (channel: string) => Promise<readonly object[]>) {
+  /** @param status returns the status of a channel as JSON data */
+  constructor(
+    channel: (name: string) => EndorserChannel | undefined,
+    status?: (channel: string) => Promise<{ readonly nodes: object }>,
+  ) {
     this.channel = channel
-    this.queries = new Map(QUERIES).set('GetChannelNodes', async (_blocks, _argument, { name }) =>
-      json((await nodes?.(name)) ?? []),
-    )
+    this.queries = new Map(QUERIES)
+      .set('GetChannelStatus', async (_blocks, _argument, { name }) => json((await status?.(name)) ?? {}))
+      .set('GetChannelNodes', async (_blocks, _argument, { name }) => json((await status?.(name))?.nodes ?? []))
   }
 
   isBulkRead([name = NONE]: readonly Uint8Array[]): boolean {

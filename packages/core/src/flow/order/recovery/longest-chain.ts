@@ -3,6 +3,7 @@ import { withTimeout } from '../../../concurrency/with-timeout.ts'
 import type { BlockStore } from '../../../ports/block-store.ts'
 import type { Environment } from '../../../ports/environment.ts'
 import type { IdentityProvider } from '../../../ports/identity.ts'
+import { type Finding, probeChain } from '../../deliver/probe-chain.ts'
 import type { CatchUp } from '../catch-up.ts'
 import { OrderError } from '../errors.ts'
 import {
@@ -13,7 +14,6 @@ import {
   RECOVERY_WARNING_INTERVAL_MS,
 } from '../limits.ts'
 import type { OrderedChain } from '../ordered-chain.ts'
-import { type Finding, probeChain } from './probe-chain.ts'
 
 export interface LongestChainDeps {
   readonly channel: string

@@ -2,6 +2,7 @@ import type { GatewayConnection } from '../../../client/connection.ts'
 import type { Gateway } from '../../../client/gateway.ts'
 import type { ClientIdentity } from '../../../client/options.ts'
 import type { Environment } from '../../../ports/environment.ts'
+import type { ChannelNode, ChannelStatus } from '../../status/channel-status.ts'
 import type { LedgerReader } from '../ledger-reader.ts'
 
 /** An administrator or client whose key is available in this process. */
@@ -9,21 +10,6 @@ export interface LocalUser extends ClientIdentity {
   readonly name: string
   readonly organization: string
   readonly role: 'admin' | 'client'
-}
-
-/** A peer or orderer of a channel, as another node sees it. */
-export interface ChannelNode {
-  readonly name: string
-  readonly mspId: string
-  readonly role: 'peer' | 'orderer'
-  /** The number of blocks that the node has. Undefined if it is stopped or does not respond. */
-  readonly height: number | undefined
-  /** Whether an orderer reports that it leads the consensus. */
-  readonly isLeader: boolean
-  /** When its enrollment certificate expires, in milliseconds since 1970. Undefined if it reports none that the channel accepts. */
-  readonly expiresAt: number | undefined
-  /** The worst problem that the node reports, in a few words, such as `cannot order`. */
-  readonly problem: string | undefined
 }
 
 /** What a peer offers to code that serves its ledgers, whether that is a service plugin or a part of the application. */
@@ -44,6 +30,12 @@ export interface PeerHost {
   isAdministrator(identity: Uint8Array): boolean
   /** Returns the MSP IDs that accept a PEM certificate, among the organizations in this process's configuration. A channel may have others. */
   mspIdsOf(certificate: string): readonly string[]
-  /** Asks the peers and orderers of a channel for their heights. It waits at most two seconds for a node in another process. */
+  /**
+   * Finds out whether a channel can commit and its nodes agree. It waits at most two seconds for other nodes.
+   *
+   * @throws NodeError NODE_STOPPED if the peer does not serve the channel now
+   */
+  status(channel: string): Promise<ChannelStatus>
+  /** Returns the nodes of `status`. */
   nodes(channel: string): Promise<readonly ChannelNode[]>
 }

@@ -1,22 +1,23 @@
-// Compares the chain of another node with this orderer's. The node may be hostile, so it is believed only as far as its blocks verify.
+// Compares the chain of another node with this node's. The node may be hostile, so it is believed only as far as its blocks verify.
 
-import { checkBlockSignatures, checkData } from '../../../channel/block/block-acceptance.ts'
-import { lastConfigOf } from '../../../channel/block/block-metadata.ts'
-import { BlockRefused } from '../../../channel/block/errors.ts'
-import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
-import { channelConfigFromBlock } from '../../../channel/config/load-config.ts'
-import { Block } from '../../../model/block.ts'
-import { HeddleError } from '../../../model/errors.ts'
-import { SeekBehavior, SeekContentType, SeekInfo } from '../../../model/messages/orderer.ts'
-import { DecodeError } from '../../../model/protobuf/errors.ts'
-import type { BlockStore } from '../../../ports/block-store.ts'
-import type { IdentityProvider } from '../../../ports/identity.ts'
-import type { Tip } from '../../../ports/ordering-service.ts'
-import type { Transport } from '../../../ports/transport.ts'
+import { checkBlockSignatures, checkData } from '../../channel/block/block-acceptance.ts'
+import { lastConfigOf } from '../../channel/block/block-metadata.ts'
+import { BlockRefused } from '../../channel/block/errors.ts'
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { Block } from '../../model/block.ts'
+import { HeddleError } from '../../model/errors.ts'
+import { SeekBehavior, SeekContentType, SeekInfo } from '../../model/messages/orderer.ts'
+import { DecodeError } from '../../model/protobuf/errors.ts'
+import type { BlockStore } from '../../ports/block-store.ts'
+import type { IdentityProvider } from '../../ports/identity.ts'
+import type { Tip } from '../../ports/ordering-service.ts'
+import type { Transport } from '../../ports/transport.ts'
+import { commitHashIn } from '../commit/commit-hash.ts'
 
 /**
  * What a node has shown of its chain:
- * - `agrees`: it has no block that this orderer lacks.
+ * - `agrees`: it has no block that this node lacks.
  * - `ahead`: it has proved `block`, which is beyond the tip. With `isPruned`, it no longer has the block after the tip.
  * - `contradicts`: it has proved that the orderers signed another block with the number `block`.
  * - `silent`: it does not answer, or its answer proves nothing.
@@ -30,8 +31,8 @@ export interface ChainProbeDeps {
   readonly channel: string
   readonly transport: Transport
   readonly provider: IdentityProvider
-  readonly store: BlockStore
-  readonly tip: Tip
+  readonly store: Pick<BlockStore, 'get'>
+  readonly tip: Pick<Tip, 'number' | 'headerHash'>
   readonly config: ChannelConfig
 }
 
@@ -47,10 +48,29 @@ class NoAnswer extends Error {}
  * @throws if this node cannot read its own blocks
  */
 export async function probeChain(deps: ChainProbeDeps, node: string, signal: AbortSignal): Promise<Finding> {
+  return (await unlessSilent(new ChainProbe(deps, node, signal).run())) ?? SILENT
+}
+
+/**
+ * Returns the first block, up to `last`, after which a peer shows another commit hash than this one. Nothing proves such a hash.
+ * Undefined if they are equal or the peer does not answer.
+ *
+ * @throws if this node cannot read its own blocks
+ */
+export function probeCommitHashes(
+  deps: ChainProbeDeps,
+  node: string,
+  last: number,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  return unlessSilent(new ChainProbe(deps, node, signal).firstOtherCommit(last))
+}
+
+async function unlessSilent<T>(probe: Promise<T>): Promise<T | undefined> {
   try {
-    return await new ChainProbe(deps, node, signal).run()
+    return await probe
   } catch (error) {
-    if (error instanceof NoAnswer || error instanceof BlockRefused || error instanceof DecodeError) return SILENT
+    if (error instanceof NoAnswer || error instanceof BlockRefused || error instanceof DecodeError) return undefined
     throw error
   }
 }
@@ -82,15 +102,29 @@ class ChainProbe {
     return { kind: 'ahead', block: last.number, isPruned: false }
   }
 
-  /** Bisects the chains. If the node has pruned the block at which they part, the result is a later one. */
-  private async firstDifference(differing: Block): Promise<Finding> {
+  async firstOtherCommit(last: number): Promise<number | undefined> {
+    const differs = async (block: Block): Promise<boolean> => {
+      const [theirs, ours] = [commitHashIn(block), commitHashIn(await this.own(block.number))]
+      return theirs.length > 0 && ours.length > 0 && Buffer.compare(theirs, ours) !== 0
+    }
+    const block = await this.header(last)
+    return typeof block !== 'string' && (await differs(block)) ? (await this.bisect(block, differs)).number : undefined
+  }
+
+  /** Returns the node's first block that differs. If either side has pruned that one, the result is a later one. */
+  private async bisect(differing: Block, differs: (block: Block) => Promise<boolean>): Promise<Block> {
     let first = differing
     for (let same = 0; first.number > same + 1; ) {
       const middle = Math.floor((same + first.number) / 2)
       const block = await this.header(middle)
-      if (typeof block !== 'string' && (await this.differs(block))) first = block
+      if (typeof block !== 'string' && (await unlessSilent(differs(block))) === true) first = block
       else same = middle
     }
+    return first
+  }
+
+  private async firstDifference(differing: Block): Promise<Finding> {
+    const first = await this.bisect(differing, (block) => this.differs(block))
     // The genesis block has no signature.
     if (first.number === 0) return SILENT
     await this.verify(first)

@@ -1,0 +1,174 @@
+// The one judgment of a channel, which `heddle status`, the probes, the metrics and the explorer all show.
+
+import { isFarBehind } from '../far-behind.ts'
+import type { ChannelFinding, ChannelNode, ChannelObservation, ChannelStatus, FindingKind } from './channel-status.ts'
+import { REPORTED_PROBLEMS } from './node-progress.ts'
+import { divergenceRemedy, remedyFor } from './remedies.ts'
+
+type Finding = Omit<ChannelFinding, 'nodes'>
+
+/** The problems that leave a node able to order or commit. */
+const HARMLESS: ReadonlySet<FindingKind | undefined> = new Set([undefined, 'block_damaged'])
+
+/**
+ * Judges what a node has observed.
+ *
+ * @param now in milliseconds since 1970, for the certificates
+ */
+export function assessChannel(observation: ChannelObservation, now: number): ChannelStatus {
+  const { channel, observer, bft } = observation
+  const nodes = observation.nodes.toSorted(
+    (a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name, 'en', { numeric: true }),
+  )
+  const height = believedHeight(observation)
+  const found = new Map(nodes.map((node) => [node, findingOf(node, observation, height, now)]))
+  const works = (node: ChannelNode): boolean => HARMLESS.has(found.get(node)?.kind)
+  const peers = nodes.filter(({ role, height }) => role === 'peer' && height !== undefined)
+  const consenters = nodes.filter(orders)
+  const lostBlocks = orderersBehind(observation)
+  const hasQuorum = consenters.filter(works).length >= (bft?.quorum ?? 1)
+  const findings = [...grouped(found), ...lostBlocks]
+  if (!hasQuorum && findings.length === 0) findings.push(noConsenter(channel, nodes))
+  return {
+    channel,
+    observer,
+    height,
+    // An orderer need not be able to reach any peer.
+    canCommit: hasQuorum && lostBlocks.length === 0 && (peers.length === 0 || peers.some(works)),
+    nodesAgree: !nodes.some(differs),
+    nodes: nodes.map((node) => ({
+      ...node,
+      behind: node.height === undefined ? undefined : Math.max(0, height - node.height),
+      problem: found.get(node)?.problem,
+      isClaim: found.get(node)?.isClaim ?? false,
+    })),
+    findings,
+    ownFindings: ownFindings(observation, found),
+  }
+}
+
+/** Returns the greatest height that the observer's organization has, or that more consenters report than may lie. */
+export function believedHeight({ nodes, mspId, bft }: ChannelObservation): number {
+  const heights = (of: (node: ChannelNode) => boolean): number[] =>
+    nodes.flatMap((node) => (of(node) && !differs(node) ? (node.height ?? []) : [])).sort((a, b) => b - a)
+  return Math.max(heights((node) => node.mspId === mspId)[0] ?? 0, heights(orders)[bft?.faults ?? 0] ?? 0)
+}
+
+/** Whether a node takes part in consensus. A follower cannot make itself one by saying so, if the config names the consenters. */
+function orders({ role, isFollower, isConsenter }: ChannelNode): boolean {
+  return role === 'orderer' && isFollower !== true && isConsenter !== false
+}
+
+function differs({ chain }: ChannelNode): boolean {
+  return chain?.result === 'other-block' || chain?.result === 'other-commit'
+}
+
+function selfOf({ nodes, observer }: ChannelObservation): ChannelNode | undefined {
+  return nodes.find(({ name }) => name === observer)
+}
+
+/** Returns the worst problem of a node. */
+function findingOf(node: ChannelNode, observation: ChannelObservation, height: number, now: number): Finding | undefined {
+  const { channel, mspId, nodes } = observation
+  const isForeign = node.mspId !== mspId
+  const finding = (kind: Exclude<FindingKind, 'diverged'>, problem: string, isClaim = isForeign): Finding => ({
+    kind,
+    problem,
+    remedy: remedyFor(kind, channel, node),
+    isClaim,
+  })
+  const { chain, problem, expiresAt } = node
+  if (node.height === undefined) return finding('no_response', 'no response', false)
+  if (chain !== undefined && 'isProved' in chain) {
+    const what = chain.result === 'other-block' ? 'another chain' : 'another commit hash'
+    return {
+      kind: 'diverged',
+      problem: chain.block === undefined ? what : `${what} from block ${chain.block} on`,
+      remedy: divergenceRemedy(channel, selfOf(observation), node),
+      isClaim: isForeign && !chain.isProved,
+    }
+  }
+  if (expiresAt !== undefined && expiresAt < now) return finding('certificate_expired', 'certificate expired')
+  if (problem !== undefined) return finding(reportedKind(problem), problem)
+  if (node.isConsenter === true && node.isFollower === true) return finding('not_consenter', 'not a consenter')
+  // Orderers send no blocks to peers during maintenance.
+  const isCutOff = node.role === 'peer' && nodes.some((each) => orders(each) && each.problem === REPORTED_PROBLEMS.maintenance)
+  if (node.isStalled === true && !isCutOff) return finding('stalled', 'stalled')
+  return isFarBehind(node.height, height) ? finding('catching_up', 'far behind') : undefined
+}
+
+function reportedKind(problem: string): keyof typeof REPORTED_PROBLEMS | 'other' {
+  const kinds = Object.keys(REPORTED_PROBLEMS) as (keyof typeof REPORTED_PROBLEMS)[]
+  return kinds.find((kind) => problem.startsWith(REPORTED_PROBLEMS[kind])) ?? 'other'
+}
+
+/** Joins the nodes that have the same problem. */
+function grouped(found: ReadonlyMap<ChannelNode, Finding | undefined>): ChannelFinding[] {
+  const all = [...found].flatMap(([{ name }, finding]) => (finding === undefined ? [] : { name, finding }))
+  return [...Map.groupBy(all, ({ finding }) => `${finding.problem}\n${finding.remedy}`).values()].map((same) => ({
+    ...same[0]!.finding,
+    nodes: same.map(({ name }) => name),
+    isClaim: same.every(({ finding }) => finding.isClaim),
+  }))
+}
+
+/** A peer gets only blocks that a consenter has stored, and it reads its own height before it asks them for theirs. */
+function orderersBehind(observation: ChannelObservation): ChannelFinding[] {
+  const { channel, nodes, mspId } = observation
+  const self = selfOf(observation)
+  const orderers = nodes.filter((node) => orders(node))
+  if (self?.role !== 'peer' || orderers.length === 0) return []
+  // One that reports a problem may be fetching the blocks already.
+  const lacks = (node: ChannelNode): boolean =>
+    node.height !== undefined && node.height < self.height! && node.problem === undefined && !differs(node)
+  if (!orderers.every(lacks)) return []
+  return [
+    {
+      kind: 'orderers_behind',
+      nodes: orderers.map(({ name }) => name),
+      problem: `fewer blocks than ${self.name}`,
+      remedy: remedyFor('orderers_behind', channel, self),
+      isClaim: orderers.every((node) => node.mspId !== mspId),
+    },
+  ]
+}
+
+function noConsenter(channel: string, nodes: readonly ChannelNode[]): ChannelFinding {
+  const orderers = nodes.filter(({ role }) => role === 'orderer')
+  return {
+    kind: 'not_consenter',
+    nodes: orderers.map(({ name }) => name),
+    problem: 'too few take part in consensus',
+    remedy: remedyFor('not_consenter', channel, orderers[0] ?? nodes[0]!),
+    isClaim: false,
+  }
+}
+
+function ownFindings(
+  observation: ChannelObservation,
+  found: ReadonlyMap<ChannelNode, Finding | undefined>,
+): ChannelStatus['ownFindings'] {
+  const self = selfOf(observation)
+  if (self === undefined) return []
+  const { nodes } = observation
+  const own = found.get(self)
+  const findings: ChannelStatus['ownFindings'][number][] = []
+  if (own?.kind === 'not_consenter' || (own?.kind === 'stalled' && nodes.some(({ chain }) => chain?.result === 'longer')))
+    findings.push({ kind: own.kind, problem: own.problem, remedy: own.remedy })
+  const other = nodes.find((node) => differs(node) && !found.get(node)!.isClaim && standsAlone(self, node, nodes))
+  if (other === undefined) return findings
+  const { problem, remedy } = found.get(other)!
+  return [...findings, { kind: 'diverged', problem: `${other.name} has ${problem}`, remedy }]
+}
+
+/**
+ * Whether the observer is the one that cannot go on, after it has found a difference. A peer can while a consenter has its chain, an orderer
+ * while a peer has, and a peer's results stand while another peer has them. One stray node therefore takes no other out of service.
+ */
+function standsAlone(self: ChannelNode, { chain }: ChannelNode, nodes: readonly ChannelNode[]): boolean {
+  const block = (chain !== undefined && 'block' in chain ? chain.block : undefined) ?? 0
+  const needsConsenter = self.role === 'peer' && chain?.result === 'other-block'
+  const canConfirm = (node: ChannelNode): boolean => node !== self && (needsConsenter ? orders(node) : node.role === 'peer')
+  const witnesses = nodes.filter((node) => canConfirm(node) && node.chain !== undefined && node.height! > block)
+  return witnesses.length > 0 && witnesses.every(differs)
+}

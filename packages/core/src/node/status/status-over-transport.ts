@@ -1,0 +1,58 @@
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { withTimeout } from '../../concurrency/with-timeout.ts'
+import { HeddleError } from '../../model/errors.ts'
+import type { Environment } from '../../ports/environment.ts'
+import type { Transport } from '../../ports/transport.ts'
+import { OBSERVATION_TIMEOUT_MS } from '../limits.ts'
+import type { NetworkDirectory } from '../network-directory.ts'
+import { assessChannel } from './assess-channel.ts'
+import { type ChannelObserver, nodeDescriber, observationOf } from './channel-observer.ts'
+import type { ChannelStatus } from './channel-status.ts'
+import { askProgress } from './node-progress.ts'
+
+const SERVICE = 'channel-status'
+
+/** Lets an orderer's own organization, which may have no peer to ask, get its view. Returns the function that ends that. */
+export function serveStatus(transport: Transport, observer: ChannelObserver): () => void {
+  transport.onRequest(SERVICE, observer.channel, async () => Buffer.from(JSON.stringify(await observer.status())))
+  return () => transport.withdraw(SERVICE, observer.channel)
+}
+
+export interface OrdererStatusRequest extends Pick<Environment, 'clock' | 'transport'> {
+  readonly directory: NetworkDirectory
+  readonly config: ChannelConfig
+  /** The caller's organization. Only its orderers are asked for their view. */
+  readonly mspId: string
+}
+
+/** Returns the view of one of the caller's orderers. If none has one, it asks each orderer for its progress, and compares no chains. */
+export async function statusFromOrderers(request: OrdererStatusRequest): Promise<ChannelStatus> {
+  const { clock, transport, directory, config, mspId } = request
+  const { channel } = config
+  const orUndefined = <T>(timeoutMs: number, ask: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
+    withTimeout(clock, timeoutMs, ask, { hold: true }).catch((error: unknown) => {
+      if (!(error instanceof HeddleError)) throw error
+      return undefined
+    })
+  const orderers = directory.orderers(channel)
+  const view = async (to: string, signal: AbortSignal): Promise<ChannelStatus> =>
+    JSON.parse(Buffer.from(await transport.request({ to, service: SERVICE, channel }, new Uint8Array(0), signal)).toString())
+  const own = orderers.filter((each) => each.mspId === mspId)
+  const found = await withTimeout(
+    clock,
+    2 * OBSERVATION_TIMEOUT_MS,
+    (signal) => Promise.any(own.map(({ name }) => view(name, signal))).catch(() => undefined),
+    { hold: true },
+  )
+  if (found !== undefined) return found
+  const describe = nodeDescriber(directory, config)
+  const nodes = await Promise.all(
+    orderers.map(async (node) =>
+      describe(
+        node,
+        await orUndefined(OBSERVATION_TIMEOUT_MS, (signal) => askProgress(transport, { to: node.name, channel }, signal)),
+      ),
+    ),
+  )
+  return assessChannel(observationOf(config, undefined, mspId, nodes), clock.now())
+}
