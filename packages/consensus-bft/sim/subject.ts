@@ -14,7 +14,9 @@ interface Status {
 }
 
 function statusOf({ host, state }: SimNode): Status | undefined {
-  return state === 'up' ? (host?.status().consensus as Status | undefined) : undefined
+  const status = state === 'up' ? host?.status().consensus : undefined
+  // While the host recovers the chain, the plugin has not started and has no status.
+  return status !== undefined && 'buffered' in status ? (status as unknown as Status) : undefined
 }
 
 /** BFT ordering under simulation: four, five or seven nodes. */

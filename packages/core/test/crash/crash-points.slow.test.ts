@@ -123,6 +123,11 @@ function stopped(node: string): (outcome: Outcome) => void {
       expect(startError, trap.hit).toBeInstanceOf(HeddleError)
       return
     }
+    // The data is durable before its mark is written, and the next sync writes the mark again.
+    if (trap.hit!.endsWith('.durable') && machines.halted(node) === undefined) {
+      expect(failed, trap.hit).toEqual([])
+      return
+    }
     expect(machines.halted(node)?.code, trap.hit).toBe(node === ORDERER ? 'LEDGER_WRITE_FAILED' : 'PEER_CHANNEL_HALTED')
     for (const { error } of failed) expect(error, trap.hit).toBeInstanceOf(HeddleError)
   }
