@@ -30,7 +30,7 @@ export interface RenewableNode {
 
 const NO_SIGNER = 'a Signer override holds its key; replace the certificate in its MSP folder and in that signer'
 const NO_CA_SERVICE =
-  'its organization has no CA service; prepare the network again and copy the folder of the node to this machine'
+  'the CA of its organization is not on this machine and has no service; run `heddle node prepare` where it is, and copy the folder of the node here'
 
 /** Renews the certificates of this process's nodes, using the CAs in the data folder or their services. */
 export class NodeRenewals implements NetworkCertificates {
@@ -86,8 +86,7 @@ export class NodeRenewals implements NetworkCertificates {
   /** Returns whether a member's CA is available, locally or as a service. */
   canRenew({ mspId }: Member): boolean {
     const { config, organizations } = this.deps
-    const identities = [...organizations.byName.values()].find((each) => each.mspId === mspId)
-    return identities?.hasCaKey === true || config.authorities.some((each) => each.mspId === mspId)
+    return organizations.store.hasAuthority(this.organizationOf(mspId)) || config.authorities.some((each) => each.mspId === mspId)
   }
 
   async certifyTls(node: string, request: string, hosts: readonly string[], signal?: AbortSignal): Promise<string> {
@@ -156,9 +155,16 @@ export class NodeRenewals implements NetworkCertificates {
     const { name, mspId, role } = member
     const { privateKey, request } = await this.nextKey(member)
     const identities = this.deps.organizations.get(this.organizationOf(mspId))
-    const certificate = identities.hasCaKey
-      ? identities.authority.renew({ enrollmentId: name, role }, { request }).certificate
-      : await this.reenroll(member, { request, purpose: 'member' }, signal)
+    const hasService = this.deps.config.authorities.some((each) => each.mspId === mspId)
+    const certificate =
+      hasService && !identities.hasCaKey
+        ? await this.reenroll(member, { request, purpose: 'member' }, signal)
+        : await this.deps.organizations.store.withAuthority(identities.name, (issuer) => {
+            if (!issuer.isRevoked(member.certificate))
+              return issuer.authority.renew({ enrollmentId: name, role }, { request }).certificate
+            const message = `the certificate of ${name} is revoked, and is not renewed; give the node a new key with \`heddle ca renew\``
+            throw new NetworkError('NETWORK_BAD_CERTIFICATE', message, { node: name })
+          })
     let next: Member = { ...member, certificate, privateKey, identity: serializeIdentity(mspId, certificate) }
     this.check(member, next)
     const reason = node.pinned?.(next.identity)

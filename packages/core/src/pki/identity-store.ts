@@ -13,6 +13,14 @@ export interface IdentityStore {
   add(organization: OrganizationConfig): Promise<OrganizationIdentities>
   /** Adds an orderer organization if it is new, and enrolls its nodes. */
   addOrderers(organization: OrdererOrganizationConfig): Promise<void>
+  /** Returns whether this machine has an organization's CA, which this process need not have loaded. */
+  hasAuthority(organization: string): boolean
+  /**
+   * Lets `issue` use that CA, and stores what it has issued.
+   *
+   * @throws DiskError DISK_LOCKED while another process is changing the identities in the data folder
+   */
+  withAuthority<T>(organization: string, issue: (identities: OrganizationIdentities) => T): Promise<T>
   /** Persists all pending changes. */
   save(): Promise<void>
   /** Replaces a member's stored certificate and key. */

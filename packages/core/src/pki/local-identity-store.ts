@@ -3,27 +3,7 @@ import { NetworkError } from '../ports/network-errors.ts'
 import { authorityName, hasKey, type KeyEnvironment, OrganizationIdentities } from './identities.ts'
 import type { IdentityStore, ServiceRegistryReader } from './identity-store.ts'
 import type { OrganizationFolder } from './organization-folder.ts'
-
-/**
- * Renews the certificates of administrators and clients that have expired or soon will, so that the network can still
- * be administered. Nodes renew their own while they run. Revoked certificates are not renewed, and nothing is renewed
- * once the CA has expired, so the ledger remains readable.
- */
-async function renewUsers(
-  identities: OrganizationIdentities,
-  organizationFolder: OrganizationFolder,
-  now: number,
-  share: number,
-): Promise<void> {
-  const due = identities.all.filter(
-    ({ role, certificate }) => role !== 'peer' && role !== 'orderer' && identities.needsRenewal(certificate, now, share),
-  )
-  if (due.length === 0) return
-  const renewed = due.map((member) => identities.renew(member))
-  // The CA is saved first, so that it can revoke the new certificates.
-  await organizationFolder.save(identities)
-  for (const member of renewed) await organizationFolder.replace(member, identities.name)
-}
+import { renewUsers } from './renew-users.ts'
 
 /** Opens the identities of a configuration and enrolls any that are missing. */
 export async function openIdentities(
@@ -116,6 +96,12 @@ export async function openIdentities(
     addOrderers,
     genesis: async (channel, create) =>
       ledgers === undefined || folder === undefined ? create() : ledgers.loadGenesis(folder, channel, create),
+    hasAuthority: (name) => organizations.get(name)?.hasCaKey === true,
+    async withAuthority(name, issue) {
+      const issued = issue(organizations.get(name)!)
+      await folders.get(name)?.save(organizations.get(name)!)
+      return issued
+    },
     save: async () => {
       for (const [name, organizationFolder] of folders) await organizationFolder.save(organizations.get(name)!)
     },

@@ -1,3 +1,4 @@
+import { Mutex } from '../concurrency/mutex.ts'
 import type { NetworkConfig } from '../config/definition.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import type { RegistryEntry } from '../ports/certificate-authority.ts'
@@ -5,6 +6,7 @@ import { NetworkError } from '../ports/network-errors.ts'
 import { type KeyEnvironment, OrganizationIdentities } from './identities.ts'
 import type { IdentityStore, ServiceRegistryReader } from './identity-store.ts'
 import type { OrganizationFolder } from './organization-folder.ts'
+import { renewUsers } from './renew-users.ts'
 
 /**
  * Opens the identities for a process that runs some nodes of a prepared network. It gets the public data of all
@@ -72,8 +74,29 @@ export async function openPreparedIdentities(
     organizations.set(name, identities)
   }
   const reloaded = new Map<string, { readonly fingerprint: string; readonly entries: readonly RegistryEntry[] }>()
+  const { hasAuthority } = await import('./tls-authority.ts')
+  const kindOf = (name: string) => kinds.find((each) => each.name === name)!
+  const issuing = new Mutex()
   return {
     organizations,
+    hasAuthority: (name) => hasAuthority(folder, kindOf(name).kind, name),
+    // The CA is read anew and then dropped: commands change it while the node runs, and a node has no other use for its key.
+    withAuthority: (name, issue) =>
+      issuing.run(async () => {
+        const lock = await (await import('../adapters/disk/file-disk.ts')).fileDisk(folder).lock('')
+        try {
+          const organizationFolder = new OrganizationFolder(folder, kindOf(name).kind, name)
+          const identities = (await organizationFolder.load(name, kindOf(name).mspId, environment, async () => true))!
+          const issued = issue(identities)
+          await organizationFolder.save(identities)
+          // Nothing else renews the users of such a folder, so this includes all that would expire before the node's next renewal.
+          const share = config.certificates.renewBeforeFraction
+          await renewUsers(identities, organizationFolder, environment.clock.now(), Math.max(share, 1 - share))
+          return issued
+        } finally {
+          await lock.release()
+        }
+      }),
     add: async ({ name }) => {
       throw new NetworkError('NETWORK_NOT_HERE', `${name} cannot be added here: prepare it with the whole network`, {
         organization: name,
@@ -92,7 +115,7 @@ export async function openPreparedIdentities(
     },
     publish: async (organization, list) => folders.get(organization)?.publish(list),
     async registry(name) {
-      const { mspId, kind } = kinds.find((each) => each.name === name)!
+      const { mspId, kind } = kindOf(name)
       const organizationFolder = new OrganizationFolder(folder, kind, name)
       const fingerprint = await organizationFolder.fingerprint()
       if (reloaded.get(name)?.fingerprint !== fingerprint) {
