@@ -88,6 +88,27 @@ describe('orderers that have lost their disks', () => {
   })
 })
 
+it('finishes a migration that was interrupted after its handover, once the emptied orderers have fetched that', async () => {
+  await start('solo', 1)
+  const channel = network.channel('main')
+  const onProgress = (step: string) => (step === 'leave-maintenance' ? Promise.reject(new Error('killed')) : undefined)
+  await expect(channel.migrate({ ordering: 'raft', orderers: 1, onProgress })).rejects.toThrow('killed')
+  await expect.poll(() => channel.config.ordering.consensusType).toBe('etcdraft')
+  for (const peer of network.peers) await peer.stop()
+  await loseDisks()
+  await startOrderers()
+  for (const peer of network.peers) await peer.start()
+  await expect(channel.migrate({ abort: true })).rejects.toThrow('lack config blocks that a peer has')
+
+  await network.orderer(FIRST).stop()
+  await recover()
+  await startOrderers()
+  await expect.poll(() => statusOf()).toMatchObject({ height: channel.height, notReadyReason: undefined })
+  await channel.migrate()
+  expect(channel.config.ordering).toMatchObject({ consensusType: 'etcdraft', maintenance: false })
+  await expectToContinue()
+})
+
 it('makes a sole orderer wait for every peer once it knows that an old copy of its folder was put back', async () => {
   await start('solo', 1)
   await network.orderer(FIRST).stop()

@@ -46,13 +46,15 @@ export class Migration {
   }
 
   /** Returns the result, and the height of the chain at the end if that is known. */
-  async run(targetFrom: (current: ChannelConfig) => Promise<MigrationTarget>): Promise<MigrationResult & { height?: number }> {
+  async run(
+    targetFrom: (current: ChannelConfig, isJustHandedOver: boolean) => Promise<MigrationTarget>,
+  ): Promise<MigrationResult & { height?: number }> {
     const { connection, options } = this
     const { channel } = connection
     const { config: current, isJustHandedOver } = await connection.latest()
     const { consensusType, maintenance } = current.ordering
     if (options.abort === true && isJustHandedOver && maintenance) throw this.takenOver(consensusType)
-    const target = await targetFrom(current)
+    const target = await targetFrom(current, isJustHandedOver)
     const { from, to, goal } = target
     const steps = planSteps(current, goal, connection.provider)
     const plan = await this.describe(target, steps)

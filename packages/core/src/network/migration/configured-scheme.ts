@@ -118,7 +118,12 @@ export class ConfiguredScheme implements MigrationScheme {
   }
 
   private ledgers(): Promise<readonly ChannelConfig[]> {
-    const latest = async (name: string) => (await new ChannelOrderers(this.deps, name, this).latest()).config
+    const latest = async (name: string): Promise<ChannelConfig> => {
+      const { config } = await new ChannelOrderers(this.deps, name, this).latest()
+      // Orderers that have lost their disks may not have fetched the handover yet.
+      const local = this.deps.nodes.latestConfig(name)
+      return local !== undefined && local.sequence > config.sequence ? local : config
+    }
     return Promise.all([...this.deps.channels.records.keys()].map(latest))
   }
 

@@ -24,14 +24,24 @@ export async function migrateChannel(deps: MigrationDeps, channel: string, optio
     const { consensusType, name: plugin, faultModel } = setup
     return { consensusType, plugin, faultModel, orderers: scheme.orderersOf(setup, channel) }
   }
-  const targetFrom = async (current: ChannelConfig): Promise<MigrationTarget> => {
-    const { consensusType } = current.ordering
+  const committed = Math.max(-1, ...nodes.channelPeers(channel).map(({ config }) => config.sequence))
+  const namesTarget = (options.ordering ?? options.orderers ?? options.configuration ?? options.signatures?.[0]) !== undefined
+  const targetFrom = async (current: ChannelConfig, isJustHandedOver: boolean): Promise<MigrationTarget> => {
+    const { consensusType, maintenance } = current.ordering
+    if (current.sequence < committed)
+      throw migrationRefused(
+        channel,
+        options,
+        'its orderers lack config blocks that a peer has; wait until `heddle status` shows that they have recovered',
+      )
     const from = setups.get(consensusType)
     if (from === undefined) {
       const reason = `it is ordered by ${consensusType}, whose plugin the data folder does not record; name it in 'previousOrdering'`
       throw migrationRefused(channel, options, reason)
     }
-    const to = options.abort === true ? from : await scheme.target(options)
+    // After the handover, the configuration may still name the plugin that the channel has left.
+    const isFinishing = isJustHandedOver && maintenance && !namesTarget
+    const to = options.abort === true || isFinishing ? from : await scheme.target(options)
     return {
       from: endOf(from),
       to: endOf(to),
