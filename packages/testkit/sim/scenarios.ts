@@ -31,6 +31,8 @@ export interface Scenario<Plan> {
   /** Returns how often each event must occur in a number of seeds. */
   minimum(seeds: number): Record<string, number>
   readonly mutants: readonly ScenarioMutant<Plan>[]
+  /** Returns the plans that are one step simpler. With it, a campaign prints the shortest form of its first failure. */
+  simpler?(plan: Plan): readonly Plan[]
 }
 
 interface Output {
@@ -78,12 +80,13 @@ async function campaign(name: string, scenario: Scenario<unknown>, options: SimO
     if (++done % 10 === 0) log(`${done}/${seeds.length} seeds`)
   })
   violations.sort((a, b) => a.seed - b.seed)
+  const shortest = violations[0] && (await shrink(scenario, scenario.planOf(violations[0].seed), violations[0].checker, log))
   const minimum = scenario.minimum(seeds.length)
   const coverage = Object.fromEntries(Object.keys(minimum).map((what) => [what, counts[what] ?? 0]))
   const missed = Object.keys(minimum).filter((what) => coverage[what]! < minimum[what]!)
   const seconds = Math.round((performance.now() - started) / 100) / 10
   if (options.json)
-    out(`${JSON.stringify({ scenario: name, seeds: seeds.length, coverage, minimum, violations, counts, seconds })}\n`)
+    out(`${JSON.stringify({ scenario: name, seeds: seeds.length, coverage, minimum, violations, shortest, counts, seconds })}\n`)
   else {
     out(`${name}: ${seeds.length} seeds in ${seconds} s\n\n`)
     for (const what of Object.keys({ ...coverage, ...counts }).sort())
@@ -92,10 +95,28 @@ async function campaign(name: string, scenario: Scenario<unknown>, options: SimO
       )
     for (const { seed, checker, message, replay } of violations)
       out(`\nVIOLATION in seed ${seed}: ${checker}: ${message}\n  replay: ${replay}\n`)
+    if (shortest !== undefined)
+      out(`\nthe shortest form of seed ${violations[0]!.seed}, for --plan:\n${JSON.stringify(shortest)}\n`)
     const failed = new Set(violations.map(({ seed }) => seed)).size
     out(`\n${seeds.length - failed} passed, ${failed} failed\n`)
   }
   return violations.length > 0 || missed.length > 0 ? 1 : 0
+}
+
+/** Simplifies a plan for as long as the same checker fails. Undefined if the scenario cannot. */
+export async function shrink<Plan>(
+  scenario: Scenario<Plan>,
+  plan: Plan,
+  checker: string,
+  log: Output['log'],
+): Promise<Plan | undefined> {
+  if (scenario.simpler === undefined) return undefined
+  for (const candidate of scenario.simpler(plan)) {
+    log(`shrinking: ${JSON.stringify(candidate)}`)
+    const { violations } = await scenario.run(candidate, mutantProcess())
+    if (violations.some((each) => each.checker === checker)) return shrink(scenario, candidate, checker, log)
+  }
+  return plan
 }
 
 /** Looks for a seed that fails with each mutant, and passes without it. */

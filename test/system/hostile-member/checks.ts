@@ -3,11 +3,11 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { configEdits, startNetwork } from '@heddle/core'
 import type { Config } from '@heddle/core/model'
+import { eventually } from '../support/halt.ts'
 import { type Arena, keyOf } from './attacker.ts'
 import { resistRemoval } from './config-attacks.ts'
 import { broadcast, signUpdate, updateOf } from './config-updates.ts'
 import { CHAINCODE, CHANNELS, PRIVATE, SHARED } from './consortium.ts'
-import { eventually } from './eventually.ts'
 
 /** An honest client, in a process of its own, commits on both channels. It also writes the secret where Mallory must not see it. */
 export async function checkCommits(arena: Arena, secret: string, when: string): Promise<void> {

@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto'
 import type { Signer } from '@heddle/core'
 import { computeConfigUpdate, configUpdateEnvelope, signConfigUpdate } from '@heddle/core/host'
 import { BroadcastResponse, Config, ConfigUpdate, Status } from '@heddle/core/model'
+import { eventually } from '../support/halt.ts'
 import type { Arena } from './attacker.ts'
 import { SHARED } from './consortium.ts'
-import { eventually } from './eventually.ts'
 
 export function currentConfig({ honest }: Arena): Config {
   return Config.decode(Config.encode(honest[0].network.channel(SHARED).config.config))

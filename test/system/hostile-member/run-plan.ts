@@ -1,21 +1,13 @@
 // Runs one plan, given as JSON, in a data folder. The process reports to its parent, which detects a crash and removes the folder.
 import { Rng } from '@heddle/testkit/simulator'
+import { Halt } from '../support/halt.ts'
+import { report, runAsChild } from '../support/scenario-process.ts'
 import { type Arena, Attacker } from './attacker.ts'
 import { checkAgreement, checkCommits, checkPrivacy, checkRemoval, checkRevocation } from './checks.ts'
 import { startConsortium } from './consortium.ts'
-import { Halt } from './eventually.ts'
 import { ATTACKS, type Plan } from './plan.ts'
 
-export type Progress =
-  | { readonly step: string }
-  | { readonly count: string }
-  | { readonly checker: string; readonly message: string }
-  | { readonly isDone: true }
-
-const plan = JSON.parse(process.argv[2]!) as Plan
-const report = (progress: Progress): Promise<unknown> => new Promise((sent) => process.send!(progress, sent))
-
-async function run(folder: string): Promise<void> {
+async function run(plan: Plan, folder: string): Promise<void> {
   const rng = new Rng(`hostile-member attacks ${plan.seed}`)
   await report({ step: 'start' })
   const consortium = await startConsortium(folder, plan)
@@ -53,13 +45,4 @@ async function run(folder: string): Promise<void> {
   await step('privacy', (arena) => checkPrivacy(arena, secret))
 }
 
-try {
-  await run(process.argv[3]!)
-} catch (error) {
-  await report(
-    error instanceof Halt
-      ? { checker: error.checker, message: error.message }
-      : { checker: 'error', message: `${(error as Error).stack}` },
-  )
-}
-await report({ isDone: true })
+await runAsChild(run)

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /** It only tells a halt from a slow machine: no step needs more than a few seconds. */
-const HALT_TIMEOUT_MS = Number(process.env.HEDDLE_HALT_TIMEOUT_MS ?? 90_000)
+export const HALT_TIMEOUT_MS = Number(process.env.HEDDLE_HALT_TIMEOUT_MS ?? 90_000)
 const RETRY_DELAY_MS = 100
 
 /** A broken promise that ends the run. */

@@ -1,0 +1,153 @@
+// Brings the network back to health by doing only what its status says, and checks that the status is true.
+import { rm } from 'node:fs/promises'
+import { setTimeout as pause } from 'node:timers/promises'
+import { type ChannelFinding, type ChannelStatus, HeddleError } from '@heddle/core'
+import { recoverChannel } from '@heddle/core/host'
+import type { Rng } from '@heddle/testkit/simulator'
+import { HALT_TIMEOUT_MS, Halt } from '../support/halt.ts'
+import type { Load } from './load.ts'
+import { admit, readmit, recover } from './operations.ts'
+import { CHANNEL, type World } from './world.ts'
+
+const POLL_INTERVAL_MS = 200
+/** How long the operator lets a problem stand that may pass by itself, such as an election. */
+const GRACE_MS = 4_000
+/** A status without findings must be followed by a commit within this many attempts. */
+const COMMIT_ATTEMPTS = 10
+
+interface Remedy {
+  readonly name: string
+  /** Whether the problem may pass by itself. */
+  readonly mayPass?: true
+  run(): Promise<unknown>
+}
+
+/**
+ * @throws Halt if the remedies do not lead to a status without findings, or if no transaction commits or nodes differ in spite of one
+ */
+export async function settle(world: World, load: Load, rng: Rng): Promise<void> {
+  const since = new Map<string, number>()
+  let failedCommits = 0
+  let last = 'no status'
+  for (const end = performance.now() + HALT_TIMEOUT_MS; performance.now() < end; await pause(POLL_INTERVAL_MS)) {
+    const status = await statusOf(world)
+    if (status === undefined) continue
+    const text = JSON.stringify(status.findings)
+    if (text !== last) world.log(`status: ${text}`)
+    last = text
+    if (status.findings.length > 0) failedCommits = 0
+    else if (world.isIdle) {
+      const failure = await load.commitOne().then(
+        () => disagreement(world),
+        (error: Error) => `no transaction commits: ${error.message}`,
+      )
+      if (failure === undefined && (await isLevel(world))) {
+        world.settled()
+        return world.count('settled')
+      }
+      if (failure !== undefined && ++failedCommits >= COMMIT_ATTEMPTS) throw new Halt('status', `status is ok, but ${failure}`)
+    }
+    const remedies = status.findings.flatMap((finding) => remediesFor(finding, status, world, rng))
+    for (const name of since.keys()) if (!remedies.some((each) => each.name === name)) since.delete(name)
+    for (const { name } of remedies) since.set(name, since.get(name) ?? performance.now())
+    const due = remedies.find(({ name, mayPass }) => !mayPass || performance.now() - since.get(name)! > GRACE_MS)
+    if (due === undefined) continue
+    world.log(`remedy: ${due.name}`)
+    world.count(`remedy: ${due.name}`)
+    since.clear()
+    const remedy = due.run().then(
+      () => {},
+      (error: unknown) =>
+        error instanceof HeddleError ? world.log(`the remedy failed: ${error.message}`) : Promise.reject(error),
+    )
+    await Promise.race([world.track(remedy), pause(GRACE_MS)])
+  }
+  throw new Halt('remedy', `the remedies do not lead to a working channel: ${last}`)
+}
+
+/** Asks the first peer, which the operator starts if it is down. */
+async function statusOf(world: World): Promise<ChannelStatus | undefined> {
+  const [peer] = world.peers
+  if (world.isBusy(peer!.name)) return undefined
+  if (!peer!.running) await world.startNode(peer!)
+  return peer!.host.status(CHANNEL).catch((error: unknown) => (error instanceof HeddleError ? undefined : Promise.reject(error)))
+}
+
+/** Reads a remedy as an operator would. Without a command, the operator waits. */
+function remediesFor({ nodes, remedy }: ChannelFinding, status: ChannelStatus, world: World, rng: Rng): Remedy[] {
+  const { network, channel } = world
+  const [, block] = /--set-aside (\d+)/.exec(remedy) ?? []
+  const named = [...remedy.matchAll(/--node (\S+)/g)].map(([, name]) => name!)
+  const recovery: Remedy = { name: 'recover', mayPass: true, run: () => recover(world, rng) }
+  const stopped = nodes.flatMap((name) => world.node(name) ?? []).filter(({ name, running }) => !running && !world.isBusy(name))
+  if (remedy.startsWith('start it')) return stopped.map((node) => ({ name: 'start', run: () => world.startNode(node) }))
+  if (block !== undefined) return [{ name: 'set aside', run: () => setAside(world, named, Number(block)) }]
+  if (remedy.includes('its log names the first block')) {
+    const [, from] = /--set-aside (\d+)/.exec(network.orderer(nodes[0]!).status().channels[0]?.halted?.message ?? '') ?? []
+    return from === undefined ? [] : [{ name: 'set aside', run: () => setAside(world, nodes.slice(0, 1), Number(from)) }]
+  }
+  if (remedy.startsWith('agree with')) return [{ name: 'fetch again', run: () => fetchAgain(world, nodes[0]!) }]
+  if (remedy.includes('--abort')) {
+    const finish = (error: unknown) =>
+      error instanceof HeddleError ? channel.migrate({ timeout: GRACE_MS }) : Promise.reject(error)
+    return world.isIdle ? [{ name: 'abort', run: () => channel.migrate({ abort: true, timeout: GRACE_MS }).catch(finish) }] : []
+  }
+  if (remedy.includes('--remove'))
+    return [status.canCommit ? { name: 'readmit', run: () => readmit(world, network.orderer(nodes[0]!)) } : recovery]
+  if (remedy.includes('--add')) return [{ name: 'admit', run: () => admit(world, network.orderer(nodes[0]!)) }]
+  if (remedy.includes('heddle channel recover')) return [recovery]
+  if (remedy.includes('restart it'))
+    return [
+      {
+        name: 'restart',
+        run: () =>
+          world.offline(
+            nodes.map((name) => world.node(name)),
+            async () => {},
+          ),
+      },
+    ]
+  return []
+}
+
+function setAside(world: World, orderers: readonly string[], from: number): Promise<unknown> {
+  const { network, record } = world
+  return world.offline(
+    orderers.map((name) => world.node(name)),
+    async () => {
+      await recoverChannel(network.config, CHANNEL, { orderers, lost: [], setAside: from, confirm: async () => {} })
+      for (const name of orderers) record.replace(name, record.copyOf(name).slice(0, from))
+      world.warned(orderers)
+    },
+  )
+}
+
+function fetchAgain(world: World, name: string): Promise<unknown> {
+  const peer = world.network.peer(name)
+  return world.offline([peer], async () => {
+    await rm(peer.ledgerPath(CHANNEL)!, { recursive: true })
+    world.record.replace(name, [])
+  })
+}
+
+/** Compares what the nodes have stored, at the last block of each. */
+function disagreement({ record, nodes }: World): string | undefined {
+  for (const { name } of nodes) {
+    const last = record.height(name) - 1
+    const other = nodes.find(
+      (each) => (record.hashAt(each.name, last) ?? record.hashAt(name, last)) !== record.hashAt(name, last),
+    )
+    if (last >= 0 && other !== undefined) return `${name} and ${other.name} have different blocks ${last}`
+  }
+  return undefined
+}
+
+/** Returns whether all nodes reach the height that the first peer has now, within a moment. */
+async function isLevel({ record, nodes, peers }: World): Promise<boolean> {
+  const height = record.height(peers[0]!.name)
+  for (let waited = 0; waited < GRACE_MS; waited += 50) {
+    if (nodes.every(({ name }) => record.height(name) >= height)) return true
+    await pause(50)
+  }
+  return false
+}
