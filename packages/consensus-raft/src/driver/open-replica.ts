@@ -20,8 +20,6 @@ export interface OpenReplicaDeps {
   readonly lastId: number
   readonly options: ChannelOptions
   readonly bootstrap: BootstrapMode
-  /** Whether another orderer's chain is known or assumed to be no longer than this node's. */
-  readonly isNotAhead: (orderer: string) => boolean
 }
 
 /** The position of a restored log. */
@@ -37,17 +35,16 @@ export interface LogExtent {
  * - `lost-log`: the chain shows that this id has participated, but its log is missing.
  * - `older-chain`: the log belongs to a later id than the chain knows; the chain must catch up first.
  * - `log-in-use`: this process has already opened the log; it is read again when the node restarts.
- * - `awaiting-heights`: this node appears to be the only initial consenter, but other orderers have not confirmed that.
  * - `missing-blocks`: the log starts after blocks that the chain lacks; blocks up to `number` must be pulled first.
  */
 export type OpenResult =
   | (LogExtent & { readonly core: RaftCore })
-  | { readonly blockedBy: 'lost-log' | 'older-chain' | 'log-in-use' | 'awaiting-heights' }
+  | { readonly blockedBy: 'lost-log' | 'older-chain' | 'log-in-use' }
   | { readonly blockedBy: 'missing-blocks'; readonly number: number }
 
 /** Opens or creates this node's log for a channel, and creates the core that continues from it. */
 export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
-  const { host, log, stored, id, lastId, options, bootstrap, isNotAhead } = deps
+  const { host, log, stored, id, lastId, options, bootstrap } = deps
   const { channel, environment } = host
   const initialIds = initialConsenterIds(host.genesisConfig).ids
   const isInitialMember = initialIds.includes(id)
@@ -65,11 +62,6 @@ export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
     // One of several may just have started late. If it has taken part before, the others say so when it probes them.
     const mayBeNew = host.wasEmpty === true && initialIds.length > 1
     if (isInitialMember && metadata !== undefined && !mayBeNew) return { blockedBy: 'lost-log' }
-    // A sole initial consenter has no member to probe and would elect itself. Other orderers may have joined before it
-    // lost its disk, which their chain heights reveal.
-    const isSoleMember = isInitialMember && initialIds.length === 1 && bootstrap === 'probe'
-    if (isSoleMember && host.members.some((each) => each !== host.node && !isNotAhead(each)))
-      return { blockedBy: 'awaiting-heights' }
     const identity = { channel, genesis: host.genesisHash, member: id, incarnation: uniqueNumber(environment) }
     await log.create(identity)
     known = { identity, hardState: undefined, snapshot: undefined, entries: [] }

@@ -17,7 +17,6 @@ export interface MessageDispatcherDeps {
   readonly consenters: () => ConsenterSet
   readonly running: () => RunningConsenter | undefined
   readonly recovery: () => LogRecovery | undefined
-  readonly onHeight: (orderer: string, height: number) => void
   /** A survivor reports that a recovery has retired all ids below `nextId` that it did not keep. */
   readonly onExcluded: (survivor: string, nextId: number) => void
 }
@@ -32,7 +31,7 @@ export class MessageDispatcher {
 
   /** Returns the reason if the message was dropped. */
   handle({ name, consenter }: Sender, message: Exclude<WireMessage, Relay | Relayed>): string | undefined {
-    const { host, link, router, follower, running, recovery, onHeight, onExcluded } = this.deps
+    const { host, link, router, follower, running, recovery, onExcluded } = this.deps
     const isExcluded = consenter?.id === EXCLUDED
     if (isExcluded && (message.kind === 'raft' || message.kind === 'height-request')) this.announceExclusion(name)
     if (message.kind === 'height-request') {
@@ -42,7 +41,6 @@ export class MessageDispatcher {
     if (isExcluded) return 'excluded-sender'
     if (message.kind === 'height') {
       follower.handleHeight(message.height)
-      onHeight(name, message.height)
       return undefined
     }
     if (consenter === undefined) {

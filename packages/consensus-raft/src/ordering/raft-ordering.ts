@@ -82,10 +82,6 @@ export class RaftOrdering implements OrderingService {
   /** Why this node does not participate although it is configured, and under which id. */
   private silent: { readonly reason: RetirementReason; readonly id: number } | undefined
   private joining: Promise<void> | undefined
-  /** For each orderer that reported its height, whether its chain is no longer than this node's. */
-  private readonly notAhead = new Map<string, boolean>()
-  /** Deadline until which a bootstrapping node waits for the other orderers' heights. */
-  private bootstrapDeadline: number | undefined
   private state: 'new' | 'serving' | 'leaving' | 'stopped' = 'new'
 
   constructor(deps: RaftOrderingDeps) {
@@ -138,7 +134,6 @@ export class RaftOrdering implements OrderingService {
       consenters: () => this.consenters,
       running: () => this.running,
       recovery: () => this.recovery,
-      onHeight: (orderer, height) => this.handleHeight(orderer, height),
       onExcluded: (survivor, nextId) => this.handleExcluded(survivor, nextId),
     })
   }
@@ -213,6 +208,7 @@ export class RaftOrdering implements OrderingService {
       firstIndex: core?.firstIndex ?? 0,
       snapshotIndex: core?.snapshotIndex ?? 0,
       silent: this.silent?.reason ?? core?.silent ?? (this.recovery === undefined ? 'no' : 'recovering'),
+      needsReadmission: this.own !== undefined && this.retired !== false,
       changing: core?.changing ?? false,
       members: this.consenters.consenters.map(({ id, host }) => ({
         id,
@@ -232,9 +228,14 @@ export class RaftOrdering implements OrderingService {
   private unavailableError(): OrderError | undefined {
     if (this.state !== 'serving') return unavailable('the orderer is stopped')
     if (this.own === undefined) return unavailable('this orderer is not a consenter of the channel')
-    const retired = this.ownId === EXCLUDED ? 'excluded' : this.silent?.id === this.ownId && this.silent.reason
+    const { retired } = this
     if (retired) return unavailable(`this orderer ${causeOf(retired)} and cannot participate until it has a new id`)
     return this.recovery && unavailable(this.recovery.reason)
+  }
+
+  /** Why this consenter's id can no longer be used. */
+  private get retired(): RetirementReason | false {
+    return this.ownId === EXCLUDED ? 'excluded' : this.silent?.id === this.ownId && this.silent.reason
   }
 
   private get own(): Consenter | undefined {
@@ -244,11 +245,6 @@ export class RaftOrdering implements OrderingService {
   /** 0 if this node is not a consenter, or is excluded. */
   private get ownId(): number {
     return this.own?.id ?? 0
-  }
-
-  private handleHeight(orderer: string, height: number): void {
-    this.notAhead.set(orderer, height <= this.host.tip.number + 1)
-    if (this.bootstrapDeadline !== undefined && this.running === undefined) void this.join()
   }
 
   private handleExcluded(survivor: string, nextId: number): void {
@@ -322,13 +318,10 @@ export class RaftOrdering implements OrderingService {
       lastId: this.lastId,
       options: this.options,
       bootstrap,
-      isNotAhead: (orderer) =>
-        this.notAhead.get(orderer) ?? host.environment.clock.monotonic() >= (this.bootstrapDeadline ?? Infinity),
     })
     if (this.state !== 'serving') return
     if ('blockedBy' in opened) {
       if (opened.blockedBy === 'lost-log') this.retireId('lost-log', id)
-      else if (opened.blockedBy === 'awaiting-heights') this.awaitHeights()
       // `adopted` retries when the blocks arrive.
       else this.logger.warn({ ...opened, consenter: id }, 'pulling missing blocks before joining consensus')
       this.follower.follow()
@@ -341,14 +334,6 @@ export class RaftOrdering implements OrderingService {
     if (this.ownId !== id) return this.open()
     const pulledIndex = readBlockMetadata(this.host.tip)?.raftIndex ?? 0
     this.run({ ...opened, appliedIndex: Math.max(opened.appliedIndex, pulledIndex) })
-  }
-
-  /** Waits for the other orderers' heights. After the timeout the node starts anyway, since they may be down or unrelated. */
-  private awaitHeights(): void {
-    if (this.bootstrapDeadline !== undefined) return
-    this.bootstrapDeadline = this.host.environment.clock.monotonic() + this.leaderlessTimeout
-    this.timers.set('bootstrap', this.bootstrapDeadline, () => void this.join())
-    this.logger.info({}, 'asking other orderers whether the channel is new')
   }
 
   private get leaderlessTimeout(): number {
