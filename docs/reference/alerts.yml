@@ -8,6 +8,20 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: 'The operations endpoint {{ $labels.instance }} does not respond' }
+      - alert: HeddleCannotCommit
+        expr: heddle_channel_can_commit == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: '{{ $labels.channel }} cannot commit, as {{ $labels.node }} sees it; run heddle status' }
+      - alert: HeddleChannelDiverged
+        expr: heddle_channel_diverged_nodes{evidence="trusted"} > 0
+        labels: { severity: critical }
+        annotations: { summary: 'Nodes of {{ $labels.channel }} have another chain or commit hash than {{ $labels.node }}' }
+      - alert: HeddleDivergenceClaimed
+        expr: heddle_channel_diverged_nodes{evidence="claimed"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: 'Another organization claims to have other hashes on {{ $labels.channel }} than {{ $labels.node }}' }
       - alert: HeddleCannotOrder
         expr: heddle_node_problem{problem="cannot_order"} == 1
         for: 1m
@@ -19,11 +33,11 @@ groups:
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.node }} cannot reach any orderer of {{ $labels.channel }}' }
       - alert: HeddleNodeFailed
-        expr: heddle_node_problem{problem=~"halted|authority_failed|block_damaged|certificate_expired"} == 1
+        expr: heddle_node_problem{problem=~"halted|authority_failed|block_damaged|certificate_expired|diverged|stalled"} == 1
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.node }} needs an operator: {{ $labels.problem }}' }
       - alert: HeddleNodeNotReady
-        expr: heddle_node_problem{problem=~"stopped|starting|backend_unavailable|catching_up"} == 1
+        expr: heddle_node_problem{problem=~"stopped|starting|backend_unavailable|catching_up|maintenance|not_consenter"} == 1
         for: 10m
         labels: { severity: warning }
         annotations: { summary: '{{ $labels.node }} is not ready: {{ $labels.problem }}' }

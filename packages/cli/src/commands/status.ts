@@ -6,9 +6,9 @@ import { example, withClient } from './options.ts'
 /** `heddle status` */
 export function statusCommand(program: Command, output: Output): void {
   withClient(program.command('status'))
-    .summary('show the nodes of a running channel, with their heights and problems')
+    .summary('show whether a running channel can commit, and whether its nodes agree')
     .description(
-      'show the nodes of a channel as one peer sees them: heights, leader, replication lag and certificate expiry; exits with 1 if it finds a problem',
+      'show whether a channel can commit and its nodes agree, as one peer sees it, with the remedy for each problem; exits with 1 if it finds one',
     )
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle status', 'heddle status --peer peer0.org2 --channel trade --json'))

@@ -389,6 +389,10 @@ export interface OrderingService extends Lifecycle {
    * `decide`, the block may not be durable yet.
    */
   adopted(tip: Tip, block: Block, durable: Promise<void>): void
+  /**
+   * Returns JSON data for operators. `heddle status` understands two fields: `role: 'leader'`, and `needsReadmission: true` for a
+   * consenter that takes no part until a config update removes it and another adds it.
+   */
   status(): Readonly<Record<string, unknown>>
   /**
    * Why this node temporarily cannot order, such as `there is no leader`, or undefined if it can. Readiness probes

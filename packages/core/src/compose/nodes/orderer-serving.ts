@@ -146,7 +146,6 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
             return {
               identity: identity(),
               problem: reportedProblem(status, false),
-              // A plugin that has a leader reports this role in the status of that node.
               isLeader: status.consensus.role === 'leader',
               isFollower: !(consenters.runs(ordering.consensusType) && consenters.isConsenter(ordering, identity())),
             }

@@ -116,8 +116,8 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     }
     await options.confirm(plan)
     for (const { disk, stores, read, setAside } of orderers) {
-      // The plugin's own log has the blocks that are set aside, and must be discarded as after a restore.
-      const isRestored = setAside !== undefined || (await readRecovery(disk, channel))?.isRestored === true
+      // The plugin's own log may have the blocks that are set aside, and must be discarded as after a restore.
+      const isRestored = from !== undefined || (await readRecovery(disk, channel))?.isRestored === true
       if (setAside !== undefined) await read((store) => copySetAside(disk, store, channel, from!, setAside))
       if (isRestored || options.lost !== undefined) await writeRecovery(disk, channel, { isRestored, lost: options.lost })
       else await clearRecovery(disk, channel)

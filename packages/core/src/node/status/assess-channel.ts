@@ -27,7 +27,10 @@ export function assessChannel(observation: ChannelObservation, now: number): Cha
   const consenters = nodes.filter(orders)
   const lostBlocks = orderersBehind(observation)
   const hasQuorum = consenters.filter(works).length >= (bft?.quorum ?? 1)
-  const findings = [...grouped(found), ...lostBlocks]
+  // Any other remedy is in vain while the nodes have different chains.
+  const findings = [...grouped(found), ...lostBlocks].sort(
+    (a, b) => Number(b.kind === 'diverged') - Number(a.kind === 'diverged'),
+  )
   if (!hasQuorum && findings.length === 0) findings.push(noConsenter(channel, nodes))
   return {
     channel,
@@ -84,7 +87,7 @@ function findingOf(node: ChannelNode, observation: ChannelObservation, height: n
     return {
       kind: 'diverged',
       problem: chain.block === undefined ? what : `${what} from block ${chain.block} on`,
-      remedy: divergenceRemedy(channel, selfOf(observation), node),
+      remedy: divergenceRemedy(observation, node),
       isClaim: isForeign && !chain.isProved,
     }
   }
@@ -153,7 +156,11 @@ function ownFindings(
   const { nodes } = observation
   const own = found.get(self)
   const findings: ChannelStatus['ownFindings'][number][] = []
-  if (own?.kind === 'not_consenter' || (own?.kind === 'stalled' && nodes.some(({ chain }) => chain?.result === 'longer')))
+  // What the node reports itself, it knows without the others.
+  if (
+    (own?.kind === 'not_consenter' && self.problem === undefined) ||
+    (own?.kind === 'stalled' && nodes.some(({ chain }) => chain?.result === 'longer'))
+  )
     findings.push({ kind: own.kind, problem: own.problem, remedy: own.remedy })
   const other = nodes.find((node) => differs(node) && !found.get(node)!.isClaim && standsAlone(self, node, nodes))
   if (other === undefined) return findings

@@ -78,7 +78,10 @@ export class ChannelObserver {
     const describe = nodeDescriber(directory, config)
     const end = await this.comparer.end()
     const compare = this.comparer.round(end, signal)
-    const others = [...directory.peers(channel), ...directory.orderers(channel)].filter(({ name }) => name !== self.name)
+    // The configuration of a process may still have the nodes of an organization that the channel has removed.
+    const others = [...directory.peers(channel), ...directory.orderers(channel)].filter(
+      ({ name, mspId }) => name !== self.name && config.membership.mspIds.includes(mspId),
+    )
     const nodes = await Promise.all(
       others.map(async (node) => {
         const progress = await this.ask(node, signal)

@@ -40,6 +40,7 @@ export const REPORTED_PROBLEMS = {
   halted: 'halted',
   block_damaged: 'damaged block',
   backend_unavailable: 'waiting for its database',
+  not_consenter: 'must be added again',
   maintenance: 'maintenance mode',
   cannot_order: 'cannot order',
   catching_up: 'catching up',
@@ -51,6 +52,7 @@ export interface ChannelCondition {
   readonly damage: string | undefined
   readonly isMaintenance: boolean
   readonly notReadyReason?: string | undefined
+  readonly consensus?: Readonly<Record<string, unknown>>
   readonly catchingUp?: object | undefined
 }
 
@@ -59,6 +61,7 @@ export function reportedProblem(channel: ChannelCondition, isBackendDown: boolea
   if (channel.halted !== undefined) return `${REPORTED_PROBLEMS.halted} (${channel.halted.code})`
   if (channel.damage !== undefined) return REPORTED_PROBLEMS.block_damaged
   if (isBackendDown) return REPORTED_PROBLEMS.backend_unavailable
+  if (channel.consensus?.needsReadmission === true) return REPORTED_PROBLEMS.not_consenter
   if (channel.isMaintenance) return REPORTED_PROBLEMS.maintenance
   if (channel.notReadyReason !== undefined) return REPORTED_PROBLEMS.cannot_order
   return channel.catchingUp === undefined ? '' : REPORTED_PROBLEMS.catching_up

@@ -1,18 +1,21 @@
-import type { ChannelNode, FindingKind } from './channel-status.ts'
+import type { ChannelNode, ChannelObservation, FindingKind } from './channel-status.ts'
+import { REPORTED_PROBLEMS } from './node-progress.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
 
 /** Returns what an operator should do about a node's problem. No remedy deletes data. */
 export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: string, node: ChannelNode): string {
   const recover = `heddle channel recover --channel ${channel}`
+  const update = `heddle channel update --channel ${channel}`
   switch (kind) {
     case 'no_response':
       return 'start it; if it is running, its /readyz and its log say whether it is still starting or cannot connect'
     case 'certificate_expired':
       return 'renew the certificate with `heddle node prepare`, and restart the node'
     case 'halted':
-      return node.problem?.includes('ORDER_CHAIN_DIVERGED')
-        ? `its log names the first block that differs, for \`${recover} --set-aside\`; ${GUIDE}`
+      // This node has the observer's chain, so it is the others that must give up theirs.
+      return hasFoundFork(node)
+        ? 'it has met another chain; repair the nodes that have that, and restart it'
         : 'fix the cause in its log, and restart it'
     case 'block_damaged':
       return 'restore it from a backup with `heddle restore`'
@@ -23,11 +26,15 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
     case 'cannot_order':
       return `start the nodes or brokers that its /readyz names; if they all run and it keeps waiting, stop the orderers, run \`${recover}\` and start them`
     case 'not_consenter':
-      return "restart it with the channel's plugin under `ordering`, and with the key that the channel config names"
+      return node.problem === REPORTED_PROBLEMS.not_consenter
+        ? `run \`${update} --remove ${node.name}\`, and then \`${update} --add ${node.name}\`; if the channel cannot commit, stop the orderers, run \`${recover}\` and start them first`
+        : "restart it with the channel's plugin under `ordering`, and with the key that the channel config names"
     case 'catching_up':
       return 'wait; if its height does not grow, check its log'
     case 'stalled':
-      return 'check its log for refused connections or blocks, and restart it'
+      return node.role === 'peer'
+        ? 'check its log for refused connections or blocks, and restart it'
+        : `check its log, and restart it; if no orderer has the blocks, stop them, run \`${recover}\` and start them`
     case 'orderers_behind':
       return `submit nothing, because a new block would fork the channel; stop the orderers, run \`${recover}\` and start them`
     case 'other':
@@ -40,16 +47,33 @@ export function maintenanceRemedy(channel: string): string {
   return `end it with \`${migrate} --abort\`, or finish the migration with \`${migrate}\``
 }
 
-/** Returns how to end the difference between two nodes. It prefers the chain that a peer has committed. */
-export function divergenceRemedy(channel: string, observer: ChannelNode | undefined, node: ChannelNode): string {
-  const { chain } = node
-  if (chain?.result === 'other-commit')
+/** Returns how to end the difference between the observer and a node. It prefers the chain that a peer has committed. */
+export function divergenceRemedy({ channel, observer, nodes }: ChannelObservation, node: ChannelNode): string {
+  const recover = `heddle channel recover --channel ${channel}`
+  if (node.chain?.result === 'other-commit')
     return 'run `heddle verify` on the ledgers of both peers; move the one that fails elsewhere, and its peer fetches the chain again'
-  const orderer = node.role === 'orderer' ? node : observer
-  const block = chain?.result === 'other-block' && chain.isProved ? chain.block : undefined
+  const block = provedFork(node)
   if (block === undefined)
-    return `no signed block shows this, so change nothing yet; ask the operator of ${node.name} to run \`heddle verify\``
-  if (observer?.role === node.role) return `agree with the other organizations on the chain that continues; ${GUIDE}`
-  const command = `heddle channel recover --channel ${channel} --node ${orderer?.name} --set-aside ${block}`
-  return `to continue the peers' chain, stop ${orderer?.name}, run \`${command}\` and start it`
+    return hasFoundFork(node) && node.role === 'orderer'
+      ? `its log names the first block that differs, for \`${recover} --set-aside\`; ${GUIDE}`
+      : `no signed block shows this, so change nothing yet; ask the operator of ${node.name} to run \`heddle verify\``
+  if (nodes.find(({ name }) => name === observer)?.role === node.role)
+    return `agree with the other organizations on the chain that continues; ${GUIDE}`
+  // They must stop together, or one that was repaired would fetch the same blocks from another.
+  const hasObserversChain = ({ chain, height = 0 }: ChannelNode): boolean =>
+    chain !== undefined && !('block' in chain) && height > block
+  const orderers = nodes
+    .filter((each) => each.role === 'orderer' && (node.role === 'orderer' ? provedFork(each) === block : hasObserversChain(each)))
+    .map(({ name }) => name)
+    .sort()
+  const command = `${recover} ${orderers.map((name) => `--node ${name} `).join('')}--set-aside ${block}`
+  return `to continue the peers' chain, stop ${orderers.join(', ')}, run \`${command}\` with the nodes that each machine has, and then start them`
+}
+
+function provedFork({ chain }: ChannelNode): number | undefined {
+  return chain?.result === 'other-block' && chain.isProved ? chain.block : undefined
+}
+
+function hasFoundFork({ problem = '' }: ChannelNode): boolean {
+  return /ORDER_CHAIN_DIVERGED|PEER_CHANNEL_FORKED/.test(problem)
 }

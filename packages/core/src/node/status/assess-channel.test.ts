@@ -1,0 +1,153 @@
+import { describe, expect, it } from 'vitest'
+import { assessChannel } from './assess-channel.ts'
+import type { ChannelNode, ChannelObservation } from './channel-status.ts'
+
+const FORK = { result: 'other-block', block: 7, isProved: true } as const
+const OTHER_COMMIT = { result: 'other-commit', block: 7, isProved: false } as const
+const DOWN = { height: undefined, chain: undefined }
+const BFT = { bft: { quorum: 3, faults: 1 } }
+
+/** A node's name is its role and number, a dot, and its MSP ID. The observer is `peer0.own` unless `more` names another. */
+function assess(changes: Record<string, Partial<ChannelNode>> = {}, more: Partial<ChannelObservation> = {}) {
+  const names = ['peer0.own', 'peer0.a', 'orderer0.own', 'orderer0.a', 'orderer0.b', 'orderer0.c']
+  const nodes = [...new Set([...names, ...Object.keys(changes)])].map(
+    (name): ChannelNode => ({
+      name,
+      mspId: name.split('.')[1]!,
+      role: name.startsWith('peer') ? 'peer' : 'orderer',
+      height: 10,
+      isLeader: false,
+      expiresAt: 2000,
+      problem: undefined,
+      chain: { result: 'same' },
+      ...(name.startsWith('orderer') && { isConsenter: true }),
+      ...changes[name],
+    }),
+  )
+  return assessChannel({ channel: 'main', observer: 'peer0.own', mspId: 'own', bft: undefined, nodes, ...more }, 1000)
+}
+
+const orderers = (change: Partial<ChannelNode>) =>
+  Object.fromEntries(['own', 'a', 'b', 'c'].map((each) => [`orderer0.${each}`, change]))
+
+describe('whether a channel can commit', () => {
+  it('has no findings if all is well', () => {
+    expect(assess()).toMatchObject({ canCommit: true, nodesAgree: true, height: 10, findings: [], ownFindings: [] })
+  })
+
+  it('needs a quorum of ready consenters under BFT, whatever one of them claims', () => {
+    expect(assess({ 'orderer0.a': DOWN }, BFT)).toMatchObject({ canCommit: true, findings: [{ kind: 'no_response' }] })
+    expect(assess({ 'orderer0.a': DOWN, 'orderer0.b': { problem: 'cannot order' } }, BFT).canCommit).toBe(false)
+  })
+
+  it('does not count an orderer that the config does not name', () => {
+    const status = assess({ ...orderers({ problem: 'cannot order' }), 'orderer1.a': { isConsenter: false, isFollower: false } })
+    expect(status.canCommit).toBe(false)
+  })
+
+  it('has a finding if all orderers only follow the chain', () => {
+    const status = assess(orderers({ isFollower: true, isConsenter: undefined }))
+    expect(status).toMatchObject({ canCommit: false, findings: [{ kind: 'not_consenter' }] })
+  })
+
+  it('reports maintenance mode once, with the command that ends it, and not the peers that it cuts off', () => {
+    const { canCommit, findings } = assess({ ...orderers({ problem: 'maintenance mode' }), 'peer0.a': { isStalled: true } })
+    expect(canCommit).toBe(false)
+    expect(findings).toMatchObject([
+      { kind: 'maintenance', isClaim: false, remedy: expect.stringContaining('--channel main --abort') },
+    ])
+  })
+
+  it('needs a peer that can commit', () => {
+    const waiting = { problem: 'waiting for its database' }
+    expect(assess({ 'peer0.own': waiting })).toMatchObject({ canCommit: true, findings: [{ kind: 'backend_unavailable' }] })
+    expect(assess({ 'peer0.own': waiting, 'peer0.a': DOWN }).canCommit).toBe(false)
+  })
+
+  it('cannot if every orderer lacks blocks of the peer', () => {
+    expect(assess(orderers({ height: 9 }))).toMatchObject({ canCommit: false, findings: [{ kind: 'orderers_behind' }] })
+    expect(assess({ ...orderers({ height: 9 }), 'orderer0.b': {} }).findings).toEqual([])
+  })
+
+  it.each([
+    [{ isFollower: true }, 'not_consenter', 'restart it'],
+    [{ problem: 'must be added again' }, 'not_consenter', '--remove orderer0.a'],
+    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)' }, 'halted', 'repair the nodes that have that'],
+    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: { ...FORK, isProved: false } }, 'diverged', '--set-aside'],
+    [{ problem: 'a problem of a later release' }, 'other', 'log'],
+    [{ expiresAt: 999 }, 'certificate_expired', 'node prepare'],
+    [{ isStalled: true }, 'stalled', 'restart it'],
+  ])('reports an orderer with %j', (change, kind, remedy) => {
+    const findings = [{ kind, nodes: ['orderer0.a'], isClaim: true, remedy: expect.stringContaining(remedy) }]
+    expect(assess({ 'orderer0.a': change })).toMatchObject({ canCommit: true, findings, ownFindings: [] })
+  })
+})
+
+describe('the height of a channel', () => {
+  it('ignores the claims of peers and, under BFT, of as many consenters as may lie', () => {
+    const claims = { 'peer0.a': { height: 1e9 }, 'orderer0.a': { height: 1e9 } }
+    expect(assess(claims, BFT)).toMatchObject({ height: 10, findings: [] })
+    expect(assess({ 'peer0.a': { height: 1e9 } })).toMatchObject({ height: 10, findings: [] })
+  })
+
+  it('shows a node that is far behind', () => {
+    const { findings, nodes } = assess({ ...orderers({ height: 111 }), 'peer0.own': { height: 11 } })
+    expect(findings).toMatchObject([{ nodes: ['peer0.a'], problem: 'far behind' }])
+    expect(nodes.find(({ name }) => name === 'peer0.own')).toMatchObject({ behind: 100, problem: undefined })
+  })
+
+  it('makes the observer unready for a stall only if a node has proved the next block', () => {
+    const stalled = { ...orderers({ height: 11 }), 'peer0.own': { isStalled: true } }
+    expect(assess(stalled).ownFindings).toEqual([])
+    expect(assess({ ...stalled, 'peer0.a': { chain: { result: 'longer' } } }).ownFindings).toMatchObject([{ kind: 'stalled' }])
+  })
+})
+
+describe('nodes that disagree', () => {
+  it('name the repair of an orderer that contradicts a peer, from either side', () => {
+    const remedy = expect.stringContaining('--node orderer0.own --set-aside 7')
+    expect(assess({ 'orderer0.own': { chain: FORK } })).toMatchObject({
+      nodesAgree: false,
+      canCommit: true,
+      findings: [{ remedy }],
+    })
+    const peers = { ...orderers({ height: 7 }), 'orderer0.own': {}, 'peer0.own': { chain: FORK }, 'peer0.a': { chain: FORK } }
+    expect(assess(peers, { observer: 'orderer0.own' })).toMatchObject({
+      canCommit: false,
+      ownFindings: [{ kind: 'diverged', remedy }],
+    })
+  })
+
+  it('name all orderers that have the other chain in one command', () => {
+    const remedy = expect.stringContaining('main --node orderer0.a --node orderer0.b --set-aside 7')
+    expect(assess({ 'orderer0.a': { chain: FORK }, 'orderer0.b': { chain: FORK } }).findings).toMatchObject([{ remedy }])
+  })
+
+  it('make a peer unready only if no consenter has its chain at that block', () => {
+    expect(assess({ ...orderers({ chain: FORK }), 'orderer0.c': {} }).ownFindings).toEqual([])
+    expect(assess({ ...orderers({ chain: FORK }), 'orderer0.c': { height: 7 } }).ownFindings).toMatchObject([
+      { kind: 'diverged' },
+    ])
+  })
+
+  it('make a peer unready for its commit hash only if one of its own organization differs, and none agrees', () => {
+    expect(assess({ 'peer1.own': { chain: OTHER_COMMIT } }).ownFindings).toEqual([])
+    const both = { 'peer1.own': { chain: OTHER_COMMIT }, 'peer0.a': { chain: OTHER_COMMIT } }
+    expect(assess(both).ownFindings).toMatchObject([{ kind: 'diverged' }])
+  })
+
+  it.each([OTHER_COMMIT, { ...FORK, isProved: false }])(
+    "take no node out of service on another organization's word: %j",
+    (chain) => {
+      for (const observer of ['peer0.own', 'orderer0.own']) {
+        const others = { 'peer0.a': { chain }, ...(observer === 'orderer0.own' && { 'peer0.own': DOWN }) }
+        const { nodesAgree, findings, ownFindings } = assess(others, { observer })
+        expect([nodesAgree, ownFindings]).toEqual([false, []])
+        expect(findings.find(({ kind }) => kind === 'diverged')).toMatchObject({
+          isClaim: true,
+          remedy: expect.not.stringContaining('set-aside'),
+        })
+      }
+    },
+  )
+})
