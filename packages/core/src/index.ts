@@ -161,7 +161,7 @@ export type { ChannelSnapshots } from './node/peer/snapshots/channel-snapshots.t
 export type { JoinBySnapshotOptions, LedgerSnapshot, SnapshotProgress } from './node/peer/snapshots/ledger-snapshot.ts'
 export type {
   AssessedNode,
-  ChainComparison,
+  ChainAgreement,
   ChannelFinding,
   ChannelNode,
   ChannelStatus,

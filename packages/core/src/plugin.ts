@@ -103,7 +103,7 @@ export type { LocalUser, PeerHost } from './node/peer/service-plugins/peer-host.
 export type * from './node/peer/service-plugins/service.ts'
 export type {
   AssessedNode,
-  ChainComparison,
+  ChainAgreement,
   ChannelFinding,
   ChannelNode,
   ChannelStatus,

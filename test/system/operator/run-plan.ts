@@ -11,7 +11,7 @@ import { settle } from './settle.ts'
 import { World } from './world.ts'
 
 /** The operator then goes on, while the command may still be waiting for a node that is down. */
-const PATIENCE_MS = 8_000
+const STEP_TIMEOUT_MS = 8_000
 
 async function perform(world: World, step: Step): Promise<void> {
   const { operation, seed, crash } = step
@@ -28,7 +28,7 @@ async function perform(world: World, step: Step): Promise<void> {
       },
     ),
   )
-  await Promise.race([command, pause(PATIENCE_MS)])
+  await Promise.race([command, pause(STEP_TIMEOUT_MS)])
   await crashing
 }
 

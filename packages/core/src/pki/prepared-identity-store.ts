@@ -80,7 +80,7 @@ export async function openPreparedIdentities(
   return {
     organizations,
     hasAuthority: (name) => hasAuthority(folder, kindOf(name).kind, name),
-    // The CA is read anew and then dropped: commands change it while the node runs, and a node has no other use for its key.
+    // The CA is read again and then dropped: commands change it while the node runs, and a node has no other use for its key.
     withAuthority: (name, issue) =>
       issuing.run(async () => {
         const lock = await (await import('../adapters/disk/file-disk.ts')).fileDisk(folder).lock('')

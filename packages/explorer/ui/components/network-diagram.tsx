@@ -7,9 +7,7 @@ import { Note } from './value.tsx'
 /** The ordering service and the organizations of a channel, with the height of each node. A ledger folder knows no nodes. */
 export function NetworkDiagram({ channel, nodes }: { readonly channel: ChannelView; readonly nodes: readonly AssessedNode[] }) {
   const list = (role: AssessedNode['role'], mspId: string) =>
-    nodes
-      .filter((node) => node.role === role && node.mspId === mspId)
-      .map((node) => <NodeCard key={node.name} node={node} />)
+    nodes.filter((node) => node.role === role && node.mspId === mspId).map((node) => <NodeCard key={node.name} node={node} />)
   return (
     <Box>
       <Paper withBorder p="sm" w="fit-content" maw="100%" mx="auto" bg="var(--page)">

@@ -4,7 +4,7 @@ import { commitHashIn } from '../../flow/commit/commit-hash.ts'
 import { type ChainProbeDeps, probeChain, probeCommitHashes } from '../../flow/deliver/probe-chain.ts'
 import { HeddleError } from '../../model/errors.ts'
 import type { DirectoryNode } from '../network-directory.ts'
-import type { ChainComparison } from './channel-status.ts'
+import type { ChainAgreement } from './channel-status.ts'
 import type { NodeProgress } from './node-progress.ts'
 
 /** The hashes are empty if the node does not have its last block, as after a join by snapshot. */
@@ -16,7 +16,7 @@ export interface ChainComparerDeps extends Pick<ChainProbeDeps, 'channel' | 'tra
 }
 
 const NONE = new Uint8Array(0)
-const SAME: ChainComparison = { result: 'same' }
+const SAME: ChainAgreement = { result: 'same' }
 
 const isEqual = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0
 
@@ -40,7 +40,7 @@ export class ChainComparer {
   round(
     end: ChainEnd,
     signal: AbortSignal,
-  ): (node: DirectoryNode, progress: NodeProgress) => Promise<ChainComparison | undefined> {
+  ): (node: DirectoryNode, progress: NodeProgress) => Promise<ChainAgreement | undefined> {
     // A comparison may read blocks. With one at a time for each organization, listing many nodes delays only their own.
     const turns = new KeyedMutex()
     return async (node, progress) => {
@@ -61,7 +61,7 @@ export class ChainComparer {
     progress: NodeProgress,
     end: ChainEnd,
     signal: AbortSignal,
-  ): Promise<ChainComparison | undefined> {
+  ): Promise<ChainAgreement | undefined> {
     const common = progress.height < end.height ? await this.endAt(progress.height) : end
     const isComparable = progress.height <= end.height && progress.blockHash.length > 0 && common.blockHash.length > 0
     if (isComparable && this.matches(node, common, progress)) return SAME

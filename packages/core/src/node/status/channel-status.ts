@@ -1,5 +1,5 @@
 /** How the chain of a node relates to that of the observer. */
-export type ChainComparison =
+export type ChainAgreement =
   /** `same`: they are equal as far as both go. `longer`: they are, and the node has proved a further block. */
   | { readonly result: 'same' | 'longer' }
   /** `other-commit`: two peers have the same blocks, but derived different results from them. */
@@ -29,7 +29,7 @@ export interface ChannelNode {
   /** Whether the channel config names an orderer as a consenter. Undefined if the config names none. */
   readonly isConsenter?: boolean | undefined
   /** Undefined if the chains could not be compared. */
-  readonly chain?: ChainComparison | undefined
+  readonly chain?: ChainAgreement | undefined
   /** Whether it has lacked blocks for some time without committing any. */
   readonly isStalled?: boolean
 }
