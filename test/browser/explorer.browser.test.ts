@@ -106,6 +106,8 @@ describe('the explorer of a development network', () => {
     await contract().submit('create', 'asset4', 'green', 'Tom')
     await link(page, `Block ${network.channel('main').height - 1}`).waitFor()
     await page.locator('[data-node="peer1.org1"]').getByText('down').waitFor()
+    await seeText(page, 'peer1.org1: no response')
+    await checkPage(page, 'overview-finding')
     await network.peer('peer1.org1').start()
   })
 

@@ -1,5 +1,7 @@
 import process from 'node:process'
 
+const EXIT_DELAY_MS = 1_000
+
 /** The exit statuses, as listed by the README and `heddle help exit-codes`. */
 export const Exit = Object.freeze({
   OK: 0,
@@ -27,6 +29,12 @@ export function statusOf({ code, duty }: { readonly code: string; readonly duty:
   if (duty === 'retry') return Exit.RETRY
   if (duty === 'ask-status') return Exit.OUTCOME_UNKNOWN
   return Exit.FAILED
+}
+
+/** Ends a command that has failed once its output is written. gRPC would keep the process alive while a handshake with a hung node lasts. */
+export function exitSoon(status: number): void {
+  process.exitCode = status
+  process.stdout.write('', () => process.stderr.write('', () => setTimeout(() => process.exit(), EXIT_DELAY_MS).unref()))
 }
 
 let atBrokenPipe: (() => void) | undefined

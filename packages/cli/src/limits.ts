@@ -4,6 +4,8 @@
 export const BROADCAST_TIMEOUT_MS = 15_000
 /** The timeout of a request to one node, such as joining it to a channel. */
 export const NODE_REQUEST_TIMEOUT_MS = 15_000
+/** A peer answers for the status of a channel once the other nodes have had two seconds. */
+export const STATUS_TIMEOUT_MS = 8_000
 /** The timeout of a query to the peer that `--peer` names. The peer applies its own invocation timeout first. */
 export const EVALUATE_TIMEOUT_MS = 3_600_000
 /** How long a node may take to deliver one block that it has. */

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import module from 'node:module'
 import process from 'node:process'
-import { watchPipes } from './exit.ts'
+import { exitSoon, watchPipes } from './exit.ts'
 import { restartWithSmallerHeap } from './network/engine.ts'
 import { installedNode, isSupportedVersion, reexecute } from './node-version.ts'
 import { terminal } from './output.ts'
@@ -13,7 +13,8 @@ if (isSupportedVersion(process.versions.node)) {
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE ??= directory
   watchPipes()
   const { run } = await import('./program.ts')
-  process.exitCode = (await run(process.argv.slice(2), terminal)) || process.exitCode
+  const status = await run(process.argv.slice(2), terminal)
+  if (status !== 0) exitSoon(status)
 } else {
   const node = installedNode()
   if (node === undefined) {

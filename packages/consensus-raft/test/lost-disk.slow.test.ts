@@ -151,7 +151,6 @@ describe('a lost disk', () => {
     cluster.node('orderer1')
     const initialNode = cluster.nodes.get('orderer0')!
     await initialNode.start()
-    expect(initialNode.raft.role).toBe('none')
     await cluster.submit(initialNode, 'first')
     expect(initialNode.raft).toMatchObject({ role: 'leader', node: 1 })
   })

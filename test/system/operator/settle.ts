@@ -86,7 +86,7 @@ function remediesFor({ nodes, remedy }: ChannelFinding, status: ChannelStatus, w
     const [, from] = /--set-aside (\d+)/.exec(network.orderer(nodes[0]!).status().channels[0]?.halted?.message ?? '') ?? []
     return from === undefined ? [] : [{ name: 'set aside', run: () => setAside(world, nodes.slice(0, 1), Number(from)) }]
   }
-  if (remedy.startsWith('agree with')) return [{ name: 'fetch again', run: () => fetchAgain(world, nodes[0]!) }]
+  if (remedy.startsWith('agree with')) return [{ name: 'choose a chain', run: () => chooseChain(world) }]
   if (remedy.includes('--abort')) {
     const finish = (error: unknown) =>
       error instanceof HeddleError ? channel.migrate({ timeout: GRACE_MS }) : Promise.reject(error)
@@ -122,11 +122,16 @@ function setAside(world: World, orderers: readonly string[], from: number): Prom
   )
 }
 
-function fetchAgain(world: World, name: string): Promise<unknown> {
-  const peer = world.network.peer(name)
-  return world.offline([peer], async () => {
-    await rm(peer.ledgerPath(CHANNEL)!, { recursive: true })
-    world.record.replace(name, [])
+/** The organizations choose the chain of the first orderer, and the peers that have another fetch it again. */
+function chooseChain(world: World): Promise<unknown> {
+  const { record, network } = world
+  const chosen = record.copyOf(network.orderers[0]!.name)
+  const others = world.peers.filter(({ name }) => chosen.some((hash, number) => (record.hashAt(name, number) ?? hash) !== hash))
+  return world.offline(others, async () => {
+    for (const peer of others) {
+      await rm(peer.ledgerPath(CHANNEL)!, { recursive: true })
+      record.replace(peer.name, [])
+    }
   })
 }
 

@@ -4,6 +4,7 @@ import { assessChannel, blockSignerProblems, describeOrderers, readChannelConfig
 import { Config } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
+import { STATUS_TIMEOUT_MS } from '../limits.ts'
 import { type ClientOptions, connectTo, type NetworkClient } from '../network/client.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { channelOf, organizationOf } from '../network/selection.ts'
@@ -21,7 +22,10 @@ const CLAIMED = ' (claimed)'
 /** Shows whether a channel can commit and its nodes agree, as a peer sees it, or an orderer if the organization has no peer. */
 export async function status(options: StatusOptions, output: Output): Promise<void> {
   const view = await viewOf(options)
-  const { channel, observer, height, canCommit, nodesAgree, nodes, findings } = view.status
+  const { channel, observer, height, canCommit, nodesAgree, findings } = view.status
+  const nodes = view.status.nodes.toSorted(
+    (a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name, 'en', { numeric: true }),
+  )
   const now = Date.now()
   const warnings = [...view.warnings, ...nodeWarnings(view.status, now)]
   if (findings.length > 0) process.exitCode = Exit.FAILED
@@ -75,14 +79,15 @@ async function viewOf(options: StatusOptions): Promise<ChannelView> {
   const { peer, channel } = client
   // The channel's ACLs may keep the config from this user.
   const warnings = client
-    .readPeer('', 'cscc', 'GetChannelConfig', channel)
+    .readPeer('', 'cscc', 'GetChannelConfig', channel, STATUS_TIMEOUT_MS)
     .then((config) => configWarnings(readChannelConfig(channel, Config.decode(config))))
     .catch((error: Error) => [`cannot check who may sign blocks: ${error.message}`])
   return { peer, status: await statusAt(client), warnings: await warnings }
 }
 
 async function statusAt({ readPeer, channel, peer, mspId }: NetworkClient): Promise<ChannelStatus> {
-  const read = async (name: string) => JSON.parse(Buffer.from(await readPeer(channel, 'qscc', name, channel)).toString())
+  const read = async (name: string) =>
+    JSON.parse(Buffer.from(await readPeer(channel, 'qscc', name, channel, STATUS_TIMEOUT_MS)).toString())
   try {
     return await read('GetChannelStatus')
   } catch (error) {

@@ -6,7 +6,7 @@ import { presentedCertificate } from '../pki/ca/presented-certificate.ts'
 import { type CertificateExpiry, CertificateRenewal, type RenewalDeps } from '../pki/certificate-renewal.ts'
 import { hasForeignCaKey } from '../pki/existing-material.ts'
 import { delegateTls, requestWith } from '../pki/external-key.ts'
-import type { Member } from '../pki/identities.ts'
+import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import { hasTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls-authority.ts'
 import type { AuthorityClient, AuthorityService, RenewalRequest } from '../ports/certificate-authority.ts'
 import { NetworkError } from '../ports/network-errors.ts'
@@ -152,19 +152,14 @@ export class NodeRenewals implements NetworkCertificates {
 
   private async renewMember(node: RenewableNode, signal: AbortSignal): Promise<void> {
     const { member } = node
-    const { name, mspId, role } = member
+    const { name, mspId } = member
     const { privateKey, request } = await this.nextKey(member)
     const identities = this.deps.organizations.get(this.organizationOf(mspId))
     const hasService = this.deps.config.authorities.some((each) => each.mspId === mspId)
     const certificate =
       hasService && !identities.hasCaKey
         ? await this.reenroll(member, { request, purpose: 'member' }, signal)
-        : await this.deps.organizations.store.withAuthority(identities.name, (issuer) => {
-            if (!issuer.isRevoked(member.certificate))
-              return issuer.authority.renew({ enrollmentId: name, role }, { request }).certificate
-            const message = `the certificate of ${name} is revoked, and is not renewed; give the node a new key with \`heddle ca renew\``
-            throw new NetworkError('NETWORK_BAD_CERTIFICATE', message, { node: name })
-          })
+        : await this.issueHere(member, request)
     let next: Member = { ...member, certificate, privateKey, identity: serializeIdentity(mspId, certificate) }
     this.check(member, next)
     const reason = node.pinned?.(next.identity)
@@ -180,6 +175,23 @@ export class NodeRenewals implements NetworkCertificates {
     await this.deps.organizations.store.persist(next)
     node.rotate(next)
     identities.add(next)
+  }
+
+  /** @throws NetworkError NETWORK_BAD_CERTIFICATE if the current certificate is revoked */
+  private async issueHere({ name, mspId, role, certificate }: Member, request: string): Promise<string> {
+    const { store } = this.deps.organizations
+    const checked = (issuer: OrganizationIdentities): OrganizationIdentities => {
+      if (!issuer.isRevoked(certificate)) return issuer
+      const message = `the certificate of ${name} is revoked, and is not renewed; give the node a new key with \`heddle ca renew\``
+      throw new NetworkError('NETWORK_BAD_CERTIFICATE', message, { node: name })
+    }
+    const organization = this.organizationOf(mspId)
+    const issued = await store.withAuthority(organization, (issuer) =>
+      checked(issuer).authority.renew({ enrollmentId: name, role }, { request }),
+    )
+    // A revocation that was saved before the new certificate does not cover it.
+    await store.withAuthority(organization, checked)
+    return issued.certificate
   }
 
   private async nextKey(member: Member): Promise<NewKey> {

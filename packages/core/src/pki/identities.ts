@@ -359,12 +359,13 @@ export class OrganizationIdentities {
       const member = this.find(name)
       if (member !== undefined) authority.revoke(member.certificate)
       let list: string
-      // The service refuses a certificate only once its revocation is saved. Until then, the owner may obtain further ones.
+      // A certificate is not renewed once its revocation is saved. Until then, the owner may obtain further ones.
       do {
         authority.revokeAll(name)
         list = this.newRevocationList()
         await save()
-      } while ((await this.importFromService()).some((entry) => entry.name === name))
+        await this.importFromService()
+      } while (authority.entries().some((entry) => entry.name === name && entry.revokedAt === undefined))
       return { list, undo }
     } catch (error) {
       undo()

@@ -45,6 +45,8 @@ export class OrganizationFolder {
   /** The folder of each member by name, relative to `path`. */
   private readonly folders = new Map<string, string>()
   private readonly saveMutex = new Mutex()
+  /** The revocations that the stored CA had when this process last read or wrote it. One that is then undone must not return. */
+  private knownRevocations: ReadonlySet<string> = new Set()
 
   constructor(folder: string, kind: OrganizationKind, name: string) {
     this.dataFolder = folder
@@ -113,6 +115,7 @@ export class OrganizationFolder {
         { differences: [{ path: `${name}/mspId`, configured: mspId, ledger: record.mspId }] },
       )
     const authority = CertificateAuthority.restoreRoot(record, { clock, random, externalKeys })
+    this.knownRevocations = new Set(Object.keys(record.revoked))
     const identities = new OrganizationIdentities(name, mspId, { clock, random, deterministic: false }, authority)
     const published = await readText(join(this.path, SERVICE_CRL_FILE))
     if (published !== undefined) identities.publish(readableLists(published, authority, clock.now()))
@@ -247,12 +250,14 @@ export class OrganizationFolder {
       role: member.role,
       folder: this.folderOf(member, identities.name),
     }))
+    // Nodes and commands use the CA from other processes. A certificate that it forgot could not be revoked by name.
+    const file = join(this.path, 'ca', 'authority.json')
+    const stored = await readJson<AuthorityRecord>(file)
+    if (stored !== undefined) identities.authority.merge(stored, this.knownRevocations)
+    const record = identities.authority.record()
     // The CA key is written first, because certificates without it look like those of a foreign organization.
-    await writeFileAtomic(
-      join(this.path, 'ca', 'authority.json'),
-      JSON.stringify({ version: FORMAT, mspId: identities.mspId, ...identities.authority.record() }),
-      0o600,
-    )
+    await writeFileAtomic(file, JSON.stringify({ version: FORMAT, mspId: identities.mspId, ...record }), 0o600)
+    this.knownRevocations = new Set(Object.keys(record.revoked))
     await writeFileAtomic(join(this.path, 'ca', 'ca-cert.pem'), identities.authority.certificate)
     if (!(await this.isAdoptedAs(definition))) await writeMspFolder(join(this.path, 'msp'), definition)
     for (const member of unwritten) await writeMspFolder(this.mspOf(member, identities.name), definition, member)

@@ -87,6 +87,34 @@ it('reports a fork with its first block everywhere, and the remedy repairs it', 
   await expect.poll(() => get('/readyz')).toContain('"OK"')
 })
 
+it('reports a fork on a peer that has pruned the block at which the chains part', async () => {
+  await start()
+  const orderer = network.orderer(ORDERER)
+  await orderer.stop()
+  await cp(nodeFolder(ORDERER), join(folder, 'copy'), { recursive: true })
+  await orderer.start()
+  for (const key of ['d', 'e', 'f']) await put(key)
+  await network.channel('main').synchronize()
+  const last = (await network.channel('main').block(network.channel('main').height - 1))!
+  const orphans = Array(5).fill(last.envelope(0))
+  const snapshots = network.peer(PEER).snapshots('main')
+  await snapshots.prune((await snapshots.create()).block)
+
+  for (const node of [...network.peers, orderer]) await node.stop()
+  await rm(nodeFolder(ORDERER), { recursive: true })
+  await cp(join(folder, 'copy'), nodeFolder(ORDERER), { recursive: true })
+  await orderer.start()
+  for (const orphan of orphans) await orderer.api.broadcast('main', orphan)
+  await network.peer(PEER).start()
+  const { canCommit, nodesAgree, findings } = await status()
+  expect([canCommit, nodesAgree]).toEqual([false, false])
+  expect(findings[0]).toMatchObject({
+    kind: 'diverged',
+    isClaim: false,
+    remedy: expect.stringContaining('a peer that has all blocks'),
+  })
+})
+
 it("shows another organization's commit hash as a claim, with the first block that differs", async () => {
   let isWrong = false
   await start({

@@ -103,6 +103,18 @@ it('lets the CA revoke a certificate that a node has renewed, and does not renew
   expect(monthsLeft(revoked.organization('Buyer').identity('orderer0.buyer'))).toBe(3)
 })
 
+it('revokes a renewed certificate from a process that loaded the CA before the renewal', async () => {
+  const configs = await found('raft')
+  const operator = await start(configs[0]!, [], 0)
+  const [buyer] = await Promise.all(configs.map((config) => startNodes(config, 0)))
+  const renewed = buyer!.organization('Buyer').identity('peer0.buyer').certificate
+  await operator.channel('main').revoke('Buyer', 'peer0.buyer')
+  expect((await start(configs[0]!, [], 0)).organization('Buyer').authority.revokedAt(renewed)).toBeDefined()
+  await expect
+    .poll(() => running.find(({ peers }) => peers[0]?.organization === 'Seller')!.peers[0]!.host.nodes('main'))
+    .toContainEqual(expect.objectContaining({ name: 'peer0.buyer', problem: 'no response' }))
+})
+
 it('leaves the certificate alone on a machine without the CA', async () => {
   const [config] = await found('raft')
   await rename(join(config!.folder!, 'organizations'), join(root, 'elsewhere'))

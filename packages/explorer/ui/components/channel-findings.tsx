@@ -9,7 +9,12 @@ export function ChannelFindings({ status: { canCommit, nodesAgree, findings } }:
     nodesAgree ? '' : 'Its nodes disagree.',
   ].join(' ')
   return (
-    <Alert color={canCommit && nodesAgree ? 'yellow' : 'red'} title={title} mb="md">
+    <Alert
+      color={canCommit && nodesAgree ? 'yellow' : 'red'}
+      title={title}
+      mb="md"
+      styles={{ title: { color: 'var(--mantine-color-text)' } }}
+    >
       {findings.map(({ nodes, problem, remedy, isClaim }) => (
         <Text key={`${nodes} ${problem}`} size="sm">
           <b>

@@ -9,9 +9,10 @@ import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { LocalTakeover } from '../../node/orderer/takeover.ts'
 import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-transport.ts'
+import { progressAsker, serveProgress } from '../../node/rpc/progress-over-transport.ts'
+import { serveStatus } from '../../node/rpc/status-over-transport.ts'
 import { ChannelObserver, ChannelObserverToken } from '../../node/status/channel-observer.ts'
-import { reportedProblem, serveProgress } from '../../node/status/node-progress.ts'
-import { serveStatus } from '../../node/status/status-over-transport.ts'
+import { reportedProblem } from '../../node/status/node-progress.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import { Context } from '../context.ts'
 import { ordererNames } from '../plugins/ordering-setup.ts'
@@ -139,6 +140,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
           environment,
           provider,
           directory,
+          ask: progressAsker(environment.transport, host.channel),
           chain: { config: () => host.config, height: () => host.height, block: (at) => host.block(at) },
           report() {
             const status = host.status()
@@ -154,9 +156,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
       stop: (observer) => observer.stop(),
     },
   ),
-  useStep('ServeProgress', [Transport, ChannelObserverToken], (transport, observer) =>
-    serveProgress(transport, observer.channel, () => observer.progress()),
-  ),
+  useStep('ServeProgress', [Transport, ChannelObserverToken], serveProgress),
   useStep('ServeStatus', [Transport, ChannelObserverToken], serveStatus),
   useStep('ServeTakeover', [Transport, LocalTakeoverToken], (transport, takeover) => takeover.serve(transport)),
   useDirectorySync(OrderingHostToken, (host) => ({

@@ -8,12 +8,11 @@ import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
 import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
 import { PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { PeerNodeToken } from '../../node/peer/peer-node.ts'
-import { statedIdentity } from '../../node/peer-state.ts'
 import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-transport.ts'
 import { serveGateway, withdrawGateway } from '../../node/rpc/gateway-over-transport.ts'
+import { progressAsker, serveProgress } from '../../node/rpc/progress-over-transport.ts'
 import type { RemoteNodes } from '../../node/rpc/remote-nodes.ts'
 import { ChannelObserver, ChannelObserverToken } from '../../node/status/channel-observer.ts'
-import { progressOf, serveProgress } from '../../node/status/node-progress.ts'
 import type { DeliverEndpoint, NodeDirectory } from '../../ports/dissemination.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import type { Transport } from '../../ports/transport.ts'
@@ -116,42 +115,21 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
       return () => stopServingOrderers(transport, name)
     },
   ),
-  useFactory(
-    ChannelObserverToken,
-    [ChannelName, PeerChannelToken, PeerNodeToken, NodeDepsToken, OtherNodesToken, IdentityProvider],
-    {
-      create(channel, { committer, ledger, environment }, node, { directory }, others, provider) {
-        const remote = others.remoteNodes(() => environment.transport)
-        return new ChannelObserver({
-          channel,
-          self: { name: node.name, mspId: node.mspId, role: 'peer' },
-          environment,
-          provider,
-          directory,
-          chain: { config: () => committer.config, height: () => ledger.height, block: (at) => ledger.block(at) },
-          report: () => ({ identity: node.identity, problem: node.problem(channel), isLeader: false, isFollower: false }),
-          async askOlderPeer(name) {
-            const state = await remote
-              ?.endorsers(channel)
-              .find((each) => each.node === name)
-              ?.state()
-            return (
-              state &&
-              progressOf({
-                height: state.height,
-                identity: statedIdentity(state) ?? new Uint8Array(0),
-                problem: state.problem ?? '',
-              })
-            )
-          },
-        })
-      },
-      stop: (observer) => observer.stop(),
-    },
-  ),
-  useStep('ServeProgress', [Tokens.Transport, ChannelObserverToken], (transport, observer) =>
-    serveProgress(transport, observer.channel, () => observer.progress()),
-  ),
+  useFactory(ChannelObserverToken, [ChannelName, PeerChannelToken, PeerNodeToken, NodeDepsToken, IdentityProvider], {
+    create: (channel, { committer, ledger, environment }, node, { directory }, provider) =>
+      new ChannelObserver({
+        channel,
+        self: { name: node.name, mspId: node.mspId, role: 'peer' },
+        environment,
+        provider,
+        directory,
+        ask: progressAsker(environment.transport, channel),
+        chain: { config: () => committer.config, height: () => ledger.height, block: (at) => ledger.block(at) },
+        report: () => ({ identity: node.identity, problem: node.problem(channel), isLeader: false, isFollower: false }),
+      }),
+    stop: (observer) => observer.stop(),
+  }),
+  useStep('ServeProgress', [Tokens.Transport, ChannelObserverToken], serveProgress),
   useDirectorySync(PeerChannelToken, ({ committer, ledger }) => ({
     config: () => committer.config,
     height: () => ledger.height,

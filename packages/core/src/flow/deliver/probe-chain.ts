@@ -19,13 +19,15 @@ import { commitHashIn } from '../commit/commit-hash.ts'
  * What a node has shown of its chain:
  * - `agrees`: it has no block that this node lacks.
  * - `ahead`: it has proved `block`, which is beyond the tip. With `isPruned`, it no longer has the block after the tip.
- * - `contradicts`: it has proved that the orderers signed another block with the number `block`.
- * - `silent`: it does not answer, or its answer proves nothing.
+ * - `contradicts`: it has proved that the orderers signed another block with the number `block`. With `mayPartEarlier`, one side has
+ *   pruned the blocks that would show whether it is the first.
+ * - `silent`: it does not answer, or its answer proves nothing. With `isDisputed`, it has shown another block, but no valid signature.
  */
 export type Finding =
-  | { readonly kind: 'agrees' | 'silent' }
+  | { readonly kind: 'agrees' }
+  | { readonly kind: 'silent'; readonly isDisputed?: true }
   | { readonly kind: 'ahead'; readonly block: number; readonly isPruned: boolean }
-  | { readonly kind: 'contradicts'; readonly block: number }
+  | { readonly kind: 'contradicts'; readonly block: number; readonly mayPartEarlier?: true }
 
 export interface ChainProbeDeps {
   readonly channel: string
@@ -38,6 +40,7 @@ export interface ChainProbeDeps {
 
 const AGREES: Finding = { kind: 'agrees' }
 const SILENT: Finding = { kind: 'silent' }
+const DISPUTED: Finding = { kind: 'silent', isDisputed: true }
 
 /** A node's failure to answer, as opposed to a failure of this node, such as a damaged block. */
 class NoAnswer extends Error {}
@@ -126,9 +129,14 @@ class ChainProbe {
   private async firstDifference(differing: Block): Promise<Finding> {
     const first = await this.bisect(differing, (block) => this.differs(block))
     // The genesis block has no signature.
-    if (first.number === 0) return SILENT
-    await this.verify(first)
-    return { kind: 'contradicts', block: (await this.follows(first)) ? first.number : first.number - 1 }
+    if (first.number === 0) return DISPUTED
+    // A node that has pruned its blocks may lack the config that the first one needs.
+    for (const block of new Set([first, differing])) {
+      const isFirst = await unlessSilent(this.verify(block).then(() => this.follows(block)))
+      if (isFirst === true) return { kind: 'contradicts', block: block.number }
+      if (isFirst === false) return { kind: 'contradicts', block: Math.min(first.number, block.number - 1), mayPartEarlier: true }
+    }
+    return DISPUTED
   }
 
   private async differs(block: Block): Promise<boolean> {

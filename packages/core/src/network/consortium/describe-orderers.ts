@@ -1,7 +1,7 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
+import { statusFromOrderers } from '../../node/rpc/status-over-transport.ts'
 import type { ChannelStatus } from '../../node/status/channel-status.ts'
-import { statusFromOrderers } from '../../node/status/status-over-transport.ts'
 import { ChannelOrderers } from '../migration/channel-orderers.ts'
 import { schemeOf } from '../migration/migrate-channel.ts'
 import { openNetwork } from '../open-network.ts'

@@ -148,7 +148,7 @@ export class RemoteEndorser implements EndorserEndpoint {
     }
     try {
       const answer = await within(this.stateDeadlines, undefined, () => asked, overdue)
-      return answer.length === 0 || answer.length > MAX_PEER_STATE_BYTES ? undefined : decodePeerState(answer)
+      return peerStateIn(answer)
     } catch (error) {
       // A peer that is unreachable or sends a malformed state is omitted from discovery.
       if (error instanceof HeddleError) return undefined
@@ -180,6 +180,24 @@ export class RemoteEndorser implements EndorserEndpoint {
     this.lastHeight = isFarBehind(height, this.lastHeight ?? 0) ? height : Math.max(this.lastHeight ?? 0, height)
     return answer.subarray(HEIGHT_BYTES)
   }
+}
+
+/**
+ * Asks a peer for its state once. Undefined if it has none.
+ *
+ * @throws TransportError; DecodeError
+ */
+export async function askPeerState(
+  transport: Transport,
+  route: { readonly to: string; readonly channel: string },
+  signal: AbortSignal,
+): Promise<PeerState | undefined> {
+  const answer = await transport.request({ ...route, service: ENDORSE }, Uint8Array.of(RequestType.STATE), signal)
+  return peerStateIn(answer.subarray(HEIGHT_BYTES))
+}
+
+function peerStateIn(body: Uint8Array): PeerState | undefined {
+  return body.length === 0 || body.length > MAX_PEER_STATE_BYTES ? undefined : decodePeerState(body)
 }
 
 /** Returns whether the connection closed during the request for a reason other than missed heartbeats. */

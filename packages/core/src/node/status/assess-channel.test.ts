@@ -4,6 +4,7 @@ import type { ChannelNode, ChannelObservation } from './channel-status.ts'
 
 const FORK = { result: 'other-block', block: 7, isProved: true } as const
 const OTHER_COMMIT = { result: 'other-commit', block: 7, isProved: false } as const
+const LONGER = { result: 'longer' } as const
 const DOWN = { height: undefined, chain: undefined }
 const BFT = { bft: { quorum: 3, faults: 1 } }
 
@@ -58,6 +59,11 @@ describe('whether a channel can commit', () => {
     ])
   })
 
+  it('reports a peer that gateways know by a revoked certificate', () => {
+    const { findings } = assess({ 'peer0.a': { isListedCertificateInvalid: true } })
+    expect(findings).toMatchObject([{ remedy: expect.stringContaining('--addresses') }])
+  })
+
   it('needs a peer that can commit', () => {
     const waiting = { problem: 'waiting for its database' }
     expect(assess({ 'peer0.own': waiting })).toMatchObject({ canCommit: true, findings: [{ kind: 'backend_unavailable' }] })
@@ -72,7 +78,8 @@ describe('whether a channel can commit', () => {
   it.each([
     [{ isFollower: true }, 'not_consenter', 'restart it'],
     [{ problem: 'must be added again' }, 'not_consenter', '--remove orderer0.a'],
-    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)' }, 'halted', 'repair the nodes that have that'],
+    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)' }, 'halted', 'repair the orderers that have that'],
+    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: undefined }, 'halted', '--set-aside'],
     [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: { ...FORK, isProved: false } }, 'diverged', '--set-aside'],
     [{ problem: 'a problem of a later release' }, 'other', 'log'],
     [{ expiresAt: 999 }, 'certificate_expired', 'node prepare'],
@@ -84,10 +91,13 @@ describe('whether a channel can commit', () => {
 })
 
 describe('the height of a channel', () => {
-  it('ignores the claims of peers and, under BFT, of as many consenters as may lie', () => {
-    const claims = { 'peer0.a': { height: 1e9 }, 'orderer0.a': { height: 1e9 } }
-    expect(assess(claims, BFT)).toMatchObject({ height: 10, findings: [] })
-    expect(assess({ 'peer0.a': { height: 1e9 } })).toMatchObject({ height: 10, findings: [] })
+  it('ignores the claims of peers, of a single consenter, and of consenters that prove no further block', () => {
+    const claim = { height: 1e9, chain: LONGER }
+    for (const more of [BFT, {}]) {
+      expect(assess({ 'peer0.a': claim, 'orderer0.a': claim }, more)).toMatchObject({ height: 10, findings: [] })
+      expect(assess({ 'orderer0.a': claim, 'orderer0.b': claim }, more).height).toBe(1e9)
+      expect(assess({ 'orderer0.a': claim, 'orderer0.b': { height: 1e9 } }, more).height).toBe(10)
+    }
   })
 
   it('shows a node that is far behind', () => {
@@ -116,6 +126,14 @@ describe('nodes that disagree', () => {
       canCommit: false,
       ownFindings: [{ kind: 'diverged', remedy }],
     })
+  })
+
+  it('get no advice to give up a chain that a peer has committed', () => {
+    const views = [
+      assess({ ...orderers({ chain: FORK }), 'peer0.a': { chain: FORK } }),
+      assess({ 'peer0.a': { chain: FORK } }, { observer: 'orderer0.own' }),
+    ]
+    for (const { findings } of views) expect(findings).toMatchObject([{ remedy: expect.stringMatching(/^agree with/) }])
   })
 
   it('name all orderers that have the other chain in one command', () => {

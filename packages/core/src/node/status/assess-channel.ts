@@ -3,7 +3,7 @@
 import { isFarBehind } from '../far-behind.ts'
 import type { ChannelFinding, ChannelNode, ChannelObservation, ChannelStatus, FindingKind } from './channel-status.ts'
 import { REPORTED_PROBLEMS } from './node-progress.ts'
-import { divergenceRemedy, remedyFor } from './remedies.ts'
+import { divergenceRemedy, hasFoundFork, remedyFor } from './remedies.ts'
 
 type Finding = Omit<ChannelFinding, 'nodes'>
 
@@ -16,10 +16,7 @@ const HARMLESS: ReadonlySet<FindingKind | undefined> = new Set([undefined, 'bloc
  * @param now in milliseconds since 1970, for the certificates
  */
 export function assessChannel(observation: ChannelObservation, now: number): ChannelStatus {
-  const { channel, observer, bft } = observation
-  const nodes = observation.nodes.toSorted(
-    (a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name, 'en', { numeric: true }),
-  )
+  const { channel, observer, bft, nodes } = observation
   const height = believedHeight(observation)
   const found = new Map(nodes.map((node) => [node, findingOf(node, observation, height, now)]))
   const works = (node: ChannelNode): boolean => HARMLESS.has(found.get(node)?.kind)
@@ -38,7 +35,7 @@ export function assessChannel(observation: ChannelObservation, now: number): Cha
     height,
     // An orderer need not be able to reach any peer.
     canCommit: hasQuorum && lostBlocks.length === 0 && (peers.length === 0 || peers.some(works)),
-    nodesAgree: !nodes.some(differs),
+    nodesAgree: !nodes.some((node) => differs(node) || hasFoundFork(node)),
     nodes: nodes.map((node) => ({
       ...node,
       behind: node.height === undefined ? undefined : Math.max(0, height - node.height),
@@ -50,11 +47,17 @@ export function assessChannel(observation: ChannelObservation, now: number): Cha
   }
 }
 
-/** Returns the greatest height that the observer's organization has, or that more consenters report than may lie. */
+/**
+ * Returns the greatest height that the observer's organization has, or that enough consenters report which have each proved a block beyond
+ * the observer's: more than may lie under BFT, and otherwise two if the channel has more.
+ */
 export function believedHeight({ nodes, mspId, bft }: ChannelObservation): number {
   const heights = (of: (node: ChannelNode) => boolean): number[] =>
-    nodes.flatMap((node) => (of(node) && !differs(node) ? (node.height ?? []) : [])).sort((a, b) => b - a)
-  return Math.max(heights((node) => node.mspId === mspId)[0] ?? 0, heights(orders)[bft?.faults ?? 0] ?? 0)
+    nodes.flatMap((node) => (of(node) ? (node.height ?? []) : [])).sort((a, b) => b - a)
+  const doubted = bft?.faults ?? (nodes.filter(orders).length > 2 ? 1 : 0)
+  const own = heights((node) => node.mspId === mspId && !differs(node))
+  const reported = heights((node) => orders(node) && node.chain?.result === 'longer')
+  return Math.max(own[0] ?? 0, reported[doubted] ?? 0)
 }
 
 /** Whether a node takes part in consensus. A follower cannot make itself one by saying so, if the config names the consenters. */
@@ -93,6 +96,8 @@ function findingOf(node: ChannelNode, observation: ChannelObservation, height: n
   }
   if (expiresAt !== undefined && expiresAt < now) return finding('certificate_expired', 'certificate expired')
   if (problem !== undefined) return finding(reportedKind(problem), problem)
+  if (node.isListedCertificateInvalid === true)
+    return finding('listed_certificate_invalid', 'listed with a revoked certificate', false)
   if (node.isConsenter === true && node.isFollower === true) return finding('not_consenter', 'not a consenter')
   // Orderers send no blocks to peers during maintenance.
   const isCutOff = node.role === 'peer' && nodes.some((each) => orders(each) && each.problem === REPORTED_PROBLEMS.maintenance)

@@ -69,8 +69,9 @@ export class ChainComparer {
     const tip = { number: end.height - 1, headerHash: end.blockHash }
     const probe = { ...this.deps, store: { get: (number: number) => chain.block(number) }, tip, config: chain.config() }
     const finding = await probeChain(probe, node.name, signal)
-    if (finding.kind === 'contradicts') return { result: 'other-block', block: finding.block, isProved: true }
-    if (isComparable && !isEqual(common.blockHash, progress.blockHash))
+    if (finding.kind === 'contradicts')
+      return { result: 'other-block', block: finding.mayPartEarlier ? undefined : finding.block, isProved: true }
+    if ((finding.kind === 'silent' && finding.isDisputed) || (isComparable && !isEqual(common.blockHash, progress.blockHash)))
       return { result: 'other-block', block: undefined, isProved: false }
     if (!isComparable && (finding.kind === 'silent' || (finding.kind === 'ahead' && finding.block > end.height))) return undefined
     if (this.hasCommitHashes(node, common)) {

@@ -3,7 +3,6 @@ import type { ConfigChain } from '../../channel/config/config-history.ts'
 import { bftQuorum } from '../../channel/config/consenters.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
 import { withTimeout } from '../../concurrency/with-timeout.ts'
-import { HeddleError } from '../../model/errors.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
@@ -12,7 +11,7 @@ import type { DirectoryNode, NetworkDirectory } from '../network-directory.ts'
 import { assessChannel, believedHeight } from './assess-channel.ts'
 import { ChainComparer } from './chain-comparer.ts'
 import type { ChannelNode, ChannelObservation, ChannelStatus } from './channel-status.ts'
-import { askProgress, type NodeProgress } from './node-progress.ts'
+import type { NodeProgress } from './node-progress.ts'
 
 export interface ChannelObserverDeps {
   readonly channel: string
@@ -21,10 +20,10 @@ export interface ChannelObserverDeps {
   readonly provider: IdentityProvider
   readonly directory: NetworkDirectory
   readonly chain: ConfigChain
+  /** Returns undefined if the node does not answer before the signal aborts. */
+  ask(node: DirectoryNode, signal: AbortSignal): Promise<NodeProgress | undefined>
   /** Returns what this node reports besides the end of its chain. */
   report(): Omit<NodeProgress, 'height' | 'blockHash' | 'commitHash'>
-  /** Asks a peer of release 0.2, which does not know the usual request. */
-  askOlderPeer?(node: string): Promise<NodeProgress | undefined>
 }
 
 export const ChannelObserverToken = coreToken<ChannelObserver>('ChannelObserver')
@@ -84,24 +83,12 @@ export class ChannelObserver {
     )
     const nodes = await Promise.all(
       others.map(async (node) => {
-        const progress = await this.ask(node, signal)
+        const progress = await this.deps.ask(node, signal)
         return { ...describe(node, progress), chain: progress && (await compare(node, progress)) }
       }),
     )
     const own: ChannelNode = { ...describe(self, { ...this.deps.report(), ...end }), chain: { result: 'same' } }
     return this.withStalls(observationOf(config, self.name, self.mspId, [own, ...nodes]))
-  }
-
-  private async ask({ name, role }: DirectoryNode, signal: AbortSignal): Promise<NodeProgress | undefined> {
-    const { channel, environment, askOlderPeer } = this.deps
-    try {
-      return await askProgress(environment.transport, { to: name, channel }, signal)
-    } catch (error) {
-      if (!(error instanceof HeddleError)) throw error
-      if (error.code !== 'TRANSPORT_NO_SERVICE' || role !== 'peer' || signal.aborted) return undefined
-      const aborted = new Promise<undefined>((resolve) => signal.addEventListener('abort', () => resolve(undefined)))
-      return Promise.race([askOlderPeer?.(name).catch(() => undefined), aborted])
-    }
   }
 
   private withStalls(observation: ChannelObservation): ChannelObservation {
@@ -125,6 +112,8 @@ export class ChannelObserver {
 /** Returns a function that describes a node by what it has reported, if anything. */
 export function nodeDescriber(directory: NetworkDirectory, config: ChannelConfig) {
   const consenters = directory.consenters(config)
+  const isRejected = (identity: Uint8Array | undefined): boolean =>
+    identity !== undefined && memberOf(config.membership, identity) === undefined
   return ({ name, mspId, role }: DirectoryNode, progress: NodeProgress | undefined): ChannelNode => ({
     name,
     mspId,
@@ -133,6 +122,7 @@ export function nodeDescriber(directory: NetworkDirectory, config: ChannelConfig
     isLeader: role === 'orderer' && progress?.isLeader === true,
     expiresAt: progress && memberOf(config.membership, progress.identity)?.expiresAt,
     problem: progress?.problem || undefined,
+    isListedCertificateInvalid: role === 'peer' && isRejected(directory.identityOf(name, config.channel)),
     isFollower: role === 'orderer' && progress?.isFollower === true,
     isConsenter: role === 'orderer' && consenters.length > 0 ? consenters.includes(name) : undefined,
   })

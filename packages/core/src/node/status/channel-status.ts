@@ -5,7 +5,7 @@ export type ChainAgreement =
   /** `other-commit`: two peers have the same blocks, but derived different results from them. */
   | {
       readonly result: 'other-block' | 'other-commit'
-      /** The first block that differs. Undefined if the node did not show it. */
+      /** The first block that differs. Undefined if the node did not show it, or either side has pruned it. */
       readonly block: number | undefined
       /** Whether the node has shown that the channel's orderers signed its block. */
       readonly isProved: boolean
@@ -30,6 +30,8 @@ export interface ChannelNode {
   readonly isConsenter?: boolean | undefined
   /** Undefined if the chains could not be compared. */
   readonly chain?: ChainAgreement | undefined
+  /** Whether the channel rejects the certificate by which gateways know a peer, so that they do not ask it for endorsements. */
+  readonly isListedCertificateInvalid?: boolean
   /** Whether it has lacked blocks for some time without committing any. */
   readonly isStalled?: boolean
 }
@@ -50,6 +52,7 @@ export interface ChannelObservation {
 export type FindingKind =
   | 'diverged'
   | 'certificate_expired'
+  | 'listed_certificate_invalid'
   | 'no_response'
   | 'halted'
   | 'block_damaged'

@@ -1,14 +1,5 @@
 // What a peer or orderer tells the other members of a channel about itself. None of it is proved.
 
-import { bool, bytes, string, uint64 } from '../../model/protobuf/field.ts'
-import { message } from '../../model/protobuf/message.ts'
-import type { Transport } from '../../ports/transport.ts'
-
-/** In release 0.2, only orderers serve it. */
-const SERVICE = 'orderer-progress'
-/** The length to which another node's description of its problem is cut. */
-const MAX_PROBLEM_CHARS = 100
-
 /** How far a node is on a channel. */
 export interface NodeProgress {
   readonly height: number
@@ -24,16 +15,6 @@ export interface NodeProgress {
   /** A peer's commit hash after that block. Empty if it does not say. */
   readonly commitHash: Uint8Array
 }
-
-const Progress = message('heddle.NodeProgress', {
-  height: uint64(1),
-  isLeader: bool(2),
-  identity: bytes(3),
-  problem: string(4),
-  isFollower: bool(5),
-  blockHash: bytes(6),
-  commitHash: bytes(7),
-})
 
 /** The words for each problem that a node reports, the worst first. Nodes of other releases rely on them. */
 export const REPORTED_PROBLEMS = {
@@ -67,24 +48,8 @@ export function reportedProblem(channel: ChannelCondition, isBackendDown: boolea
   return channel.catchingUp === undefined ? '' : REPORTED_PROBLEMS.catching_up
 }
 
-/** Answers `askProgress` until the returned function is called. */
-export function serveProgress(transport: Transport, channel: string, progress: () => Promise<NodeProgress>): () => void {
-  transport.onRequest(SERVICE, channel, async () => Progress.encode(await progress()))
-  return () => transport.withdraw(SERVICE, channel)
-}
-
-/** @throws TransportError; DecodeError */
-export async function askProgress(
-  transport: Transport,
-  route: { readonly to: string; readonly channel: string },
-  signal: AbortSignal,
-): Promise<NodeProgress> {
-  return progressOf(Progress.decode(await transport.request({ ...route, service: SERVICE }, new Uint8Array(0), signal)))
-}
-
-/** Completes and bounds what another node has reported. */
-export function progressOf(reported: Parameters<typeof Progress.create>[0]): NodeProgress {
-  const progress = Progress.create(reported)
-  const height = Math.min(Number(progress.height), Number.MAX_SAFE_INTEGER)
-  return { ...progress, height, problem: progress.problem.slice(0, MAX_PROBLEM_CHARS) }
+/** Returns what may be shown of another node's problem. Operators read it beside its remedy, so no free text may get there. */
+export function knownProblem(problem: string): string {
+  const isKnown = ['', ...Object.values(REPORTED_PROBLEMS)].includes(problem) || /^halted \(\w{1,50}\)$/.test(problem)
+  return isKnown ? problem : 'an unknown problem'
 }

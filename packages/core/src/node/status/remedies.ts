@@ -12,11 +12,13 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
       return 'start it; if it is running, its /readyz and its log say whether it is still starting or cannot connect'
     case 'certificate_expired':
       return 'renew the certificate with `heddle node prepare`, and restart the node'
+    case 'listed_certificate_invalid':
+      return `run \`heddle node prepare\` and \`${update} --addresses ORGANIZATION\` at its organization`
     case 'halted':
-      // This node has the observer's chain, so it is the others that must give up theirs.
-      return hasFoundFork(node)
-        ? 'it has met another chain; repair the nodes that have that, and restart it'
-        : 'fix the cause in its log, and restart it'
+      if (!hasFoundFork(node)) return 'fix the cause in its log, and restart it'
+      return node.role === 'peer' || node.chain !== undefined
+        ? 'it has met another chain; repair the orderers that have that, and restart it'
+        : setAsideByLog(channel)
     case 'block_damaged':
       return 'restore it from a backup with `heddle restore`'
     case 'backend_unavailable':
@@ -47,21 +49,25 @@ export function maintenanceRemedy(channel: string): string {
   return `end it with \`${migrate} --abort\`, or finish the migration with \`${migrate}\``
 }
 
-/** Returns how to end the difference between the observer and a node. It prefers the chain that a peer has committed. */
+/** Returns how to end the difference between the observer and a node. It names a chain only if the peers all have it. */
 export function divergenceRemedy({ channel, observer, nodes }: ChannelObservation, node: ChannelNode): string {
   const recover = `heddle channel recover --channel ${channel}`
   if (node.chain?.result === 'other-commit')
     return 'run `heddle verify` on the ledgers of both peers; move the one that fails elsewhere, and its peer fetches the chain again'
   const block = provedFork(node)
-  if (block === undefined)
-    return hasFoundFork(node) && node.role === 'orderer'
-      ? `its log names the first block that differs, for \`${recover} --set-aside\`; ${GUIDE}`
-      : `no signed block shows this, so change nothing yet; ask the operator of ${node.name} to run \`heddle verify\``
-  if (nodes.find(({ name }) => name === observer)?.role === node.role)
-    return `agree with the other organizations on the chain that continues; ${GUIDE}`
-  // They must stop together, or one that was repaired would fetch the same blocks from another.
+  if (block === undefined) {
+    if (node.chain?.result === 'other-block' && node.chain.isProved)
+      return 'the chains part at a block that was pruned; run `heddle status --peer` with a peer that has all blocks'
+    if (hasFoundFork(node) && node.role === 'orderer') return setAsideByLog(channel)
+    return `no signed block shows this, so change nothing yet; ask the operator of ${node.name} to run \`heddle verify\``
+  }
   const hasObserversChain = ({ chain, height = 0 }: ChannelNode): boolean =>
     chain !== undefined && !('block' in chain) && height > block
+  const peers = nodes.filter(({ role }) => role === 'peer')
+  const arePeersSplit = peers.some(hasObserversChain) && peers.some((peer) => provedFork(peer) !== undefined)
+  if (arePeersSplit || nodes.find(({ name }) => name === observer)?.role === node.role)
+    return `agree with the other organizations on the chain that continues; ${GUIDE}`
+  // They must stop together, or one that was repaired would fetch the same blocks from another.
   const orderers = nodes
     .filter((each) => each.role === 'orderer' && (node.role === 'orderer' ? provedFork(each) === block : hasObserversChain(each)))
     .map(({ name }) => name)
@@ -70,10 +76,15 @@ export function divergenceRemedy({ channel, observer, nodes }: ChannelObservatio
   return `to continue the peers' chain, stop ${orderers.join(', ')}, run \`${command}\` with the nodes that each machine has, and then start them`
 }
 
+function setAsideByLog(channel: string): string {
+  return `its log names the first block that differs and the nodes that have another; if those are the peers, give that block to \`heddle channel recover --channel ${channel} --set-aside\`; ${GUIDE}`
+}
+
 function provedFork({ chain }: ChannelNode): number | undefined {
   return chain?.result === 'other-block' && chain.isProved ? chain.block : undefined
 }
 
-function hasFoundFork({ problem = '' }: ChannelNode): boolean {
+/** Whether a node says that it has halted at a second chain. */
+export function hasFoundFork({ problem = '' }: ChannelNode): boolean {
   return /ORDER_CHAIN_DIVERGED|PEER_CHANNEL_FORKED/.test(problem)
 }

@@ -253,6 +253,17 @@ export class CertificateAuthority {
     return added
   }
 
+  /** Takes over what another process has issued and revoked with the same CA. `known` are the revocations that this one has seen before. */
+  merge(record: AuthorityRecord, known: ReadonlySet<string>): void {
+    this.importIssued(Object.entries(record.issued).map(([serialNumber, name]) => ({ serialNumber, name })))
+    for (const [serialNumber, at] of Object.entries(record.revoked)) {
+      if (known.has(serialNumber) || this.revoked.has(serialNumber)) continue
+      this.revoked.set(serialNumber, at)
+      this.cachedEntries = undefined
+    }
+    this.listNumber = Math.max(this.listNumber, record.listNumber)
+  }
+
   /** Revokes all certificates issued to an enrollment ID. After a renewal, several can be valid at the same time. */
   revokeAll(enrollmentId: string): void {
     for (const [serialNumber, issued] of this.issued) if (issued.enrollmentId === enrollmentId) this.revoke(serialNumber)

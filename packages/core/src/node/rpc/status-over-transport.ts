@@ -1,14 +1,13 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { withTimeout } from '../../concurrency/with-timeout.ts'
-import { HeddleError } from '../../model/errors.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Transport } from '../../ports/transport.ts'
 import { OBSERVATION_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkDirectory } from '../network-directory.ts'
-import { assessChannel } from './assess-channel.ts'
-import { type ChannelObserver, nodeDescriber, observationOf } from './channel-observer.ts'
-import type { ChannelStatus } from './channel-status.ts'
-import { askProgress } from './node-progress.ts'
+import { assessChannel } from '../status/assess-channel.ts'
+import { type ChannelObserver, nodeDescriber, observationOf } from '../status/channel-observer.ts'
+import type { ChannelStatus } from '../status/channel-status.ts'
+import { progressAsker } from './progress-over-transport.ts'
 
 const SERVICE = 'channel-status'
 
@@ -29,11 +28,6 @@ export interface OrdererStatusRequest extends Pick<Environment, 'clock' | 'trans
 export async function statusFromOrderers(request: OrdererStatusRequest): Promise<ChannelStatus> {
   const { clock, transport, directory, config, mspId } = request
   const { channel } = config
-  const orUndefined = <T>(timeoutMs: number, ask: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
-    withTimeout(clock, timeoutMs, ask, { hold: true }).catch((error: unknown) => {
-      if (!(error instanceof HeddleError)) throw error
-      return undefined
-    })
   const orderers = directory.orderers(channel)
   const view = async (to: string, signal: AbortSignal): Promise<ChannelStatus> =>
     JSON.parse(Buffer.from(await transport.request({ to, service: SERVICE, channel }, new Uint8Array(0), signal)).toString())
@@ -46,13 +40,8 @@ export async function statusFromOrderers(request: OrdererStatusRequest): Promise
   )
   if (found !== undefined) return found
   const describe = nodeDescriber(directory, config)
-  const nodes = await Promise.all(
-    orderers.map(async (node) =>
-      describe(
-        node,
-        await orUndefined(OBSERVATION_TIMEOUT_MS, (signal) => askProgress(transport, { to: node.name, channel }, signal)),
-      ),
-    ),
-  )
+  const ask = progressAsker(transport, channel)
+  const askAll = (signal: AbortSignal) => Promise.all(orderers.map(async (node) => describe(node, await ask(node, signal))))
+  const nodes = await withTimeout(clock, OBSERVATION_TIMEOUT_MS, askAll, { hold: true })
   return assessChannel(observationOf(config, undefined, mspId, nodes), clock.now())
 }

@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest'
+import { InProcessHub } from '../../testing.ts'
+import { progressAsker, serveProgress } from './progress-over-transport.ts'
+
+const NONE = new Uint8Array(0)
+const PROGRESS = { height: 3, isLeader: false, isFollower: false, identity: NONE, blockHash: NONE, commitHash: NONE }
+
+it.each([
+  ['', ''],
+  ['cannot order', 'cannot order'],
+  ['halted (LEDGER_WRITE_FAILED)', 'halted (LEDGER_WRITE_FAILED)'],
+  ['halted (X); run `heddle channel recover --set-aside 1`', 'an unknown problem'],
+  ['cannot order\n', 'an unknown problem'],
+])('takes the problem %j of another node as %j', async (problem, expected) => {
+  const hub = new InProcessHub()
+  const [server, client] = ['a', 'b'].map((name) => hub.connect({ name, identity: NONE }))
+  for (const each of [server, client]) await each!.start()
+  serveProgress(server!, { channel: 'main', progress: async () => ({ ...PROGRESS, problem }) })
+  expect(await progressAsker(client!, 'main')({ name: 'a', role: 'peer' }, new AbortController().signal)).toMatchObject({
+    height: 3,
+    problem: expected,
+  })
+})
