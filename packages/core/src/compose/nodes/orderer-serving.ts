@@ -1,8 +1,10 @@
 // How an orderer's channel is connected to the rest of the network. compose/orderer.ts lists the pipeline between these two lists.
 
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import type { ConfigChain } from '../../channel/config/config-history.ts'
 import { OrderingOptionsToken } from '../../flow/order/chain-support.ts'
 import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
+import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { OrderingHostToken } from '../../flow/order/ordering-host.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
@@ -141,7 +143,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
           provider,
           directory,
           ask: progressAsker(environment.transport, host.channel),
-          chain: { config: () => host.config, height: () => host.height, block: (at) => host.block(at) },
+          chain: chainOf(host),
           report() {
             const status = host.status()
             const { ordering } = host.config
@@ -159,12 +161,12 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
   useStep('ServeProgress', [Transport, ChannelObserverToken], serveProgress),
   useStep('ServeStatus', [Transport, ChannelObserverToken], serveStatus),
   useStep('ServeTakeover', [Transport, LocalTakeoverToken], (transport, takeover) => takeover.serve(transport)),
-  useDirectorySync(OrderingHostToken, (host) => ({
-    config: () => host.config,
-    height: () => host.height,
-    block: (at) => host.block(at),
-  })),
+  useDirectorySync(OrderingHostToken, chainOf),
 ]
+
+function chainOf(host: OrderingHost): ConfigChain {
+  return { config: () => host.config, height: () => host.height, block: (at) => host.block(at) }
+}
 
 /** Returns the SerializedIdentity of a node whose certificate this process has. */
 export function storedIdentity({ organizations }: NodeDeps, node: string): Uint8Array | undefined {

@@ -1,11 +1,13 @@
 // How a peer's channel is connected to the rest of the network. compose/peer.ts lists the pipeline between these two lists.
 
+import type { ConfigChain } from '../../channel/config/config-history.ts'
 import type { GatewayConnection } from '../../client/connection.ts'
 import { peerAddress } from '../../config/node-address.ts'
 import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '../../flow/order/furthest-peer.ts'
 import type { Address } from '../../model/address.ts'
 import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
 import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
+import type { PeerChannel } from '../../node/peer/peer-channel.ts'
 import { PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { PeerNodeToken } from '../../node/peer/peer-node.ts'
 import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-transport.ts'
@@ -124,15 +126,15 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
         provider,
         directory,
         ask: progressAsker(environment.transport, channel),
-        chain: { config: () => committer.config, height: () => ledger.height, block: (at) => ledger.block(at) },
+        chain: chainOf({ committer, ledger }),
         report: () => ({ identity: node.identity, problem: node.problem(channel), isLeader: false, isFollower: false }),
       }),
     stop: (observer) => observer.stop(),
   }),
   useStep('ServeProgress', [Tokens.Transport, ChannelObserverToken], serveProgress),
-  useDirectorySync(PeerChannelToken, ({ committer, ledger }) => ({
-    config: () => committer.config,
-    height: () => ledger.height,
-    block: (at) => ledger.block(at),
-  })),
+  useDirectorySync(PeerChannelToken, chainOf),
 ]
+
+function chainOf({ committer, ledger }: Pick<PeerChannel, 'committer' | 'ledger'>): ConfigChain {
+  return { config: () => committer.config, height: () => ledger.height, block: (at) => ledger.block(at) }
+}

@@ -1,5 +1,6 @@
 import type { ChannelObserver } from '../../node/status/channel-observer.ts'
 import type { ChannelStatus } from '../../node/status/channel-status.ts'
+import { differenceOf } from '../../node/status/channel-status.ts'
 import type { CertificateExpiry } from '../../pki/certificate-renewal.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { DeliverEndpoint } from '../../ports/dissemination.ts'
@@ -112,7 +113,7 @@ export class HealthMonitor {
       this.assessments.set(observer, status)
       const canCommit = '1 if the channel can commit transactions as far as the node can tell, and 0 if not.'
       metrics.gauge('heddle_channel_can_commit', canCommit, { node, channel }).set(Number(status.canCommit))
-      const diverged = status.nodes.filter(({ chain }) => chain?.result === 'other-block' || chain?.result === 'other-commit')
+      const diverged = status.nodes.filter((each) => differenceOf(each) !== undefined)
       for (const evidence of ['trusted', 'claimed']) {
         const help = 'The nodes that have another block or commit hash than this node.'
         const count = diverged.filter(({ isClaim }) => isClaim === (evidence === 'claimed')).length

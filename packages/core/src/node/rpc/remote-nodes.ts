@@ -39,10 +39,6 @@ export class RemoteNodes {
     return this.remote(this.deps.directory.preferredOrderers(channel)).map((node) => this.orderer(node, channel))
   }
 
-  orderers(channel: string): readonly RemoteOrderer[] {
-    return this.remote(this.deps.directory.orderers(channel)).map((node) => this.orderer(node, channel))
-  }
-
   private remote(nodes: readonly DirectoryNode[]): DirectoryNode[] {
     return nodes.filter(({ name }) => !this.deps.isLocal(name))
   }

@@ -11,7 +11,7 @@ import { progressAsker } from './progress-over-transport.ts'
 
 const SERVICE = 'channel-status'
 
-/** Lets an orderer's own organization, which may have no peer to ask, get its view. Returns the function that ends that. */
+/** Serves an orderer's status to the channel's members, for organizations without a peer. Returns the function that withdraws it. */
 export function serveStatus(transport: Transport, observer: ChannelObserver): () => void {
   transport.onRequest(SERVICE, observer.channel, async () => Buffer.from(JSON.stringify(await observer.status())))
   return () => transport.withdraw(SERVICE, observer.channel)

@@ -1,7 +1,8 @@
-// The one judgment of a channel, which `heddle status`, the probes, the metrics and the explorer all show.
+// The assessment of a channel, which `heddle status`, the probes, the metrics and the explorer all show.
 
 import { isFarBehind } from '../far-behind.ts'
 import type { ChannelFinding, ChannelNode, ChannelObservation, ChannelStatus, FindingKind } from './channel-status.ts'
+import { differenceOf, selfOf } from './channel-status.ts'
 import { REPORTED_PROBLEMS } from './node-progress.ts'
 import { divergenceRemedy, hasFoundFork, remedyFor } from './remedies.ts'
 
@@ -11,7 +12,7 @@ type Finding = Omit<ChannelFinding, 'nodes'>
 const HARMLESS: ReadonlySet<FindingKind | undefined> = new Set([undefined, 'block_damaged'])
 
 /**
- * Judges what a node has observed.
+ * Derives the status of a channel from what a node has observed.
  *
  * @param now in milliseconds since 1970, for the certificates
  */
@@ -48,8 +49,8 @@ export function assessChannel(observation: ChannelObservation, now: number): Cha
 }
 
 /**
- * Returns the greatest height that the observer's organization has, or that enough consenters report which have each proved a block beyond
- * the observer's: more than may lie under BFT, and otherwise two if the channel has more.
+ * Returns the greatest height that a node of the observer's organization has, or that enough consenters report. A consenter counts only if it
+ * has proved a block that the observer lacks. Enough are f + 1 under BFT; otherwise two, or one if the channel has at most two.
  */
 export function believedHeight({ nodes, mspId, bft }: ChannelObservation): number {
   const heights = (of: (node: ChannelNode) => boolean): number[] =>
@@ -65,12 +66,8 @@ function orders({ role, isFollower, isConsenter }: ChannelNode): boolean {
   return role === 'orderer' && isFollower !== true && isConsenter !== false
 }
 
-function differs({ chain }: ChannelNode): boolean {
-  return chain?.result === 'other-block' || chain?.result === 'other-commit'
-}
-
-function selfOf({ nodes, observer }: ChannelObservation): ChannelNode | undefined {
-  return nodes.find(({ name }) => name === observer)
+function differs(node: ChannelNode): boolean {
+  return differenceOf(node) !== undefined
 }
 
 /** Returns the worst problem of a node. */
@@ -83,15 +80,16 @@ function findingOf(node: ChannelNode, observation: ChannelObservation, height: n
     remedy: remedyFor(kind, channel, node),
     isClaim,
   })
-  const { chain, problem, expiresAt } = node
+  const { problem, expiresAt } = node
+  const difference = differenceOf(node)
   if (node.height === undefined) return finding('no_response', 'no response', false)
-  if (chain !== undefined && 'isProved' in chain) {
-    const what = chain.result === 'other-block' ? 'another chain' : 'another commit hash'
+  if (difference !== undefined) {
+    const what = difference.result === 'other-block' ? 'another chain' : 'another commit hash'
     return {
       kind: 'diverged',
-      problem: chain.block === undefined ? what : `${what} from block ${chain.block} on`,
+      problem: difference.block === undefined ? what : `${what} from block ${difference.block} on`,
       remedy: divergenceRemedy(observation, node),
-      isClaim: isForeign && !chain.isProved,
+      isClaim: isForeign && !difference.isProved,
     }
   }
   if (expiresAt !== undefined && expiresAt < now) return finding('certificate_expired', 'certificate expired')
@@ -174,12 +172,12 @@ function ownFindings(
 }
 
 /**
- * Whether the observer is the one that cannot go on, after it has found a difference. A peer can while a consenter has its chain, an orderer
- * while a peer has, and a peer's results stand while another peer has them. One stray node therefore takes no other out of service.
+ * Whether no node confirms the observer's side of its difference from `other`. A consenter confirms a peer's blocks, and a peer confirms an
+ * orderer's blocks or another peer's commit hash. One diverged node therefore makes no other node unready.
  */
-function standsAlone(self: ChannelNode, { chain }: ChannelNode, nodes: readonly ChannelNode[]): boolean {
-  const block = (chain !== undefined && 'block' in chain ? chain.block : undefined) ?? 0
-  const needsConsenter = self.role === 'peer' && chain?.result === 'other-block'
+function standsAlone(self: ChannelNode, other: ChannelNode, nodes: readonly ChannelNode[]): boolean {
+  const { result, block = 0 } = differenceOf(other)!
+  const needsConsenter = self.role === 'peer' && result === 'other-block'
   const canConfirm = (node: ChannelNode): boolean => node !== self && (needsConsenter ? orders(node) : node.role === 'peer')
   const witnesses = nodes.filter((node) => canConfirm(node) && node.chain !== undefined && node.height! > block)
   return witnesses.length > 0 && witnesses.every(differs)

@@ -77,8 +77,7 @@ export class ChainComparer {
     if (this.hasCommitHashes(node, common)) {
       const block = await probeCommitHashes(probe, node.name, common.height - 1, signal)
       // Where the hashes are comparable, they have not matched.
-      if (typeof block === 'number' || isComparable)
-        return { result: 'other-commit', block: typeof block === 'number' ? block : undefined, isProved: false }
+      if (block !== undefined || isComparable) return { result: 'other-commit', block, isProved: false }
     }
     return finding.kind === 'ahead' ? { result: 'longer' } : SAME
   }

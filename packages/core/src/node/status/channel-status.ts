@@ -69,7 +69,7 @@ export type FindingKind =
 export interface ChannelFinding {
   readonly kind: FindingKind
   readonly nodes: readonly string[]
-  /** In a few words, such as `differs from block 7 on`. */
+  /** In a few words, such as `another chain from block 7 on`. */
   readonly problem: string
   /** What an operator should do. */
   readonly remedy: string
@@ -77,7 +77,7 @@ export interface ChannelFinding {
   readonly isClaim: boolean
 }
 
-/** A node with the judgment of it. */
+/** A node with the result of its assessment. */
 export interface AssessedNode extends ChannelNode {
   /** The blocks that it lacks. Undefined if it does not respond. */
   readonly behind: number | undefined
@@ -105,4 +105,14 @@ export interface ChannelStatus {
   readonly ownFindings: readonly (Pick<ChannelFinding, 'problem' | 'remedy'> & {
     readonly kind: 'diverged' | 'not_consenter' | 'stalled'
   })[]
+}
+
+/** Returns how a node differs from the observer; undefined if it does not, or was not compared. */
+export function differenceOf({ chain }: ChannelNode): Extract<ChainAgreement, { isProved: boolean }> | undefined {
+  return chain?.result === 'other-block' || chain?.result === 'other-commit' ? chain : undefined
+}
+
+/** Returns the observer's description of itself. */
+export function selfOf({ nodes, observer }: ChannelObservation): ChannelNode | undefined {
+  return nodes.find(({ name }) => name === observer)
 }

@@ -1,4 +1,5 @@
 import type { ChannelNode, ChannelObservation, FindingKind } from './channel-status.ts'
+import { differenceOf, selfOf } from './channel-status.ts'
 import { REPORTED_PROBLEMS } from './node-progress.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
@@ -50,7 +51,8 @@ export function maintenanceRemedy(channel: string): string {
 }
 
 /** Returns how to end the difference between the observer and a node. It names a chain only if the peers all have it. */
-export function divergenceRemedy({ channel, observer, nodes }: ChannelObservation, node: ChannelNode): string {
+export function divergenceRemedy(observation: ChannelObservation, node: ChannelNode): string {
+  const { channel, nodes } = observation
   const recover = `heddle channel recover --channel ${channel}`
   if (node.chain?.result === 'other-commit')
     return 'run `heddle verify` on the ledgers of both peers; move the one that fails elsewhere, and its peer fetches the chain again'
@@ -61,11 +63,11 @@ export function divergenceRemedy({ channel, observer, nodes }: ChannelObservatio
     if (hasFoundFork(node) && node.role === 'orderer') return setAsideByLog(channel)
     return `no signed block shows this, so change nothing yet; ask the operator of ${node.name} to run \`heddle verify\``
   }
-  const hasObserversChain = ({ chain, height = 0 }: ChannelNode): boolean =>
-    chain !== undefined && !('block' in chain) && height > block
+  const hasObserversChain = (each: ChannelNode): boolean =>
+    each.chain !== undefined && differenceOf(each) === undefined && (each.height ?? 0) > block
   const peers = nodes.filter(({ role }) => role === 'peer')
   const arePeersSplit = peers.some(hasObserversChain) && peers.some((peer) => provedFork(peer) !== undefined)
-  if (arePeersSplit || nodes.find(({ name }) => name === observer)?.role === node.role)
+  if (arePeersSplit || selfOf(observation)?.role === node.role)
     return `agree with the other organizations on the chain that continues; ${GUIDE}`
   // They must stop together, or one that was repaired would fetch the same blocks from another.
   const orderers = nodes

@@ -19,7 +19,7 @@ export interface RecoveryOptions {
   readonly recovery?: RecoveryRecord | undefined
   /** Durably records that the orderer has found itself without blocks. Default: the record is kept in memory. */
   readonly recordRecovery?: (isRestored: boolean) => Promise<RecoveryRecord>
-  /** Returns those of the plugin that this node runs for a consensus type. Default: unknown. */
+  /** Returns the capabilities of the plugin that this node runs for a consensus type. Default: unknown. */
   readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
 }
 
