@@ -31,11 +31,12 @@ afterEach(async () => {
   await rm(folder, { recursive: true })
 })
 
+/** Runs a command, and returns its last event. */
 function heddle(...args: string[]): Promise<Record<string, unknown>> {
   const child = spawn(process.execPath, [program, ...args, '--json'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
   let out = ''
   child.stdout.on('data', (chunk) => (out += chunk))
-  return new Promise((resolve) => child.on('close', () => resolve(JSON.parse(out))))
+  return new Promise((resolve) => child.on('close', () => resolve(JSON.parse(out.trimEnd().split('\n').at(-1)!))))
 }
 
 /** Runs a node as if on its own machine, with only the public folder and its own folder. */
@@ -88,6 +89,14 @@ services: { orderer0.orderer: '127.0.0.1:${ports[2]}', peer0.org1: '${peer}:${po
   expect(await heddle('channel', 'update', '--add', 'orderer0.orderer')).toMatchObject({
     error: { code: 'ORDER_CONFIG_REFUSED' },
   })
+
+  // The peer, through which the command reads the channel, does not get this block.
+  expect(await heddle('channel', 'update', '--set', 'Orderer/ConsensusType=state:1', '--yes')).toMatchObject({
+    event: 'updated',
+    blockNumber: null,
+  })
+  expect(await heddle('channel', 'migrate', '--abort', '--yes')).not.toHaveProperty('error')
+  expect(await heddle('submit', 'notes', 'write')).toMatchObject({ result: 'noted', blockNumber: 9 })
 
   const certificate = async (): Promise<X509Certificate> =>
     new X509Certificate(await readFile(join(folder, 'data/nodes/peer0.org1/tls/server.crt')))

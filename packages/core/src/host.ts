@@ -104,6 +104,7 @@ export type { PeerApi, ReadResource, SnapshotAdministration } from './node/peer/
 export type { PeerState, PublicEndpoint } from './node/peer-state.ts'
 export { assessChannel } from './node/status/assess-channel.ts'
 export type { ChannelObservation } from './node/status/channel-status.ts'
+export { maintenanceRemedy } from './node/status/remedies.ts'
 export { checkBundles } from './pki/bundle.ts'
 export type { AuthorityEnvironment, AuthorityOptions, AuthorityRecord } from './pki/ca/certification.ts'
 export type { MspDefinition, NodeOus } from './pki/ca/msp-definition.ts'

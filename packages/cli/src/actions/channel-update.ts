@@ -8,6 +8,7 @@ import {
   findUpdate,
   forced,
   isForced,
+  maintenanceRemedy,
   previewConfigUpdate,
   readChannelConfig,
   signUpdate,
@@ -90,7 +91,8 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   const changes = configDiff(config, updated)
   if (options.json !== true) output.print(`${changes.join('\n')}\n`)
   checkConfigEdit(channel, config, updated, await ordererIdentities(network, current))
-  const warnings = warningsOf(update, [current, readChannelConfig(channel, updated)])
+  const next = readChannelConfig(channel, updated)
+  const warnings = warningsOf(update, [current, next])
   if (options.json !== true) for (const warning of warnings) output.print(`${warning}\n`)
   const diff = [...changes, ...warnings]
   const signers = await administrators(network, config, options.signedBy)
@@ -107,9 +109,15 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   const envelope = await updateEnvelope(signed, signers[0]!, connection!)
   const progress = progressLine()
   progress.show('waiting for the config block')
-  const blockNumber = await submitUpdate(connection!, current, envelope)
+  // Orderers send no blocks to peers during maintenance, not even the one that starts it.
+  const isBlockWithheld = next.ordering.maintenance && chain!.peer !== undefined
+  const blockNumber = await submitUpdate(connection!, current, envelope, isBlockWithheld)
     .catch((error: unknown) => Promise.reject(toCommandError(error)))
     .finally(() => progress.clear())
+  if (isBlockWithheld) {
+    if (options.json === true) return output.json({ event: 'updated', blockNumber: null, ...summary, joined: [] })
+    return output.print(`channel ${channel} is in maintenance mode, and its peers get no blocks; ${maintenanceRemedy(channel)}\n`)
+  }
   // The update is committed, so nothing that follows may fail the command.
   const logFailure = (what: string) => (error: Error) => {
     output.log(`${what}: ${error.message}`)
@@ -122,7 +130,7 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
     output.print(`channel ${channel} has a new configuration since block ${blockNumber}\n`)
     printJoined(joined, output)
   }
-  const steps = nextSteps(chain!, options, current, readChannelConfig(channel, updated))
+  const steps = nextSteps(chain!, options, current, next)
   for (const step of await steps.catch(logFailure('the next steps are not known'))) output.log(step)
 }
 

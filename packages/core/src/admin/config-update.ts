@@ -51,19 +51,21 @@ export async function updateEnvelope(
  * may be committed although a response was lost, or although it was refused because another administrator has sent it too.
  *
  * @param current the config that the update applies to
+ * @param isBlockWithheld whether the connection will not get the block. An update that an orderer has accepted then has the result 0.
  * @throws the error of an orderer. Its duty is `ask-status` if the update may yet be committed.
  */
 export async function submitUpdate(
   connection: ChannelConnection,
   current: ChannelConfig,
   envelope: EnvelopeView,
+  isBlockWithheld = false,
 ): Promise<number> {
   const { clock, channel } = connection
   // An unresponsive orderer must not block all later updates of the channel.
   const send = (orderer: BroadcastEndpoint, onUnresponsive: () => void) =>
     withTimeout(clock, CONFIG_UPDATE_TIMEOUT_MS, (signal) => orderer.broadcast(envelope, signal, onUnresponsive), { hold: true })
   const outcome = await broadcastInTurn(await connection.orderers(current), send, (each) => !isOutdated(each, current.sequence))
-  if (outcome.status === 'ordered' && outcome.ordered.blockNumber > 0) return outcome.ordered.blockNumber
+  if (outcome.status === 'ordered' && (outcome.ordered.blockNumber > 0 || isBlockWithheld)) return outcome.ordered.blockNumber
   if (outcome.status === 'unavailable') throw outcome.decisive?.error
 
   const waitMs = { ordered: CONFIG_BLOCK_TIMEOUT_MS, unknown: LOST_RESPONSE_TIMEOUT_MS, refused: 0 }[outcome.status]

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { InProcessHub } from '../../testing.ts'
+import { encodePeerState } from '../peer-state.ts'
 import { progressAsker, serveProgress } from './progress-over-transport.ts'
 
 const NONE = new Uint8Array(0)
@@ -20,4 +21,16 @@ it.each([
     height: 3,
     problem: expected,
   })
+})
+
+it('asks a peer of release 0.2, which does not report its progress, for its state', async () => {
+  const hub = new InProcessHub()
+  const [server, client] = ['a', 'b'].map((name) => hub.connect({ name, identity: NONE }))
+  for (const each of [server, client]) await each!.start()
+  const state = encodePeerState({ height: 7, chaincodes: [], membershipInfo: NONE, stateInfo: NONE, tlsAuthority: '' })
+  // The state follows the height, which takes eight bytes.
+  server!.onRequest('endorse', 'main', async () => Buffer.concat([new Uint8Array(8), state]))
+  const ask = (role: 'peer' | 'orderer') => progressAsker(client!, 'main')({ name: 'a', role }, new AbortController().signal)
+  expect(await ask('peer')).toMatchObject({ height: 7, problem: '', blockHash: NONE })
+  expect(await ask('orderer')).toBeUndefined()
 })

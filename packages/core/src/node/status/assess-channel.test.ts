@@ -59,6 +59,13 @@ describe('whether a channel can commit', () => {
     ])
   })
 
+  it('believes a consenter that reports maintenance mode beside those of release 0.2, unless it is behind or may lie', () => {
+    const paused = { problem: 'maintenance mode' }
+    expect(assess({ 'orderer0.a': paused }).canCommit).toBe(false)
+    expect(assess({ 'orderer0.a': { ...paused, height: 9 } }).canCommit).toBe(true)
+    expect(assess({ 'orderer0.a': paused }, BFT).canCommit).toBe(true)
+  })
+
   it('reports a peer that gateways know by a revoked certificate', () => {
     const { findings } = assess({ 'peer0.a': { isListedCertificateInvalid: true } })
     expect(findings).toMatchObject([{ remedy: expect.stringContaining('--addresses') }])

@@ -35,7 +35,7 @@ export function assessChannel(observation: ChannelObservation, now: number): Cha
     observer,
     height,
     // An orderer need not be able to reach any peer.
-    canCommit: hasQuorum && lostBlocks.length === 0 && (peers.length === 0 || peers.some(works)),
+    canCommit: hasQuorum && !isPaused(observation) && lostBlocks.length === 0 && (peers.length === 0 || peers.some(works)),
     nodesAgree: !nodes.some((node) => differs(node) || hasFoundFork(node)),
     nodes: nodes.map((node) => ({
       ...node,
@@ -64,6 +64,14 @@ export function believedHeight({ nodes, mspId, bft }: ChannelObservation): numbe
 /** Whether a node takes part in consensus. A follower cannot make itself one by saying so, if the config names the consenters. */
 function orders({ role, isFollower, isConsenter }: ChannelNode): boolean {
   return role === 'orderer' && isFollower !== true && isConsenter !== false
+}
+
+/** Whether the most advanced consenters are in maintenance mode. Those of release 0.2 do not say so, and look as if they could order. */
+function isPaused({ nodes, bft }: ChannelObservation): boolean {
+  const consenters = nodes.filter(orders)
+  const top = Math.max(...consenters.map(({ height = 0 }) => height))
+  const paused = consenters.filter(({ problem, height }) => problem === REPORTED_PROBLEMS.maintenance && height === top)
+  return paused.length > (bft?.faults ?? 0)
 }
 
 function differs(node: ChannelNode): boolean {
