@@ -19,8 +19,6 @@ const MIGRATION_TIMEOUT_MS = 5_000
 
 /** The latest backup of each node. */
 const backups = new Map<string, Backup>()
-/** The organizations that were added and not removed. */
-const guests: string[] = []
 let serial = 0
 
 class Killed extends Error {}
@@ -98,21 +96,14 @@ export const OPERATIONS: Record<OperationName, Operation> = {
   },
 
   async addOrganization(world) {
-    const name = `Guest${++serial}`
-    await world.channel.addOrganization(name)
-    guests.push(name)
+    await world.channel.addOrganization(`Guest${++serial}`)
   },
 
   async removeOrganization(world, rng, variant) {
-    if (guests.length === 0) await OPERATIONS.addOrganization(world, rng, variant)
-    const name = guests.pop()!
-    const peers = world.peers.filter(({ organization }) => organization === name)
+    if (world.guests.length === 0) await OPERATIONS.addOrganization(world, rng, variant)
+    const name = world.guests.at(-1)!
     await world.channel.update((config) => configEdits.removeOrganization(config, 'application', name))
-    for (const peer of peers) {
-      world.retired.add(peer.name)
-      await world.stopNode(peer)
-      world.record.replace(peer.name, [])
-    }
+    await world.retire(({ organization }) => organization === name)
   },
 
   async backUp(world, rng) {
@@ -160,7 +151,7 @@ export const OPERATIONS: Record<OperationName, Operation> = {
   recover: (world, rng) => recover(world, rng),
 
   async joinBySnapshot(world, rng) {
-    const source = rng.pick(world.peers.filter(({ organization }) => !guests.includes(organization)))
+    const source = rng.pick(world.peers.filter(({ organization }) => !world.guests.includes(organization)))
     const snapshot = await source.snapshots(CHANNEL).create()
     await world.network.organization(source.organization).addPeer(`extra${++serial}`, { snapshot })
   },

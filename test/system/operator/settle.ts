@@ -37,6 +37,7 @@ export async function settle(world: World, load: Load, rng: Rng): Promise<void> 
     last = text
     if (status.findings.length > 0) failedCommits = 0
     else if (world.isIdle) {
+      await world.retire(({ mspId }) => !world.channel.config.membership.mspIds.includes(mspId))
       const failure = await load.commitOne().then(
         () => disagreement(world),
         (error: Error) => `no transaction commits: ${error.message}`,

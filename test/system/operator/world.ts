@@ -179,6 +179,20 @@ export class World {
     for (const name of orderers) this.emptied.delete(name)
   }
 
+  /** Turns off the peers whose organizations are not on the channel, because they were removed or their admission was set aside. */
+  async retire(isOutside: (peer: Peer) => boolean): Promise<void> {
+    for (const peer of this.peers.filter(isOutside)) {
+      this.retired.add(peer.name)
+      await this.stopNode(peer)
+      this.record.replace(peer.name, [])
+    }
+  }
+
+  /** The organizations that were added to the channel and are still on it. */
+  get guests(): readonly string[] {
+    return this.peers.map(({ organization }) => organization).filter((name) => name.startsWith('Guest'))
+  }
+
   settled(): void {
     this.emptied.clear()
     this.record.settled(this.network.orderers[0]!.name)

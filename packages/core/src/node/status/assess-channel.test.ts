@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { assessChannel } from './assess-channel.ts'
 import type { ChannelNode, ChannelObservation } from './channel-status.ts'
+import { reportedProblem } from './node-progress.ts'
 
 const FORK = { result: 'other-block', block: 7, isProved: true } as const
 const OTHER_COMMIT = { result: 'other-commit', block: 7, isProved: false } as const
@@ -57,6 +58,13 @@ describe('whether a channel can commit', () => {
     expect(findings).toMatchObject([
       { kind: 'maintenance', isClaim: false, remedy: expect.stringContaining('--channel main --abort') },
     ])
+  })
+
+  it('names a lost quorum before maintenance mode, which cannot be ended without one', () => {
+    const condition = { halted: undefined, damage: undefined, isMaintenance: true }
+    const leaderless = { problem: reportedProblem({ ...condition, notReadyReason: 'there is no leader' }, false) }
+    const { findings } = assess({ 'peer0.own': { problem: reportedProblem(condition, false) }, ...orderers(leaderless) })
+    expect(findings).toMatchObject([{ kind: 'cannot_order' }, { kind: 'maintenance' }])
   })
 
   it('believes a consenter that reports maintenance mode beside those of release 0.2, unless it is behind or may lie', () => {

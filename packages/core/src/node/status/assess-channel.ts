@@ -25,10 +25,7 @@ export function assessChannel(observation: ChannelObservation, now: number): Cha
   const consenters = nodes.filter(orders)
   const lostBlocks = orderersBehind(observation)
   const hasQuorum = consenters.filter(works).length >= (bft?.quorum ?? 1)
-  // Any other remedy is in vain while the nodes have different chains.
-  const findings = [...grouped(found), ...lostBlocks].sort(
-    (a, b) => Number(b.kind === 'diverged') - Number(a.kind === 'diverged'),
-  )
+  const findings = [...grouped(found), ...lostBlocks].sort((a, b) => rankOf(a) - rankOf(b))
   if (!hasQuorum && findings.length === 0) findings.push(noConsenter(channel, nodes))
   return {
     channel,
@@ -64,6 +61,11 @@ export function believedHeight({ nodes, mspId, bft }: ChannelObservation): numbe
 /** Whether a node takes part in consensus. A follower cannot make itself one by saying so, if the config names the consenters. */
 function orders({ role, isFollower, isConsenter }: ChannelNode): boolean {
   return role === 'orderer' && isFollower !== true && isConsenter !== false
+}
+
+/** Any other remedy is in vain while the nodes have different chains, and only a channel that orders can leave maintenance mode. */
+function rankOf({ kind }: ChannelFinding): number {
+  return kind === 'diverged' ? -1 : kind === 'maintenance' ? 1 : 0
 }
 
 /** Whether the most advanced consenters are in maintenance mode. Those of release 0.2 do not say so, and look as if they could order. */

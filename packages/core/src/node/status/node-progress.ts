@@ -22,8 +22,8 @@ export const REPORTED_PROBLEMS = {
   block_damaged: 'damaged block',
   backend_unavailable: 'waiting for its database',
   not_consenter: 'must be added again',
-  maintenance: 'maintenance mode',
   cannot_order: 'cannot order',
+  maintenance: 'maintenance mode',
   catching_up: 'catching up',
 } as const
 
@@ -43,8 +43,8 @@ export function reportedProblem(channel: ChannelCondition, isBackendDown: boolea
   if (channel.damage !== undefined) return REPORTED_PROBLEMS.block_damaged
   if (isBackendDown) return REPORTED_PROBLEMS.backend_unavailable
   if (channel.consensus?.needsReadmission === true) return REPORTED_PROBLEMS.not_consenter
-  if (channel.isMaintenance) return REPORTED_PROBLEMS.maintenance
   if (channel.notReadyReason !== undefined) return REPORTED_PROBLEMS.cannot_order
+  if (channel.isMaintenance) return REPORTED_PROBLEMS.maintenance
   return channel.catchingUp === undefined ? '' : REPORTED_PROBLEMS.catching_up
 }
 
