@@ -1,6 +1,7 @@
 import type { Focus, Mutant } from '@heddle/testkit/simulator'
 
 const raft = 'packages/consensus-raft/src'
+const leader = 'packages/core/src/flow/order/leader'
 const outbox = `${raft}/core/outbox.ts`
 const durabilityCheck = 'if (sequence <= this.durable) {'
 
@@ -137,8 +138,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'raft: entries applied again after a restart',
     file: `${raft}/ordering/applier.ts`,
-    find: 'if (index <= this.lastApplied) {',
-    replace: 'if (index < 0) {',
+    find: "index > this.lastApplied && kind !== 'empty'",
+    replace: "kind !== 'empty'",
   },
   {
     name: 'raft: pulled blocks created again',
@@ -148,14 +149,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'raft: acknowledged before durable',
-    file: `${raft}/ordering/submissions.ts`,
+    file: `${leader}/submissions.ts`,
     find: '    durable.then(\n      () => {\n        for (const each of pending) this.resolve(each, { blockNumber })',
     replace:
       '    Promise.resolve().then(\n      () => {\n        for (const each of pending) this.resolve(each, { blockNumber })',
   },
   {
     name: 'raft: unknown outcome reported as not ordered',
-    file: `${raft}/ordering/submissions.ts`,
+    file: `${leader}/submissions.ts`,
     find: "this.reject(pending, pending.state === 'sent' ? outcomeUnknown() : unavailable(reason))",
     replace: 'this.reject(pending, unavailable(reason))',
   },
@@ -168,7 +169,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'raft: config change without a barrier',
-    file: `${raft}/ordering/leader-intake.ts`,
+    file: `${leader}/leader-intake.ts`,
     find: 'return this.ready && !this.configInFlight',
     replace: 'return this.ready',
     focus: { faults: ['config-update'] },

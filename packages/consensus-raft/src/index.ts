@@ -1,12 +1,4 @@
-import {
-  type ChannelHost,
-  type Consenter,
-  definePlugin,
-  etcdraftMetadata,
-  type PluginContext,
-  resolveBatching,
-  systemClock,
-} from '@heddle/core/plugin'
+import { type Consenter, definePlugin, etcdraftMetadata, orderingFromLeader, type PluginContext } from '@heddle/core/plugin'
 import { WriteAheadLog } from './log/write-ahead-log.ts'
 import { certificateKey, certificateOf, metadataOf } from './membership/consenters.ts'
 import { consenterOf } from './membership/edit-consenters.ts'
@@ -59,7 +51,6 @@ function resolveOptions({ founding, ...options }: RaftOptions): ResolvedRaftOpti
     ...DEFAULTS,
     ...options,
     bootstrap: bootstrap === 'blocks' ? 'probe' : bootstrap,
-    batching: resolveBatching(options),
   }
   const { electionTimeout, heartbeat, submitTimeout, outcomeTimeout } = all
   if (heartbeat >= electionTimeout)
@@ -80,7 +71,8 @@ function resolveOptions({ founding, ...options }: RaftOptions): ResolvedRaftOpti
 function createConsenter({ node, environment }: PluginContext, options: RaftOptions): Consenter {
   const all = resolveOptions(options)
   let log: WriteAheadLog | undefined
-  return {
+  return orderingFromLeader({
+    ...all,
     async start() {
       log = await WriteAheadLog.open({ environment, folder: FOLDER, owner: node }, { segmentBytes: all.segmentBytes })
     },
@@ -89,27 +81,11 @@ function createConsenter({ node, environment }: PluginContext, options: RaftOpti
       log = undefined
       await open?.close()
     },
-    join: (host) => new RaftOrdering({ host: withRunningClock(host), log: () => log!, options: all }),
+    driver: (pipeline) => new RaftOrdering({ pipeline, log: () => log!, bootstrap: all.bootstrap }),
     validateMetadata: checkMetadata,
     isConsenter(config, identity) {
       const own = certificateOf(identity)
       return metadataOf(config).consenters.some(({ clientTlsCert }) => certificateKey(clientTlsCert) === own)
-    },
-  }
-}
-
-/**
- * Replaces a manual clock with the system clock, since otherwise the first election would never start. The order of
- * envelopes does not depend on time.
- */
-function withRunningClock(host: ChannelHost): ChannelHost {
-  if (host.environment.clock.manual !== true) return host
-  const environment = { ...host.environment, clock: systemClock }
-  return new Proxy(host, {
-    get(target, name) {
-      if (name === 'environment') return environment
-      const member: unknown = Reflect.get(target, name, target)
-      return typeof member === 'function' ? member.bind(target) : member
     },
   })
 }

@@ -1,4 +1,4 @@
-import { type BatchingConfig, type BatchingOptions, batchingProperties, type OptionsSchema } from '@heddle/core/plugin'
+import { type BatchingConfig, batchingProperties, type OptionsSchema } from '@heddle/core/plugin'
 
 /** Options of the Raft plugin. Those marked "for new channels" are written to the genesis block; see the README. */
 export interface RaftOptions extends BatchingConfig {
@@ -31,7 +31,7 @@ export const BOOTSTRAP_BY_FOUNDING = { survey: 'probe', assured: 'trust', blocks
 type ScalarOptions = Required<Omit<RaftOptions, keyof BatchingConfig | 'founding' | 'bootstrap'>> & {
   readonly bootstrap: BootstrapMode
 }
-export type ResolvedRaftOptions = ScalarOptions & { readonly batching: BatchingOptions }
+export type ResolvedRaftOptions = ScalarOptions & BatchingConfig
 
 export const DEFAULTS: ScalarOptions = {
   electionTimeout: 600,

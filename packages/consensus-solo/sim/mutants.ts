@@ -2,9 +2,8 @@ import type { Mutant } from '@heddle/testkit/simulator'
 
 const blockFiles = 'packages/core/src/adapters/block-store'
 const order = 'packages/core/src/flow/order'
-const solo = 'packages/consensus-solo/src/solo-ordering.ts'
 
-/** Each mutant removes one safety check from the block store, the ordering host or solo. */
+/** Each mutant removes one safety check from the block store or the ordering host. */
 export const mutants: readonly Mutant[] = [
   {
     name: 'block store: fsync removed',
@@ -64,10 +63,10 @@ export const mutants: readonly Mutant[] = [
     focus: { faults: ['orderly-restart'] },
   },
   {
-    name: 'solo: config block overtakes earlier envelopes',
-    file: solo,
-    find: '    this.cut()\n    const { number, durable }',
-    replace: '    const { number, durable }',
+    name: 'host: config block overtakes earlier envelopes',
+    file: `${order}/leader/leader-intake.ts`,
+    find: '    this.flush()\n    this.cut.push',
+    replace: '    this.cut.push',
     focus: { faults: ['config-update'] },
   },
 ]

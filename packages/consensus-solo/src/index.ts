@@ -1,5 +1,4 @@
-import { type BatchingConfig, batchingProperties, definePlugin, resolveBatching } from '@heddle/core/plugin'
-import { SoloOrdering } from './solo-ordering.ts'
+import { type BatchingConfig, batchingProperties, definePlugin, orderingFromLeader } from '@heddle/core/plugin'
 
 /** Options of the solo plugin. The package README describes them. */
 export type SoloOptions = BatchingConfig
@@ -13,19 +12,17 @@ export const solo = definePlugin<'ordering', SoloOptions>({
   provides: 'ordering',
   capabilities: { consensusType: 'solo', faultModel: 'none', simulable: true, nodes: { min: 1, max: 1 } },
   options: { type: 'object', additionalProperties: false, properties: batchingProperties },
-  create: (_context, options) => {
-    const batching = resolveBatching(options)
-    return {
-      start: async () => {},
-      stop: async () => {},
-      join: (host) => new SoloOrdering(host, batching),
-      // Solo has no consensus metadata.
-      validateMetadata: () => {},
-      isConsenter: () => true,
+  create: (_context, options) =>
+    orderingFromLeader({
+      ...options,
+      isStateless: true,
+      join: (host) => ({
+        start: () => host.setLeader(host.node, 1),
+        propose: (batch) => host.commit(host.lastIndex + 1, batch),
+      }),
       // Solo stores nothing for a channel except its blocks.
       forget: async () => {},
-    }
-  },
+    }),
 })
 
 export default solo

@@ -45,3 +45,4 @@ export {
   type OrderingSubject,
   type Subject,
 } from './simulator/subject.ts'
+export { timeline } from './simulator/timeline.ts'

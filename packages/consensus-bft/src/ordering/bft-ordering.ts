@@ -4,6 +4,7 @@ import {
   type BatchingOptions,
   type ChannelHost,
   type Clock,
+  claimEpochFolder,
   findConsenter,
   type Logger,
   OrderError,
@@ -11,8 +12,8 @@ import {
   type OrderingConfig,
   type OrderingService,
   type Recovery,
+  realClock,
   type Submission,
-  systemClock,
   type Timer,
   type Tip,
 } from '@heddle/core/plugin'
@@ -59,7 +60,7 @@ export class BftOrdering implements OrderingService {
   constructor(host: ChannelHost, batching: BatchingOptions) {
     const { environment, channel } = host
     // No leader could be replaced under a manual clock. The order of envelopes does not depend on time.
-    const clock = environment.clock.manual === true ? systemClock : environment.clock
+    const clock = realClock(environment.clock)
     const logger = environment.logger.child({ subsystem: 'bft', channel })
     const metrics = new BftMetrics(environment.metrics, channel)
     const pool = new EnvelopePool(host, clock, () => this.proposer.arrived())
@@ -88,14 +89,9 @@ export class BftOrdering implements OrderingService {
   }
 
   async start(): Promise<void> {
-    const { environment, channel, genesisHash } = this.host
-    const [parent, name] = [`${VOTES_FOLDER}/${channel}`, asBuffer(genesisHash).toString('hex', 0, 8)]
-    // A channel that migrated away and back has a new genesis hash, and its old votes mean nothing.
-    for (const other of await environment.disk.list(parent))
-      if (other !== name) await environment.disk.remove(`${parent}/${other}`)
     const { log, records } = await VoteLog.open({
-      environment,
-      folder: `${parent}/${name}`,
+      environment: this.host.environment,
+      folder: await claimEpochFolder(VOTES_FOLDER, this.host),
       segmentBytes: VOTE_SEGMENT_BYTES,
       durableTip: () => this.host.tip.number - this.host.load.blocks,
     })

@@ -1,4 +1,4 @@
-import { type LogChannel, type OrderedLog, type OrderedLogProvider, type PluginContext, systemClock } from '@heddle/core/plugin'
+import { type LogChannel, type OrderedLog, type OrderedLogProvider, type PluginContext, realClock } from '@heddle/core/plugin'
 import type { KafkaOptions } from '../options.ts'
 import { Cluster } from './cluster.ts'
 import { KafkaLog } from './kafka-log.ts'
@@ -14,7 +14,7 @@ export function kafkaLogs(
   const settings = settingsOf(options, node, base)
   const { random, logger } = environment
   // Brokers run in real time. On a manual clock, waiting for them would never end.
-  const clock = environment.clock.manual === true ? systemClock : environment.clock
+  const clock = realClock(environment.clock)
   let cluster: Cluster | undefined
   return {
     async start() {

@@ -1,5 +1,5 @@
 import { sha256 } from '@heddle/core/model'
-import type { Environment, OrdererChannelInfo, OrdererCluster } from '@heddle/core/plugin'
+import { type OrdererChannelInfo, type OrdererCluster, uniqueNumber } from '@heddle/core/plugin'
 import { RaftCore } from '../core/raft-core.ts'
 import type { Restored, Snapshot } from '../core/types.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
@@ -110,13 +110,4 @@ export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
 function initialSnapshot(initialIds: readonly number[]): Snapshot {
   const membership = { voters: initialIds, outgoing: [], learners: [] }
   return { index: 0, term: 0, membership, data: new Uint8Array(0) }
-}
-
-/**
- * Returns a positive safe integer that this node has not used before. It mixes in the time, because a seeded network
- * repeats its random numbers after each start.
- */
-export function uniqueNumber({ random, clock }: Pick<Environment, 'random' | 'clock'>): number {
-  const entropy = Buffer.concat([random.bytes(16), Buffer.from(`${clock.now()} ${clock.monotonic()}`)])
-  return Buffer.from(sha256(entropy)).readUIntBE(0, 6) + 1
 }

@@ -1,4 +1,4 @@
-import type { Clock } from '@heddle/core/plugin'
+import type { Clock, Timers } from '@heddle/core/plugin'
 import type { RaftCore } from '../core/raft-core.ts'
 import type {
   CoreStatus,
@@ -14,7 +14,6 @@ import type {
   Snapshot,
 } from '../core/types.ts'
 import type { WriteAheadLog } from '../log/write-ahead-log.ts'
-import type { Timers } from './timers.ts'
 
 /** Callbacks through which a replica reports to its owner. */
 export interface ReplicaEvents {

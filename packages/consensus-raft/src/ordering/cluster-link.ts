@@ -1,4 +1,4 @@
-import type { ChannelHost, Logger } from '@heddle/core/plugin'
+import type { ChannelHost, Logger, PipelineMessage } from '@heddle/core/plugin'
 import { MAX_MESSAGE_BYTES } from '../limits.ts'
 import { type Consenter, type ConsenterSet, consenterWith, EXCLUDED } from '../membership/consenters.ts'
 import { MemberNames } from '../membership/member-names.ts'
@@ -64,6 +64,17 @@ export class ClusterLink {
     if (via !== undefined) this.sendDirect(via, { kind: 'relay', to: member, message })
     // The relay may be the one that is unreachable, and small messages are cheap to send twice.
     if (via === undefined || isUrgent(message)) this.sendDirect(member, message)
+  }
+
+  /** Sends a message of the host. Heights go directly, because they also test the link and concern nodes that are not consenters. */
+  sendForHost(name: string, message: PipelineMessage): void {
+    if (message.kind === 'height' || message.kind === 'height-request') {
+      this.sendTo(name, message)
+      return
+    }
+    const member = this.set.ids.ids.find((id) => id !== EXCLUDED && this.names.nameOf(id) === name)
+    if (member === undefined) this.deps.metrics.dropped('no-address')
+    else this.send(member, message)
   }
 
   sendDirect(member: number, message: WireMessage): void {

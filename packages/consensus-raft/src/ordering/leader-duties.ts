@@ -1,11 +1,9 @@
-import type { ChannelHost, ConfigSubmission, OrderingConfig } from '@heddle/core/plugin'
+import type { ChannelHost, ConfigSubmission, OrderingConfig, Proposal, Timers } from '@heddle/core/plugin'
 import type { Replica } from '../driver/replica.ts'
-import type { Timers } from '../driver/timers.ts'
 import { LEARNER_MAX_LAG_ENTRIES } from '../limits.ts'
 import type { ConsenterSet } from '../membership/consenters.ts'
 import { assertQuorumRemains, membershipChange, targetOf } from '../membership/membership-change.ts'
 import { encodeBatch, encodeConfig } from './entry-payload.ts'
-import type { CutBatch, ProposalOutcome } from './leader-intake.ts'
 
 export interface LeaderDutiesDeps {
   readonly host: ChannelHost
@@ -17,8 +15,6 @@ export interface LeaderDutiesDeps {
   readonly electionTimeout: number
   /** Whether a member has sent a message recently. */
   readonly isAlive: (member: number) => boolean
-  /** Retries blocked proposals. */
-  readonly retry: () => void
 }
 
 const NO_BYTES = new Uint8Array(0)
@@ -33,15 +29,13 @@ export class LeaderDuties {
     this.deps = deps
   }
 
-  propose({ items, config }: CutBatch): ProposalOutcome {
-    const { replica } = this.deps
-    const envelopes = items.map(({ submission }) => submission.envelope.bytes)
+  /** Returns the index of the new entry, or undefined if the log takes none now. */
+  propose({ envelopes, config }: Proposal): number | undefined {
     const result =
-      config === undefined ? replica.propose([encodeBatch(envelopes)]) : this.proposeConfig(envelopes[0]!, config.next)
-    if (result === undefined) return { reason: 'not-leader' }
-    if (result.accepted) return result
-    this.scheduleRetry()
-    return { reason: result.reason }
+      config === undefined
+        ? this.deps.replica.propose([encodeBatch(envelopes.map(({ bytes }) => bytes))])
+        : this.proposeConfig(envelopes[0]!.bytes, config.next)
+    return result?.accepted === true ? result.index : undefined
   }
 
   /**
@@ -55,7 +49,7 @@ export class LeaderDuties {
     const change = membershipChange(consenters(), next)
     if (change.added === 0 && change.removed === 0 && change.rotated === 0) return 'now'
     const { membership } = replica.status
-    if (membership.outgoing.length > 0) return this.later()
+    if (membership.outgoing.length > 0) return 'later'
     try {
       // The host has checked this too, but cannot know which consenters are still learners.
       assertQuorumRemains(membership, change, (member) => isForced || member === id || isAlive(member))
@@ -64,13 +58,13 @@ export class LeaderDuties {
       // After this process was paused, all other members briefly appear to be down.
       const now = this.deps.host.environment.clock.monotonic()
       this.quorumWaitSince ??= now
-      if (now - this.quorumWaitSince < this.deps.electionTimeout) return this.later()
+      if (now - this.quorumWaitSince < this.deps.electionTimeout) return 'later'
       this.quorumWaitSince = undefined
       throw error
     }
     if ((change.removed === id || change.rotated === id) && membership.voters.length > 1) {
       replica.transfer()
-      return this.later()
+      return 'later'
     }
     return 'now'
   }
@@ -100,15 +94,5 @@ export class LeaderDuties {
     const { replica, consenters } = this.deps
     const change = membershipChange(consenters(), next)
     return replica.proposeConfig(encodeConfig({ envelope, consenters: change.ids }), targetOf(replica.status.membership, change))
-  }
-
-  private later(): 'later' {
-    this.scheduleRetry()
-    return 'later'
-  }
-
-  private scheduleRetry(): void {
-    const { timers, host, heartbeat, retry } = this.deps
-    timers.set('retry', host.environment.clock.monotonic() + heartbeat, retry, true)
   }
 }

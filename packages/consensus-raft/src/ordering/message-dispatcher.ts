@@ -1,19 +1,15 @@
-import type { ChannelHost } from '@heddle/core/plugin'
+import type { LeaderPipeline } from '@heddle/core/plugin'
 import { type ConsenterSet, EXCLUDED } from '../membership/consenters.ts'
 import type { Relay, Relayed, WireMessage } from '../messages/message.ts'
 import type { StateReport } from '../messages/recovery-message.ts'
 import type { LogRecovery } from '../recovery/log-recovery.ts'
-import type { BlockFollower } from './block-follower.ts'
 import type { ClusterLink, Sender } from './cluster-link.ts'
-import type { EnvelopeRouter } from './envelope-router.ts'
 import type { RunningConsenter } from './running-consenter.ts'
 import { fingerprintOf } from './snapshot-data.ts'
 
 export interface MessageDispatcherDeps {
-  readonly host: ChannelHost
+  readonly pipeline: LeaderPipeline
   readonly link: ClusterLink
-  readonly router: EnvelopeRouter
-  readonly follower: BlockFollower
   readonly consenters: () => ConsenterSet
   readonly running: () => RunningConsenter | undefined
   readonly recovery: () => LogRecovery | undefined
@@ -31,21 +27,17 @@ export class MessageDispatcher {
 
   /** Returns the reason if the message was dropped. */
   handle({ name, consenter }: Sender, message: Exclude<WireMessage, Relay | Relayed>): string | undefined {
-    const { host, link, router, follower, running, recovery, onExcluded } = this.deps
+    const { pipeline, link, running, recovery, onExcluded } = this.deps
     const isExcluded = consenter?.id === EXCLUDED
     if (isExcluded && (message.kind === 'raft' || message.kind === 'height-request')) this.announceExclusion(name)
-    if (message.kind === 'height-request') {
-      link.sendTo(name, { kind: 'height', height: host.tip.number + 1 - host.load.blocks })
-      return undefined
-    }
-    if (isExcluded) return 'excluded-sender'
-    if (message.kind === 'height') {
-      follower.handleHeight(message.height)
+    if (isExcluded && message.kind !== 'height-request') return 'excluded-sender'
+    if (message.kind === 'height-request' || message.kind === 'height') {
+      pipeline.receive(name, message)
       return undefined
     }
     if (consenter === undefined) {
       // The sender may be a consenter in a configuration that this node does not have yet.
-      if (message.kind === 'raft') follower.hint(name)
+      if (message.kind === 'raft') pipeline.follower.hint(name)
       return 'wrong-sender'
     }
     switch (message.kind) {
@@ -53,14 +45,12 @@ export class MessageDispatcher {
         if (message.message.from !== consenter.id) return 'wrong-sender'
         const dropped = running() === undefined ? 'no-consenter' : running()!.receive(message.message)
         // The message is for an id that this node is assigned in a block that it does not have yet.
-        if (dropped === 'wrong-receiver') follower.hint(name)
+        if (dropped === 'wrong-receiver') pipeline.follower.hint(name)
         return dropped
       }
       case 'forward':
-        return router.handleForward(consenter.id, message) ? undefined : 'not-leader'
       case 'forward-ack':
-        router.handleAck(consenter.id, message)
-        break
+        return pipeline.receive(name, message) ? undefined : 'not-leader'
       case 'state-request':
         link.sendTo(name, this.report(consenter.id, message.nonce))
         break
@@ -74,12 +64,12 @@ export class MessageDispatcher {
   }
 
   private report(asker: number, nonce: number): StateReport {
-    const { host, consenters, running, recovery } = this.deps
+    const { pipeline, consenters, running, recovery } = this.deps
     const core = running()?.status()
     return {
       kind: 'state',
       nonce,
-      fingerprint: fingerprintOf(host.tip, recovery()?.plan ?? consenters().ids),
+      fingerprint: fingerprintOf(pipeline.host.tip, recovery()?.plan ?? consenters().ids),
       hasLeader: core !== undefined && core.leader !== 0,
       isNew: core?.term === 0 && core.lastIndex === 0,
       log: running()?.report(asker),

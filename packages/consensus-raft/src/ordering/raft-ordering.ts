@@ -1,21 +1,19 @@
-import type { Block } from '@heddle/core/model'
 import type {
   ChannelHost,
   ConfigSubmission,
+  LeaderDriver,
+  LeaderPipeline,
   Logger,
-  OrderError,
-  Ordered,
   OrderingConfig,
-  OrderingService,
+  PipelineMessage,
+  Proposal,
   Recovery,
-  Submission,
   Tip,
 } from '@heddle/core/plugin'
 import type { RaftCore } from '../core/raft-core.ts'
 import type { RoleState } from '../core/types.ts'
 import { type LogExtent, openReplica } from '../driver/open-replica.ts'
-import { Timers } from '../driver/timers.ts'
-import { HEIGHT_POLL_HEARTBEATS, LEADERLESS_TIMEOUTS } from '../limits.ts'
+import { EXCLUSION_CHECK_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
 import {
   type Consenter,
@@ -28,18 +26,15 @@ import {
   readBlockMetadata,
 } from '../membership/consenters.ts'
 import { type ChannelOptions, channelOptions } from '../membership/metadata-rules.ts'
-import type { ResolvedRaftOptions } from '../options.ts'
+import type { BootstrapMode } from '../options.ts'
 import { haltIfDiverged, isExcludedOnPeers } from '../recovery/exclusion.ts'
 import { LogRecovery } from '../recovery/log-recovery.ts'
-import { BlockFollower } from './block-follower.ts'
 import { ClusterLink } from './cluster-link.ts'
-import { EnvelopeRouter } from './envelope-router.ts'
 import { RaftError } from './errors.ts'
 import { MessageDispatcher } from './message-dispatcher.ts'
 import { RaftMetrics } from './raft-metrics.ts'
 import { RunningConsenter } from './running-consenter.ts'
 import { decodeSnapshotData, type SnapshotData } from './snapshot-data.ts'
-import { unavailable } from './submissions.ts'
 
 const NO_LEADER: RoleState = { role: 'follower', term: 0, leader: 0 }
 
@@ -47,22 +42,18 @@ type RetirementReason = 'lost-log' | 'disowned' | 'excluded'
 
 /** Dependencies of {@link RaftOrdering}. All channels of a node share the log. */
 export interface RaftOrderingDeps {
-  readonly host: ChannelHost
+  readonly pipeline: LeaderPipeline
   readonly log: () => WriteAheadLog
-  readonly options: ResolvedRaftOptions
+  readonly bootstrap: BootstrapMode
 }
 
 /** Orders one channel on one node: as a consenter if the configuration lists the node, otherwise as a chain follower. */
-export class RaftOrdering implements OrderingService {
-  readonly failed: Promise<never>
+export class RaftOrdering implements LeaderDriver {
+  private readonly pipeline: LeaderPipeline
   private readonly host: ChannelHost
   private readonly deps: RaftOrderingDeps
   private readonly logger: Logger
-  private readonly failure = Promise.withResolvers<never>()
-  private readonly timers: Timers
   private readonly metrics: RaftMetrics
-  private readonly router: EnvelopeRouter
-  private readonly follower: BlockFollower
   private readonly link: ClusterLink
   private readonly stopping = new AbortController()
   private consenters: ConsenterSet
@@ -85,14 +76,13 @@ export class RaftOrdering implements OrderingService {
   private state: 'new' | 'serving' | 'leaving' | 'stopped' = 'new'
 
   constructor(deps: RaftOrderingDeps) {
-    const { host, options } = deps
+    const { pipeline } = deps
+    const { host } = pipeline
     const { environment } = host
     this.deps = deps
     this.host = host
-    this.failed = this.failure.promise
-    this.failed.catch(() => {})
+    this.pipeline = pipeline
     this.logger = environment.logger.child({ subsystem: 'raft', channel: host.channel })
-    this.timers = new Timers(environment.clock)
     this.metrics = new RaftMetrics(environment, host.channel)
     this.config = host.config
     this.consenters = this.readConsenters()
@@ -106,31 +96,9 @@ export class RaftOrdering implements OrderingService {
       ownId: () => this.ownId,
       handle: (sender, message) => dispatcher.handle(sender, message),
     })
-    this.router = new EnvelopeRouter({
-      host,
-      options,
-      timers: this.timers,
-      heartbeat: this.options.heartbeat,
-      maxInflightBlocks: () => this.options.maxInflightBlocks,
-      send: (member, message) => this.link.send(member, message),
-      propose: (batch) => {
-        const proposed = this.running?.duties.propose(batch) ?? { reason: 'not-leader' }
-        if ('index' in proposed) this.metrics.proposed(proposed.index, environment.clock.monotonic())
-        return proposed
-      },
-      admitConfig: (config) => this.running?.duties.admitConfig(config) ?? 'later',
-    })
-    this.follower = new BlockFollower({
-      host,
-      timers: this.timers,
-      requestHeight: (member) => this.link.sendTo(member, { kind: 'height-request' }),
-      interval: HEIGHT_POLL_HEARTBEATS * this.options.heartbeat,
-    })
     const dispatcher: MessageDispatcher = new MessageDispatcher({
-      host,
+      pipeline,
       link: this.link,
-      router: this.router,
-      follower: this.follower,
       consenters: () => this.consenters,
       running: () => this.running,
       recovery: () => this.recovery,
@@ -151,56 +119,72 @@ export class RaftOrdering implements OrderingService {
     await this.join()
   }
 
-  async stop(): Promise<void> {
-    if (this.state === 'leaving' || this.state === 'stopped') return
+  async resign(): Promise<void> {
+    if (this.state === 'stopped') return
     this.state = 'leaving'
     if (this.role.role === 'leader') await this.running?.transferLeadership()
+  }
+
+  async stop(): Promise<void> {
     this.state = 'stopped'
-    this.shutDown()
+    this.stopping.abort()
+    this.running?.stop()
     await this.joining
-    await this.follower.stop()
     await this.startup
   }
 
-  submit(submission: Submission, signal?: AbortSignal): Promise<Ordered> {
-    return this.enqueue(submission, false, signal)
+  get timing(): ChannelOptions {
+    return this.options
   }
 
-  configure(submission: ConfigSubmission, signal?: AbortSignal): Promise<Ordered> {
-    return this.enqueue(submission, true, signal)
+  get isConsenter(): boolean {
+    return this.own !== undefined
+  }
+
+  get unavailableReason(): string | undefined {
+    if (this.state !== 'serving') return 'the orderer is stopped'
+    const { retired } = this
+    return retired ? `this orderer ${causeOf(retired)} and cannot participate until it has a new id` : this.recovery?.reason
+  }
+
+  propose(proposal: Proposal): boolean {
+    const index = this.running?.duties.propose(proposal)
+    if (index !== undefined) this.metrics.proposed(index, this.host.environment.clock.monotonic())
+    return index !== undefined
+  }
+
+  admitConfig(config: ConfigSubmission): 'now' | 'later' {
+    return this.running?.duties.admitConfig(config) ?? 'later'
+  }
+
+  send(to: string, message: PipelineMessage): void {
+    this.link.sendForHost(to, message)
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
     if (this.state === 'serving' || this.state === 'leaving') this.link.receive(from, bytes, identity)
   }
 
-  adopted(tip: Tip, block: Block, durable: Promise<void>): void {
+  adopted(tip: Tip, durable: Promise<void>): void {
     const metadata = readBlockMetadata(tip)
     if (metadata !== undefined) this.running?.adopted(metadata.raftIndex, durable)
-    this.router.decided(block.data, block.number, durable)
     // A majority recovery changes the ids without a config block.
     if (metadata?.ids.next !== this.consenters.ids.next || tip.number === this.logStart?.number) this.updateConsenters()
-    this.applyConfig()
+    this.configured()
   }
 
-  /** A node that is not a consenter only follows the chain and is always ready. */
-  get notReadyReason(): string | undefined {
-    if (this.own === undefined) return undefined
-    const error = this.unavailableError()
-    if (error !== undefined) return error.message
-    if (this.role.leader === 0) return 'there is no leader'
-    return this.router.isPartitioned ? 'the leader is not responding' : undefined
+  leaderless(): void {
+    this.running?.logLeaderlessCause()
   }
 
   status(): Readonly<Record<string, unknown>> {
     const core = this.running?.status()
     const { role, term, leader } = this.role
-    const leaderNode = leader === this.running?.id ? this.host.node : this.link.names.nameOf(leader)
     return {
       node: this.running?.id ?? 0,
       role: this.running === undefined ? 'none' : role,
       leader,
-      leaderNode: leader === 0 ? null : (leaderNode ?? null),
+      leaderNode: this.leaderNode ?? null,
       term: core?.term ?? term,
       commit: core?.commit ?? 0,
       applied: core?.applied ?? 0,
@@ -216,21 +200,7 @@ export class RaftOrdering implements OrderingService {
         votes: core?.membership.voters.includes(id) ?? false,
         ...this.running?.progressOf(id),
       })),
-      ...this.router.status(),
     }
-  }
-
-  private enqueue(submission: Submission, isConfig: boolean, signal: AbortSignal | undefined): Promise<Ordered> {
-    const error = this.unavailableError()
-    return error === undefined ? this.router.submit(submission, isConfig, signal) : Promise.reject(error)
-  }
-
-  private unavailableError(): OrderError | undefined {
-    if (this.state !== 'serving') return unavailable('the orderer is stopped')
-    if (this.own === undefined) return unavailable('this orderer is not a consenter of the channel')
-    const { retired } = this
-    if (retired) return unavailable(`this orderer ${causeOf(retired)} and cannot participate until it has a new id`)
-    return this.recovery && unavailable(this.recovery.reason)
   }
 
   /** Why this consenter's id can no longer be used. */
@@ -261,7 +231,8 @@ export class RaftOrdering implements OrderingService {
   private async checkExclusion(): Promise<void> {
     const id = this.ownId
     if (id === 0 || this.stored === undefined || this.consenters.consenters.length === 1) return
-    if (await isExcludedOnPeers(this.host, id, this.leaderlessTimeout, this.stopping.signal)) this.exclude(id)
+    const timeout = EXCLUSION_CHECK_TIMEOUTS * this.options.electionTimeout
+    if (await isExcludedOnPeers(this.host, id, timeout, this.stopping.signal)) this.exclude(id)
   }
 
   /** Replaces the log, if necessary, and then joins consensus. */
@@ -271,13 +242,13 @@ export class RaftOrdering implements OrderingService {
       recovery,
       log: this.deps.log(),
       link: this.link,
-      follower: this.follower,
+      follower: this.pipeline.follower,
       logger: this.logger,
       options: this.options,
       consenters: () => this.consenters,
       ownId: () => this.ownId,
     })
-    this.follower.follow()
+    this.pipeline.follower.follow()
     const stored = await this.recovery.run(this.stopping.signal)
     if (this.state !== 'serving') return
     if (stored !== undefined) this.useLog(stored)
@@ -302,14 +273,14 @@ export class RaftOrdering implements OrderingService {
   }
 
   private async open(): Promise<void> {
-    const { host, log, options } = this.deps
+    const { host } = this
+    const { log, bootstrap } = this.deps
     const id = this.ownId
     if (this.running !== undefined || this.recovery !== undefined || this.state !== 'serving') return
     if (id === 0 || id === this.silent?.id) {
-      this.follower.follow()
+      this.pipeline.follower.follow()
       return
     }
-    const { bootstrap } = options
     const opened = await openReplica({
       host,
       log: log(),
@@ -324,7 +295,7 @@ export class RaftOrdering implements OrderingService {
       if (opened.blockedBy === 'lost-log') this.retireId('lost-log', id)
       // `adopted` retries when the blocks arrive.
       else this.logger.warn({ ...opened, consenter: id }, 'pulling missing blocks before joining consensus')
-      this.follower.follow()
+      this.pipeline.follower.follow()
       return
     }
     this.stored = undefined
@@ -336,32 +307,24 @@ export class RaftOrdering implements OrderingService {
     this.run({ ...opened, appliedIndex: Math.max(opened.appliedIndex, pulledIndex) })
   }
 
-  private get leaderlessTimeout(): number {
-    return LEADERLESS_TIMEOUTS * this.options.electionTimeout
-  }
-
   private run(opened: LogExtent & { readonly core: RaftCore }): void {
-    const { host, log } = this.deps
+    const { pipeline, log } = this.deps
     const { id } = opened.core
     this.running = new RunningConsenter({
       ...opened,
-      host,
+      pipeline,
       log: log(),
-      timers: this.timers,
-      router: this.router,
-      follower: this.follower,
       metrics: this.metrics,
       logger: this.logger,
       consenters: () => this.consenters,
       options: () => this.options,
       send: (message) => this.link.send(message.to, { kind: 'raft', message }),
       role: (role) => this.roleChanged(role),
-      configured: () => this.applyConfig(),
       disowned: () => this.retireId('disowned', id),
       failed: (error) => this.fail(error),
     })
     this.logger.info({ consenter: id, applied: opened.appliedIndex }, 'started as a consenter')
-    this.watchForLeader()
+    pipeline.setLeader(undefined, this.role.term)
     this.running.start()
   }
 
@@ -370,35 +333,23 @@ export class RaftOrdering implements OrderingService {
     const leaderChanged = leader !== this.role.leader
     this.role = role
     this.metrics.role(role)
-    if (leaderChanged) {
-      this.logger.info({ term, leader, role: role.role }, leader === 0 ? 'lost the leader' : 'leader elected')
-      this.watchForLeader()
-    }
-    // A stopping node forwards nothing to the next leader, because it could not report the outcome.
-    if (this.state === 'serving') this.router.roleChanged(role)
+    if (leaderChanged) this.logger.info({ term, leader, role: role.role }, leader === 0 ? 'lost the leader' : 'leader elected')
+    this.pipeline.setLeader(this.leaderNode, term)
   }
 
-  /** Follows the chain after a long time without a leader, because this node may have been removed. */
-  private watchForLeader(): void {
-    if (this.role.leader !== 0) {
-      this.timers.set('leaderless', Number.POSITIVE_INFINITY, () => {})
-      this.follower.pause()
-      return
-    }
-    this.timers.set('leaderless', this.host.environment.clock.monotonic() + this.leaderlessTimeout, () => {
-      this.running?.logLeaderlessCause()
-      this.follower.follow()
-    })
+  private get leaderNode(): string | undefined {
+    const { role, leader } = this.role
+    if (role === 'leader') return this.host.node
+    return leader === 0 || leader === this.running?.id ? undefined : this.link.names.nameOf(leader)
   }
 
   /** Picks up configuration changes after a block was committed or pulled. */
-  private applyConfig(): void {
+  configured(): void {
     const running = this.running
     if (this.host.config !== this.config) {
       this.config = this.host.config
       this.updateConsenters()
       this.options = channelOptions(metadataOf(this.config))
-      this.router.recheckConfigs()
     }
     if (running === undefined) {
       void this.join()
@@ -416,9 +367,7 @@ export class RaftOrdering implements OrderingService {
     this.running = undefined
     this.role = { ...NO_LEADER, term: this.role.term }
     this.metrics.role(this.role)
-    this.router.leave(unavailable(reason))
-    for (const name of ['raft', 'leaderless', 'learners', 'retry']) this.timers.set(name, Number.POSITIVE_INFINITY, () => {})
-    this.follower.follow()
+    this.pipeline.leave(reason)
   }
 
   /** Permanently stops using an id, because this node no longer knows what that id promised or the channel has continued without it. */
@@ -431,7 +380,8 @@ export class RaftOrdering implements OrderingService {
     )
     this.leave(`this orderer ${cause}`)
     // Other members may forget this after a restart. Removing the log lets this node detect the loss on its own.
-    const { log, host } = this.deps
+    const { log } = this.deps
+    const { host } = this
     if (reason === 'lost-log' || !log().channels.includes(host.channel)) return
     log()
       .remove(host.channel)
@@ -452,19 +402,8 @@ export class RaftOrdering implements OrderingService {
   }
 
   private fail(cause: unknown): void {
-    if (this.state === 'stopped') return
-    this.state = 'stopped'
     const reason = cause instanceof Error ? cause.message : String(cause)
-    this.shutDown()
-    void this.follower.stop()
-    this.failure.reject(new RaftError('RAFT_NODE_FAILED', `ordering of ${this.host.channel} stopped: ${reason}`, {}, { cause }))
-  }
-
-  private shutDown(): void {
-    this.stopping.abort()
-    this.running?.stop()
-    this.timers.stop()
-    this.router.close()
+    this.pipeline.fail(new RaftError('RAFT_NODE_FAILED', `ordering of ${this.host.channel} stopped: ${reason}`, {}, { cause }))
   }
 }
 

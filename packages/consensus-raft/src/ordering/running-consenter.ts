@@ -1,38 +1,30 @@
-import { type ChannelHost, type Logger, OrderError, type Tip } from '@heddle/core/plugin'
+import { type LeaderPipeline, type Logger, OrderError, type Tip } from '@heddle/core/plugin'
 import { allMembers } from '../core/membership.ts'
 import type { RaftCore } from '../core/raft-core.ts'
 import type { DropReason, Entry, Message, RoleState, Snapshot } from '../core/types.ts'
 import type { LogExtent } from '../driver/open-replica.ts'
 import { Replica } from '../driver/replica.ts'
-import type { Timers } from '../driver/timers.ts'
 import { STOP_TRANSFER_HEARTBEATS } from '../limits.ts'
 import type { WriteAheadLog } from '../log/write-ahead-log.ts'
 import type { ConsenterSet } from '../membership/consenters.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import type { LogReport } from '../messages/recovery-message.ts'
-import { Applier, type DecidedBlock } from './applier.ts'
-import type { BlockFollower } from './block-follower.ts'
-import type { EnvelopeRouter } from './envelope-router.ts'
+import { Applier } from './applier.ts'
 import { RaftError } from './errors.ts'
 import { LeaderDuties } from './leader-duties.ts'
 import type { RaftMetrics } from './raft-metrics.ts'
 import { decodeSnapshotData, encodeSnapshotData } from './snapshot-data.ts'
 
 export interface RunningConsenterDeps extends LogExtent {
-  readonly host: ChannelHost
+  readonly pipeline: LeaderPipeline
   readonly log: WriteAheadLog
   readonly core: RaftCore
-  readonly timers: Timers
-  readonly router: EnvelopeRouter
-  readonly follower: BlockFollower
   readonly metrics: RaftMetrics
   readonly logger: Logger
   readonly consenters: () => ConsenterSet
   readonly options: () => ChannelOptions
   readonly send: (message: Message) => void
   readonly role: (role: RoleState) => void
-  /** Called when a config block is committed. */
-  readonly configured: () => void
   readonly disowned: () => void
   readonly failed: (error: unknown) => void
 }
@@ -60,13 +52,12 @@ export class RunningConsenter {
     this.id = deps.core.id
     this.snapshotIndex = deps.snapshotIndex
     this.bytes = deps.bytes
-    const { host, router, timers, consenters } = deps
+    const { pipeline, consenters } = deps
+    const { host, timers } = pipeline
     this.applier = new Applier({
-      host,
+      pipeline,
       appliedIndex: deps.appliedIndex,
       ids: () => consenters().ids,
-      viewOf: (bytes) => router.viewOf(bytes),
-      decided: (block) => this.decided(block),
       durable: (index, tip, bytes) => this.durable(index, tip, bytes),
       failed: deps.failed,
     })
@@ -88,7 +79,7 @@ export class RunningConsenter {
         membership: () => {
           if (this.isStopped) return
           this.duties.watchLearners()
-          router.resume()
+          pipeline.resume()
         },
         committed: (entries) => this.committed(entries),
         install: (snapshot) => void this.install(snapshot),
@@ -105,7 +96,6 @@ export class RunningConsenter {
       heartbeat: deps.options().heartbeat,
       electionTimeout: deps.options().electionTimeout,
       isAlive: (member) => this.isAlive(member),
-      retry: () => router.resume(),
     })
   }
 
@@ -118,30 +108,35 @@ export class RunningConsenter {
     if (this.replica.transfer()?.accepted !== true) return
     const { peers, lastIndex, transferTo } = this.replica.status
     if (peers.some(({ id, match }) => id === transferTo && match === lastIndex)) return
-    const { host, timers, options } = this.deps
+    const { host, timers } = this.deps.pipeline
     await new Promise<void>((resolve) => {
       this.endTransferWait = resolve
-      timers.set('transfer', host.environment.clock.monotonic() + STOP_TRANSFER_HEARTBEATS * options().heartbeat, resolve, true)
+      timers.set(
+        'transfer',
+        host.environment.clock.monotonic() + STOP_TRANSFER_HEARTBEATS * this.deps.options().heartbeat,
+        resolve,
+        true,
+      )
     })
   }
 
   stop(): void {
     this.isStopped = true
     this.replica.stop()
+    for (const name of ['raft', 'learners']) this.deps.pipeline.timers.cancel(name)
     this.endTransferWait()
   }
 
   /** Whether a member has sent a message within the last election timeout. */
   isAlive(member: number): boolean {
-    const { host, options } = this.deps
     const at = this.lastSeenAt.get(member)
-    return at !== undefined && host.environment.clock.monotonic() - at <= options().electionTimeout
+    return at !== undefined && this.now - at <= this.deps.options().electionTimeout
   }
 
   receive(message: Message): DropReason | undefined {
     // A member that is still probing does not count as alive, because it may never participate.
     if (!PROBE_TYPES.includes(message.type) && this.deps.consenters().ids.ids.includes(message.from))
-      this.lastSeenAt.set(message.from, this.deps.host.environment.clock.monotonic())
+      this.lastSeenAt.set(message.from, this.now)
     return this.replica.receive(message)
   }
 
@@ -152,11 +147,11 @@ export class RunningConsenter {
 
   /** Returns what a restored consenter must know of this one. A node that is still probing cannot vouch for its own state. */
   report(asker: number): LogReport | undefined {
-    const { core, host } = this.deps
+    const { core, pipeline } = this.deps
     const { id, term, lastIndex, lastTerm, applied, membership, silent } = core.status
     if (silent !== 'no') return undefined
     // The chain may be ahead of the applied entries, as it is after any pull.
-    const snapshot = applied === 0 ? undefined : core.snapshotAt(applied, encodeSnapshotData(host.tip))
+    const snapshot = applied === 0 ? undefined : core.snapshotAt(applied, encodeSnapshotData(pipeline.host.tip))
     return {
       id,
       term,
@@ -204,28 +199,23 @@ export class RunningConsenter {
     }
   }
 
+  private get now(): number {
+    return this.deps.pipeline.host.environment.clock.monotonic()
+  }
+
   private committed(entries: readonly Entry[]): void {
-    const { router, metrics, host } = this.deps
     for (const entry of entries) {
       // A config block may have removed this node. Later blocks are then pulled from other orderers.
       if (this.isStopped) return
-      this.applier.apply(entry, router.proposed(entry.index, entry.term))
-      if (this.isStopped) return
-      router.applied(entry.index, entry.term)
-      metrics.committed(entry.index, host.environment.clock.monotonic())
+      this.applier.apply(entry)
+      this.deps.metrics.committed(entry.index, this.now)
     }
-    router.routeSoon()
-  }
-
-  private decided({ number, envelopes, isConfig, durable }: DecidedBlock): void {
-    this.deps.router.decided(envelopes, number, durable)
-    if (isConfig) this.deps.configured()
   }
 
   private durable(index: number, { number, headerHash, consenterMetadata }: Tip, bytes: number): void {
     if (this.isStopped) return
     this.replica.applied(index)
-    this.deps.router.resume()
+    this.deps.pipeline.resume()
     this.bytes += bytes
     if (this.bytes < this.deps.options().snapshotInterval) return
     // Pulled blocks can be ahead of the log, which can compact only the entries that it has.
@@ -239,7 +229,7 @@ export class RunningConsenter {
   }
 
   private async install(snapshot: Snapshot): Promise<void> {
-    const { host, logger, router } = this.deps
+    const { pipeline, logger } = this.deps
     const { index, term } = snapshot
     try {
       await this.pullTo(snapshot)
@@ -247,7 +237,7 @@ export class RunningConsenter {
       if (this.isStopped) return
       if (err instanceof RaftError) this.deps.failed(err)
       else {
-        logger.warn({ err, index, tip: host.tip.number }, 'failed to fetch blocks for snapshot')
+        logger.warn({ err, index, tip: pipeline.host.tip.number }, 'failed to fetch blocks for snapshot')
         this.replica.installFailed(index)
       }
       return
@@ -257,12 +247,13 @@ export class RunningConsenter {
     this.snapshotIndex = index
     this.bytes = 0
     this.replica.installed(index)
-    router.skipped(index, term)
+    pipeline.commit(term)
   }
 
   /** @throws RaftError if the node must stop; OrderError if the blocks cannot be fetched */
   private async pullTo(snapshot: Snapshot): Promise<void> {
-    const { host, logger, follower } = this.deps
+    const { pipeline, logger } = this.deps
+    const { host, follower } = pipeline
     const data = decodeSnapshotData(snapshot.data)
     if (data === undefined)
       throw new RaftError('RAFT_ENTRY_UNREADABLE', 'this version cannot decode the snapshot', {

@@ -1,11 +1,9 @@
-import { type ChannelHost, type Logger, type Recovery, sleep } from '@heddle/core/plugin'
-import { uniqueNumber } from '../driver/open-replica.ts'
-import { LEADERLESS_TIMEOUTS } from '../limits.ts'
+import { type BlockFollower, type ChannelHost, type Logger, type Recovery, sleep, uniqueNumber } from '@heddle/core/plugin'
+import { RECOVERY_WARNING_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
 import { blockMetadata, type Consenter, type ConsenterSet, EXCLUDED, readBlockMetadata } from '../membership/consenters.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import type { StateReport } from '../messages/recovery-message.ts'
-import type { BlockFollower } from '../ordering/block-follower.ts'
 import type { ClusterLink } from '../ordering/cluster-link.ts'
 import type { ConsenterIds } from '../ordering/entry-payload.ts'
 import { decodeSnapshotData, encodeSnapshotData, fingerprintOf } from '../ordering/snapshot-data.ts'
@@ -119,7 +117,7 @@ export class LogRecovery {
       if (signal.aborted || (waited < options.electionTimeout && this.others().length > 0)) continue
       const outcome = await evaluate()
       if (outcome !== undefined) return signal.aborted ? undefined : outcome
-      if (waited < LEADERLESS_TIMEOUTS * options.electionTimeout || ownId() === 0 || logged === this.reason) continue
+      if (waited < RECOVERY_WARNING_TIMEOUTS * options.electionTimeout || ownId() === 0 || logged === this.reason) continue
       logged = this.reason
       // While the channel has a leader, config updates still commit, and the orderers cancel a majority recovery.
       const remedy = this.hasLeader

@@ -1,14 +1,8 @@
-import { systemClock } from '../adapters/environment/clock.ts'
+import { realClock } from '../adapters/environment/clock.ts'
 import { backoffDelay } from '../concurrency/backoff.ts'
 import { sleep } from '../concurrency/sleep.ts'
-import type { Clock } from '../ports/clock.ts'
 import type { ChannelConnection } from './connection.ts'
 import { INITIAL_POLL_BACKOFF_MS, MAX_POLL_BACKOFF_MS } from './limits.ts'
-
-/** Returns the clock on which to wait for other nodes. A wait on a manual one would never end. */
-export function realClock(clock: Clock): Clock {
-  return clock.manual === true ? systemClock : clock
-}
 
 /**
  * Reads from the network until the result is not undefined, at least once and for about `waitMs`. A failed read counts as undefined:

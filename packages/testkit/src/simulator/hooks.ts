@@ -24,6 +24,11 @@ export interface SubjectHooks extends NodeHooks {
    * of with rounds, and faulty voters withhold random messages.
    */
   describe?(message: Uint8Array): MessagePosition | undefined
+  /**
+   * Describes a message for the timeline of a violation; an empty result hides it. By default, the messages of a protocol on
+   * `orderingFromLeader` are shown as data, and others by their size.
+   */
+  explain?(message: Uint8Array): string | undefined
   /** For a Byzantine plugin, called with each consensus message of an honest node, before the adversary can drop it. */
   sent?(node: SimNode, message: Uint8Array): void
   /** Returns the size and the limit of each buffer that other nodes can fill. It is sampled on honest nodes. */

@@ -224,7 +224,7 @@ export function drawPlan(subject: string, seed: number, limits: PlanLimits, rng:
     faults: drawFaults(limits, rng.fork('faults'), focus.faults ?? []).map((fault) =>
       fault.kind === 'damage' && focus.damaged !== undefined ? { ...fault, folder: focus.damaged } : fault,
     ),
-    ...(limits.toleratesLastingFault === true
+    ...(limits.toleratesLastingFault === true && limits.nodes > 2
       ? { lasting: drawLastingFault(nodes, rng.fork('lasting fault'), focus.lasting) }
       : {}),
   }

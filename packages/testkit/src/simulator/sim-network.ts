@@ -70,6 +70,8 @@ export class SimNetwork {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, replayed: 0, overtaken: 0, broken: 0 }
   readonly scheduler: Scheduler
   readonly rng: Rng
+  /** Called when a one-way message arrives or is dropped on its way. */
+  onMessage: ((from: string, to: string, message: Uint8Array, isLost: boolean) => void) | undefined
   probe: MessageProbe | undefined
   /** The bandwidth of a link for one-way messages, in bytes per millisecond. Urgent messages bypass the limit. */
   bandwidth = Number.POSITIVE_INFINITY
@@ -195,6 +197,7 @@ export class SimNetwork {
     const direction = this.direction(from.name, route.to)
     if (direction.cuts > 0 || rng.chance(traits.loss)) {
       counts.lost++
+      this.onMessage?.(from.name, route.to, message, true)
       return
     }
     // The sender may reuse its buffer.
@@ -253,6 +256,7 @@ export class SimNetwork {
       this.counts.delivered++
       this.scheduler.trace.mix(message.length)
       this.probe?.delivered?.(to, token)
+      this.onMessage?.(from.name, to, message, false)
       target.receive(from, key, message)
     }
     this.scheduler.after(delay, undefined, () => {

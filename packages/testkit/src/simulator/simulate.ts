@@ -32,10 +32,20 @@ export function planOf(subject: OrderingSubject, seed: number, focus?: Focus): P
   return withAdversary(plan, limits, Object.keys(behaviorsOf(subject)), rng.fork('adversary'), focus)
 }
 
-/** Runs a plan to its end or to the first violation. The same plan always gives the same history and digest. */
-export async function simulate(subject: OrderingSubject, plan: Plan, listener?: TraceListener): Promise<Outcome> {
+/**
+ * Runs a plan to its end or to the first violation. The same plan always gives the same history and digest.
+ *
+ * @param messages whether the listener also gets the messages between orderers
+ */
+export async function simulate(
+  subject: OrderingSubject,
+  plan: Plan,
+  listener?: TraceListener,
+  { messages = false } = {},
+): Promise<Outcome> {
   const scheduler = new Scheduler(new Trace(listener))
   const world = new SimWorld(subject, plan, scheduler, new Rng(`${plan.subject} ${plan.seed} run`))
+  if (messages) world.traceMessages()
   const unhandled = (reason: unknown): void => {
     const text = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason)
     world.violate('unhandled rejection', `a process would end: ${errorName(reason)}: ${text}`)

@@ -1,5 +1,5 @@
-/** Receives a transcript line: the virtual time in milliseconds, the actor and the event. */
-export type TraceListener = (time: number, actor: string, text: string) => void
+/** Receives a transcript line: the virtual time in milliseconds, the actor and what happened. An `event` is a fault or its effect. */
+export type TraceListener = (time: number, actor: string, text: string, kind: 'event' | 'log' | 'message') => void
 
 /** A hash of all events, which must be equal for two runs of a seed. With a listener it also produces a transcript. */
 export class Trace {
@@ -42,12 +42,17 @@ export class Trace {
   record(actor: string, text: string): void {
     this.mixText(actor)
     this.mixText(text)
-    this.listener?.(this.time(), actor, text)
+    this.listener?.(this.time(), actor, text, 'event')
   }
 
   /** Adds an event to the transcript only. */
   log(actor: string, text: () => string): void {
-    this.listener?.(this.time(), actor, text())
+    this.listener?.(this.time(), actor, text(), 'log')
+  }
+
+  /** Adds a message between orderers to the transcript only. */
+  message(actor: string, text: string): void {
+    this.listener?.(this.time(), actor, text, 'message')
   }
 
   /** The current hash, as 16 hexadecimal digits. */

@@ -1,6 +1,6 @@
 import type { Block } from '@heddle/core/model'
 import { consenterMapping, HeddleError } from '@heddle/core/plugin'
-import { genesisBlock } from '@heddle/core/testing'
+import { explainLeaderMessage, genesisBlock } from '@heddle/core/testing'
 import { keyedHashMsp } from '../ordering-conformance/keyed-hash-identity.ts'
 import { Adversary } from './byzantine/adversary.ts'
 import { behaviorsOf } from './byzantine/behaviors.ts'
@@ -102,6 +102,15 @@ export class SimWorld implements World, NodeContext, ClientContext {
 
   count(what: string, by = 1): void {
     this.counts.set(what, (this.counts.get(what) ?? 0) + by)
+  }
+
+  /** Adds the messages between orderers to the transcript. */
+  traceMessages(): void {
+    const genesisHash = this.genesis.hash()
+    this.network.onMessage = (from, to, message, isLost) => {
+      const text = this.hooks.explain?.(message) ?? explainLeaderMessage(genesisHash, message) ?? `${message.length} bytes`
+      if (text !== '') this.trace.message(to, `${isLost ? 'misses' : 'gets'} from ${from}: ${text}`)
+    }
   }
 
   /** Runs the seed: injects faults under load, heals them, and waits for everything to settle. */

@@ -93,3 +93,8 @@ export class ManualClock implements Clock {
 export function manualClock(start?: number): ManualClock {
   return new ManualClock(start)
 }
+
+/** Returns the clock on which to wait for other nodes. A wait on a manual one would never end. */
+export function realClock(clock: Clock): Clock {
+  return clock.manual === true ? systemClock : clock
+}

@@ -1,3 +1,4 @@
+import { realClock } from '../../adapters/environment/clock.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { admitConfigUpdate } from '../../channel/update/admit-update.ts'
 import type { BroadcastEndpoint } from '../../client/orderers/broadcast-endpoint.ts'
@@ -21,7 +22,7 @@ import {
   MIGRATION_RETRY_INTERVAL_MS,
   MIGRATION_STALL_TIMEOUT_MS,
 } from '../limits.ts'
-import { poll, realClock } from '../poll.ts'
+import { poll } from '../poll.ts'
 import type { MigrationConnection, MigrationTarget } from './connection.ts'
 import { migrationRefused } from './connection.ts'
 import type { PlannedStep } from './plan-steps.ts'

@@ -80,6 +80,16 @@ export class OrderError extends errorFamily('OrderError', {
     meaning:
       'Consensus proposed or decided an invalid batch: it is empty or too large, its config envelope does not apply, or it lacks a quorum of signatures.',
   },
+  ORDER_PROTOCOL_VIOLATION: {
+    duty: 'tell-operator',
+    meaning:
+      'The ordering plugin has broken the rule in `data.rule`, and the channel halted on this node before a block was signed. Report it to the author of the plugin.',
+  },
+  ORDER_STATE_CORRUPT: {
+    duty: 'tell-operator',
+    meaning:
+      'The file with the state of the ordering protocol is damaged. Restore the orderer from a backup, or start it with an empty folder.',
+  },
   ORDER_CONFLICTING_DECISION: {
     duty: 'tell-operator',
     meaning:

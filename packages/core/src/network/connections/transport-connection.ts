@@ -1,4 +1,5 @@
-import { poll, realClock } from '../../admin/poll.ts'
+import { realClock } from '../../adapters/environment/clock.ts'
+import { poll } from '../../admin/poll.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { withTimeout } from '../../concurrency/with-timeout.ts'
 import { messageOf } from '../../model/errors.ts'

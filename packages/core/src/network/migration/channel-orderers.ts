@@ -1,5 +1,5 @@
+import { realClock } from '../../adapters/environment/clock.ts'
 import type { MigrationConnection, TrustedStatus } from '../../admin/migration/connection.ts'
-import { realClock } from '../../admin/poll.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { bftQuorum } from '../../channel/config/consenters.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'

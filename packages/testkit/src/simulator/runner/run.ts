@@ -4,6 +4,7 @@ import type { Plan } from '../plan.ts'
 import { shrink } from '../shrink.ts'
 import { planOf, simulate } from '../simulate.ts'
 import type { OrderingSubject } from '../subject.ts'
+import { timeline, transcriptLine } from '../timeline.ts'
 import { campaign, missed, printCampaign, type SeedRange } from './campaign.ts'
 import { loadTarget, type SimulationTarget } from './target.ts'
 
@@ -47,6 +48,8 @@ async function runCampaign(subject: OrderingSubject, run: SimulationRun, seeds: 
   const report = await campaign(subject, { ...run, seeds, jobs })
   if (json) out(`${JSON.stringify(report)}\n`)
   else printCampaign(report, subject, out)
+  const [first] = report.violations
+  if (first !== undefined && !json) out(`\nseed ${first.seed}, ${await timeline(subject, planOf(subject, first.seed))}`)
   const less = missed(report)
   for (const what of less) log(`coverage too low: ${what}, ${report.coverage[what]} of ${report.minimum[what]}`)
   for (const { seed, checker, message, replay: command } of report.violations.slice(0, 5)) {
@@ -59,9 +62,9 @@ async function runCampaign(subject: OrderingSubject, run: SimulationRun, seeds: 
 async function replay(subject: OrderingSubject, plan: Plan, { shrink: smaller, json }: SimulationRun): Promise<number> {
   if (smaller) return shrinkPlan(subject, plan)
   if (!json) out(`${JSON.stringify(plan)}\n\n`)
-  const line = (time: number, actor: string, what: string): boolean =>
-    out(`${(time / 1000).toFixed(6).padStart(11)} ${actor.padEnd(13)} ${what}\n`)
+  const line = (time: number, actor: string, text: string): boolean => out(transcriptLine(time, actor, text))
   const outcome = await simulate(subject, plan, json ? undefined : line)
+  if (!json && outcome.violations.length > 0) out(`\n${await timeline(subject, plan)}`)
   if (json) out(`${JSON.stringify(outcome)}\n`)
   else out(`\n${outcome.events} events, trace ${outcome.digest}, ${outcome.violations.length} violations\n`)
   return outcome.violations.length > 0 ? 1 : 0

@@ -4,23 +4,23 @@ import {
   FORWARD_WINDOW_ENVELOPES,
   REJECTION_POLL_RETRIES,
   SLOW_LINK_BYTES_PER_MS,
-} from '../limits.ts'
-import type { Forward, ForwardAck, Rejection } from '../messages/message.ts'
-import type { PendingSubmission, Submissions } from '../ordering/submissions.ts'
+} from './limits.ts'
+import type { Forward, ForwardAck, Rejection } from './pipeline-messages.ts'
+import type { PendingSubmission, Submissions } from './submissions.ts'
 
 export interface ForwardSenderDeps {
   readonly submissions: Submissions
-  readonly send: (leader: number, message: Forward) => void
+  readonly send: (leader: string, message: Forward) => void
   readonly onRejected: (pending: PendingSubmission, rejection: Rejection) => void
   readonly now: () => number
   /** Returns a positive safe integer that this node has never used as a session id, even before a restart. */
   readonly newSession: () => number
-  /** Milliseconds without a response after which unacknowledged envelopes are resent. */
-  readonly retryInterval: number
+  /** Returns the milliseconds without a response after which unacknowledged envelopes are resent. */
+  readonly retryInterval: () => number
 }
 
 interface Session {
-  readonly leader: number
+  readonly leader: string
   readonly term: number
   readonly id: number
   /** Sequence number of the first envelope in `unacked`. */
@@ -50,12 +50,12 @@ export class ForwardSender {
     this.deps = deps
   }
 
-  start(leader: number, term: number): void {
+  start(leader: string, term: number): void {
     if (this.session?.leader === leader && this.session.term === term) return
     this.session = this.newSession(leader, term, undefined)
   }
 
-  private newSession(leader: number, term: number, awaitingSince: number | undefined): Session {
+  private newSession(leader: string, term: number, awaitingSince: number | undefined): Session {
     const id = this.deps.newSession()
     const lastActivityAt = this.deps.now()
     return {
@@ -113,7 +113,7 @@ export class ForwardSender {
     if (batch.length > 0) this.send(session, first, batch)
   }
 
-  handleAck(from: number, message: ForwardAck): void {
+  handleAck(from: string, message: ForwardAck): void {
     const session = this.session
     if (session === undefined || session.leader !== from || session.id !== message.session) return
     session.lastActivityAt = this.deps.now()
@@ -149,7 +149,7 @@ export class ForwardSender {
     if (session === undefined || (session.outstanding.size === 0 && session.awaitingSince === undefined))
       return Number.POSITIVE_INFINITY
     const timeout =
-      this.deps.retryInterval * (session.outstanding.size > 0 && session.unacked.length > 0 ? 1 : REJECTION_POLL_RETRIES)
+      this.deps.retryInterval() * (session.outstanding.size > 0 && session.unacked.length > 0 ? 1 : REJECTION_POLL_RETRIES)
     return session.lastActivityAt + timeout + session.unackedBytes / SLOW_LINK_BYTES_PER_MS
   }
 

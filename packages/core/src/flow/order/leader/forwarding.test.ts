@@ -1,14 +1,14 @@
-import { EnvelopeView } from '@heddle/core/model'
-import { seededRandom } from '@heddle/core/testing'
 import { describe, expect, it } from 'vitest'
-import type { Forward, ForwardAck } from '../messages/message.ts'
-import { type PendingSubmission, Submissions } from '../ordering/submissions.ts'
+import { seededRandom } from '../../../adapters/environment/random.ts'
+import { EnvelopeView } from '../../../model/envelope-view.ts'
 import { ForwardReceiver, type Origin } from './forward-receiver.ts'
 import { ForwardSender } from './forward-sender.ts'
+import type { Forward, ForwardAck } from './pipeline-messages.ts'
+import { type PendingSubmission, Submissions } from './submissions.ts'
 
 const RETRY_MS = 90
-const MEMBER = 2
-const LEADER = 1
+const MEMBER = 'follower'
+const LEADER = 'leader'
 
 /** A follower and a leader connected by an unreliable network. */
 class Pair {
@@ -35,7 +35,7 @@ class Pair {
       },
       now: () => this.now,
       newSession: () => ++this.sessions,
-      retryInterval: RETRY_MS,
+      retryInterval: () => RETRY_MS,
     })
     this.receiver = new ForwardReceiver({
       term: () => this.term,

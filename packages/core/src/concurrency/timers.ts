@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/core/plugin'
+import type { Clock, Timer } from '../ports/clock.ts'
 
 interface ScheduledTask {
   readonly at: number
@@ -30,6 +30,10 @@ export class Timers {
     else this.tasks.set(name, { at, task, keepAlive })
     // Letting the timer fire early is cheaper than rearming it on every heartbeat.
     if (at < this.armed || (keepAlive && !this.keepsAlive)) this.arm()
+  }
+
+  cancel(name: string): void {
+    this.tasks.delete(name)
   }
 
   stop(): void {

@@ -1,26 +1,36 @@
-import type { EnvelopeView } from '@heddle/core/model'
-import type { BatchingOptions, ChannelHost, ConfigSubmission, OrderError, Ordered, Submission } from '@heddle/core/plugin'
-import type { RoleState } from '../core/types.ts'
-import { uniqueNumber } from '../driver/open-replica.ts'
-import type { Timers } from '../driver/timers.ts'
-import { ForwardReceiver } from '../forwarding/forward-receiver.ts'
-import { ForwardSender } from '../forwarding/forward-sender.ts'
-import { EXPIRY_CHECK_INTERVAL_MS } from '../limits.ts'
-import type { Forward, ForwardAck, Rejection } from '../messages/message.ts'
-import type { ResolvedRaftOptions } from '../options.ts'
-import { type CutBatch, LeaderIntake, type ProposalOutcome, RECHECK } from './leader-intake.ts'
+import { microtask } from '../../../concurrency/microtask.ts'
+import type { Timers } from '../../../concurrency/timers.ts'
+import type { EnvelopeView } from '../../../model/envelope-view.ts'
+import type { Batch, ChannelHost, Ordered, Submission } from '../../../ports/ordering-service.ts'
+import type { BatchingOptions } from '../batch-pacer.ts'
+import type { OrderError } from '../errors.ts'
+import { uniqueNumber } from '../unique-number.ts'
+import type { LeaderDriver } from './driver.ts'
+import { ForwardReceiver } from './forward-receiver.ts'
+import { ForwardSender } from './forward-sender.ts'
+import { LeaderIntake, type LeaderIntakeDeps, RECHECK } from './leader-intake.ts'
+import { EXPIRY_CHECK_INTERVAL_MS } from './limits.ts'
+import type { Forward, ForwardAck, Rejection } from './pipeline-messages.ts'
 import { forwardedSubmission, rejectionError } from './rejections.ts'
 import { type PendingSubmission, Submissions, unavailable } from './submissions.ts'
+import { violation } from './violation.ts'
 
-export interface EnvelopeRouterDeps {
+/** How envelopes wait for a leader and for their block. Durations are in milliseconds. */
+export interface RouterOptions {
+  readonly batching: BatchingOptions
+  /** How long an envelope waits for a leader before the client is asked to try another orderer. Default: 10,000. */
+  readonly submitTimeout: number
+  /** How long an envelope that a leader has waits for its block before its outcome is reported as unknown. Default: 30,000. */
+  readonly outcomeTimeout: number
+  /** The bytes of forwarded envelopes that the leader queues. Default: 64 MiB. */
+  readonly maxForwardedBytes: number
+}
+
+export interface EnvelopeRouterDeps extends Pick<LeaderIntakeDeps, 'batchClock'> {
   readonly host: ChannelHost
   readonly timers: Timers
-  readonly options: ResolvedRaftOptions
-  readonly heartbeat: number
-  readonly maxInflightBlocks: () => number
-  readonly send: (member: number, message: Forward | ForwardAck) => void
-  readonly propose: (batch: CutBatch) => ProposalOutcome
-  readonly admitConfig: (config: ConfigSubmission) => 'now' | 'later'
+  readonly options: RouterOptions
+  readonly driver: LeaderIntakeDeps['driver'] & Pick<LeaderDriver, 'send'>
 }
 
 /**
@@ -29,15 +39,16 @@ export interface EnvelopeRouterDeps {
  */
 export class EnvelopeRouter {
   private readonly deps: EnvelopeRouterDeps
-  private readonly batching: Partial<BatchingOptions>
   private readonly submissions: Submissions
   private readonly intake: LeaderIntake
   private readonly sender: ForwardSender
   private readonly receiver: ForwardReceiver
   private readonly awaitingConfig = new Set<PendingSubmission>()
-  private role: RoleState = { role: 'follower', term: 0, leader: 0 }
+  private leader: string | undefined
+  private term = 0
   /** Monotonic time since which there has been no leader, or undefined if there is one. */
   private leaderlessSince: number | undefined
+  /** The term of the last committed entry. */
   private lastTerm = 0
   private isRouting = false
   private isClosed = false
@@ -45,40 +56,48 @@ export class EnvelopeRouter {
   constructor(deps: EnvelopeRouterDeps) {
     this.deps = deps
     this.leaderlessSince = this.now
-    const { host, options, timers: _, ...rest } = deps
-    this.batching = options.batching
+    const { host, options, timers, driver, batchClock } = deps
+    const send = (to: string, message: Forward | ForwardAck): void => driver.send(to, message)
     this.submissions = new Submissions((pending) => this.sender.forget(pending))
     this.sender = new ForwardSender({
       submissions: this.submissions,
-      send: rest.send,
+      send,
       onRejected: (pending, rejection) => this.handleRejection(pending, rejection),
       now: () => this.now,
       newSession: () => uniqueNumber(host.environment),
-      retryInterval: 3 * rest.heartbeat,
+      retryInterval: () => 3 * driver.timing.heartbeat,
     })
     this.receiver = new ForwardReceiver({
-      term: () => (this.intake.isLeader ? this.role.term : 0),
+      term: () => (this.intake.isLeader ? this.term : 0),
       accept: ({ bytes, isConfig, configSequence }, origin) => {
         const submission = forwardedSubmission(bytes, configSequence)
         if (submission !== undefined) return this.intake.accept({ submission, isConfig, own: undefined, origin })
         this.receiver.reject(origin, 'ORDER_MALFORMED_ENVELOPE', 'the envelope does not parse')
         return true
       },
-      send: rest.send,
+      send,
     })
     this.intake = new LeaderIntake({
-      ...rest,
       host,
-      batching: this.batching,
+      driver,
+      batchClock,
+      batching: options.batching,
       submissions: this.submissions,
       maxForwardedBytes: options.maxForwardedBytes,
       reject: (origin, code, message) => this.receiver.reject(origin, code, message),
       onCapacity: () => this.receiver.resume(),
+      onPutOff: () => timers.set('retry', this.now + driver.timing.heartbeat, () => this.resume(), true),
     })
   }
 
   status() {
-    return { waiting: this.submissions.size, ...this.intake.status() }
+    const role = this.intake.isLeader ? 'leader' : 'follower'
+    return { role, leaderNode: this.leader ?? null, term: this.term, waiting: this.submissions.size, ...this.intake.status() }
+  }
+
+  get notReadyReason(): string | undefined {
+    if (this.leader === undefined) return 'there is no leader'
+    return this.isPartitioned ? 'the leader is not responding' : undefined
   }
 
   /**
@@ -94,50 +113,54 @@ export class EnvelopeRouter {
     })
   }
 
-  /** Handles a change of role, term or leader. */
-  roleChanged(role: RoleState): void {
-    const before = this.role
-    this.setRole(role)
-    const isLeader = role.role === 'leader'
-    const isNew = before.role !== role.role || before.term !== role.term
-    if (isNew && before.role === 'leader') {
+  /** Handles a change of the term or the leader. */
+  setLeader(leader: string | undefined, term: number): void {
+    const isLeader = leader === this.deps.host.node
+    const isNew = isLeader !== this.intake.isLeader || term !== this.term
+    this.term = term
+    this.recordLeader(leader)
+    if (isNew && this.intake.isLeader) {
       this.intake.endTerm()
       this.receiver.reset()
     }
     if (isNew && isLeader) {
       this.sender.stop()
-      this.receiver.reset()
-      this.intake.startTerm(role.term)
+      this.intake.startTerm(term)
     }
     // The session survives while no leader is known, because the same term cannot have a different leader.
-    if (!isLeader && role.leader !== 0) this.sender.start(role.leader, role.term)
+    if (!isLeader && leader !== undefined) this.sender.start(leader, term)
     this.route()
   }
 
-  /** Returns the parsed envelopes of an entry, if this node proposed it. */
-  proposed(index: number, term: number): readonly EnvelopeView[] | undefined {
-    return this.intake.proposalAt(index, term)?.items.map(({ submission }) => submission.envelope)
-  }
-
-  viewOf(bytes: Uint8Array): EnvelopeView | undefined {
-    return this.submissions.viewOf(bytes)
+  /**
+   * Returns the envelopes of the next block, with those that this node has parsed as views.
+   *
+   * @throws OrderError ORDER_PROTOCOL_VIOLATION if this node has proposed other envelopes for that block
+   */
+  viewsOf(term: number, envelopes: Batch['envelopes']): Batch['envelopes'] {
+    const own = this.intake.nextProposal(term)
+    if (own === undefined) return envelopes.map((each) => this.submissions.viewOf(bytesOf(each)) ?? each)
+    if (own.length === envelopes.length && own.every(({ bytes }, i) => Buffer.compare(bytes, bytesOf(envelopes[i]!)) === 0))
+      return own
+    throw violation('unaltered', `block ${this.deps.host.tip.number + 1} differs from the batch that this leader proposed`)
   }
 
   /** Reports that envelopes were included in a block. */
-  decided(envelopes: readonly (Uint8Array | EnvelopeView)[], blockNumber: number, durable: Promise<void>): void {
+  decided(envelopes: Batch['envelopes'], blockNumber: number, durable: Promise<void>): void {
     this.submissions.decided(envelopes, blockNumber, durable)
+    durable.then(
+      () => this.resume(),
+      // The chain has halted.
+      () => {},
+    )
   }
 
-  /** Reports that an entry was applied. */
-  applied(index: number, term: number): void {
-    this.intake.applied(index, term)
-    this.fence(term)
-  }
-
-  /** Reports that the blocks of all entries up to `index` were pulled from other orderers. */
-  skipped(index: number, term: number): void {
-    this.intake.discardProposals(index)
-    this.fence(term)
+  /** Reports that an entry was committed. */
+  committed(term: number): void {
+    this.intake.committed(term)
+    if (term <= this.lastTerm) return
+    this.lastTerm = term
+    this.submissions.fence(term)
     this.routeSoon()
   }
 
@@ -146,11 +169,11 @@ export class EnvelopeRouter {
     this.intake.resume()
   }
 
-  handleForward(member: number, message: Forward): boolean {
+  handleForward(member: string, message: Forward): boolean {
     return this.receiver.handleForward(member, message)
   }
 
-  handleAck(member: number, message: ForwardAck): void {
+  handleAck(member: string, message: ForwardAck): void {
     this.sender.handleAck(member, message)
     this.routeSoon()
   }
@@ -174,7 +197,7 @@ export class EnvelopeRouter {
 
   /** Called when this node is no longer a consenter. Envelopes that a leader already has may still be ordered. */
   leave(reason: OrderError): void {
-    this.setRole({ role: 'follower', term: this.role.term, leader: 0 })
+    this.recordLeader(undefined)
     this.intake.endTerm()
     this.receiver.reset()
     this.sender.stop()
@@ -189,10 +212,10 @@ export class EnvelopeRouter {
   }
 
   /** Routes in a microtask, so that envelopes that arrive together are sent together. */
-  routeSoon(): void {
+  private routeSoon(): void {
     if (this.isRouting) return
     this.isRouting = true
-    queueMicrotask(() => {
+    microtask(() => {
       this.isRouting = false
       this.route()
     })
@@ -202,14 +225,14 @@ export class EnvelopeRouter {
     return this.deps.host.environment.clock.monotonic()
   }
 
-  private setRole(role: RoleState): void {
-    this.role = role
-    if (role.leader !== 0) this.leaderlessSince = undefined
+  private recordLeader(leader: string | undefined): void {
+    this.leader = leader
+    if (leader !== undefined) this.leaderlessSince = undefined
     else this.leaderlessSince ??= this.now
   }
 
   /** Whether there has been no leader, or no response from the leader, for `submitTimeout`. */
-  get isPartitioned(): boolean {
+  private get isPartitioned(): boolean {
     const since = Math.min(this.leaderlessSince ?? Infinity, this.sender.overdueSince ?? Infinity)
     return this.now - since >= this.deps.options.submitTimeout
   }
@@ -222,7 +245,7 @@ export class EnvelopeRouter {
         const { submission, isConfig } = own
         this.intake.accept({ submission, isConfig, own, origin: undefined })
       }
-    } else if (this.role.leader !== 0) this.sender.flush()
+    } else if (this.leader !== undefined) this.sender.flush()
     this.watchForwarding()
   }
 
@@ -245,12 +268,6 @@ export class EnvelopeRouter {
     this.deps.timers.set('expiry', this.now + EXPIRY_CHECK_INTERVAL_MS, check, true)
   }
 
-  private fence(term: number): void {
-    if (term <= this.lastTerm) return
-    this.lastTerm = term
-    this.submissions.fence(term)
-  }
-
   /** Handles the leader's rejection of a forwarded envelope. */
   private handleRejection(pending: PendingSubmission, { code, message }: Rejection): void {
     if (code !== RECHECK) {
@@ -261,4 +278,8 @@ export class EnvelopeRouter {
     this.awaitingConfig.add(pending)
     this.recheckConfigs()
   }
+}
+
+function bytesOf(envelope: Uint8Array | EnvelopeView): Uint8Array {
+  return envelope instanceof Uint8Array ? envelope : envelope.bytes
 }

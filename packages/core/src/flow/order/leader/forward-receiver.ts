@@ -1,9 +1,10 @@
-import { MAX_CLOSED_SESSIONS, MAX_OPEN_SESSIONS } from '../limits.ts'
-import type { Forward, ForwardAck, ForwardedEnvelope, Rejection } from '../messages/message.ts'
+import { microtask } from '../../../concurrency/microtask.ts'
+import { MAX_CLOSED_SESSIONS, MAX_OPEN_SESSIONS } from './limits.ts'
+import type { Forward, ForwardAck, ForwardedEnvelope, Rejection } from './pipeline-messages.ts'
 
 /** Identifies a forwarded envelope by sender, session and sequence number. */
 export interface Origin {
-  readonly member: number
+  readonly member: string
   readonly session: number
   readonly number: number
 }
@@ -13,11 +14,11 @@ export interface ForwardReceiverDeps {
   readonly term: () => number
   /** Accepts an envelope. Returns false if the queue is full. */
   readonly accept: (envelope: ForwardedEnvelope, origin: Origin) => boolean
-  readonly send: (member: number, message: ForwardAck) => void
+  readonly send: (member: string, message: ForwardAck) => void
 }
 
 interface Sender {
-  readonly member: number
+  readonly member: string
   readonly session: number
   upTo: number
   firstRejection: number
@@ -47,7 +48,7 @@ export class ForwardReceiver {
   }
 
   /** Returns false if the message is for another term or a closed session. */
-  handleForward(member: number, message: Forward): boolean {
+  handleForward(member: string, message: Forward): boolean {
     if (message.term !== this.deps.term()) return false
     const { session } = message
     let sender = this.senders.get(session)
@@ -75,7 +76,7 @@ export class ForwardReceiver {
     sender.rejections.push({ number, code, message })
     // Rejections that occur together are sent in one message.
     if (this.pendingAcks.size === 0) {
-      queueMicrotask(() => {
+      microtask(() => {
         for (const each of this.pendingAcks) this.sendAck(this.senders.get(each), false)
         this.pendingAcks.clear()
       })
@@ -93,7 +94,7 @@ export class ForwardReceiver {
   }
 
   /** Evicts a member's oldest session if it has too many. */
-  private evictOldestSession(member: number): void {
+  private evictOldestSession(member: string): void {
     const own = [...this.senders.values()].filter((sender) => sender.member === member)
     if (own.length < MAX_OPEN_SESSIONS) return
     const { session } = own[0]!

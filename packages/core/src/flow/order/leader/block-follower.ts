@@ -1,13 +1,13 @@
-import type { BlockPuller, OrdererChannelInfo, OrdererCluster } from '@heddle/core/plugin'
-import type { Timers } from '../driver/timers.ts'
+import type { Timers } from '../../../concurrency/timers.ts'
+import type { BlockPuller, OrdererChannelInfo, OrdererCluster } from '../../../ports/ordering-service.ts'
 
 export interface BlockFollowerDeps {
   readonly host: OrdererChannelInfo & BlockPuller & OrdererCluster
   readonly timers: Timers
   /** Requests another orderer's chain height. */
   readonly requestHeight: (member: string) => void
-  /** Milliseconds between polls. */
-  readonly interval: number
+  /** Returns the milliseconds between polls. */
+  readonly interval: () => number
 }
 
 /**
@@ -26,6 +26,10 @@ export class BlockFollower {
     this.deps = deps
   }
 
+  get isPulling(): boolean {
+    return this.pulling !== undefined
+  }
+
   /** Starts polling. */
   follow(): void {
     if (this.isFollowing) return
@@ -36,14 +40,14 @@ export class BlockFollower {
   /** Stops polling. A pull in progress continues. */
   pause(): void {
     this.isFollowing = false
-    this.deps.timers.set('follow', Number.POSITIVE_INFINITY, () => {})
+    this.deps.timers.cancel('follow')
   }
 
   /** Requests the height of an orderer that appears to have a later configuration, at most once per interval. */
   hint(member: string): void {
     const { host, requestHeight, interval } = this.deps
     const now = host.environment.clock.monotonic()
-    if (this.isFollowing || now - this.hintedAt < interval) return
+    if (this.isFollowing || now - this.hintedAt < interval()) return
     this.hintedAt = now
     requestHeight(member)
   }
@@ -51,7 +55,7 @@ export class BlockFollower {
   /** Handles another orderer's reported height. */
   handleHeight(height: number): void {
     const { host, interval } = this.deps
-    const isExpected = this.isFollowing || host.environment.clock.monotonic() - this.hintedAt < interval
+    const isExpected = this.isFollowing || host.environment.clock.monotonic() - this.hintedAt < interval()
     if (!isExpected || height <= host.tip.number + 1) return
     void this.pull(height - 1).catch((err: unknown) => {
       host.environment.logger.debug({ err, height }, 'failed to fetch missing blocks')
@@ -81,6 +85,6 @@ export class BlockFollower {
     if (!this.isFollowing) return
     const { host, timers, requestHeight, interval } = this.deps
     for (const member of host.members) if (member !== host.node) requestHeight(member)
-    timers.set('follow', host.environment.clock.monotonic() + interval, () => this.poll())
+    timers.set('follow', host.environment.clock.monotonic() + interval(), () => this.poll())
   }
 }

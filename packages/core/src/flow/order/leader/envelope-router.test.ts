@@ -1,19 +1,20 @@
-import { EnvelopeView } from '@heddle/core/model'
-import { type ChannelHost, resolveBatching } from '@heddle/core/plugin'
-import { manualClock, seededRandom } from '@heddle/core/testing'
 import { expect, it } from 'vitest'
-import { Timers } from '../driver/timers.ts'
-import { DEFAULTS } from '../options.ts'
+import { manualClock } from '../../../adapters/environment/clock.ts'
+import { seededRandom } from '../../../adapters/environment/random.ts'
+import { Timers } from '../../../concurrency/timers.ts'
+import { EnvelopeView } from '../../../model/envelope-view.ts'
+import type { ChannelHost } from '../../../ports/ordering-service.ts'
+import { DEFAULT_BATCHING } from '../batch-pacer.ts'
 import { EnvelopeRouter } from './envelope-router.ts'
+import { LEADER_DEFAULTS } from './limits.ts'
 
 const SUBMIT_TIMEOUT_MS = 10_000
-const LEADER = { role: 'follower', term: 1, leader: 2 } as const
-const NO_LEADER = { role: 'pre-candidate', term: 1, leader: 0 } as const
 
 /** A follower that records the outcome of each submission. */
 function follower() {
   const clock = manualClock()
   const host = {
+    node: 'follower',
     environment: { clock, random: seededRandom('router') },
     cutter: () => ({ pending: 0 }),
     config: { sequence: 0, batchTimeout: 500 },
@@ -22,12 +23,9 @@ function follower() {
   const router = new EnvelopeRouter({
     host,
     timers,
-    options: { ...DEFAULTS, batching: resolveBatching({}), submitTimeout: SUBMIT_TIMEOUT_MS, outcomeTimeout: 1_000_000 },
-    heartbeat: 100,
-    maxInflightBlocks: () => 8,
-    send: () => {},
-    propose: () => ({ reason: 'not-leader' }),
-    admitConfig: () => 'later',
+    batchClock: clock,
+    options: { ...LEADER_DEFAULTS, batching: DEFAULT_BATCHING, submitTimeout: SUBMIT_TIMEOUT_MS, outcomeTimeout: 1_000_000 },
+    driver: { timing: LEADER_DEFAULTS, send: () => {}, propose: () => false },
   })
   const outcomes: string[] = []
   const submit = async (text: string): Promise<void> => {
@@ -46,9 +44,9 @@ function follower() {
 
 it('holds envelopes during an election, and rejects them immediately after a long time without a leader', async () => {
   const { router, outcomes, submit, advance } = follower()
-  router.roleChanged(LEADER)
+  router.setLeader('leader', 1)
   await advance(100_000)
-  router.roleChanged(NO_LEADER)
+  router.setLeader(undefined, 1)
   await submit('first')
   await advance(SUBMIT_TIMEOUT_MS - 1)
   await submit('second')
@@ -58,31 +56,31 @@ it('holds envelopes during an election, and rejects them immediately after a lon
   await submit('third')
   expect(outcomes).toHaveLength(3)
 
-  router.roleChanged(LEADER)
+  router.setLeader('leader', 1)
   await submit('fourth')
   expect(outcomes).toHaveLength(3)
 })
 
 it('fails pending submissions when the leader has been unreachable for a long time', async () => {
   const { router, outcomes, submit, advance } = follower()
-  router.roleChanged(LEADER)
+  router.setLeader('leader', 1)
   await submit('sent')
-  router.roleChanged(NO_LEADER)
+  router.setLeader(undefined, 1)
   await advance(SUBMIT_TIMEOUT_MS + 1_000)
   expect(outcomes).toEqual(['sent ORDER_OUTCOME_UNKNOWN'])
 })
 
 it('treats a leader that sends heartbeats but does not respond as missing', async () => {
   const { router, outcomes, submit, advance } = follower()
-  router.roleChanged(LEADER)
+  router.setLeader('leader', 1)
   await advance(100_000)
-  expect(router.isPartitioned).toBe(false)
+  expect(router.notReadyReason).toBeUndefined()
   await submit('first')
   for (let i = 0; i < 11; i++) await advance(1_000)
   expect(outcomes).toEqual(['first ORDER_OUTCOME_UNKNOWN'])
   await submit('second')
   expect(outcomes).toEqual(['first ORDER_OUTCOME_UNKNOWN', 'second ORDER_UNAVAILABLE'])
   // A new leader resets the timeout.
-  router.roleChanged({ ...LEADER, term: 2 })
-  expect(router.isPartitioned).toBe(false)
+  router.setLeader('leader', 2)
+  expect(router.notReadyReason).toBeUndefined()
 })

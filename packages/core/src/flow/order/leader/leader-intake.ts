@@ -1,21 +1,18 @@
-import {
-  type BatchingOptions,
-  BatchPacer,
-  type BlockCutter,
-  type ChannelHost,
-  type ConfigSubmission,
-  HeddleError,
-  InFlightMap,
-  OrderError,
-  type Submission,
-} from '@heddle/core/plugin'
-import type { RejectionReason } from '../core/types.ts'
-import type { Origin } from '../forwarding/forward-receiver.ts'
-import { MAX_BATCH_BYTES, MAX_QUEUED_CONFIG_UPDATES } from '../limits.ts'
+import { microtask } from '../../../concurrency/microtask.ts'
+import type { EnvelopeView } from '../../../model/envelope-view.ts'
+import { HeddleError } from '../../../model/errors.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import type { BlockCutter, ChannelHost, ConfigSubmission, Submission } from '../../../ports/ordering-service.ts'
+import { type BatchingOptions, BatchPacer } from '../batch-pacer.ts'
+import { OrderError } from '../errors.ts'
+import { MAX_QUEUED_CONFIG_UPDATES } from '../limits.ts'
+import type { LeaderDriver } from './driver.ts'
+import type { Origin } from './forward-receiver.ts'
+import { MAX_BATCH_BYTES } from './limits.ts'
 import { aborted, type PendingSubmission, type Submissions } from './submissions.ts'
 
 /** An envelope for this leader to order, either submitted locally or forwarded. */
-export interface Item {
+interface Item {
   readonly submission: Submission
   readonly isConfig: boolean
   readonly own: PendingSubmission | undefined
@@ -23,25 +20,23 @@ export interface Item {
 }
 
 /** Envelopes for one block. */
-export interface CutBatch {
+interface CutBatch {
   readonly items: readonly Item[]
   /** The config submission, if this batch is a single config envelope. */
   readonly config: ConfigSubmission | undefined
 }
 
-/** The position of the proposed entry, or why the proposal was rejected. */
-export type ProposalOutcome = { readonly index: number; readonly term: number } | { readonly reason: RejectionReason }
-
 export interface LeaderIntakeDeps {
   readonly host: ChannelHost
   readonly batching: Partial<BatchingOptions>
   readonly submissions: Submissions
-  readonly maxInflightBlocks: () => number
+  readonly driver: Pick<LeaderDriver, 'timing' | 'isInstant' | 'propose' | 'admitConfig'>
+  /** The network's clock, which may be manual. */
+  readonly batchClock: Clock
   /** Maximum bytes of queued forwarded envelopes. Above it, followers must wait. */
   readonly maxForwardedBytes: number
-  readonly propose: (batch: CutBatch) => ProposalOutcome
-  /** Decides whether a config update may be proposed now. Throws OrderError to reject it. */
-  readonly admitConfig: (config: ConfigSubmission) => 'now' | 'later'
+  /** Called when the driver has put something off, which `resume` must retry. */
+  readonly onPutOff: () => void
   readonly reject: (origin: Origin, code: string, message: string) => void
   /** Called when the queue has room for forwarded envelopes again. */
   readonly onCapacity: () => void
@@ -69,8 +64,8 @@ export class LeaderIntake {
   private cut: CutBatch[] = []
   private configs: Item[] = []
   private configInFlight = false
-  /** Proposals that are not yet committed, by index. */
-  private readonly proposed = new InFlightMap<number, { readonly term: number; readonly batch: CutBatch }>()
+  /** The proposals of this term that are not yet committed, each with the number of its block. */
+  private proposed: { readonly number: number; readonly envelopes: readonly EnvelopeView[]; readonly batch: CutBatch }[] = []
   private forwardedBytes = 0
   private forwarded = 0
   private isFull = false
@@ -88,13 +83,13 @@ export class LeaderIntake {
       get inFlight() {
         return host.load.inFlight + intake.forwarded
       },
-      // One block that is being written locally does not delay the next one.
+      // Consensus on the next block can overlap the write of one.
       get blocks() {
-        return Math.max(0, host.load.blocks - 1) + intake.proposed.size
+        return Math.max(0, host.load.blocks - (deps.driver.isInstant === true ? 0 : 1)) + intake.proposed.length
       },
     }
     this.pacer = new BatchPacer({
-      clock: host.environment.clock,
+      clock: deps.batchClock,
       load: () => load,
       batchTimeout: () => host.config.batchTimeout,
       pending: () => this.cutter.pending,
@@ -109,7 +104,7 @@ export class LeaderIntake {
 
   status(): { readonly pending: number; readonly proposed: number; readonly forwarded: number } {
     const waiting = this.cut.reduce((sum, { items }) => sum + items.length, this.held.length + this.cutter.pending)
-    return { pending: waiting, proposed: this.proposed.size, forwarded: this.forwarded }
+    return { pending: waiting, proposed: this.proposed.length, forwarded: this.forwarded }
   }
 
   /** Starts a term as leader. Envelopes are accepted immediately and ordered once the leader is ready. */
@@ -118,13 +113,14 @@ export class LeaderIntake {
     this.leadership = { term }
   }
 
-  /** Reports that an entry was applied. */
-  applied(index: number, term: number): void {
-    const proposal = this.proposed.get(index)
-    if (proposal !== undefined) {
-      this.proposed.delete(index)
-      if (this.leadership?.term === proposal.term) this.release(proposal.batch.items)
-      if (proposal.batch.config !== undefined && proposal.term === term) this.configInFlight = false
+  /** Reports that an entry was committed, and that its block is the tip if it has one. */
+  committed(term: number): void {
+    const { proposed } = this
+    // A fetched block may have overtaken its entry.
+    while (proposed.length > 0 && proposed[0]!.number <= this.host.tip.number) {
+      const { batch } = proposed.shift()!
+      this.release(batch.items)
+      if (batch.config !== undefined) this.configInFlight = false
     }
     if (this.leadership?.term === term) this.ready = true
     this.open()
@@ -137,10 +133,10 @@ export class LeaderIntake {
     this.pacer.released()
   }
 
-  /** Returns this node's proposal at an index, or undefined if the entry there has another term. */
-  proposalAt(index: number, term: number): CutBatch | undefined {
-    const found = this.proposed.get(index)
-    return found?.term === term ? found.batch : undefined
+  /** Returns the envelopes of the next block, if this node has proposed them in `term`. */
+  nextProposal(term: number): readonly EnvelopeView[] | undefined {
+    const next = this.host.tip.number + 1
+    return this.leadership?.term === term ? this.proposed.find(({ number }) => number === next)?.envelopes : undefined
   }
 
   /** Ends the term as leader. Unproposed local envelopes are requeued; followers resend their own. */
@@ -150,6 +146,7 @@ export class LeaderIntake {
     this.configInFlight = false
     this.held = []
     this.cut = []
+    this.proposed = []
     this.configs = []
     this.cutter.cut()
     this.pacer.wasCut()
@@ -157,11 +154,6 @@ export class LeaderIntake {
     this.forwardedBytes = 0
     this.isFull = false
     this.deps.submissions.requeueHeld()
-  }
-
-  /** Discards the proposals up to an index, which have been applied or overwritten. */
-  discardProposals(upTo: number): void {
-    for (const index of this.proposed.keys()) if (index <= upTo) this.proposed.delete(index)
   }
 
   stop(): void {
@@ -172,10 +164,7 @@ export class LeaderIntake {
   /** Accepts an envelope. Returns false if the queue of forwarded envelopes is full. */
   accept(item: Item): boolean {
     if (item.submission.size > MAX_BATCH_BYTES) {
-      this.reject(
-        item,
-        new OrderError('ORDER_TOO_LARGE', `an envelope of ${item.submission.size} bytes does not fit in a log entry`),
-      )
+      this.reject(item, new OrderError('ORDER_TOO_LARGE', `an envelope of ${item.submission.size} bytes does not fit in a batch`))
       return true
     }
     if (item.origin !== undefined) {
@@ -253,8 +242,9 @@ export class LeaderIntake {
 
   private async checkConfig(item: Item): Promise<ConfigSubmission> {
     const { submission, origin } = item
-    if (origin === undefined) return this.host.recheckConfig(submission)
-    if (submission.configSequence !== this.host.config.sequence) {
+    const isCurrent = submission.configSequence === this.host.config.sequence
+    if (origin === undefined) return isCurrent ? (submission as ConfigSubmission) : this.host.recheckConfig(submission)
+    if (!isCurrent) {
       // The forwarding node recomputes the update, because it must know the exact envelope that will be ordered.
       throw new OrderError('ORDER_CONFIG_REFUSED', 'computed under another configuration', { reason: RECHECK })
     }
@@ -265,10 +255,10 @@ export class LeaderIntake {
 
   private proposeConfig(item: Item, config: ConfigSubmission): void {
     try {
-      if (this.deps.admitConfig(config) === 'later') {
-        // A leadership transfer or membership change is in progress. `released` retries the update.
+      if (this.deps.driver.admitConfig?.(config) === 'later') {
         this.configs.unshift(item)
         this.configInFlight = false
+        this.deps.onPutOff()
         return
       }
     } catch (error) {
@@ -295,21 +285,27 @@ export class LeaderIntake {
   }
 
   private proposeBatches(): void {
-    while (this.ready && this.cut.length > 0 && this.proposed.size < this.deps.maxInflightBlocks()) {
+    const { driver, submissions } = this.deps
+    while (this.ready && this.cut.length > 0 && this.proposed.length < driver.timing.maxInflightBlocks) {
       const batch = this.withoutSettled(this.cut[0]!)
       if (batch.items.length === 0) {
         this.cut.shift()
         if (batch.config !== undefined) {
           this.configInFlight = false
-          queueMicrotask(() => this.open())
+          microtask(() => this.open())
         }
         continue
       }
-      const proposed = this.deps.propose(batch)
-      if ('reason' in proposed) return
+      const { term } = this.leadership!
+      const number = (this.proposed.at(-1)?.number ?? this.host.tip.number) + 1
+      const envelopes = batch.items.map(({ submission }) => submission.envelope)
+      if (!driver.propose({ term, number, envelopes, config: batch.config })) {
+        this.deps.onPutOff()
+        return
+      }
       this.cut.shift()
-      this.proposed.set(proposed.index, { term: proposed.term, batch })
-      for (const { own } of batch.items) if (own !== undefined) this.deps.submissions.setState(own, 'sent', proposed.term)
+      this.proposed.push({ number, envelopes, batch })
+      for (const { own } of batch.items) if (own !== undefined) submissions.setState(own, 'sent', term)
     }
   }
 
@@ -355,7 +351,7 @@ export class LeaderIntake {
 /** Rejection code that asks the follower to recompute a config update against the current configuration and resend it. */
 export const RECHECK = 'RECHECK'
 
-/** Splits a batch into parts that each fit in an entry. Only an extreme preferred block size yields more than one. */
+/** Splits a batch into parts that each fit in a proposal. Only an extreme preferred block size yields more than one. */
 function splitBySize(items: readonly Item[]): readonly (readonly Item[])[] {
   const parts: Item[][] = []
   let room = -1

@@ -1,5 +1,6 @@
-import { EnvelopeView } from '@heddle/core/model'
-import { OrderError, type Submission } from '@heddle/core/plugin'
+import { EnvelopeView } from '../../../model/envelope-view.ts'
+import type { Submission } from '../../../ports/ordering-service.ts'
+import { OrderError } from '../errors.ts'
 
 /** Error codes that a leader may return. Each means that the envelope was not and will not be ordered. */
 const REJECTION_CODES = [

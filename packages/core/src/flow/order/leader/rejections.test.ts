@@ -1,6 +1,6 @@
-import { Envelope } from '@heddle/core/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { Envelope } from '../../../model/messages/common.ts'
 import { forwardedSubmission } from './rejections.ts'
 
 describe('a forwarded envelope', () => {

@@ -1,5 +1,7 @@
-import type { EnvelopeView } from '@heddle/core/model'
-import { type InFlightHandle, InFlightMap, InFlightSet, OrderError, type Ordered, type Submission } from '@heddle/core/plugin'
+import { type InFlightHandle, InFlightMap, InFlightSet } from '../../../concurrency/in-flight.ts'
+import type { EnvelopeView } from '../../../model/envelope-view.ts'
+import type { Ordered, Submission } from '../../../ports/ordering-service.ts'
+import { OrderError } from '../errors.ts'
 
 /**
  * The state of an envelope submitted to this node:

@@ -1,0 +1,84 @@
+// Runs the commands of the README.
+import { execFile } from 'node:child_process'
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import process from 'node:process'
+import { fileURLToPath } from 'node:url'
+import { createNetwork, defineChaincode } from '@heddle/core'
+import { expect, it, onTestFinished } from 'vitest'
+import paxos from '../src/index.ts'
+
+const path = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url))
+const readme = await readFile(path('../README.md'), 'utf8')
+const seed = /first-attempt\.js --seed (\d+)/.exec(readme)![1]!
+
+function run(program: string, ...args: string[]): Promise<{ status: unknown; stdout: string }> {
+  return new Promise((resolve) => {
+    const options = { cwd: path('..'), maxBuffer: 1 << 28 }
+    execFile(process.execPath, [path(program), ...args], options, (error, stdout) =>
+      resolve({ status: error?.code ?? 0, stdout }),
+    )
+  })
+}
+
+const simulate = (...args: string[]) => run('../../../packages/cli/dist/main.js', 'plugin', 'simulate', ...args)
+
+async function temporaryFolder(): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'heddle-paxos-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  return folder
+}
+
+it('the first attempt fails with the timeline that the README shows', async () => {
+  const { status, stdout } = await simulate('dist/first-attempt.js', '--seed', seed)
+  const quoted = readme.split('\n').filter((line) => /^ +\d+\.\d{6} /.test(line))
+  expect(status).toBe(1)
+  expect(quoted.length).toBeGreaterThan(3)
+  for (const line of quoted) expect(stdout.slice(stdout.indexOf('timeline, '))).toContain(line.replace(/ \.\.\.$/, ''))
+})
+
+it('the protocol passes the simulator', async () => {
+  const { stdout } = await simulate('dist/index.js', '--seeds', '0..4', '--jobs', '1', '--json')
+  expect(JSON.parse(stdout)).toMatchObject({ seeds: 4, violations: [] })
+})
+
+it('the letter of credit migrates to it, and has the same result', async () => {
+  const story = async (...options: string[]) => {
+    const config = join(await temporaryFolder(), 'network.yaml')
+    const text = await readFile(path('../../letter-of-credit/network.yaml'), 'utf8')
+    await writeFile(config, text.replace('./dist', path('../../letter-of-credit/dist')))
+    return JSON.parse((await run('../../letter-of-credit/dist/main.js', '--config', config, '--json', ...options)).stdout)
+  }
+  const { contentHash } = await story()
+  expect(await story('--migrate', path('../dist/index.js'))).toMatchObject({
+    verified: true,
+    migrations: 1,
+    ordering: 'paxos',
+    orderers: 3,
+    contentHash,
+  })
+})
+
+it('an orderer that has lost its disk votes again once it has heard from all others', async () => {
+  const folder = await temporaryFolder()
+  const chaincode = defineChaincode({ put: (stub, key = '') => stub.putState(key, Buffer.from(key)) })
+  await using network = await createNetwork({
+    organizations: ['Org1'],
+    ordering: paxos,
+    orderers: 3,
+    storage: { folder },
+    chaincodes: { store: { chaincode } },
+    log: { level: 'silent' },
+  })
+  const put = (key: string) => network.gateway('Org1').contract('store').submit('put', key)
+  const [, other, emptied] = network.orderers
+  await put('a')
+  await emptied!.stop()
+  const files = join(folder, 'nodes', emptied!.name)
+  for (const name of await readdir(files)) await rm(join(files, name), { recursive: true })
+  await emptied!.start()
+  await expect.poll(() => emptied!.status().channels[0]?.consensus.role).toBe('leader')
+  await other!.stop()
+  await put('b')
+})

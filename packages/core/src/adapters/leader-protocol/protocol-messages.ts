@@ -1,0 +1,49 @@
+import { type PipelineMessage, pipelineMessages } from '../../flow/order/leader/pipeline-messages.ts'
+import { ByteReader, ByteWriter, MalformedError } from '../../storage/byte-codec.ts'
+import { readPlainData, writePlainData } from './plain-data.ts'
+import { type Position, readPosition, writePosition } from './position.ts'
+
+/** A message between the orderers of a protocol that uses the host's formats. */
+export type ProtocolMessage =
+  | { readonly kind: 'protocol'; readonly data: unknown }
+  | { readonly kind: 'position-request' }
+  | { readonly kind: 'position'; readonly position: Position }
+  | PipelineMessage
+
+const VERSION = 1
+/** The index is the kind's number on the wire. Never reorder; only append. */
+const KINDS = ['protocol', 'forward', 'forward-ack', 'height-request', 'height', 'position-request', 'position'] as const
+/** Every message carries this many bytes of the genesis hash, which separates networks that use the same names. */
+const CHAIN_ID_BYTES = 16
+
+/** @throws TypeError if the protocol's message is not plain data */
+export function encodeMessage(genesisHash: Uint8Array, message: ProtocolMessage): Uint8Array {
+  const writer = new ByteWriter(message.kind === 'forward' ? pipelineMessages.sizeOf(message) : undefined)
+  writer.u8(VERSION).raw(genesisHash.subarray(0, CHAIN_ID_BYTES)).u8(KINDS.indexOf(message.kind))
+  if (message.kind === 'protocol') writePlainData(writer, message.data)
+  else if (message.kind === 'position') writePosition(writer, message.position)
+  else if (message.kind !== 'position-request') pipelineMessages.write(writer, message)
+  return writer.done()
+}
+
+/** Returns undefined if the bytes are not a message of this chain. */
+export function decodeMessage(genesisHash: Uint8Array, bytes: Uint8Array): ProtocolMessage | undefined {
+  try {
+    const reader = new ByteReader(bytes)
+    if (reader.u8() !== VERSION) return undefined
+    if (Buffer.compare(reader.raw(CHAIN_ID_BYTES), genesisHash.subarray(0, CHAIN_ID_BYTES)) !== 0) return undefined
+    const message = read(KINDS[reader.u8()], reader)
+    reader.end()
+    return message
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined
+    throw error
+  }
+}
+
+function read(kind: ProtocolMessage['kind'] | undefined, reader: ByteReader): ProtocolMessage | undefined {
+  if (kind === undefined) return undefined
+  if (kind === 'protocol') return { kind, data: readPlainData(reader) }
+  if (kind === 'position') return { kind, position: readPosition(reader) }
+  return kind === 'position-request' ? { kind } : pipelineMessages.read(kind, reader)
+}
