@@ -40,6 +40,7 @@ describe('the plugin guide', () => {
       'using.ts',
       'conformance.ts',
       'ordering.ts',
+      'leader-ordering.ts',
       'direct-ordering.ts',
       'state-db.ts',
       'identity.ts',

@@ -28,4 +28,5 @@ export type Message =
   | Promised
   // Without a slot, it is a heartbeat. The slots up to `lastIndex` are committed.
   | { readonly type: 'accept'; readonly term: number; readonly lastIndex: number; readonly slot: Slot | undefined }
+  // The index 0 answers a heartbeat.
   | { readonly type: 'accepted'; readonly term: number; readonly index: number }

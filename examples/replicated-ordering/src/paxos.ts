@@ -13,7 +13,9 @@ export class Paxos implements LeaderProtocol<Message> {
   private isLeader = false
   /** The slot that this leader has proposed, and the members that have accepted it. */
   private round: { readonly slot: Slot; readonly votes: Set<string> } | undefined
-  private electionTimeout = ELECTION_TIMEOUT_MS
+  /** The members that have answered this leader since it last postponed the election. */
+  private readonly heard = new Set<string>()
+  private timeout = ELECTION_TIMEOUT_MS
   private readonly host: LeaderHost<Message, State>
 
   constructor(host: LeaderHost<Message, State>) {
@@ -24,7 +26,7 @@ export class Paxos implements LeaderProtocol<Message> {
   async start(): Promise<void> {
     // A new channel need not wait for a timeout.
     if (this.host.state === undefined && this.host.node === this.host.members[0]) await this.campaign()
-    else this.expectLeader()
+    else this.postponeElection()
   }
 
   propose(batch: Uint8Array): void {
@@ -69,18 +71,20 @@ export class Paxos implements LeaderProtocol<Message> {
     this.isLeader = false
     this.round = undefined
     this.host.setLeader(undefined, term)
-    this.expectLeader()
+    this.postponeElection(Math.min(1.5 * this.timeout, MAX_BACKOFF_MS))
   }
 
-  private expectLeader(): void {
-    this.host.setTimer('election', this.electionTimeout * (1 + this.host.random.float()), () => this.campaign())
+  /** The timeout grows with each election that fails, so that a slow disk or network can finish one. */
+  private postponeElection(timeout = ELECTION_TIMEOUT_MS): void {
+    this.heard.clear()
+    this.timeout = timeout
+    this.host.setTimer('election', timeout * (1 + this.host.random.float()), () => this.campaign())
   }
 
   private async campaign(): Promise<void> {
     const { members, node } = this.host
     // The members take turns, so that no two of them campaign for one term.
     const term = (Math.floor(this.state.term / members.length) + 1) * members.length + members.indexOf(node)
-    this.electionTimeout = Math.min(this.electionTimeout * 1.5, MAX_BACKOFF_MS)
     this.enterTerm(term)
     this.promises = new Map()
     await this.host.save(this.state)
@@ -123,12 +127,14 @@ export class Paxos implements LeaderProtocol<Message> {
   private async follow(leader: string, committed: number, slot: Slot | undefined): Promise<void> {
     const { host } = this
     const { term, accepted } = this.state
-    this.electionTimeout = ELECTION_TIMEOUT_MS
-    this.expectLeader()
-    if (leader !== host.node) host.setLeader(leader, term)
+    if (leader !== host.node) {
+      this.postponeElection()
+      host.setLeader(leader, term)
+    }
     if (accepted?.term === term && accepted.index === host.lastIndex + 1 && accepted.index <= committed)
       host.commit(accepted.index, accepted.batch)
     if (host.lastIndex < committed) host.catchUp(leader)
+    if (slot === undefined) host.send(leader, { type: 'accepted', term, index: 0 })
     if (slot === undefined || slot.index > host.lastIndex + 1) return
     if (slot.index > host.lastIndex) this.state = { term, accepted: slot }
     await host.save(this.state)
@@ -137,6 +143,8 @@ export class Paxos implements LeaderProtocol<Message> {
 
   private countVote(from: string, index: number): void {
     const { host, round } = this
+    // A leader that hears no majority must give way, although its heartbeats may still arrive.
+    if (this.heard.add(from).size >= this.majority) this.postponeElection()
     if (round?.slot.index !== index || round.votes.add(from).size < this.majority) return
     this.round = undefined
     host.commit(index, round.slot.batch)

@@ -10,8 +10,6 @@ import { expect, it, onTestFinished } from 'vitest'
 import paxos from '../src/index.ts'
 
 const path = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url))
-const readme = await readFile(path('../README.md'), 'utf8')
-const seed = /first-attempt\.js --seed (\d+)/.exec(readme)![1]!
 
 function run(program: string, ...args: string[]): Promise<{ status: unknown; stdout: string }> {
   return new Promise((resolve) => {
@@ -30,12 +28,16 @@ async function temporaryFolder(): Promise<string> {
   return folder
 }
 
-it('the first attempt fails with the timeline that the README shows', async () => {
-  const { status, stdout } = await simulate('dist/first-attempt.js', '--seed', seed)
-  const quoted = readme.split('\n').filter((line) => /^ +\d+\.\d{6} /.test(line))
+it('the first attempt forks, and the timeline shows the promise that its new leader ignores', async () => {
+  const { status, stdout } = await simulate('dist/first-attempt.js', '--seeds', '0..6', '--jobs', '1')
+  const [, block] = /agreement: block (\d+) of orderer\d differs/.exec(stdout)!
+  const steps = [
+    `nobody hears orderer\\d, which has just decided block ${block}`,
+    `gets from orderer\\d: promise .* batch=<block ${block} of term`,
+    `agreement: block ${block} `,
+  ]
   expect(status).toBe(1)
-  expect(quoted.length).toBeGreaterThan(3)
-  for (const line of quoted) expect(stdout.slice(stdout.indexOf('timeline, '))).toContain(line.replace(/ \.\.\.$/, ''))
+  expect(stdout.slice(stdout.indexOf('timeline, '))).toMatch(new RegExp(steps.join('[^]*')))
 })
 
 it('the protocol passes the simulator', async () => {

@@ -2,6 +2,7 @@ import { loadPlugin } from '@heddle/core'
 import type { Plugin } from '@heddle/core/plugin'
 import { byzantineMinimum } from '../byzantine/coverage.ts'
 import type { SubjectHooks, World } from '../hooks.ts'
+import { mutingAtCommit } from '../mute-at-commit.ts'
 import type { SimNode } from '../sim-node.ts'
 import type { OrderingSubject } from '../subject.ts'
 
@@ -53,6 +54,7 @@ function defaultSubject(plugin: Plugin<'ordering', never>, options: unknown): Or
       options,
       settleTimeoutMs: SETTLE_TIMEOUT_MS[faultModel],
       toleratesLastingFault: faultModel !== 'none',
+      actions: faultModel === 'crash' ? { 'mute-at-commit': 4 } : {},
       // Recovery from a lost or corrupt disk is a procedure of the plugin, which only its own subject can perform.
       lostDisks: 0,
       without: ['new-disk', 'damage', 'amnesia'],
@@ -76,6 +78,13 @@ function leaderFromStatus(world: World): SubjectHooks {
       // An attack waits for its node to lead if this hook exists, so it must not exist for a plugin without roles.
       if (roleOf(node) !== undefined) hooks.leader ??= () => world.nodes.find((each) => roleOf(each) === 'leader')?.name
     },
+  }
+  // The adversary of a Byzantine plan has faults of this kind, and needs the network's probe for them.
+  if (world.plan.byzantine !== undefined) return hooks
+  const mute = mutingAtCommit(world)
+  hooks.act = () => {
+    const leader = world.node(hooks.leader?.() ?? '')
+    if (leader !== undefined && !world.healed) mute(leader)
   }
   return hooks
 }
