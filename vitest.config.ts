@@ -45,7 +45,7 @@ export default defineConfig({
     alias: [
       { find: /^@heddle\/core$/, replacement: source('core/src/index.ts') },
       { find: /^@heddle\/core\/plugin$/, replacement: source('core/src/plugin.ts') },
-      { find: /^@heddle\/core\/transport$/, replacement: source('core/src/transport.ts') },
+      { find: /^@heddle\/core\/(plugin\/[a-z-]+)$/, replacement: source('core/src/$1.ts') },
       { find: /^@heddle\/core\/host$/, replacement: source('core/src/host.ts') },
       { find: /^@heddle\/core\/inspect$/, replacement: source('core/src/inspect.ts') },
       { find: /^@heddle\/(rest|explorer)$/, replacement: source('$1/src/index.ts') },

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { root, withoutComments } from './source-tree.ts'
@@ -13,11 +13,18 @@ function exportsOf(file: string): string[] {
   return [...new Set([...listed, ...declared, ...forwarded])].sort()
 }
 
+const entryFile = (entry: string): string => join(root, `packages/core/src/${entry}.ts`)
+const pluginEntries = readdirSync(join(root, 'packages/core/src/plugin')).map((name) => `plugin/${name.replace('.ts', '')}`)
+
 // A change to these lists changes the public API. After reviewing it, update them with `npx vitest run test/exports -u`.
-it.each(['index', 'plugin', 'transport', 'host', 'chaincode'])(
+it.each(['index', 'plugin', ...pluginEntries, 'host', 'chaincode'])(
   'the exports of core/src/%s.ts are those in test/exports',
   async (entry) => {
-    const names = exportsOf(join(root, `packages/core/src/${entry}.ts`))
-    await expect(`${names.join('\n')}\n`).toMatchFileSnapshot(`exports/${entry}.txt`)
+    await expect(`${exportsOf(entryFile(entry)).join('\n')}\n`).toMatchFileSnapshot(`exports/${entry}.txt`)
   },
 )
+
+it('the entry of each kind of plugin has at most 30 names', () => {
+  const kinds = pluginEntries.filter((entry) => !/(tools|utilities|pipeline)$/.test(entry))
+  expect(kinds.filter((entry) => exportsOf(entryFile(entry)).length > 30)).toEqual([])
+})

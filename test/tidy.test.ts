@@ -33,8 +33,8 @@ const LAYERS: readonly string[] = [
   'compose',
   'network',
   'ledger-tools',
+  'plugin',
   'plugin.ts',
-  'transport.ts',
   'host.ts',
   'inspect.ts',
   'testing.ts',
@@ -90,6 +90,11 @@ describe('dependencies point inward', () => {
         .map(({ specifier }) => `imports ${specifier}`),
     )
     expect(wrong).toEqual([])
+  })
+
+  it('nothing that ships imports the deprecated entry for all plugins', () => {
+    const isDeprecated = ({ specifier }: { specifier: string }): boolean => specifier === '@heddle/core/plugin'
+    expect([...shipped, ...examples].filter(({ imports }) => imports.some(isDeprecated)).map(({ path }) => path)).toEqual([])
   })
 
   it('testkit imports core only', () => {
@@ -309,8 +314,7 @@ describe('style', () => {
   })
 
   it('no file is a chain of re-exports, apart from the entry points', () => {
-    const entries =
-      /^packages\/[a-z-]+\/src\/(index|plugin|transport|host|inspect|testing|worker|benchmark|simulator|model\/index)\.ts$/
+    const entries = /^packages\/[a-z-]+\/src\/(index|plugin|host|inspect|testing|worker|benchmark|simulator|model\/index)\.ts$/
     const wrong = shipped
       .filter((file) => !entries.test(file.path) && /^export \* from/m.test(file.text))
       .map((file) => file.path)
@@ -330,7 +334,7 @@ describe('style', () => {
     }
     for (const file of packages)
       if (
-        /\/src\/(index|plugin|transport|host|inspect|testing|worker|benchmark|simulator|model\/index|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
+        /\/src\/(index|plugin|plugin\/[a-z-]+|host|inspect|testing|worker|benchmark|simulator|model\/index|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
           file.path,
         )
       )

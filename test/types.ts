@@ -16,7 +16,7 @@ import {
   type NetworkOptions,
   PluginError,
 } from '@heddle/core'
-import type { StateDBProvider } from '@heddle/core/plugin'
+import type { StateDBProvider } from '@heddle/core/plugin/state-db'
 import external from '@heddle/fabric/chaincode'
 import { gossip } from '@heddle/gossip'
 

@@ -1,14 +1,8 @@
 import { createPrivateKey, createPublicKey, randomFillSync, sign, verify } from 'node:crypto'
 import { systemClock, systemRandom } from '@heddle/core'
 import { Block, sha256 } from '@heddle/core/model'
-import {
-  type DeliverEndpoint,
-  type Dissemination,
-  noMetrics,
-  type PeerChannelHost,
-  silentLogger,
-  type VerificationResult,
-} from '@heddle/core/plugin'
+import type { DeliverEndpoint, Dissemination, PeerChannelHost, VerificationResult } from '@heddle/core/plugin/dissemination'
+import { noMetrics, silentLogger } from '@heddle/core/plugin/utilities'
 import { memoryDisk } from '@heddle/core/testing'
 import gossip from '@heddle/gossip'
 import { type Arrived, type Participant, type Start, sharedNow } from './participant.ts'

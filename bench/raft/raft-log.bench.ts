@@ -4,7 +4,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Disk, manualClock, noMetrics, seededRandom, silentLogger } from '@heddle/core/plugin'
+import { type Disk, manualClock, noMetrics, seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
 import { fileDisk } from '@heddle/core/testing'
 import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
 import type { Entry } from '../../packages/consensus-raft/src/core/types.ts'

@@ -3,7 +3,7 @@
 // verifications.
 import { createPrivateKey, createPublicKey, sign as libuvSign, verify as libuvVerify } from 'node:crypto'
 import { availableParallelism } from 'node:os'
-import type { SignaturePool } from '@heddle/core/plugin'
+import type { SignaturePool } from '@heddle/core/plugin/identity'
 import { row, runBenchmark } from '@heddle/testkit/benchmark'
 import { opensslCrypto } from '../../packages/core/src/adapters/crypto/openssl-crypto.ts'
 import { encodeSpki } from '../../packages/core/src/adapters/crypto/p256.ts'

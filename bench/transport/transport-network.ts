@@ -1,4 +1,5 @@
 import { CertificateAuthority, mspConfig, serializeIdentity, systemRandom } from '@heddle/core'
+import type { Credentials } from '@heddle/core/plugin/transport'
 import {
   InlineSignaturePool,
   MspAdmission,
@@ -7,7 +8,6 @@ import {
   systemClock,
   X509IdentityProvider,
 } from '@heddle/core/testing'
-import type { Credentials } from '@heddle/core/transport'
 import { TcpTransport } from '@heddle/transport-tcp'
 import type { Endpoint } from '../../packages/transport-tcp/src/listener.ts'
 

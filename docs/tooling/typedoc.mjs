@@ -1,5 +1,6 @@
 // Writes the API pages from the docstrings, or with `--check` only says what is missing: a part of the public API without a docstring is an
 // error, and so is a type that it takes or gives and nobody can import. `npm run docs` calls it.
+import { readdirSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Application } from 'typedoc'
@@ -8,14 +9,14 @@ import { unpublishedTypes } from './published-types.mjs'
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '../..')
 const isCheck = process.argv.includes('--check')
 const packageFile = (path) => resolve(root, 'packages', path)
+const pluginEntries = readdirSync(packageFile('core/src/plugin')).map((name) => `core/src/plugin/${name}`)
 
 const app = await Application.bootstrap({
   name: 'Heddle',
   // The model is Fabric's own messages, which their .proto files document: pages for it, but no demand for docstrings.
   entryPoints: [
     'core/src/index.ts',
-    'core/src/plugin.ts',
-    'core/src/transport.ts',
+    ...pluginEntries,
     'core/src/host.ts',
     'core/src/inspect.ts',
     'testkit/src/index.ts',
@@ -48,9 +49,9 @@ if (isCheck) {
   for (const { name, sources } of undocumented) {
     console.error(`${name} has no docstring (${sources?.[0]?.fileName ?? 'unknown file'})`)
   }
-  const checked = ['core/src/index.ts', 'core/src/plugin.ts', 'core/src/host.ts', 'testkit/src/index.ts'].map(packageFile)
+  const checked = ['core/src/index.ts', ...pluginEntries, 'core/src/host.ts', 'testkit/src/index.ts'].map(packageFile)
   const tsconfig = resolve(root, 'docs/tooling/tsconfig.json')
-  const entryPoints = [...checked, packageFile('core/src/transport.ts'), packageFile('core/src/model/index.ts')]
+  const entryPoints = [...checked, packageFile('core/src/model/index.ts')]
   const unpublished = unpublishedTypes({ root, tsconfig, entryPoints, checked })
   for (const line of unpublished) console.error(line)
   process.exitCode = undocumented.length + unpublished.length === 0 ? 0 : 1

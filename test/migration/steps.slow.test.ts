@@ -13,7 +13,8 @@ import {
   OrdererBlockMetadata,
   Payload,
 } from '@heddle/core/model'
-import { type ChannelHost, definePlugin, type Logger } from '@heddle/core/plugin'
+import { type ChannelHost, definePlugin } from '@heddle/core/plugin/ordering-service'
+import type { Logger } from '@heddle/core/plugin/utilities'
 import { freePorts } from '@heddle/testkit'
 import { describe, expect, test } from 'vitest'
 import fileLog from '../../examples/own-ordering/src/index.ts'

@@ -1,5 +1,5 @@
 import { EndorserError } from '@heddle/core'
-import { type Endorser, parseProposal } from '@heddle/core/plugin'
+import { type Endorser, parseProposal } from '@heddle/core/plugin/pipeline'
 
 /**
  * Returns a wrapper that rejects proposals whose arguments match a pattern, before any chaincode runs.

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
-import { type Disk, type DiskFile, LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/core/plugin'
+import { LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/core/plugin/ordering'
+import type { Disk, DiskFile } from '@heddle/core/plugin/utilities'
 
 /** Each record is preceded by its length and CRC-32. */
 const HEADER_BYTES = 8

@@ -1,4 +1,4 @@
-import { definePlugin, orderingFromLog } from '@heddle/core/plugin'
+import { definePlugin, orderingFromLog } from '@heddle/core/plugin/ordering'
 import { FileLog } from './file-log.ts'
 
 /** A single-node ordering plugin backed by a log file on the node's disk. */

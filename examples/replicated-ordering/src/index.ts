@@ -1,4 +1,4 @@
-import { definePlugin, orderingFromLeader } from '@heddle/core/plugin'
+import { definePlugin, orderingFromLeader } from '@heddle/core/plugin/ordering'
 import type { Message, State } from './messages.ts'
 import { Paxos } from './paxos.ts'
 

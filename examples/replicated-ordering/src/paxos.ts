@@ -1,4 +1,4 @@
-import type { LeaderHost, LeaderProtocol } from '@heddle/core/plugin'
+import type { LeaderHost, LeaderProtocol } from '@heddle/core/plugin/ordering'
 import type { Message, Promised, Slot, State } from './messages.ts'
 
 const HEARTBEAT_MS = 100

@@ -1,4 +1,9 @@
-import { type AuthorityHost, type AuthorityKeys, CertificateAuthority, presentedCertificate } from '@heddle/core/plugin'
+import {
+  type AuthorityHost,
+  type AuthorityKeys,
+  CertificateAuthority,
+  presentedCertificate,
+} from '@heddle/core/plugin/certificate-authority'
 import { normalizeHex } from './registry/records.ts'
 
 /** One of a service's two CAs. */

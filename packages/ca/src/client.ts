@@ -6,7 +6,7 @@ import {
   presentedCertificate,
   type RenewalRequest,
   signerOfKey,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/certificate-authority'
 import { CaServiceError } from './errors.ts'
 import { createToken, tokenPayload } from './identity/token.ts'
 import { CLIENT_MAX_RESPONSE_BYTES, CLIENT_TIMEOUT_MS } from './limits.ts'

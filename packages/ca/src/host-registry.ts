@@ -1,4 +1,5 @@
-import { type Disk, presentedCertificate, type RegistryEntry } from '@heddle/core/plugin'
+import { presentedCertificate, type RegistryEntry } from '@heddle/core/plugin/certificate-authority'
+import type { Disk } from '@heddle/core/plugin/utilities'
 import type { Authority } from './authorities.ts'
 import { type Change, normalizeHex } from './registry/records.ts'
 import { Registry } from './registry/registry.ts'

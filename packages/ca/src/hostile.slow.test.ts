@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { promisify } from 'node:util'
 import { CertificateAuthority, type ManualClock, manualClock, systemRandom } from '@heddle/core'
-import { newKeyFor, presentedCertificate, signerOfKey } from '@heddle/core/plugin'
+import { newKeyFor, presentedCertificate, signerOfKey } from '@heddle/core/plugin/certificate-authority'
 import fc from 'fast-check'
 import { afterEach, describe, expect, it } from 'vitest'
 import {

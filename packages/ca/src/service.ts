@@ -5,8 +5,8 @@ import {
   type AuthorityServer,
   type IssuedCertificate,
   presentedCertificate,
-  type Timer,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/certificate-authority'
+import type { Timer } from '@heddle/core/plugin/utilities'
 import { Authorities } from './authorities.ts'
 import { CrlPublisher } from './crl-publisher.ts'
 import type { CaContext } from './endpoints/call.ts'

@@ -14,7 +14,7 @@ import {
   systemClock,
 } from '@heddle/core'
 import { openStoredCas, readMspFolder, replaceMspIdentity, type StoredCa } from '@heddle/core/host'
-import { newKeyFor, presentedCertificate, signerOfKey } from '@heddle/core/plugin'
+import { newKeyFor, presentedCertificate, signerOfKey } from '@heddle/core/plugin/certificate-authority'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { parseRevocationList } from '../../core/src/adapters/identity/revocation-list.ts'

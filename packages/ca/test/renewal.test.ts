@@ -13,7 +13,7 @@ import {
 } from '@heddle/core'
 import { readMspFolder } from '@heddle/core/host'
 import { ChaincodeActionPayload, Payload, PreparedTransaction, SerializedIdentity, Transaction } from '@heddle/core/model'
-import { newKeyFor, presentedCertificate } from '@heddle/core/plugin'
+import { newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import ca from '../src/index.ts'

@@ -1,4 +1,4 @@
-import type { LedgerAccess, LedgerOperation } from '@heddle/core/plugin'
+import type { LedgerAccess, LedgerOperation } from '@heddle/core/plugin/chaincode-runtime'
 import { PRICE } from './limits.ts'
 
 type Check = (value: unknown) => boolean

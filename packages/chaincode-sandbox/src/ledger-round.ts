@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
-import { ChaincodeError, type LedgerAccess, type LedgerOperation, type LedgerReply, plainError } from '@heddle/core/plugin'
+import { ChaincodeError, type LedgerAccess, type LedgerOperation, type LedgerReply } from '@heddle/core/plugin/chaincode-runtime'
+import { plainError } from '@heddle/core/plugin/utilities'
 
 /** How long one invocation's ledger calls may occupy the peer's thread before other work gets a turn. */
 const TIME_SLICE_MS = 5

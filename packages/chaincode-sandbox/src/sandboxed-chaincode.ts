@@ -2,10 +2,10 @@ import {
   ChaincodeError,
   type ChaincodeInstance,
   type ChaincodeResponse,
-  type Environment,
   type Invocation,
   type LedgerAccess,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/chaincode-runtime'
+import type { Environment } from '@heddle/core/plugin/utilities'
 import { executeRound, portable } from './ledger-round.ts'
 import { SandboxThread } from './sandbox-thread.ts'
 import type { Outcome, Step, ThreadSetup } from './thread/protocol.ts'

@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin'
+import { errorFamily } from '@heddle/core/plugin/utilities'
 
 /** Errors of CLI commands. */
 export class CommandError extends errorFamily('CommandError', {

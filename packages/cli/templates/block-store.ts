@@ -1,5 +1,5 @@
 import { type Block, BlockMetadataIndex, TxValidationCode } from '@heddle/core/model'
-import { type BlockStore, BlockStoreError, definePlugin, type TransactionLocation } from '@heddle/core/plugin'
+import { type BlockStore, BlockStoreError, definePlugin, type TransactionLocation } from '@heddle/core/plugin/block-store'
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 

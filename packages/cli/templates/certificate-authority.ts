@@ -1,5 +1,5 @@
 import { AuthorityOverHttps, issuedCertificates, serveCertificateAuthority } from '@heddle/ca'
-import { definePlugin } from '@heddle/core/plugin'
+import { definePlugin } from '@heddle/core/plugin/certificate-authority'
 
 export default definePlugin({
   name: 'PLUGIN_NAME',

@@ -4,11 +4,11 @@ import {
   type ChaincodeRuntime,
   ChaincodeStub,
   definePlugin,
-  type Environment,
   loadChaincode,
   thrownResponse,
   toResponse,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/chaincode-runtime'
+import type { Environment } from '@heddle/core/plugin/utilities'
 
 /** @param slow the duration in milliseconds from which an invocation is logged */
 function createRuntime(mspId: string, { clock, logger }: Pick<Environment, 'clock' | 'logger'>, slow: number): ChaincodeRuntime {

@@ -1,14 +1,13 @@
 import { crc32 } from 'node:zlib'
 import {
-  type Disk,
-  type DiskFile,
   definePlugin,
   LogError,
   type LogRecord,
   type OrderedLog,
   orderingFromLog,
   type Position,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/ordering'
+import type { Disk, DiskFile } from '@heddle/core/plugin/utilities'
 
 /** Each record is preceded by its length and CRC-32. */
 const HEADER_BYTES = 8

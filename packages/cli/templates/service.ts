@@ -1,5 +1,5 @@
 import { TxValidationCode } from '@heddle/core/model'
-import { definePlugin, type Service } from '@heddle/core/plugin'
+import { definePlugin, type Service } from '@heddle/core/plugin/service'
 
 /** Counts the valid and invalid transactions of each channel. */
 function transactionCounter(): Service {

@@ -8,7 +8,7 @@ import {
   type StateSnapshot,
   type StateWrite,
   type VersionedValue,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/state-db'
 
 type Spaces = Map<string, Map<string, VersionedValue>>
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configEdits, createNetwork, type Network, serializeIdentity } from '@heddle/core'
 import type { Config } from '@heddle/core/model'
-import { consenterMapping } from '@heddle/core/plugin'
+import { consenterMapping } from '@heddle/core/plugin/ordering-tools'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type Edits, editedConfig } from '../src/channel/edited-config.ts'
 

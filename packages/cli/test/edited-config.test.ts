@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, loadConfigFile, type Network, prepareNetwork } from '@heddle/core'
 import { configDocument } from '@heddle/core/inspect'
-import { presentedCertificate } from '@heddle/core/plugin'
+import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { editedConfig } from '../src/channel/edited-config.ts'
 

@@ -1,4 +1,5 @@
-import { findConsenter, OrderError, type OrderingConfig } from '@heddle/core/plugin'
+import { OrderError, type OrderingConfig } from '@heddle/core/plugin/ordering-service'
+import { findConsenter } from '@heddle/core/plugin/ordering-tools'
 import { MIN_CONSENTERS } from './limits.ts'
 import { MAX_CONSENTERS } from './messages/codec.ts'
 import { readTimeouts } from './options.ts'

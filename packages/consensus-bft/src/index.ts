@@ -1,4 +1,5 @@
-import { definePlugin, findConsenter, resolveBatching } from '@heddle/core/plugin'
+import { definePlugin } from '@heddle/core/plugin/ordering'
+import { findConsenter, resolveBatching } from '@heddle/core/plugin/ordering-tools'
 import { checkConfig } from './config-rules.ts'
 import { VOTES_FOLDER } from './driver/vote-log.ts'
 import { MIN_CONSENTERS } from './limits.ts'

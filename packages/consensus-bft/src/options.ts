@@ -1,5 +1,7 @@
 import { SmartBftOptions } from '@heddle/core/model'
-import { type BatchingConfig, batchingProperties, type OptionsSchema, parseDuration } from '@heddle/core/plugin'
+import { type BatchingConfig, batchingProperties } from '@heddle/core/plugin/ordering'
+import { parseDuration } from '@heddle/core/plugin/ordering-tools'
+import type { OptionsSchema } from '@heddle/core/plugin/utilities'
 import { BftError } from './errors.ts'
 
 /** The timeouts of a channel, in milliseconds. They are stored in its configuration, so that all consenters use the same. */

@@ -1,5 +1,6 @@
 import kafka from '@heddle/consensus-kafka'
-import { type BatchingOptions, definePlugin, orderingFromLog } from '@heddle/core/plugin'
+import { definePlugin, orderingFromLog } from '@heddle/core/plugin/ordering'
+import type { BatchingOptions } from '@heddle/core/plugin/ordering-tools'
 import type { OrderingSubject, Rng, SimNode, SubjectHooks, World } from '@heddle/testkit/simulator'
 import { mutants } from './mutants.ts'
 import { SimTopic, type TopicTraits } from './sim-topic.ts'

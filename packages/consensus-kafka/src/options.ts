@@ -1,11 +1,5 @@
-import {
-  type BatchingConfig,
-  batchingProperties,
-  type Secret,
-  secretSchema,
-  type TlsOptions,
-  tlsSchema,
-} from '@heddle/core/plugin'
+import { type BatchingConfig, batchingProperties } from '@heddle/core/plugin/ordering'
+import { type Secret, secretSchema, type TlsOptions, tlsSchema } from '@heddle/core/plugin/utilities'
 
 /** A topic that replaces a lost one. */
 export interface NamedTopic {

@@ -1,4 +1,5 @@
-import { type Clock, type Environment, HeddleError, type LogChannel, type LogRecord, type OrderedLog } from '@heddle/core/plugin'
+import type { LogChannel, LogRecord, OrderedLog } from '@heddle/core/plugin/ordering'
+import { type Clock, type Environment, HeddleError } from '@heddle/core/plugin/utilities'
 import { InProcessHub, manualClock, memoryDisk, noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
 import { within } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'

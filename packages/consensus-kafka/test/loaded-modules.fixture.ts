@@ -7,7 +7,7 @@ const [ordering = ''] = process.argv.slice(2)
 
 // Node cannot run `@heddle/core/testing` from source, because it includes the container's decorated classes.
 const { memoryDisk } = await import('../../core/src/adapters/disk/memory-disk.ts')
-const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/core/plugin')
+const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/core/plugin/utilities')
 const { default: plugin } = (await import(
   sourceOf(ordering === 'brokers' ? '@heddle/consensus-kafka' : ordering)!
 )) as typeof import('../src/index.ts')

@@ -1,4 +1,4 @@
-import { compareBytes } from '@heddle/core/plugin'
+import { compareBytes } from '@heddle/core/plugin/ordering'
 import { seededRandom } from '@heddle/core/testing'
 import { createRecordsBatch, Reader, readRecordsBatches, Writer } from '@platformatic/kafka'
 import fc from 'fast-check'

@@ -1,5 +1,5 @@
 import { type Config, ConsensusType, EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/core/model'
-import { readEtcdraftMetadata } from '@heddle/core/plugin'
+import { readEtcdraftMetadata } from '@heddle/core/plugin/ordering-tools'
 import { setConsensusMetadata } from '@heddle/core/testing'
 import type { Rng, SimNode, World } from '@heddle/testkit/simulator'
 

@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin'
+import { errorFamily } from '@heddle/core/plugin/utilities'
 
 /** Errors from the write-ahead log of a Raft node. */
 export class RaftLogError extends errorFamily('RaftLogError', {

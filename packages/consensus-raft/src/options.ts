@@ -1,4 +1,5 @@
-import { type BatchingConfig, batchingProperties, type OptionsSchema } from '@heddle/core/plugin'
+import { type BatchingConfig, batchingProperties } from '@heddle/core/plugin/ordering'
+import type { OptionsSchema } from '@heddle/core/plugin/utilities'
 
 /** Options of the Raft plugin. Those marked "for new channels" are written to the genesis block; see the README. */
 export interface RaftOptions extends BatchingConfig {

@@ -1,6 +1,7 @@
 import { type Block, ConfigUpdate, type EtcdRaftConsenter, type EtcdRaftOptions, SerializedIdentity } from '@heddle/core/model'
-import type { Clock, Consenter, Ordered, Plugin, Recovery } from '@heddle/core/plugin'
-import { etcdraftMetadata, type OrderError, readEtcdraftMetadata } from '@heddle/core/plugin'
+import type { Consenter, OrderError, Ordered, Recovery } from '@heddle/core/plugin/ordering-service'
+import { etcdraftMetadata, readEtcdraftMetadata } from '@heddle/core/plugin/ordering-tools'
+import type { Clock, Plugin } from '@heddle/core/plugin/utilities'
 import {
   type BatchLimits,
   BlockFileStore,

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/core/plugin'
+import type { Clock, Timer } from '@heddle/core/plugin/utilities'
 import { systemClock } from '@heddle/core/testing'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'

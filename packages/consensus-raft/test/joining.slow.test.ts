@@ -1,5 +1,5 @@
 import { createNetwork, type Network, type Orderer, Tokens } from '@heddle/core'
-import type { Disk } from '@heddle/core/plugin'
+import type { Disk } from '@heddle/core/plugin/utilities'
 import { seededRandom } from '@heddle/core/testing'
 import { faultyDisk } from '@heddle/testkit'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

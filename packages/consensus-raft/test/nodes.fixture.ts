@@ -1,5 +1,5 @@
 import { SerializedIdentity } from '@heddle/core/model'
-import type { GenesisNode } from '@heddle/core/plugin'
+import type { GenesisNode } from '@heddle/core/plugin/ordering'
 
 /** Returns ordering nodes with the testkit's keyed-hash identities. */
 export function genesisNodes(names: readonly string[]): GenesisNode[] {

@@ -1,4 +1,4 @@
-import { type BatchingConfig, batchingProperties, definePlugin, orderingFromLeader } from '@heddle/core/plugin'
+import { type BatchingConfig, batchingProperties, definePlugin, orderingFromLeader } from '@heddle/core/plugin/ordering'
 
 /** Options of the solo plugin. The package README describes them. */
 export type SoloOptions = BatchingConfig

@@ -1,4 +1,4 @@
-import { listState } from '@heddle/core/plugin'
+import { listState } from '@heddle/core/plugin/service'
 import type { Caller } from '@heddle/rest'
 
 /** Something on the ledger that a search found. */

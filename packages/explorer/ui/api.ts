@@ -1,6 +1,6 @@
 // Calls to the server, and the addresses of pages. A page and its data have the same path, the second under /api.
 import type { KeyView } from '@heddle/core/inspect'
-import type { Height } from '@heddle/core/plugin'
+import type { Height } from '@heddle/core/plugin/state-db'
 import type { Problem } from '@heddle/rest'
 import { QueryClient, useQuery } from '@tanstack/react-query'
 import { useParams } from 'wouter'

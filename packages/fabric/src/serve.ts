@@ -1,6 +1,6 @@
 import type { Address, Network, Orderer, Peer } from '@heddle/core'
 import { formatAddress, isLoopbackAddress, isWildcardAddress, type PublicEndpoint } from '@heddle/core/host'
-import type { Logger } from '@heddle/core/plugin'
+import type { Logger } from '@heddle/core/plugin/utilities'
 import { type DiscoveryOptions, discoveryService, type ServedOrderers } from './discovery/discovery.ts'
 import { ServiceError } from './errors.ts'
 import type { ServerLimits } from './grpc/limits.ts'

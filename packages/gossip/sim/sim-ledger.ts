@@ -1,5 +1,6 @@
 import { Block, sha256 } from '@heddle/core/model'
-import { type DeliverEndpoint, HeddleError, type NodeDirectory } from '@heddle/core/plugin'
+import type { DeliverEndpoint, NodeDirectory } from '@heddle/core/plugin/dissemination'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 import type { VirtualTime } from './virtual-time.ts'
 
 const ORDERER_SECRET = Buffer.from('orderer secret')

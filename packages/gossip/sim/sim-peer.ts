@@ -1,16 +1,13 @@
 import { Block } from '@heddle/core/model'
-import {
-  type BlockVerdict,
-  type ChannelMember,
-  type Environment,
-  noMetrics,
-  type PeerChannelHost,
-  type Random,
-  type Signer,
-  silentLogger,
-  type VerificationResult,
-  type VerifyBlockOptions,
-} from '@heddle/core/plugin'
+import type {
+  BlockVerdict,
+  ChannelMember,
+  PeerChannelHost,
+  VerificationResult,
+  VerifyBlockOptions,
+} from '@heddle/core/plugin/dissemination'
+import type { Signer } from '@heddle/core/plugin/identity'
+import { type Environment, noMetrics, type Random, silentLogger } from '@heddle/core/plugin/utilities'
 import { memoryDisk } from '@heddle/core/testing'
 import { GossipDissemination } from '../src/gossip-dissemination.ts'
 import { MAX_INLINE_BLOCK_BYTES } from '../src/limits/limits.ts'

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/core/plugin'
+import type { Clock, Timer } from '@heddle/core/plugin/utilities'
 
 interface Event {
   readonly time: number

@@ -1,4 +1,4 @@
-import type { OptionsSchema } from '@heddle/core/plugin'
+import type { OptionsSchema } from '@heddle/core/plugin/utilities'
 
 const addresses = (description: string) => ({
   type: 'array',

@@ -9,7 +9,7 @@ const [what = ''] = process.argv.slice(2)
 
 // Node cannot run `@heddle/core/testing` from source, because it includes the container's decorated classes.
 const { memoryDisk } = await import('../../core/src/adapters/disk/memory-disk.ts')
-const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/core/plugin')
+const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/core/plugin/utilities')
 const environment = {
   clock: systemClock,
   random: seededRandom('child'),

@@ -1,14 +1,12 @@
 import { Block, sha256 } from '@heddle/core/model'
-import {
-  type AnchorPeerEndpoint,
-  type ChannelMember,
-  type DeliverEndpoint,
-  type Environment,
-  type PeerChannelHost,
-  seededRandom,
-  silentLogger,
-  type VerificationResult,
-} from '@heddle/core/plugin'
+import type {
+  AnchorPeerEndpoint,
+  ChannelMember,
+  DeliverEndpoint,
+  PeerChannelHost,
+  VerificationResult,
+} from '@heddle/core/plugin/dissemination'
+import { type Environment, seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
 import { MemoryMetrics, memoryDisk, systemClock } from '@heddle/core/testing'
 import { GossipDissemination } from '../src/gossip-dissemination.ts'
 import { Libp2pNetwork } from '../src/libp2p/libp2p-network.ts'

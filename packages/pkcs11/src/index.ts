@@ -1,4 +1,4 @@
-import { definePlugin } from '@heddle/core/plugin'
+import { definePlugin } from '@heddle/core/plugin/identity'
 import { optionsSchema, type Pkcs11Options } from './options.ts'
 import { Pkcs11Provider } from './provider.ts'
 

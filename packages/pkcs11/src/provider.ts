@@ -1,4 +1,5 @@
-import { ConnectionOptionReader, type KeyReference, Mutex, type PluginContext, X509IdentityProvider } from '@heddle/core/plugin'
+import { type KeyReference, type PluginContext, X509IdentityProvider } from '@heddle/core/plugin/identity'
+import { ConnectionOptionReader, Mutex } from '@heddle/core/plugin/utilities'
 import { Pkcs11Error } from './errors.ts'
 import type { Pkcs11Options } from './options.ts'
 import { Session, type TokenAccess } from './session.ts'

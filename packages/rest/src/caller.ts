@@ -8,7 +8,8 @@ import {
   validMember,
 } from '@heddle/core/inspect'
 import { sha256Hex } from '@heddle/core/model'
-import { anonymous, type Identity, type Tenant } from '@heddle/core/plugin'
+import type { Identity } from '@heddle/core/plugin/identity'
+import { anonymous, type Tenant } from '@heddle/core/plugin/utilities'
 import type { FastifyRequest } from 'fastify'
 import { found, RestError } from './errors.ts'
 

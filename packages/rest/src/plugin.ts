@@ -1,4 +1,5 @@
-import { definePlugin, type PluginContext, type PluginFactory, type Service, type ServiceHost } from '@heddle/core/plugin'
+import { definePlugin, type PluginContext, type Service, type ServiceHost } from '@heddle/core/plugin/service'
+import type { PluginFactory } from '@heddle/core/plugin/utilities'
 import { addRoutes } from './api.ts'
 import { RestError } from './errors.ts'
 import { SERVER_OPTIONS, type ServerOptions } from './options.ts'

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { type CallOptions, EndorseError, type Gateway, type LedgerReader, TxValidationCode } from '@heddle/core'
 import { actionOf, commitError, invocationOf } from '@heddle/core/inspect'
 import { CommitStatusRequest, SignedCommitStatusRequest, transactionId } from '@heddle/core/model'
-import { KeyedMutex } from '@heddle/core/plugin'
+import { KeyedMutex } from '@heddle/core/plugin/utilities'
 import { RestError } from './errors.ts'
 import { MAX_KEY_ATTEMPTS } from './limits.ts'
 

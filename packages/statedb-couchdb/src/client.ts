@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import http from 'node:http'
 import https from 'node:https'
-import { isTlsFailure, STATE_PAGE_BYTES, StateError, type StateServer } from '@heddle/core/plugin'
+import { STATE_PAGE_BYTES, StateError } from '@heddle/core/plugin/state-db'
+import { isTlsFailure, type StateServer } from '@heddle/core/plugin/state-tools'
 
 /** A response whose status is a success, or one that the caller expects. */
 export interface Reply<T> {

@@ -2,19 +2,9 @@
 
 import { isUtf8 } from 'node:buffer'
 import { compareUtf8, plainBytes } from '@heddle/core/model'
-import {
-  asBuffer,
-  ByteReader,
-  ByteWriter,
-  documentOf,
-  type Height,
-  type Json,
-  type StateEntry,
-  type StateWrite,
-  splitStatePath,
-  statePath,
-  valueChecksum,
-} from '@heddle/core/plugin'
+import type { Height, StateWrite } from '@heddle/core/plugin/state-db'
+import { documentOf, type Json, type StateEntry, splitStatePath, statePath, valueChecksum } from '@heddle/core/plugin/state-tools'
+import { asBuffer, ByteReader, ByteWriter } from '@heddle/core/plugin/utilities'
 
 /** Precedes the `statePath` in the ID of a value, because CouchDB reserves IDs that start with an underscore. */
 export const VALUE_PREFIX = '/'

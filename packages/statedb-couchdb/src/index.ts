@@ -1,11 +1,11 @@
+import { definePlugin } from '@heddle/core/plugin/state-db'
 import {
-  definePlugin,
   RemoteStateDB,
   resolveStateServer,
   StateOwner,
   type StateServerOptions,
   stateServerSchema,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/state-tools'
 import { CouchClient } from './client.ts'
 import { CouchProvider } from './provider.ts'
 

@@ -1,4 +1,5 @@
-import { type StateDB, type StateDBProvider, StateError, type StateOwner } from '@heddle/core/plugin'
+import { type StateDB, type StateDBProvider, StateError } from '@heddle/core/plugin/state-db'
+import type { StateOwner } from '@heddle/core/plugin/state-tools'
 import type { CouchClient } from './client.ts'
 import { LEDGER_ID, type LedgerDocument } from './documents.ts'
 import { CouchStateDB } from './state-db.ts'

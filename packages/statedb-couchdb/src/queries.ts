@@ -1,22 +1,20 @@
 import { createHash } from 'node:crypto'
+import { type IndexDefinition, QueryError, type StateIterator } from '@heddle/core/plugin/state-db'
 import {
   type Candidates,
   findInIndexes,
-  type IndexDefinition,
   type IndexScan,
   type Json,
   type JsonQuery,
-  Mutex,
   OrderedIndex,
   planQuery,
-  QueryError,
   type QueryPosition,
   readPages,
   type StateEntry,
-  type StateIterator,
   statePath,
   statePathEnd,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/state-tools'
+import { Mutex } from '@heddle/core/plugin/utilities'
 import { fitting } from './client.ts'
 import { couchJson, namespaceField, VALUE_PREFIX, type ValueDocument } from './documents.ts'
 

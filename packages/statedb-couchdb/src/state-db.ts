@@ -1,21 +1,16 @@
+import { type Height, type IndexDefinition, STATE_PAGE_BYTES, StateError, type StateWrite } from '@heddle/core/plugin/state-db'
 import {
-  BoundedMap,
   type Candidates,
-  type Height,
-  type IndexDefinition,
   type JsonQuery,
-  Mutex,
   type QueryPosition,
   RemoteStateDB,
   type RowPage,
   readPages,
-  STATE_PAGE_BYTES,
   type StateEntry,
-  StateError,
-  type StateWrite,
   statePath,
   valueChecksum,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/state-tools'
+import { BoundedMap, Mutex } from '@heddle/core/plugin/utilities'
 import { type CouchClient, errorName, fitting, Multipart } from './client.ts'
 import {
   decodeBatch,

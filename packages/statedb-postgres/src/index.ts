@@ -1,11 +1,11 @@
+import { definePlugin } from '@heddle/core/plugin/state-db'
 import {
-  definePlugin,
   RemoteStateDB,
   resolveStateServer,
   StateOwner,
   type StateServerOptions,
   stateServerSchema,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/state-tools'
 
 /** World state in PostgreSQL 13 or later, with one schema for each peer and channel. */
 export const postgres = definePlugin<'stateDb', StateServerOptions>({

@@ -1,21 +1,17 @@
 import { createHash } from 'node:crypto'
+import { type IndexDefinition, STATE_PAGE_BYTES, type StateIterator, type StateWrite } from '@heddle/core/plugin/state-db'
 import {
-  asBuffer,
   documentOf,
-  type IndexDefinition,
   type IndexRange,
   type IndexRow,
   type IndexScan,
-  Mutex,
   OrderedIndex,
   readPages,
-  STATE_PAGE_BYTES,
   type StateEntry,
-  type StateIterator,
-  type StateWrite,
   splitStatePath,
   statePath,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/state-tools'
+import { asBuffer, Mutex } from '@heddle/core/plugin/utilities'
 import type { Session } from './pool.ts'
 import { type Cut, columnsOf, joinPath, type PathColumns, splitPath, upToBytes } from './schema.ts'
 

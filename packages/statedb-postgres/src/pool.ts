@@ -1,5 +1,7 @@
 import { checkServerIdentity } from 'node:tls'
-import { HeddleError, isTlsFailure, StateError, type StateServer } from '@heddle/core/plugin'
+import { StateError } from '@heddle/core/plugin/state-db'
+import { isTlsFailure, type StateServer } from '@heddle/core/plugin/state-tools'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 import pg from 'pg'
 
 const CONNECT_TIMEOUT_MS = 10_000

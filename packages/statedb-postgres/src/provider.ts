@@ -1,4 +1,5 @@
-import { type StateDB, type StateDBProvider, StateError, type StateOwner, type StateServer } from '@heddle/core/plugin'
+import { type StateDB, type StateDBProvider, StateError } from '@heddle/core/plugin/state-db'
+import type { StateOwner, StateServer } from '@heddle/core/plugin/state-tools'
 import pg from 'pg'
 import { inTransaction, Pool, type Session } from './pool.ts'
 import { createSchema, FORMAT } from './schema.ts'

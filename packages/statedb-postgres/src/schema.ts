@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { plainBytes } from '@heddle/core/model'
-import { documentOf, type StateEntry, splitStatePath } from '@heddle/core/plugin'
+import { documentOf, type StateEntry, splitStatePath } from '@heddle/core/plugin/state-tools'
 
 export const FORMAT = 1
 /** A row of a B-tree has at most 2,704 bytes, and a row of `index_entries` also holds an entry of up to 1,700. */

@@ -1,25 +1,20 @@
+import { type Height, type IndexDefinition, STATE_PAGE_BYTES, StateError, type StateWrite } from '@heddle/core/plugin/state-db'
 import {
-  asBuffer,
   type Candidates,
   type FieldCondition,
   findInIndexes,
-  type Height,
-  type IndexDefinition,
   type IndexedSource,
   type JsonQuery,
-  Mutex,
   type QueryPosition,
   RemoteStateDB,
   type RowPage,
   readPages,
-  STATE_PAGE_BYTES,
   type StateEntry,
-  StateError,
-  type StateWrite,
   statePath,
   statePathEnd,
   valueChecksum,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/state-tools'
+import { asBuffer, Mutex } from '@heddle/core/plugin/utilities'
 import { type Bind, documentFilter } from './filter.ts'
 import { Indexes } from './indexes.ts'
 import { inTransaction, type Pool, type Session } from './pool.ts'

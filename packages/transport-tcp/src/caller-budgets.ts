@@ -1,7 +1,5 @@
-import type { Lease, Metrics, Tenant } from '@heddle/core/plugin'
-import { FairPool } from '@heddle/core/plugin'
-import type { Admitted } from '@heddle/core/transport'
-import { countRefusal, nodeTenant } from '@heddle/core/transport'
+import { type Admitted, countRefusal, nodeTenant } from '@heddle/core/plugin/transport'
+import { FairPool, type Lease, type Metrics, type Tenant } from '@heddle/core/plugin/utilities'
 import type { Budget } from './inbox.ts'
 import { OPEN_REQUEST_BYTES, type TcpLimits } from './limits.ts'
 

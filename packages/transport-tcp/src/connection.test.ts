@@ -1,7 +1,7 @@
 import net from 'node:net'
 import type { ManualClock } from '@heddle/core'
 import { MemoryMetrics } from '@heddle/core'
-import { manualClock } from '@heddle/core/plugin'
+import { manualClock } from '@heddle/core/plugin/utilities'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { blackHoleProxy, pausingClock, TestNetwork } from '../test/support/tcp.fixture.ts'
 import type { TcpTransport } from './tcp-transport.ts'

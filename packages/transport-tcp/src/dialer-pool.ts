@@ -1,5 +1,4 @@
-import { TransportError } from '@heddle/core/plugin'
-import type { Admitted } from '@heddle/core/transport'
+import { type Admitted, TransportError } from '@heddle/core/plugin/transport'
 import { Dialer, type DialerDeps } from './dialer.ts'
 import type { Lane } from './frame.ts'
 import type { Link } from './link.ts'

@@ -1,5 +1,5 @@
-import { errorFamily, HeddleError } from '@heddle/core/plugin'
-import { decodeError, encodeError } from '@heddle/core/transport'
+import { decodeError, encodeError } from '@heddle/core/plugin/transport'
+import { errorFamily, HeddleError } from '@heddle/core/plugin/utilities'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {

@@ -1,8 +1,6 @@
 import type { TLSSocket } from 'node:tls'
-import type { Clock } from '@heddle/core/plugin'
-import { TransportError } from '@heddle/core/plugin'
-import type { Admission, Admitted, Claim } from '@heddle/core/transport'
-import { messageOf } from '@heddle/core/transport'
+import { type Admission, type Admitted, type Claim, TransportError } from '@heddle/core/plugin/transport'
+import { type Clock, messageOf } from '@heddle/core/plugin/utilities'
 import {
   ALPN,
   decodeHello,

@@ -1,7 +1,12 @@
-import type { Lease, Tenant } from '@heddle/core/plugin'
-import { BoundedMap, InFlightMap, TransportError } from '@heddle/core/plugin'
-import type { Admission, Admitted, Handlers } from '@heddle/core/transport'
-import { encodeError, requestScheduler } from '@heddle/core/transport'
+import {
+  type Admission,
+  type Admitted,
+  encodeError,
+  type Handlers,
+  requestScheduler,
+  TransportError,
+} from '@heddle/core/plugin/transport'
+import { BoundedMap, InFlightMap, type Lease, type Tenant } from '@heddle/core/plugin/utilities'
 import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { Flag, type Frame, FrameError, FrameType } from './frame.ts'
 import { type CompleteTransfer, type InboundRoute, Inbox } from './inbox.ts'

@@ -1,9 +1,8 @@
 import { constants } from 'node:crypto'
 import net from 'node:net'
 import tls, { type TLSSocket } from 'node:tls'
-import type { Clock } from '@heddle/core/plugin'
-import { TransportError } from '@heddle/core/plugin'
-import type { Credentials } from '@heddle/core/transport'
+import { type Credentials, TransportError } from '@heddle/core/plugin/transport'
+import type { Clock } from '@heddle/core/plugin/utilities'
 import { ALPN } from './frame.ts'
 import { FAILURE_WINDOW_MS, LINGER_MS, MAX_TRACKED_ADDRESSES, type TcpLimits } from './limits.ts'
 

@@ -1,6 +1,5 @@
 import { errorCatalog } from '@heddle/core/model'
-import type { Clock } from '@heddle/core/plugin'
-import { BoundedMap } from '@heddle/core/plugin'
+import { BoundedMap, type Clock } from '@heddle/core/plugin/utilities'
 import { MAX_TRACKED_REJECTIONS, REJECTION_LOG_INTERVAL_MS } from './limits.ts'
 
 /**

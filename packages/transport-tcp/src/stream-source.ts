@@ -1,5 +1,4 @@
-import { TransportError } from '@heddle/core/plugin'
-import { encodeError } from '@heddle/core/transport'
+import { encodeError, TransportError } from '@heddle/core/plugin/transport'
 import { Flag, FrameType } from './frame.ts'
 import { STREAM_READ_AHEAD_BYTES } from './limits.ts'
 import type { Flow, Outbox } from './outbox.ts'

@@ -1,17 +1,22 @@
 import type { TLSSocket } from 'node:tls'
 import { SerializedIdentity } from '@heddle/core/model'
-import type { Route, Transport } from '@heddle/core/plugin'
-import { FairPool, noMetrics, TransportError } from '@heddle/core/plugin'
-import type {
-  Admitted,
-  Credentials,
-  MessageHandler,
-  RemoteTransport,
-  RequestHandler,
-  StreamHandler,
-  TransportOptions,
-} from '@heddle/core/transport'
-import { Handlers, inProcessHub, messageOf, serviceKey, withLabels } from '@heddle/core/transport'
+import {
+  type Admitted,
+  type Credentials,
+  Handlers,
+  inProcessHub,
+  type MessageHandler,
+  type RemoteTransport,
+  type RequestHandler,
+  type Route,
+  type StreamHandler,
+  serviceKey,
+  type Transport,
+  TransportError,
+  type TransportOptions,
+  withLabels,
+} from '@heddle/core/plugin/transport'
+import { FairPool, messageOf, noMetrics } from '@heddle/core/plugin/utilities'
 import { CallerBudgets, tenantOf } from './caller-budgets.ts'
 import type { Dialer } from './dialer.ts'
 import { DialerPool } from './dialer-pool.ts'

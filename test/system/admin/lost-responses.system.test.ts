@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { type Container, createNetworkFromFile, type Network, OrderError, Tokens } from '@heddle/core'
-import type { Ordered } from '@heddle/core/plugin'
+import type { Ordered } from '@heddle/core/plugin/ordering-service'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Project } from './project.ts'
 

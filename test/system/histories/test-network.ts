@@ -11,7 +11,8 @@ import {
   systemClock,
   Tokens,
 } from '@heddle/core'
-import type { Clock, Environment, PluginContext, PluginKind, SignaturePool } from '@heddle/core/plugin'
+import type { PluginContext, SignaturePool } from '@heddle/core/plugin/identity'
+import type { Clock, Environment, PluginKind } from '@heddle/core/plugin/utilities'
 import { fileDisk } from '@heddle/core/testing'
 import type { Rules } from './check-chain.ts'
 import { Machine } from './machine.ts'

@@ -14,7 +14,7 @@ import {
   startNetwork,
   Tokens,
 } from '@heddle/core'
-import type { PeerChannelHost } from '@heddle/core/plugin'
+import type { PeerChannelHost } from '@heddle/core/plugin/dissemination'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
 import { freePorts } from '@heddle/testkit'
 import type { Plan } from './plan.ts'

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import process from 'node:process'
 import { BlockMetadataIndex, HeaderType, Metadata } from '@heddle/core/model'
-import { HeddleError } from '@heddle/core/plugin'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 import { configUpdate, type Orderer, type OrdererSetup, startOrderer } from './orderer.ts'
 
 /** A message from the parent. */

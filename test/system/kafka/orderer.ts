@@ -1,13 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { ChannelHeader, ConfigUpdate, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/core/model'
-import {
-  type ChannelHost,
-  type Consenter,
-  type Environment,
-  type LocalNodes,
-  type OrderingService,
-  type Plugin,
-} from '@heddle/core/plugin'
+import type { ChannelHost, Consenter, OrderingService } from '@heddle/core/plugin/ordering-service'
+import type { Environment, LocalNodes, Plugin } from '@heddle/core/plugin/utilities'
 import {
   BlockFileStore,
   computeConfigUpdate,

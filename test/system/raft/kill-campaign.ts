@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createNetworkFromFile, type Network, seededRandom } from '@heddle/core'
 import type { Block } from '@heddle/core/model'
-import type { Random } from '@heddle/core/plugin'
+import type { Random } from '@heddle/core/plugin/utilities'
 import { within } from '@heddle/testkit'
 import {
   chainOnDisk,

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
-import type { Transport } from '@heddle/core/plugin'
+import type { Transport } from '@heddle/core/plugin/transport'
 import { Broadcaster } from '@heddle/core/testing'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { CHANNEL, type ClusterPlan, type OrdererConfig } from './cluster-plan.ts'

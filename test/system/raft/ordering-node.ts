@@ -2,16 +2,10 @@ import { createPrivateKey } from 'node:crypto'
 import { join } from 'node:path'
 import { noMetrics, serializeIdentity, silentLogger, systemClock, systemRandom } from '@heddle/core'
 import { Block, EnvelopeView } from '@heddle/core/model'
-import type {
-  Disk,
-  Environment,
-  IdentityProvider,
-  Ordered,
-  OrderingService,
-  SignaturePool,
-  Submission,
-  Transport,
-} from '@heddle/core/plugin'
+import type { IdentityProvider, SignaturePool } from '@heddle/core/plugin/identity'
+import type { Ordered, OrderingService, Submission } from '@heddle/core/plugin/ordering-service'
+import type { Transport } from '@heddle/core/plugin/transport'
+import type { Disk, Environment } from '@heddle/core/plugin/utilities'
 import { BlockFileStore, fileDisk, type OrderingHost, openOrdererChannel } from '@heddle/core/testing'
 import { writeBehindDisk } from '@heddle/testkit'
 import raft from '../../../packages/consensus-raft/src/index.ts'

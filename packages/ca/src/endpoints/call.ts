@@ -1,4 +1,5 @@
-import type { Clock, Logger, PresentedCertificate } from '@heddle/core/plugin'
+import type { PresentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import type { Clock, Logger } from '@heddle/core/plugin/utilities'
 import type { Authorities, Authority } from '../authorities.ts'
 import type { CrlPublisher } from '../crl-publisher.ts'
 import { Code, Failure, forbidden, unauthenticated } from '../failure.ts'

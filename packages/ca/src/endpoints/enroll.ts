@@ -1,5 +1,10 @@
 import { isIP } from 'node:net'
-import { CaError, type CertificateContent, type CertificationRequest, readSigningRequest } from '@heddle/core/plugin'
+import {
+  CaError,
+  type CertificateContent,
+  type CertificationRequest,
+  readSigningRequest,
+} from '@heddle/core/plugin/certificate-authority'
 import type { Authority } from '../authorities.ts'
 import { Code, Failure, forbidden, unauthenticated } from '../failure.ts'
 import { MAX_ATTRIBUTES, MAX_CSR_LENGTH, MAX_HOSTS } from '../limits.ts'

@@ -1,4 +1,4 @@
-import { type PresentedCertificate, presentedCertificate } from '@heddle/core/plugin'
+import { type PresentedCertificate, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { Code, type Failure, unauthenticated } from '../failure.ts'
 import { MAX_TOKEN_LENGTH } from '../limits.ts'
 

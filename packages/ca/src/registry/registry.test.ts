@@ -1,4 +1,4 @@
-import { type Disk, seededRandom } from '@heddle/core/plugin'
+import { type Disk, seededRandom } from '@heddle/core/plugin/utilities'
 import { memoryDisk } from '@heddle/core/testing'
 import { faultyDisk } from '@heddle/testkit'
 import fc from 'fast-check'

@@ -1,5 +1,4 @@
-import type { Disk } from '@heddle/core/plugin'
-import { durableMarkPath } from '@heddle/core/plugin'
+import { type Disk, durableMarkPath } from '@heddle/core/plugin/utilities'
 import { CaServiceError } from '../errors.ts'
 import { COMPACTION_BATCH_SIZE, COMPACTION_THRESHOLD_BYTES } from '../limits.ts'
 import { Journal, MAX_FRAME_BYTES } from './journal.ts'

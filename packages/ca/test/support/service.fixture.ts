@@ -1,14 +1,7 @@
 import { request as httpsRequest } from 'node:https'
 import { CertificateAuthority, manualClock, silentLogger, systemRandom } from '@heddle/core'
-import {
-  type AuthorityHost,
-  type AuthorityServer,
-  type Clock,
-  type Disk,
-  newKeyFor,
-  noMetrics,
-  signerOfKey,
-} from '@heddle/core/plugin'
+import { type AuthorityHost, type AuthorityServer, newKeyFor, signerOfKey } from '@heddle/core/plugin/certificate-authority'
+import { type Clock, type Disk, noMetrics } from '@heddle/core/plugin/utilities'
 import { memoryDisk } from '@heddle/core/testing'
 import { createToken } from '../../src/identity/token.ts'
 import type { Options } from '../../src/options.ts'

@@ -2,7 +2,7 @@
 
 import './globals.ts'
 import { asChaincode, ChaincodeStub, RemoteLedger, thrownResponse, toResponse } from '@heddle/core/chaincode'
-import type { ChaincodeResponse, Invocation, LedgerReply, LoadedChaincode } from '@heddle/core/plugin'
+import type { ChaincodeResponse, Invocation, LedgerReply, LoadedChaincode } from '@heddle/core/plugin/chaincode-runtime'
 import type { ContractSupport } from '../program/program.ts'
 import { contractsOf, dispatcherOf, reportStack } from './contracts.ts'
 import { startedChaincode } from './fabric.ts'

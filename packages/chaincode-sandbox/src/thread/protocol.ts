@@ -1,4 +1,4 @@
-import type { ChaincodeError, Invocation, LedgerOperation, LedgerReply } from '@heddle/core/plugin'
+import type { ChaincodeError, Invocation, LedgerOperation, LedgerReply } from '@heddle/core/plugin/chaincode-runtime'
 import type { Program } from '../program/program.ts'
 
 /** The part of a load that is the same for every chaincode. The first thread of a process prepares it for the others. */

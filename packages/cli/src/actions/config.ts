@@ -1,6 +1,6 @@
 import { type LoadedPlugin, loadPlugin, type NetworkConfig, PluginError } from '@heddle/core'
 import { DEFAULTS, editorSchema, loadPlugins, resolveModule, type SchemaPlugin } from '@heddle/core/host'
-import type { PluginKind } from '@heddle/core/plugin'
+import type { PluginKind } from '@heddle/core/plugin/utilities'
 import { stringify } from 'yaml'
 import { loadNetwork } from '../network/load-network.ts'
 

@@ -7,7 +7,7 @@ import {
   type RuleView,
   type TransactionView,
 } from '@heddle/core/inspect'
-import type { Height } from '@heddle/core/plugin'
+import type { Height } from '@heddle/core/plugin/state-db'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectTo, withCommandErrors } from '../network/client.ts'
 import { type Output, printable, shownKey } from '../output.ts'

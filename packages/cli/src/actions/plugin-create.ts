@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import type { PluginKind } from '@heddle/core/plugin'
+import type { PluginKind } from '@heddle/core/plugin/utilities'
 import { CommandError } from '../errors.ts'
 import type { Output } from '../output.ts'
 import { packageFiles } from '../plugin/package-files.ts'

@@ -1,7 +1,7 @@
 import { type ChannelConfig, ConsortiumError, configEdits, type OrganizationBundle } from '@heddle/core'
 import { applicationOrganizationOf, checkBundles, formatAddress, ordererOrganizationOf } from '@heddle/core/host'
 import type { Config } from '@heddle/core/model'
-import { presentedCertificate } from '@heddle/core/plugin'
+import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { type ChannelMember, channelMembers, mspOf } from './channel-members.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { configEdits, type NetworkConfig, serializeIdentity } from '@heddle/core'
 import type { Config } from '@heddle/core/model'
-import { presentedCertificate } from '@heddle/core/plugin'
+import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { CommandError } from '../errors.ts'
 import { certificateOf } from '../network/client.ts'
 

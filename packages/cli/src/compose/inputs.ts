@@ -4,7 +4,7 @@ import { existsSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import type { NetworkConfig, PluginReference } from '@heddle/core'
 import { isLoopbackAddress, parseAddress, pluginSpecifiers, variablesIn } from '@heddle/core/host'
-import type { PluginKind } from '@heddle/core/plugin'
+import type { PluginKind } from '@heddle/core/plugin/utilities'
 import { isPlugin, PRIVATE_FOLDER, type Project } from './project.ts'
 
 /** The options in which Heddle's plugins take the path of a file or an MSP folder. */

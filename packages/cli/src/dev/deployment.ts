@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { Network, SettingChange } from '@heddle/core'
-import { Mutex } from '@heddle/core/plugin'
+import { Mutex } from '@heddle/core/plugin/utilities'
 import { releasePorts } from './inspect-ports.ts'
 import type { InspectSetup } from './inspect-preload.ts'
 import type { ChaincodeProject } from './project.ts'

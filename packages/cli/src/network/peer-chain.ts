@@ -1,6 +1,6 @@
 import { Block } from '@heddle/core'
 import { BlockchainInfo, ChannelQueryResponse } from '@heddle/core/model'
-import type { ChannelNode } from '@heddle/core/plugin'
+import type { ChannelNode } from '@heddle/core/plugin/service'
 import { CommandError } from '../errors.ts'
 import { type Chain, deliverError } from './chain.ts'
 import type { NetworkClient } from './client.ts'

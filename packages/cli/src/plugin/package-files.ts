@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { PluginKind } from '@heddle/core/plugin'
+import type { PluginKind } from '@heddle/core/plugin/utilities'
 import { CLI_FOLDER, CLI_MANIFEST, specifierOf } from './heddle-packages.ts'
 import { TEMPLATES } from './templates.ts'
 

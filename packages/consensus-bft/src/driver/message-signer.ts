@@ -1,5 +1,12 @@
 import { EnvelopeView } from '@heddle/core/model'
-import { asBuffer, type BlockDraft, type Batch as HostBatch, OrderError, type QuorumSupport, type Tip } from '@heddle/core/plugin'
+import {
+  type BlockDraft,
+  type Batch as HostBatch,
+  OrderError,
+  type QuorumSupport,
+  type Tip,
+} from '@heddle/core/plugin/ordering-service'
+import { asBuffer } from '@heddle/core/plugin/utilities'
 import type { Batch, Certificate, Message, Value } from '../core/types.ts'
 import { consenterMetadata } from '../messages/block-metadata.ts'
 import { prepareStatement, roundChangeStatement } from '../messages/codec.ts'

@@ -1,4 +1,4 @@
-import type { Counter, Gauge, Histogram, Metrics } from '@heddle/core/plugin'
+import type { Counter, Gauge, Histogram, Metrics } from '@heddle/core/plugin/utilities'
 
 /** The BFT metrics of one channel on one node. */
 export class BftMetrics {

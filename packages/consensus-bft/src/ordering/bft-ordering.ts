@@ -1,22 +1,16 @@
 import type { Block } from '@heddle/core/model'
 import {
-  asBuffer,
-  type BatchingOptions,
   type ChannelHost,
-  type Clock,
-  claimEpochFolder,
-  findConsenter,
-  type Logger,
   OrderError,
   type Ordered,
   type OrderingConfig,
   type OrderingService,
   type Recovery,
-  realClock,
   type Submission,
-  type Timer,
   type Tip,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/ordering-service'
+import { type BatchingOptions, claimEpochFolder, findConsenter } from '@heddle/core/plugin/ordering-tools'
+import { asBuffer, type Clock, type Logger, realClock, type Timer } from '@heddle/core/plugin/utilities'
 import type { Equivocation, VoteRecord } from '../core/types.ts'
 import { Replica, type ReplicaEvents } from '../driver/replica.ts'
 import { VOTES_FOLDER, VoteLog } from '../driver/vote-log.ts'

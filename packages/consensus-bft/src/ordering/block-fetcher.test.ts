@@ -1,4 +1,5 @@
-import { type ChannelHost, silentLogger } from '@heddle/core/plugin'
+import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
+import { silentLogger } from '@heddle/core/plugin/utilities'
 import { manualClock } from '@heddle/core/testing'
 import { expect, it } from 'vitest'
 import { DIRECT_FETCH_AFTER_MS } from '../limits.ts'

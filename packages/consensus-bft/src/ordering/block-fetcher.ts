@@ -1,4 +1,5 @@
-import { BoundedMap, backoffDelay, type ChannelHost, type Clock, type Logger } from '@heddle/core/plugin'
+import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
+import { BoundedMap, backoffDelay, type Clock, type Logger } from '@heddle/core/plugin/utilities'
 import {
   DIRECT_FETCH_AFTER_MS,
   FALSE_CLAIM_INITIAL_BACKOFF_MS,

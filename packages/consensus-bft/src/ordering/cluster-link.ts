@@ -1,4 +1,6 @@
-import { type ChannelHost, findConsenter, type Logger, MAX_CONFIG_SIZE_FACTOR } from '@heddle/core/plugin'
+import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
+import { findConsenter, MAX_CONFIG_SIZE_FACTOR } from '@heddle/core/plugin/ordering-tools'
+import type { Logger } from '@heddle/core/plugin/utilities'
 import { MAX_HEIGHTS_AHEAD } from '../core/limits.ts'
 import type { Batch } from '../core/types.ts'
 import type { Replica } from '../driver/replica.ts'

@@ -1,15 +1,7 @@
 import { type Block, type EnvelopeView, HeaderType } from '@heddle/core/model'
-import {
-  type ChannelHost,
-  type Clock,
-  type InFlightHandle,
-  InFlightMap,
-  InFlightSet,
-  OrderError,
-  type Ordered,
-  replayKey,
-  type Submission,
-} from '@heddle/core/plugin'
+import { type ChannelHost, OrderError, type Ordered, type Submission } from '@heddle/core/plugin/ordering-service'
+import { replayKey } from '@heddle/core/plugin/ordering-tools'
+import { type Clock, type InFlightHandle, InFlightMap, InFlightSet } from '@heddle/core/plugin/utilities'
 import type { ViewedBatch } from '../driver/message-signer.ts'
 
 /** A valid envelope that is not in the chain yet. */

@@ -1,5 +1,5 @@
 import { ChannelHeader, ConfigEnvelope, Envelope, EnvelopeView, HeaderType, Payload } from '@heddle/core/model'
-import { type ChannelHost, OrderError } from '@heddle/core/plugin'
+import { type ChannelHost, OrderError } from '@heddle/core/plugin/ordering-service'
 import { manualClock } from '@heddle/core/testing'
 import { expect, it } from 'vitest'
 import { CONFIG_REST_FACTOR, MAX_CONFIG_REST_MS } from '../limits.ts'

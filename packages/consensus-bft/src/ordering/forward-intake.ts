@@ -1,5 +1,7 @@
 import { EnvelopeView } from '@heddle/core/model'
-import { type ChannelHost, type Clock, KeyedMutex, OrderError, replayKey, sleep } from '@heddle/core/plugin'
+import { type ChannelHost, OrderError } from '@heddle/core/plugin/ordering-service'
+import { replayKey } from '@heddle/core/plugin/ordering-tools'
+import { type Clock, KeyedMutex, sleep } from '@heddle/core/plugin/utilities'
 import { CONFIG_REST_FACTOR, FORWARDED_BYTES, FORWARDED_ENVELOPES, MAX_CONFIG_REST_MS } from '../limits.ts'
 import { type EnvelopePool, isConfig } from './envelope-pool.ts'
 

@@ -1,4 +1,6 @@
-import { type BatchingOptions, BatchPacer, type ChannelHost, type Clock } from '@heddle/core/plugin'
+import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
+import { type BatchingOptions, BatchPacer } from '@heddle/core/plugin/ordering-tools'
+import type { Clock } from '@heddle/core/plugin/utilities'
 import type { Replica } from '../driver/replica.ts'
 import { MAX_PENDING_BLOCKS } from '../limits.ts'
 import type { BftMetrics } from './bft-metrics.ts'

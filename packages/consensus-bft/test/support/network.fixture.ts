@@ -1,6 +1,7 @@
 import { createNetwork, type Network } from '@heddle/core'
 import { EnvelopeView } from '@heddle/core/model'
-import { type ChannelHost, definePlugin, type Logger, type OrderingService, silentLogger } from '@heddle/core/plugin'
+import { type ChannelHost, definePlugin, type OrderingService } from '@heddle/core/plugin/ordering-service'
+import { type Logger, silentLogger } from '@heddle/core/plugin/utilities'
 import { MemoryMetrics } from '@heddle/core/testing'
 import { plainEnvelope, until } from '@heddle/testkit'
 import bft, { type BftOptions } from '../../src/index.ts'

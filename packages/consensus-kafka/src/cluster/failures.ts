@@ -1,4 +1,4 @@
-import { LogError } from '@heddle/core/plugin'
+import { LogError } from '@heddle/core/plugin/ordering'
 import { protocolErrors, protocolErrorsCodesById } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import type { Settings } from './settings.ts'

@@ -1,4 +1,5 @@
-import { type LogChannel, LogError, type LogRecord, type OrderedLog, type Position, sleep, type Timer } from '@heddle/core/plugin'
+import { type LogChannel, LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/core/plugin/ordering'
+import { sleep, type Timer } from '@heddle/core/plugin/utilities'
 import { listOffsetsV7 } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import type { BrokerConnection } from './broker-connection.ts'

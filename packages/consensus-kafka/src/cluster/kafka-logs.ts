@@ -1,4 +1,5 @@
-import { type LogChannel, type OrderedLog, type OrderedLogProvider, type PluginContext, realClock } from '@heddle/core/plugin'
+import type { LogChannel, OrderedLog, OrderedLogProvider, PluginContext } from '@heddle/core/plugin/ordering'
+import { realClock } from '@heddle/core/plugin/utilities'
 import type { KafkaOptions } from '../options.ts'
 import { Cluster } from './cluster.ts'
 import { KafkaLog } from './kafka-log.ts'

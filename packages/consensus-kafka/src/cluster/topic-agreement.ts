@@ -1,4 +1,6 @@
-import { type Clock, type Position, sleep, type Transport } from '@heddle/core/plugin'
+import type { Position } from '@heddle/core/plugin/ordering'
+import type { Transport } from '@heddle/core/plugin/transport'
+import { type Clock, sleep } from '@heddle/core/plugin/utilities'
 import { KafkaError } from '../errors.ts'
 import { QUERY_RETRY_DELAY_MS, QUERY_TIMEOUT_MS } from './limits.ts'
 

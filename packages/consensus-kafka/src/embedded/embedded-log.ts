@@ -1,4 +1,5 @@
-import { type Disk, type Environment, LogError, type LogRecord, type Position, SEGMENT_HEADER_BYTES } from '@heddle/core/plugin'
+import { LogError, type LogRecord, type Position } from '@heddle/core/plugin/ordering'
+import { type Disk, type Environment, SEGMENT_HEADER_BYTES } from '@heddle/core/plugin/utilities'
 import { encodeFrame, FRAME_HEADER_BYTES, positionOf, readPosition } from './frame.ts'
 import { createFile, endOf, type LogFile, openFiles, readRecords } from './log-file.ts'
 

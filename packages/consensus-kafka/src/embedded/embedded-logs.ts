@@ -1,16 +1,13 @@
 import {
-  type Disk,
-  type Environment,
-  type LocalNodes,
   type LogChannel,
   LogError,
   type LogRecord,
-  Mutex,
   type OrderedLog,
   type OrderedLogProvider,
   type PluginContext,
   type Position,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/ordering'
+import { type Disk, type Environment, type LocalNodes, Mutex } from '@heddle/core/plugin/utilities'
 import { KafkaError } from '../errors.ts'
 import { EmbeddedLog, type EmbeddedLogLimits } from './embedded-log.ts'
 

@@ -1,14 +1,13 @@
 import { crc32 } from 'node:zlib'
+import { LogError, type LogRecord } from '@heddle/core/plugin/ordering'
 import {
   asBuffer,
   type Frame,
   type FrameHeader,
   type FrameLayout,
-  LogError,
-  type LogRecord,
   type SegmentFormat,
   type SegmentHeader,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/utilities'
 import { KafkaError } from '../errors.ts'
 
 /*

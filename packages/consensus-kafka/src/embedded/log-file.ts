@@ -1,9 +1,8 @@
+import { LogError, type LogRecord } from '@heddle/core/plugin/ordering'
 import {
   createSegmentFile,
   type Disk,
-  LogError,
   type Logger,
-  type LogRecord,
   openSegmentFile,
   type Random,
   readFrame,
@@ -11,7 +10,7 @@ import {
   SEGMENT_HEADER_BYTES,
   type SegmentFile,
   scanFrames,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/utilities'
 import { decodeRecords, LOG_FILE_FORMAT, logFrames } from './frame.ts'
 
 const FILE_NAME = /^log-(\d{15})$/

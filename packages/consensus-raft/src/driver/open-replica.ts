@@ -1,5 +1,6 @@
 import { sha256 } from '@heddle/core/model'
-import { type OrdererChannelInfo, type OrdererCluster, uniqueNumber } from '@heddle/core/plugin'
+import type { OrdererChannelInfo, OrdererCluster } from '@heddle/core/plugin/ordering-service'
+import { uniqueNumber } from '@heddle/core/plugin/ordering-tools'
 import { RaftCore } from '../core/raft-core.ts'
 import type { Restored, Snapshot } from '../core/types.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'

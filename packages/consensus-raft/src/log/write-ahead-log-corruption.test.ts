@@ -1,7 +1,7 @@
 import { cp, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Disk, durableMarkPath, seededRandom, silentLogger } from '@heddle/core/plugin'
+import { type Disk, durableMarkPath, seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
 import { fileDisk } from '@heddle/core/testing'
 import { type FaultyDisk, faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'

@@ -1,4 +1,4 @@
-import { type Disk, seededRandom } from '@heddle/core/plugin'
+import { type Disk, seededRandom } from '@heddle/core/plugin/utilities'
 import { faultyDisk } from '@heddle/testkit'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

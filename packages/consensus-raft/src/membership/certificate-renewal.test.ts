@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createNetwork, defineChaincode, type Network, systemClock } from '@heddle/core'
 import { readMspFolder } from '@heddle/core/host'
 import { SerializedIdentity } from '@heddle/core/model'
-import { definePlugin, presentedCertificate } from '@heddle/core/plugin'
+import { definePlugin, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import raft from '../index.ts'
 

@@ -1,5 +1,7 @@
 import { EtcdRaftBlockMetadata, type EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/core/model'
-import { OrderError, type OrderingConfig, presentedCertificate, readEtcdraftMetadata, type Tip } from '@heddle/core/plugin'
+import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import { OrderError, type OrderingConfig, type Tip } from '@heddle/core/plugin/ordering-service'
+import { readEtcdraftMetadata } from '@heddle/core/plugin/ordering-tools'
 import type { ConsenterIds } from '../ordering/entry-payload.ts'
 
 /** The id of a consenter that the configuration still lists, but that a recovery has declared lost. It does not participate. */

@@ -1,5 +1,6 @@
 import { type Config, ConsensusType, EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/core/model'
-import { addBlockSigners, type GenesisNode, OrderError, setConsensusMetadata } from '@heddle/core/plugin'
+import { type GenesisNode, OrderError } from '@heddle/core/plugin/ordering'
+import { addBlockSigners, setConsensusMetadata } from '@heddle/core/plugin/ordering-tools'
 import { certificateKey } from './consenters.ts'
 
 /** The port used when a node has no address, as in Fabric's tools. */

@@ -1,4 +1,5 @@
-import { BoundedMap, type OrdererCluster } from '@heddle/core/plugin'
+import type { OrdererCluster } from '@heddle/core/plugin/ordering-service'
+import { BoundedMap } from '@heddle/core/plugin/utilities'
 import { MAX_CACHED_CERTIFICATES } from '../limits.ts'
 import { type ConsenterSet, certificateOf } from './consenters.ts'
 

@@ -1,5 +1,6 @@
 import type { EtcdRaftConfigMetadata } from '@heddle/core/model'
-import { OrderError, type OrderingConfig, parseDuration } from '@heddle/core/plugin'
+import { OrderError, type OrderingConfig } from '@heddle/core/plugin/ordering-service'
+import { parseDuration } from '@heddle/core/plugin/ordering-tools'
 import { certificateKey, metadataOf } from './consenters.ts'
 import { assertOneChange } from './membership-change.ts'
 

@@ -1,4 +1,5 @@
-import { ByteReader, ByteWriter, MalformedError, type PipelineMessage, pipelineMessages } from '@heddle/core/plugin'
+import { type PipelineMessage, pipelineMessages } from '@heddle/core/plugin/ordering-tools'
+import { ByteReader, ByteWriter, MalformedError } from '@heddle/core/plugin/utilities'
 import type { Message } from '../core/types.ts'
 import { readRaftMessage, sizeOfMessage, writeRaftMessage } from './raft-message.ts'
 import { type Excluded, readStateReport, type StateReport, type StateRequest, writeStateReport } from './recovery-message.ts'

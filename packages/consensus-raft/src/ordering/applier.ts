@@ -1,4 +1,5 @@
-import type { Decision, LeaderPipeline, Tip } from '@heddle/core/plugin'
+import type { Decision, Tip } from '@heddle/core/plugin/ordering-service'
+import type { LeaderPipeline } from '@heddle/core/plugin/ordering-tools'
 import type { Entry } from '../core/types.ts'
 import { blockMetadata } from '../membership/consenters.ts'
 import { type ConsenterIds, decodeBatch, decodeConfig } from './entry-payload.ts'

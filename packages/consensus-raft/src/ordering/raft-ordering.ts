@@ -1,15 +1,6 @@
-import type {
-  ChannelHost,
-  ConfigSubmission,
-  LeaderDriver,
-  LeaderPipeline,
-  Logger,
-  OrderingConfig,
-  PipelineMessage,
-  Proposal,
-  Recovery,
-  Tip,
-} from '@heddle/core/plugin'
+import type { ChannelHost, ConfigSubmission, OrderingConfig, Recovery, Tip } from '@heddle/core/plugin/ordering-service'
+import type { LeaderDriver, LeaderPipeline, PipelineMessage, Proposal } from '@heddle/core/plugin/ordering-tools'
+import type { Logger } from '@heddle/core/plugin/utilities'
 import type { RaftCore } from '../core/raft-core.ts'
 import type { RoleState } from '../core/types.ts'
 import { type LogExtent, openReplica } from '../driver/open-replica.ts'

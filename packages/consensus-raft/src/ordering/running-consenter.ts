@@ -1,4 +1,6 @@
-import { type LeaderPipeline, type Logger, OrderError, type Tip } from '@heddle/core/plugin'
+import { OrderError, type Tip } from '@heddle/core/plugin/ordering-service'
+import type { LeaderPipeline } from '@heddle/core/plugin/ordering-tools'
+import type { Logger } from '@heddle/core/plugin/utilities'
 import { allMembers } from '../core/membership.ts'
 import type { RaftCore } from '../core/raft-core.ts'
 import type { DropReason, Entry, Message, RoleState, Snapshot } from '../core/types.ts'

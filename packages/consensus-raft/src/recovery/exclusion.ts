@@ -1,7 +1,7 @@
 // A consenter that was declared lost may come back with its disk. Together with other such consenters it could elect a leader and fork the
 // chain, so it must learn of the recovery first: from any survivor that it contacts, or from the newest block of a peer.
 
-import { type ChannelHost, OrderError } from '@heddle/core/plugin'
+import { type ChannelHost, OrderError } from '@heddle/core/plugin/ordering-service'
 import { EXCLUDED, readBlockMetadata } from '../membership/consenters.ts'
 
 /** Returns whether a peer has a block from after a recovery that retired this id. */

@@ -1,4 +1,6 @@
-import { type BlockFollower, type ChannelHost, type Logger, type Recovery, sleep, uniqueNumber } from '@heddle/core/plugin'
+import type { ChannelHost, Recovery } from '@heddle/core/plugin/ordering-service'
+import { type BlockFollower, uniqueNumber } from '@heddle/core/plugin/ordering-tools'
+import { type Logger, sleep } from '@heddle/core/plugin/utilities'
 import { RECOVERY_WARNING_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
 import { blockMetadata, type Consenter, type ConsenterSet, EXCLUDED, readBlockMetadata } from '../membership/consenters.ts'

@@ -95,26 +95,6 @@ export function shapeProblem(key: Key, component: unknown, isService: boolean): 
   return promise === undefined ? undefined : `has no promise '${promise}'`
 }
 
-/**
- * Returns an object with the members of `outer`, and those of `inner` for the rest. The methods of a class instance keep their own
- * `this`, so both objects can have private fields. In the methods of a plain `outer`, `this` also has the forwarded members.
- */
-export function overlay<T extends object>(inner: T, outer: object): T {
-  const isPlain = Object.getPrototypeOf(outer) === Object.prototype
-  const ownerOf = (name: PropertyKey): object => (name in outer && !(name in Object.prototype) ? outer : inner)
-  // The target is empty because a proxy must not contradict a frozen target.
-  return new Proxy(Object.create(null), {
-    has: (_, name) => name in outer || name in inner,
-    getPrototypeOf: () => Object.getPrototypeOf(inner),
-    set: (_, name, value) => Reflect.set(ownerOf(name), name, value),
-    get(_, name, combined) {
-      const owner = ownerOf(name)
-      const value = Reflect.get(owner, name)
-      return typeof value === 'function' ? value.bind(isPlain && owner === outer ? combined : owner) : value
-    },
-  })
-}
-
 /** Returns what is wrong with the result of a wrapper; undefined if it can be used. */
 export function wrapperProblem(key: Key, inner: object, changes: unknown): string | undefined {
   if (typeof changes !== 'object' || changes === null)

@@ -7,10 +7,11 @@ import { HeddleError, messageOf } from '../model/errors.ts'
 import type { Awaitable, Lifecycle } from '../ports/lifecycle.ts'
 import { ContainerError, NetworkError, PluginError } from '../ports/network-errors.ts'
 import type { Token } from '../ports/tokens.ts'
+import { wrapPort } from '../ports/wrap-port.ts'
 import type { ComponentSource, Container, InjectableClass, Resolver, ScopeKind } from './container.ts'
 import { guardPort } from './plugins/plugin-faults.ts'
 import type { Key, Provider } from './provider.ts'
-import { overlay, ScopeOverrides, shapeProblem, wrapperProblem } from './scope-overrides.ts'
+import { ScopeOverrides, shapeProblem, wrapperProblem } from './scope-overrides.ts'
 import { rulesOf, Tokens } from './tokens.ts'
 
 /**
@@ -174,7 +175,7 @@ export class Scope {
         const run = () => this.runOverride(path, () => wrap(component as never, this.resolver(path)))
         return andThen(andThen(this.createAll(dependencies, path), run), (changes) => {
           this.check(path, () => wrapperProblem(key, component as object, changes))
-          component = this.checked(path, overlay(component as object, changes as object))
+          component = this.checked(path, wrapPort(component as object, changes as object))
         })
       })
       const started = andThen(wrapped, () => {
@@ -347,7 +348,7 @@ export class Scope {
     const isOverridden = this.overrides.registrations.has(key) || this.overrides.wrappers.has(key)
     if (!isOverridden || rulesOf(key)?.methods.includes('start') !== true) return component
     const startable = component as Lifecycle
-    return overlay(startable, { start: async () => this.runOverride(path, () => startable.start()) })
+    return wrapPort(startable, { start: async () => void (await this.runOverride(path, () => startable.start())) })
   }
 
   private overrideError(path: readonly Key[], problem: string, cause?: unknown): PluginError {

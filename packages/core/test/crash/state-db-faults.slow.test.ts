@@ -1,5 +1,5 @@
 import { createNetwork, defineChaincode, definePlugin } from '@heddle/core'
-import { type StateDB, StateError } from '@heddle/core/plugin'
+import { type StateDB, StateError } from '@heddle/core/plugin/state-db'
 import { expect, it, onTestFinished } from 'vitest'
 import { MemoryStateDB } from '../../src/adapters/state-db/memory/memory-state-db.ts'
 

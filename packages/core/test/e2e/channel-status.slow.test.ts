@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, type Network, type NetworkOptions, Tokens } from '@heddle/core'
 import { recoverChannel } from '@heddle/core/host'
-import { StateError } from '@heddle/core/plugin'
+import { StateError } from '@heddle/core/plugin/state-db'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { asset } from '../support/network/asset.fixture.ts'
 

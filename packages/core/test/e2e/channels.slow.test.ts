@@ -1,5 +1,5 @@
 import { connect, createNetwork, defineChaincode, type Network } from '@heddle/core'
-import { definePlugin } from '@heddle/core/plugin'
+import { definePlugin } from '@heddle/core/plugin/state-db'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { memoryStateDb } from '../../src/adapters/state-db/memory/plugin.ts'
 import { asset, text } from '../support/network/asset.fixture.ts'

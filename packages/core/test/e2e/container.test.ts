@@ -11,7 +11,8 @@ import {
   type Token,
   Tokens,
 } from '@heddle/core'
-import type { Clock, StateDB } from '@heddle/core/plugin'
+import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { Clock } from '@heddle/core/plugin/utilities'
 import { delay, injectAll, singleton } from 'tsyringe'
 import { describe, expect, expectTypeOf, it } from 'vitest'
 import { MemoryStateDB } from '../../src/adapters/state-db/memory/memory-state-db.ts'

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { solo } from '@heddle/consensus-solo'
 import { createNetwork, loadConfigFile, startNetwork } from '@heddle/core'
-import { definePlugin } from '@heddle/core/plugin'
+import { definePlugin } from '@heddle/core/plugin/ordering'
 import { expect, it, onTestFinished, vi } from 'vitest'
 
 function temporaryFolder(): string {

@@ -10,7 +10,7 @@ import {
   CommitChaincodeDefinitionArgs,
   InstallChaincodeArgs,
 } from '@heddle/core/model'
-import type { Logger } from '@heddle/core/plugin'
+import type { Logger } from '@heddle/core/plugin/utilities'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { chaincodePackage } from '../support/lifecycle/packages/package.fixture.ts'
 import { text } from '../support/network/asset.fixture.ts'

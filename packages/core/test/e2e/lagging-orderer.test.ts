@@ -1,5 +1,5 @@
 import { createNetwork, definePlugin, type Network, seededRandom } from '@heddle/core'
-import { type OrderedLogProvider, orderingFromLog } from '@heddle/core/plugin'
+import { type OrderedLogProvider, orderingFromLog } from '@heddle/core/plugin/ordering'
 import { MemoryLogs } from '@heddle/testkit'
 import { expect, it } from 'vitest'
 import { asset } from '../support/network/asset.fixture.ts'

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, defineChaincode, type Network } from '@heddle/core'
-import { definePlugin, type LeaderHost, type LeaderProtocol, orderingFromLeader } from '@heddle/core/plugin'
+import { definePlugin, type LeaderHost, type LeaderProtocol, orderingFromLeader } from '@heddle/core/plugin/ordering'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 const ORDERER = 'orderer0.orderer'

@@ -2,7 +2,7 @@ import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Block, createNetwork, type Network, type NetworkOptions, type Peer, Tokens, verifyFolder } from '@heddle/core'
 import { openSnapshotFolder } from '@heddle/core/host'
-import { definePlugin } from '@heddle/core/plugin'
+import { definePlugin } from '@heddle/core/plugin/service'
 import { describe, expect, it, vi } from 'vitest'
 import { asset, text } from '../support/network/asset.fixture.ts'
 import {

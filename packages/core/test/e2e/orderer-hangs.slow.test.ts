@@ -1,5 +1,5 @@
 import { createNetwork, manualClock } from '@heddle/core'
-import { definePlugin, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/core/plugin'
+import { definePlugin, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/core/plugin/ordering'
 import { expect, it, vi } from 'vitest'
 import { CONFIG_UPDATE_TIMEOUT_MS } from '../../src/admin/limits.ts'
 

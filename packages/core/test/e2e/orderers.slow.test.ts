@@ -3,7 +3,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, definePlugin, type Network, seededRandom } from '@heddle/core'
 import { EnvelopeView } from '@heddle/core/model'
-import { type Consenter, type LogChannel, OrderError, type OrderedLogProvider, orderingFromLog } from '@heddle/core/plugin'
+import {
+  type Consenter,
+  type LogChannel,
+  OrderError,
+  type OrderedLogProvider,
+  orderingFromLog,
+} from '@heddle/core/plugin/ordering'
 import { MemoryLogs } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'

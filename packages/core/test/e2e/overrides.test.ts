@@ -1,5 +1,5 @@
 import { type Container, createNetwork, manualClock, type Resolver, systemClock, Tokens } from '@heddle/core'
-import type { StateDBProvider } from '@heddle/core/plugin'
+import type { StateDBProvider } from '@heddle/core/plugin/state-db'
 import { describe, expect, it } from 'vitest'
 import { MemoryStateDB } from '../../src/adapters/state-db/memory/memory-state-db.ts'
 import { asset, BOTH } from '../support/network/asset.fixture.ts'

@@ -1,6 +1,6 @@
 import { createNetwork, definePlugin, type Network } from '@heddle/core'
 import { Block } from '@heddle/core/model'
-import type { Dissemination, PeerChannelHost } from '@heddle/core/plugin'
+import type { Dissemination, PeerChannelHost } from '@heddle/core/plugin/dissemination'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
 

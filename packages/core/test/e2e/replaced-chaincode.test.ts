@@ -1,5 +1,5 @@
 import { createNetwork, defineChaincode, definePlugin, manualClock } from '@heddle/core'
-import { silentLogger } from '@heddle/core/plugin'
+import { silentLogger } from '@heddle/core/plugin/utilities'
 import { expect, it } from 'vitest'
 import { memoryStateDb } from '../../src/adapters/state-db/memory/plugin.ts'
 import { componentsOf } from '../support/network-components.ts'

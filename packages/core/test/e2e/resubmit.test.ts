@@ -1,5 +1,5 @@
 import { createNetwork, definePlugin, type Network, seededRandom } from '@heddle/core'
-import { type Consenter, OrderError, orderingFromLog } from '@heddle/core/plugin'
+import { type Consenter, OrderError, orderingFromLog } from '@heddle/core/plugin/ordering'
 import { MemoryLogs } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, defineChaincode, type NetworkOptions, Tokens } from '@heddle/core'
-import { signerOfKey } from '@heddle/core/plugin'
+import { signerOfKey } from '@heddle/core/plugin/certificate-authority'
 import { expect, it, onTestFinished } from 'vitest'
 
 it('runs a peer without a key file only if its Signer is overridden', async () => {

@@ -11,7 +11,7 @@ import {
   SubmitError,
 } from '@heddle/core'
 import { CommitStatusRequest, PreparedTransaction, SignedCommitStatusRequest } from '@heddle/core/model'
-import type { Consenter } from '@heddle/core/plugin'
+import type { Consenter } from '@heddle/core/plugin/ordering'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { asset, text } from '../support/network/asset.fixture.ts'
 

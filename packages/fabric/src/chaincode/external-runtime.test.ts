@@ -12,15 +12,8 @@ import {
   WriteBatchState,
   WriteRecordType,
 } from '@heddle/core/model'
-import {
-  ChaincodeError,
-  type ChaincodeInstance,
-  type Invocation,
-  type LedgerAccess,
-  manualClock,
-  seededRandom,
-  silentLogger,
-} from '@heddle/core/plugin'
+import { ChaincodeError, type ChaincodeInstance, type Invocation, type LedgerAccess } from '@heddle/core/plugin/chaincode-runtime'
+import { manualClock, seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type ScriptedConnection, ScriptedServer } from '../../test/support/chaincode/scripted-chaincode.fixture.ts'
 import { ExternalRuntime, type ExternalRuntimeOptions } from './external-runtime.ts'

@@ -1,5 +1,6 @@
 import { ChaincodeID, ChaincodeMessage, Response, ChaincodeMessageType as Type } from '@heddle/core/model'
-import { type ChaincodeInstance, type LedgerAccess, manualClock, seededRandom, silentLogger } from '@heddle/core/plugin'
+import type { ChaincodeInstance, LedgerAccess } from '@heddle/core/plugin/chaincode-runtime'
+import { manualClock, seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { invocation } from '../../../testkit/src/chaincode-runtime-conformance/harness.ts'
 import { GrpcClientStream } from '../grpc/client-stream.ts'

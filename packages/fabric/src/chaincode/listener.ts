@@ -1,5 +1,6 @@
 import { isLoopbackAddress, parseAddress } from '@heddle/core/host'
-import { ChaincodeError, ChaincodeHandler, type ChaincodeListener, type Clock, type Logger } from '@heddle/core/plugin'
+import { ChaincodeError, ChaincodeHandler, type ChaincodeListener } from '@heddle/core/plugin/chaincode-runtime'
+import type { Clock, Logger } from '@heddle/core/plugin/utilities'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
 import { GrpcServer } from '../grpc/server.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'

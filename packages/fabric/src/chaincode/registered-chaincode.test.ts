@@ -1,5 +1,5 @@
-import type { ChaincodeHandler } from '@heddle/core/plugin'
-import { ChaincodeError, type Invocation, type LedgerAccess, manualClock } from '@heddle/core/plugin'
+import { ChaincodeError, type ChaincodeHandler, type Invocation, type LedgerAccess } from '@heddle/core/plugin/chaincode-runtime'
+import { manualClock } from '@heddle/core/plugin/utilities'
 import { expect, it } from 'vitest'
 import { RegisteredChaincode } from './registered-chaincode.ts'
 

@@ -3,11 +3,10 @@ import {
   type ChaincodeHandler,
   type ChaincodeInstance,
   type ChaincodeResponse,
-  type Clock,
   type Invocation,
   type LedgerAccess,
-  type Timer,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/chaincode-runtime'
+import type { Clock, Timer } from '@heddle/core/plugin/utilities'
 
 /** The view that a listener or server connection has of a chaincode. */
 export interface HandlerOwner {

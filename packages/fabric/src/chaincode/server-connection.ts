@@ -1,14 +1,5 @@
-import {
-  backoffDelay,
-  type ChaincodeConnection,
-  ChaincodeError,
-  ChaincodeHandler,
-  type Clock,
-  type Logger,
-  type Random,
-  type Timer,
-  withJitter,
-} from '@heddle/core/plugin'
+import { type ChaincodeConnection, ChaincodeError, ChaincodeHandler } from '@heddle/core/plugin/chaincode-runtime'
+import { backoffDelay, type Clock, type Logger, type Random, type Timer, withJitter } from '@heddle/core/plugin/utilities'
 import { GrpcClientStream } from '../grpc/client-stream.ts'
 import { type GrpcStatus, Status } from '../grpc/status.ts'
 import { type ChaincodeLimits, INITIAL_BACKOFF_MS, KEEPALIVE_TIMEOUT_MS, MAX_BACKOFF_MS } from './limits.ts'

@@ -14,7 +14,7 @@ import {
   SignedDiscoveryRequest,
   sha256,
 } from '@heddle/core/model'
-import { FairPool, type Tenant } from '@heddle/core/plugin'
+import { FairPool, type Tenant } from '@heddle/core/plugin/utilities'
 import type { Call, Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from '../services/decoding.ts'

@@ -1,4 +1,4 @@
-import { FairPool, type Lease, type Tenant } from '@heddle/core/plugin'
+import { FairPool, type Lease, type Tenant } from '@heddle/core/plugin/utilities'
 
 /** The sender of a call. */
 export interface Caller {

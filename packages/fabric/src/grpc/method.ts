@@ -1,4 +1,4 @@
-import type { Tenant } from '@heddle/core/plugin'
+import type { Tenant } from '@heddle/core/plugin/utilities'
 
 /** A call, as seen by its handler. */
 export interface Call {

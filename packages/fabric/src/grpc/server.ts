@@ -11,7 +11,7 @@ import {
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { countRefusal, requestScheduler } from '@heddle/core/host'
-import { anonymous, FairPool, type InFlightHandle, InFlightSet, type Logger, type Metrics } from '@heddle/core/plugin'
+import { anonymous, FairPool, type InFlightHandle, InFlightSet, type Logger, type Metrics } from '@heddle/core/plugin/utilities'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { type Caller, CallerPools, CallLimiter } from './call-limiter.ts'

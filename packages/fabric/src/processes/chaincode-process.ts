@@ -1,6 +1,7 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import process from 'node:process'
-import { ChaincodeError, type ChaincodeHandler, type Clock, type Logger } from '@heddle/core/plugin'
+import { ChaincodeError, type ChaincodeHandler } from '@heddle/core/plugin/chaincode-runtime'
+import type { Clock, Logger } from '@heddle/core/plugin/utilities'
 import { DEFAULT_CHAINCODE_LIMITS as LIMITS } from '../chaincode/limits.ts'
 import { RegistrationListener } from '../chaincode/listener.ts'
 import type { HandlerOwner, RegisteredChaincode } from '../chaincode/registered-chaincode.ts'

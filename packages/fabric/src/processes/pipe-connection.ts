@@ -1,5 +1,6 @@
 import type { Duplex } from 'node:stream'
-import { ChaincodeError, ChaincodeHandler, type Clock } from '@heddle/core/plugin'
+import { ChaincodeError, ChaincodeHandler } from '@heddle/core/plugin/chaincode-runtime'
+import type { Clock } from '@heddle/core/plugin/utilities'
 import type { ChaincodeLimits } from '../chaincode/limits.ts'
 import type { HandlerOwner } from '../chaincode/registered-chaincode.ts'
 import { FrameReader, writeFrame } from '../grpc/frame-reader.ts'

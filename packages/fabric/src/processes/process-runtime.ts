@@ -7,9 +7,9 @@ import {
   type ChaincodeInstance,
   type ChaincodeRuntime,
   type ChaincodeSource,
-  type Logger,
   type PluginContext,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/chaincode-runtime'
+import type { Logger } from '@heddle/core/plugin/utilities'
 import { type Build, BuildStore, SharedBuilds } from './build-store.ts'
 import type { ProcessOptions } from './options.ts'
 import { type OsUser, openPath, resolveUser } from './os-user.ts'

@@ -1,6 +1,6 @@
 import type { OrdererApi } from '@heddle/core/host'
 import { ChannelHeader, Envelope, Payload, SerializedIdentity, SignatureHeader } from '@heddle/core/model'
-import { anonymous, type Tenant } from '@heddle/core/plugin'
+import { anonymous, type Tenant } from '@heddle/core/plugin/utilities'
 import { expect, it } from 'vitest'
 import { CallLimiter } from '../grpc/call-limiter.ts'
 import type { StreamCall, StreamMethod, StreamReceiver } from '../grpc/method.ts'

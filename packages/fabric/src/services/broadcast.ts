@@ -8,7 +8,7 @@ import {
   SerializedIdentity,
   sha256Hex,
 } from '@heddle/core/model'
-import { InFlightSet } from '@heddle/core/plugin'
+import { InFlightSet } from '@heddle/core/plugin/utilities'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
 import { BROADCAST_CONCURRENCY, MAX_IN_FLIGHT_BYTES, MAX_IN_FLIGHT_ENVELOPES } from './limits.ts'
 

@@ -1,5 +1,5 @@
 import { Block } from '@heddle/core/model'
-import { type Logger, seededRandom, silentLogger, sleep } from '@heddle/core/plugin'
+import { type Logger, seededRandom, silentLogger, sleep } from '@heddle/core/plugin/utilities'
 import { manualClock } from '@heddle/core/testing'
 import { expect, it } from 'vitest'
 import { GossipError } from '../errors.ts'

@@ -1,4 +1,5 @@
-import type { ChannelMember, Signer } from '@heddle/core/plugin'
+import type { ChannelMember } from '@heddle/core/plugin/dissemination'
+import type { Signer } from '@heddle/core/plugin/identity'
 import { GossipError } from '../errors.ts'
 import { BindingStatement, Signed } from '../wire/messages.ts'
 

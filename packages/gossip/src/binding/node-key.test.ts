@@ -1,4 +1,4 @@
-import { seededRandom } from '@heddle/core/plugin'
+import { seededRandom } from '@heddle/core/plugin/utilities'
 import { memoryDisk } from '@heddle/core/testing'
 import { expect, it } from 'vitest'
 import { nodeKeySeed } from './node-key.ts'

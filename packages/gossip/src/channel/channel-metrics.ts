@@ -1,4 +1,4 @@
-import type { Counter, Gauge, Histogram, Metrics } from '@heddle/core/plugin'
+import type { Counter, Gauge, Histogram, Metrics } from '@heddle/core/plugin/utilities'
 
 const HOPS = [1, 2, 3, 4, 6, 8, 12, 16]
 

@@ -1,5 +1,6 @@
 import type { Block } from '@heddle/core/model'
-import { BoundedMap, DeliverClient, type Logger, type PeerChannelHost, type Random } from '@heddle/core/plugin'
+import { DeliverClient, type PeerChannelHost } from '@heddle/core/plugin/dissemination'
+import { BoundedMap, type Logger, type Random } from '@heddle/core/plugin/utilities'
 import { CatchUp } from '../anti-entropy/catch-up.ts'
 import type { Pull } from '../anti-entropy/pull-plan.ts'
 import { BlockAssembler, PULL_PROTOCOL, type PulledBlocks, pullFrom } from '../anti-entropy/pull-protocol.ts'

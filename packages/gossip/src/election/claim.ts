@@ -1,4 +1,4 @@
-import type { Signer } from '@heddle/core/plugin'
+import type { Signer } from '@heddle/core/plugin/identity'
 import { GossipError } from '../errors.ts'
 import { MAX_CLOCK_SKEW_MS } from '../limits/limits.ts'
 import { LeaderClaim, Signed } from '../wire/messages.ts'

@@ -1,12 +1,5 @@
-import {
-  BoundedMap,
-  type ChannelMember,
-  type ChannelMembership,
-  type Logger,
-  type PeerChannelInfo,
-  type Random,
-  type Timer,
-} from '@heddle/core/plugin'
+import type { ChannelMember, ChannelMembership, PeerChannelInfo } from '@heddle/core/plugin/dissemination'
+import { BoundedMap, type Logger, type Random, type Timer } from '@heddle/core/plugin/utilities'
 import { FOREIGN_CLAIMS, MAX_TRACKED_CLAIMANTS } from '../limits/limits.ts'
 import { TokenBucket } from '../limits/token-bucket.ts'
 import type { MessageVerdict } from '../network.ts'

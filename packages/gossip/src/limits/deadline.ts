@@ -1,4 +1,4 @@
-import type { Clock } from '@heddle/core/plugin'
+import type { Clock } from '@heddle/core/plugin/utilities'
 
 /** A signal that aborts after a timeout or when its parent aborts. */
 export interface Deadline {

@@ -1,4 +1,5 @@
-import { seededRandom, silentLogger, type Transport } from '@heddle/core/plugin'
+import type { Transport } from '@heddle/core/plugin/transport'
+import { seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
 import { manualClock } from '@heddle/core/testing'
 import { expect, it } from 'vitest'
 import type { Session } from '../links/session.ts'

@@ -1,4 +1,6 @@
-import type { Clock, Logger, PeerChannelHost, Random, Transport } from '@heddle/core/plugin'
+import type { PeerChannelHost } from '@heddle/core/plugin/dissemination'
+import type { Transport } from '@heddle/core/plugin/transport'
+import type { Clock, Logger, Random } from '@heddle/core/plugin/utilities'
 import { deadline } from '../limits/deadline.ts'
 import {
   ADDRESS_EXCHANGE_INTERVAL_MS,

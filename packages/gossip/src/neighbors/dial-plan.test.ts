@@ -1,4 +1,4 @@
-import { seededRandom } from '@heddle/core/plugin'
+import { seededRandom } from '@heddle/core/plugin/utilities'
 import { expect, it } from 'vitest'
 import { addressOf, DialPlan } from './dial-plan.ts'
 

@@ -1,4 +1,5 @@
-import type { AnchorPeerEndpoint, Clock, DirectoryEntry, Logger, NodeDirectory } from '@heddle/core/plugin'
+import type { AnchorPeerEndpoint, DirectoryEntry, NodeDirectory } from '@heddle/core/plugin/dissemination'
+import type { Clock, Logger } from '@heddle/core/plugin/utilities'
 import { deadline } from '../limits/deadline.ts'
 import { DIAL_DEFERRAL_MS, DIAL_TIMEOUT_MS } from '../limits/limits.ts'
 import type { Session } from '../links/session.ts'

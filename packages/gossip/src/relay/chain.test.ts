@@ -1,5 +1,6 @@
 import { Block } from '@heddle/core/model'
-import { type BlockVerdict, silentLogger, type VerificationResult, type VerifyBlockOptions } from '@heddle/core/plugin'
+import type { BlockVerdict, VerificationResult, VerifyBlockOptions } from '@heddle/core/plugin/dissemination'
+import { silentLogger } from '@heddle/core/plugin/utilities'
 import { expect, it } from 'vitest'
 import { Chain, type ChainHost, type OfferResult } from './chain.ts'
 

@@ -1,13 +1,6 @@
 import type { Block } from '@heddle/core/model'
-import {
-  type BlockReceiver,
-  BoundedMap,
-  type CommittedBlocks,
-  type DeliverSink,
-  type Logger,
-  Mutex,
-  type VerificationResult,
-} from '@heddle/core/plugin'
+import type { BlockReceiver, CommittedBlocks, DeliverSink, VerificationResult } from '@heddle/core/plugin/dissemination'
+import { BoundedMap, type Logger, Mutex } from '@heddle/core/plugin/utilities'
 import { CACHED_HEADER_HASHES } from '../limits/limits.ts'
 import { sizeOf } from '../wire/received-block.ts'
 

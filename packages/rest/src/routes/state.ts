@@ -1,6 +1,7 @@
 import { HeddleError } from '@heddle/core'
 import { historyPage, LIST_VALUE_BYTES, privateNamespace, timeView, type ValueView, valueView } from '@heddle/core/inspect'
-import { type Height, type KeyedValue, listState, type QueryStatistics, queryState, type StatePage } from '@heddle/core/plugin'
+import { listState, queryState, type StatePage } from '@heddle/core/plugin/service'
+import type { Height, KeyedValue, QueryStatistics } from '@heddle/core/plugin/state-db'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { CallerOf } from '../caller.ts'
 import { found, RestError } from '../errors.ts'

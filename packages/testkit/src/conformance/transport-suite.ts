@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { CertificateAuthority, HeddleError, mspConfig, serializeIdentity, systemRandom } from '@heddle/core'
+import type { RemoteTransport } from '@heddle/core/plugin/transport'
 import { MspAdmission, systemClock, X509IdentityProvider } from '@heddle/core/testing'
-import type { RemoteTransport } from '@heddle/core/transport'
 import { freePorts } from '../free-ports.ts'
 import { type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import { transportConformance } from '../transport-conformance/suite.ts'

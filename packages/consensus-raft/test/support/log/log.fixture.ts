@@ -1,5 +1,12 @@
-import type { Disk, Logger, Random } from '@heddle/core/plugin'
-import { manualClock, noMetrics, seededRandom, silentLogger } from '@heddle/core/plugin'
+import {
+  type Disk,
+  type Logger,
+  manualClock,
+  noMetrics,
+  type Random,
+  seededRandom,
+  silentLogger,
+} from '@heddle/core/plugin/utilities'
 import type { Entry, HardState, Membership, Snapshot } from '../../../src/core/types.ts'
 import { WriteAheadLog, type WriteAheadLogOptions } from '../../../src/log/write-ahead-log.ts'
 

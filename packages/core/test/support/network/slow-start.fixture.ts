@@ -2,7 +2,7 @@
 
 import solo from '@heddle/consensus-solo'
 import { createNetwork } from '@heddle/core'
-import { definePlugin } from '@heddle/core/plugin'
+import { definePlugin } from '@heddle/core/plugin/ordering'
 
 const slow = definePlugin<'ordering'>({
   name: 'slow',

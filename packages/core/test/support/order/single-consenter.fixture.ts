@@ -1,4 +1,6 @@
-import { type ChannelHost, definePlugin, findConsenter, Mutex, type OrderingService, type Submission } from '@heddle/core/plugin'
+import { type ChannelHost, definePlugin, type OrderingService, type Submission } from '@heddle/core/plugin/ordering-service'
+import { findConsenter } from '@heddle/core/plugin/ordering-tools'
+import { Mutex } from '@heddle/core/plugin/utilities'
 
 /** The smallest plugin for a BFT channel: its only consenter is the quorum, and each envelope gets its own block. */
 export const singleConsenter = definePlugin<'ordering'>({

@@ -1,0 +1,25 @@
+// The declarations use Node's types, which TypeScript 6 and later do not load by default.
+/// <reference types="node" preserve="true" />
+
+// `@heddle/core/plugin/ordering-tools`: batching, Fabric's consensus metadata, and the driver of `orderingFromLeader`.
+
+export type { OrderingFromDriverOptions } from '../adapters/leader-protocol/ordering-from-leader.ts'
+export { bftQuorum, consenterMapping, findConsenter } from '../channel/config/consenters.ts'
+export { parseDuration } from '../channel/config/duration.ts'
+export {
+  DEFAULT_RAFT_OPTIONS,
+  etcdraftMetadata,
+  type RaftConsenter,
+  readEtcdraftMetadata,
+} from '../channel/genesis/consensus-metadata.ts'
+export { addBlockSigners, setConsensusMetadata } from '../channel/update/edit-config.ts'
+export { type BatchingOptions, BatchPacer, type BatchPacerDeps, resolveBatching } from '../flow/order/batch-pacer.ts'
+export { BatchCutter } from '../flow/order/block-cutter.ts'
+export { claimEpochFolder } from '../flow/order/epoch-folder.ts'
+export type { BlockFollower } from '../flow/order/leader/block-follower.ts'
+export type { LeaderDriver, LeaderPipeline, Proposal } from '../flow/order/leader/driver.ts'
+export { type PipelineMessage, pipelineMessages } from '../flow/order/leader/pipeline-messages.ts'
+export { MAX_CONFIG_SIZE_FACTOR } from '../flow/order/limits.ts'
+export { replayKey } from '../flow/order/ordered-envelopes.ts'
+export { uniqueNumber } from '../flow/order/unique-number.ts'
+export type { OrderingLoad } from '../ports/ordering-service.ts'

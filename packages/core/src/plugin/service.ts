@@ -1,0 +1,26 @@
+// The declarations use Node's types, which TypeScript 6 and later do not load by default.
+/// <reference types="node" preserve="true" />
+
+// `@heddle/core/plugin/service`: for service plugins.
+
+export type { GatewayConnection } from '../client/connection.ts'
+export { listState, queryState, type StatePage, type StatePageOptions } from '../flow/endorse/state-pages.ts'
+export type { CommitEvent, LedgerReader } from '../node/peer/ledger-reader.ts'
+export type { LocalUser, PeerHost } from '../node/peer/service-plugins/peer-host.ts'
+export type {
+  ResumeEvent,
+  Service,
+  ServiceEvent,
+  ServiceHost,
+  ServiceProgress,
+  ServiceStatus,
+} from '../node/peer/service-plugins/service.ts'
+export type {
+  AssessedNode,
+  ChainAgreement,
+  ChannelFinding,
+  ChannelNode,
+  ChannelStatus,
+  FindingKind,
+} from '../node/status/channel-status.ts'
+export { definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'

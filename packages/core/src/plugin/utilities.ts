@@ -1,0 +1,74 @@
+// The declarations use Node's types, which TypeScript 6 and later do not load by default.
+/// <reference types="node" preserve="true" />
+
+// `@heddle/core/plugin/utilities`: the environment, errors, concurrency, files and codecs, for plugins of any kind.
+
+export { forEachLine } from '../adapters/chaincode/worker/console-lines.ts'
+export { manualClock, realClock, systemClock } from '../adapters/environment/clock.ts'
+export {
+  ConnectionOptionReader,
+  type Secret,
+  secretSchema,
+  type TlsOptions,
+  tlsSchema,
+} from '../adapters/environment/connection-options.ts'
+export { noMetrics } from '../adapters/environment/metrics.ts'
+export { seededRandom } from '../adapters/environment/random.ts'
+export { silentLogger } from '../adapters/environment/silent-logger.ts'
+export { backoffDelay, withJitter } from '../concurrency/backoff.ts'
+export { BoundedMap } from '../concurrency/bounded-map.ts'
+export { FairPool, type Lease } from '../concurrency/fair-pool.ts'
+export { anonymous, FairQueue, type Tenant } from '../concurrency/fair-queue.ts'
+export { type InFlightHandle, InFlightMap, InFlightSet } from '../concurrency/in-flight.ts'
+export { KeyedMutex } from '../concurrency/keyed-mutex.ts'
+export { microtask } from '../concurrency/microtask.ts'
+export { Mutex } from '../concurrency/mutex.ts'
+export { sleep } from '../concurrency/sleep.ts'
+export type { Timers } from '../concurrency/timers.ts'
+export { type ErrorFamily, errorFamily, HeddleError, messageOf } from '../model/errors.ts'
+export type { Clock, Timer } from '../ports/clock.ts'
+export type { Disk, DiskFile, OpenOptions } from '../ports/disk.ts'
+export { DiskError } from '../ports/disk-errors.ts'
+export type { Environment } from '../ports/environment.ts'
+export type { Awaitable, Lifecycle } from '../ports/lifecycle.ts'
+export type { Logger, LogLevel } from '../ports/logger.ts'
+export type { Counter, Gauge, Histogram, Labels, Metrics } from '../ports/metrics.ts'
+export {
+  definePlugin,
+  type LocalNodes,
+  type OptionsSchema,
+  PLUGIN_API,
+  type Plugin,
+  type PluginContext,
+  type PluginFactory,
+  type PluginKind,
+  type PluginKinds,
+  type PluginReference,
+  pluginBrand,
+} from '../ports/plugin.ts'
+export type { Random } from '../ports/random.ts'
+export { wrapPort } from '../ports/wrap-port.ts'
+export { type PlainError, plainError } from '../shim/ledger-messages.ts'
+export { ByteReader, ByteWriter, MalformedError } from '../storage/byte-codec.ts'
+export { durableMarkPath, type MarkedFile, removeMarkedFile, withDurableMark } from '../storage/durable-mark.ts'
+export {
+  asBuffer,
+  classifyTail,
+  type Frame,
+  type FrameHeader,
+  type FrameLayout,
+  MAX_FRAME_BODY_BYTES,
+  readFrame,
+  repairTail,
+  scanFrames,
+  type TailState,
+} from '../storage/frame-scanner.ts'
+export {
+  createSegmentFile,
+  displayPath,
+  openSegmentFile,
+  SEGMENT_HEADER_BYTES,
+  type SegmentFile,
+  type SegmentFormat,
+  type SegmentHeader,
+} from '../storage/segment-file.ts'

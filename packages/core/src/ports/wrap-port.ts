@@ -1,0 +1,25 @@
+/**
+ * Returns a port with the members of `changes`, and those of `inner` for the rest. An optional member is present exactly if either has
+ * it, and properties are read at each access. Copying members by hand drops the optional ones, and those that a later release adds.
+ *
+ * The methods of a class instance keep their own `this`, so both objects can have private fields. In the methods of a plain `changes`,
+ * `this` also has the forwarded members. A method of `inner` that calls another does not see the changes.
+ *
+ * @example
+ * wrapPort(provider, { verifyAll: (items) => (count(items), provider.verifyAll(items)) })
+ */
+export function wrapPort<T extends object>(inner: T, changes: NoInfer<Partial<T>>): T {
+  const isPlain = Object.getPrototypeOf(changes) === Object.prototype
+  const ownerOf = (name: PropertyKey): object => (name in changes && !(name in Object.prototype) ? changes : inner)
+  // The target is empty because a proxy must not contradict a frozen target.
+  return new Proxy(Object.create(null), {
+    has: (_, name) => name in changes || name in inner,
+    getPrototypeOf: () => Object.getPrototypeOf(inner),
+    set: (_, name, value) => Reflect.set(ownerOf(name), name, value),
+    get(_, name, combined) {
+      const owner = ownerOf(name)
+      const value = Reflect.get(owner, name)
+      return typeof value === 'function' ? value.bind(isPlain && owner === changes ? combined : owner) : value
+    },
+  })
+}
