@@ -46,8 +46,11 @@ export function hintOf({ code, duty, message, meaning, data }: HintInput): strin
     const aboutMember = memberDiffers(data)
     if (aboutMember !== undefined) return aboutMember
   }
-  if (code === 'LEDGER_DIFFERS' && (data?.firstDifference as { readonly what?: string } | undefined)?.what === 'state')
+  const difference = code === 'LEDGER_DIFFERS' ? (data?.firstDifference as Record<string, unknown> | null | undefined) : undefined
+  if (difference?.what === 'state')
     return 'keep a copy of the folder, then stop the peer and run `heddle node rebuild --node PEER`'
+  if (difference?.what === 'flags' && difference.block === 0 && String(difference.got).startsWith('none'))
+    return "this is expected of an orderer's blocks, so change nothing; verify a peer's ledger, and compare orderers with `heddle status`"
   // A node that sends a status of 500 or above is running.
   if (code === 'COMMAND_UNREACHABLE' && Number(data?.status) >= 500)
     return "retry; if it fails again, see `heddle status` and the node's log"

@@ -17,7 +17,8 @@ import {
   TxValidationCode,
   varint,
 } from '@heddle/core/model'
-import type { BlockWriteSet, Identity } from '@heddle/core/plugin'
+import type { Identity } from '@heddle/core/plugin/identity'
+import type { BlockWriteSet } from '@heddle/core/plugin/pipeline'
 import type { Method, Methods, StreamCall } from '../grpc/method.ts'
 import { lengthDelimited } from './length-delimited.ts'
 import { MAX_CLOCK_SKEW_MS, MAX_QUEUED_SEEKS, MAX_SEEK_BYTES } from './limits.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '@heddle/core/plugin'
+import type { Clock } from '@heddle/core/plugin/utilities'
 import { expect, it } from 'vitest'
 import { DirectDelivery, shortPeerId } from './direct-delivery.ts'
 

@@ -90,13 +90,14 @@ export class DeliverService {
     const { chain } = this.deps
     let config = chain.config
     const isHeadersOnly = seekInfo.contentType === SeekContentType.HEADER_WITH_SIG
-    const identity = this.reader(config, reader, isHeadersOnly)
+    const failIfNotReady = seekInfo.behavior === SeekBehavior.FAIL_IF_NOT_READY
+    const isProbe = isHeadersOnly && failIfNotReady && node !== undefined
+    const identity = this.reader(config, reader, isHeadersOnly, isProbe)
     const tenant = node === undefined ? identity : nodeTenant(identity.mspId, node)
     let { expiresAt } = identity
     const from = this.position(seekInfo.start)
     const to = this.position(seekInfo.stop)
     if (to < from) throw new OrderError('ORDER_MALFORMED_ENVELOPE', `the seek request stops before it starts: ${from} to ${to}`)
-    const failIfNotReady = seekInfo.behavior === SeekBehavior.FAIL_IF_NOT_READY
     if (failIfNotReady && from >= chain.tail.height) throw this.notFound(from)
     const { clock, notReadyReason } = this.deps
     const idleMonitor =
@@ -110,7 +111,7 @@ export class DeliverService {
       )) {
         if (chain.config !== config || expiresAt <= clock.now()) {
           config = chain.config
-          expiresAt = this.reader(config, reader, isHeadersOnly).expiresAt
+          expiresAt = this.reader(config, reader, isHeadersOnly, isProbe).expiresAt
         }
         idleMonitor?.delivered(block.number)
         yield isHeadersOnly ? block.once(headerWithSignatures) : block
@@ -125,8 +126,11 @@ export class DeliverService {
     if (failIfNotReady && to >= chain.tail.height) throw this.notFound(to)
   }
 
-  /** @throws OrderError if the identity may not read */
-  private reader(config: ChannelConfig, serialized: Uint8Array, isHeadersOnly = false): Identity {
+  /**
+   * @param isProbe whether a node asks for existing headers, to compare chains. It must be able to prove a fork during maintenance too.
+   * @throws OrderError if the identity may not read
+   */
+  private reader(config: ChannelConfig, serialized: Uint8Array, isHeadersOnly = false, isProbe = false): Identity {
     const identity = memberOf(config, serialized, 'reader', this.deps.clock.now())
     if (this.deps.authorize !== undefined) {
       try {
@@ -137,7 +141,7 @@ export class DeliverService {
       }
       return identity
     }
-    const policy = config.ordering.maintenance ? '/Channel/Orderer/Readers' : '/Channel/Readers'
+    const policy = config.ordering.maintenance && !isProbe ? '/Channel/Orderer/Readers' : '/Channel/Readers'
     if (config.policies.policy(policy)?.evaluate([identity]) === true) return identity
     throw new OrderError('ORDER_FORBIDDEN', `the reader (${identity.mspId}) does not satisfy ${policy}`, {
       mspId: identity.mspId,

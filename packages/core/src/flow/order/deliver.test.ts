@@ -9,7 +9,7 @@ import {
   testOrderer,
   Wire,
 } from '../../../test/support/order/ordering.fixture.ts'
-import { setBatchSize } from '../../channel/update/edit-config.ts'
+import { setBatchSize, setMaintenance } from '../../channel/update/edit-config.ts'
 import { Block } from '../../model/block.ts'
 import { Metadata } from '../../model/messages/common.ts'
 import { SeekBehavior, SeekContentType, SeekInfo } from '../../model/messages/orderer.ts'
@@ -41,6 +41,28 @@ describe('deliver', () => {
       await outcome
     }
     expect(await numbers).toEqual([0, 1, 2])
+  })
+
+  it('gives a peer no block during maintenance, but the headers with which it compares chains', async () => {
+    const wire = new Wire()
+    await using orderer = await testOrderer({ wire })
+    const { config } = orderer.host
+    const entered = orderer.host.broadcast(await updateTo(config, setMaintenance(config.config, true), ordererAdmin))
+    await settled()
+    orderer.consensus.decideConfig()
+    await entered
+    const read = async (name: string, seek: Partial<SeekInfo>) => {
+      const request = SeekInfo.encode({ start: { newest: {} }, stop: { newest: {} }, ...seek })
+      const reader = wire.node(name, plainSigner('Org1MSP', 'peer', 'peer0').identity)
+      const route = { to: 'orderer0', service: 'deliver', channel: 'trade' }
+      for await (const bytes of reader.stream(route, request, new AbortController().signal)) return Block.decode(bytes).number
+      return undefined
+    }
+    const probe = { contentType: SeekContentType.HEADER_WITH_SIG, behavior: SeekBehavior.FAIL_IF_NOT_READY }
+    expect(await read('peer0', probe)).toBe(1)
+    await expect(read('peer1', { behavior: probe.behavior })).rejects.toEqual(code('ORDER_FORBIDDEN'))
+    await expect(read('peer2', { contentType: probe.contentType })).rejects.toEqual(code('ORDER_FORBIDDEN'))
+    await expect(read('Org1MSP/client', probe)).rejects.toEqual(code('ORDER_FORBIDDEN'))
   })
 
   it("serves an organization's peer while its clients leave their whole share of blocks unread", async () => {

@@ -61,7 +61,8 @@ export function divergenceRemedy(observation: ChannelObservation, node: ChannelN
     if (node.chain?.result === 'other-block' && node.chain.isProved)
       return 'the chains part at a block that was pruned; run `heddle status --peer` with a peer that has all blocks'
     if (hasFoundFork(node) && node.role === 'orderer') return setAsideByLog(channel)
-    return `no signed block shows this, so change nothing yet; ask the operator of ${node.name} to run \`heddle verify\``
+    const check = node.role === 'peer' ? 'run `heddle verify`' : 'read its /readyz, which compares it with the other nodes'
+    return `no signed block shows this, so change nothing yet; ask the operator of ${node.name} to ${check}`
   }
   const hasObserversChain = (each: ChannelNode): boolean =>
     each.chain !== undefined && differenceOf(each) === undefined && (each.height ?? 0) > block

@@ -1,0 +1,17 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createNetwork, verifyFolder } from '@heddle/core'
+import { expect, it, onTestFinished } from 'vitest'
+import { VerificationFailed } from './errors.ts'
+import { hintOf } from './hints.ts'
+
+it("does not advise restoring a healthy orderer whose folder was verified as a peer's", async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'heddle-hints-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  await (await createNetwork({ organizations: ['Org1'], storage: { folder } })).stop()
+  const { firstDifference } = await verifyFolder(join(folder, 'nodes/orderer0.orderer'))
+  const hint = (difference: unknown) => hintOf(new VerificationFailed('LEDGER_DIFFERS', '', { firstDifference: difference }))
+  expect(hint(firstDifference)).toContain('change nothing')
+  expect(hint({ ...firstDifference, block: 3 })).toContain('`heddle restore`')
+})
