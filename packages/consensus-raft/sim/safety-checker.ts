@@ -41,6 +41,8 @@ export class SafetyChecker {
   private readonly counted = new Map<number, { readonly term: number; readonly index: number }>()
   private readonly snapshots = new Map<number, number>()
   private readonly names = new Map<number, string>()
+  /** The nodes whose promises have not been checked since their start. */
+  private readonly restarted = new Set<SimNode>()
   /** Ids whose disk was lost, with the incarnation that they had. */
   private readonly losses = new Map<number, number>()
   /** By id: the incarnation in its last message. */
@@ -126,11 +128,18 @@ export class SafetyChecker {
     return this.losses.has(from) && !this.isInitialMember(from)
   }
 
-  /** Checks that a restarted node still has the term and the entries that it promised. */
   started(node: SimNode): void {
-    if (node.impaired || node.host === undefined) return
-    const { node: id, term, lastIndex } = node.host.status().consensus as { node: number; term: number; lastIndex: number }
-    if (this.losses.has(id)) return
+    this.restarted.add(node)
+    this.observe(node)
+  }
+
+  /** Checks that a restarted node still has the term and the entries that it promised. The host may first spend time on a recovery. */
+  observe(node: SimNode): void {
+    if (!this.restarted.has(node) || node.host === undefined) return
+    const { node: id, term, lastIndex } = node.host.status().consensus as { node?: number; term: number; lastIndex: number }
+    if (id === undefined) return
+    this.restarted.delete(node)
+    if (node.impaired || this.losses.has(id)) return
     const promised = this.terms.get(id)?.highest ?? 0
     if (term < promised)
       this.world.violate(
@@ -147,6 +156,7 @@ export class SafetyChecker {
 
   /** Checks, before a node is killed, that the entries it has compacted are in durable blocks. */
   ended(node: SimNode): void {
+    this.restarted.delete(node)
     if (node.host === undefined) return
     const { checker } = this.world
     const { snapshotIndex } = node.host.status().consensus as { snapshotIndex: number }

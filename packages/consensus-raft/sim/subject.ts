@@ -64,6 +64,13 @@ const subject: OrderingSubject = {
     }
     return {
       started: (node) => checker.started(node),
+      observe: (node) => checker.observe(node),
+      explain(bytes) {
+        const read = decodeMessage(genesisHash, bytes, MAX_MESSAGE_BYTES)
+        if (typeof read === 'string' || read.kind !== 'raft') return typeof read === 'string' ? read : read.kind
+        const { type, term, index, commit, entries, reject } = read.message
+        return `${type} term=${term} index=${index} commit=${commit} entries=${entries.length}${reject ? ' rejected' : ''}`
+      },
       ended: (node) => checker.ended(node),
       leader: () => world.nodes.find((node) => statusOf(node)?.role === 'leader')?.name,
       act: (action, number) => members.act(action, number),
