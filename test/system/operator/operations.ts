@@ -78,6 +78,10 @@ export async function admit(world: World, { name, mspId }: Pick<Orderer, 'name' 
   await world.channel.update((config) => addConsenter(config, { name, mspId, identity }))
 }
 
+export async function upgrade(world: World): Promise<void> {
+  await world.channel.deploy(CHAINCODE, notes(1 + ++serial))
+}
+
 export const OPERATIONS: Record<OperationName, Operation> = {
   migrate: (world) => migrate(world),
 
@@ -186,9 +190,7 @@ export const OPERATIONS: Record<OperationName, Operation> = {
     await world.channel.revoke(organization, user)
   },
 
-  async upgrade(world) {
-    await world.channel.deploy(CHAINCODE, notes(1 + ++serial))
-  },
+  upgrade,
 
   /** The node stays down until status names it. */
   async stopNode(world, rng) {

@@ -6,8 +6,8 @@ import { recoverChannel } from '@heddle/core/host'
 import type { Rng } from '@heddle/testkit/simulator'
 import { HALT_TIMEOUT_MS, Halt } from '../support/halt.ts'
 import type { Load } from './load.ts'
-import { admit, readmit, recover } from './operations.ts'
-import { CHANNEL, type World } from './world.ts'
+import { admit, readmit, recover, upgrade } from './operations.ts'
+import { CHAINCODE, CHANNEL, type World } from './world.ts'
 
 const POLL_INTERVAL_MS = 200
 /** How long the operator lets a problem stand that may pass by itself, such as an election. */
@@ -28,6 +28,7 @@ interface Remedy {
 export async function settle(world: World, load: Load, rng: Rng): Promise<void> {
   const since = new Map<string, number>()
   let failedCommits = 0
+  let hasChosenChain = false
   let last = 'no status'
   for (const end = performance.now() + HALT_TIMEOUT_MS; performance.now() < end; await pause(POLL_INTERVAL_MS)) {
     const status = await statusOf(world)
@@ -46,6 +47,8 @@ export async function settle(world: World, load: Load, rng: Rng): Promise<void> 
         world.settled()
         return world.count('settled')
       }
+      // The chain that the organizations have chosen may lack the chaincode, which is not a matter of the channel's status.
+      if (hasChosenChain && failure?.includes(`chaincode ${CHAINCODE} not found`)) await upgrade(world)
       if (failure !== undefined && ++failedCommits >= COMMIT_ATTEMPTS) throw new Halt('status', `status is ok, but ${failure}`)
     }
     const remedies = status.findings.flatMap((finding) => remediesFor(finding, status, world, rng))
@@ -55,6 +58,7 @@ export async function settle(world: World, load: Load, rng: Rng): Promise<void> 
     if (due === undefined) continue
     world.log(`remedy: ${due.name}`)
     world.count(`remedy: ${due.name}`)
+    hasChosenChain ||= due.name === 'choose a chain'
     since.clear()
     const remedy = due.run().then(
       () => {},
