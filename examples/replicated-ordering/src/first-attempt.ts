@@ -1,4 +1,4 @@
-import { definePlugin, orderingFromLeader } from '@heddle/core/plugin/ordering'
+import { definePlugin, listMembers, orderingFromLeader } from '@heddle/core/plugin/ordering'
 import type { Message, State } from './messages.ts'
 import { Paxos } from './paxos.ts'
 
@@ -13,5 +13,6 @@ export default definePlugin<'ordering'>({
   name: 'first-attempt',
   provides: 'ordering',
   capabilities: { faultModel: 'crash', simulable: true, nodes: { min: 3 } },
+  genesisMetadata: listMembers,
   create: () => orderingFromLeader<Message, State>({ join: (host) => new FirstAttempt(host) }),
 })

@@ -1,4 +1,4 @@
-import { definePlugin, orderingFromLeader } from '@heddle/core/plugin/ordering'
+import { definePlugin, listMembers, orderingFromLeader } from '@heddle/core/plugin/ordering'
 import type { Message, State } from './messages.ts'
 import { Paxos } from './paxos.ts'
 
@@ -7,5 +7,6 @@ export default definePlugin<'ordering'>({
   name: 'paxos',
   provides: 'ordering',
   capabilities: { faultModel: 'crash', simulable: true, nodes: { min: 1 } },
+  genesisMetadata: listMembers,
   create: () => orderingFromLeader<Message, State>({ join: (host) => new Paxos(host) }),
 })

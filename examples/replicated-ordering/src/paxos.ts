@@ -55,8 +55,10 @@ export class Paxos implements LeaderProtocol<Message> {
     }
   }
 
-  caughtUp(): void {
-    this.tryToLead()
+  async caughtUp(): Promise<void> {
+    // Another leader has committed these batches. This one's heartbeats would pass them off as its own slots.
+    if (this.isLeader) await this.campaign()
+    else this.tryToLead()
   }
 
   /** Returns the slot that an earlier leader may have committed at the next index. */

@@ -1,13 +1,11 @@
 // Runs the commands of the README.
 import { execFile } from 'node:child_process'
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
-import { createNetwork, defineChaincode } from '@heddle/core'
 import { expect, it, onTestFinished } from 'vitest'
-import paxos from '../src/index.ts'
 
 const path = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url))
 
@@ -60,27 +58,4 @@ it('the letter of credit migrates to it, and has the same result', async () => {
     orderers: 3,
     contentHash,
   })
-})
-
-it('an orderer that has lost its disk votes again once it has heard from all others', async () => {
-  const folder = await temporaryFolder()
-  const chaincode = defineChaincode({ put: (stub, key = '') => stub.putState(key, Buffer.from(key)) })
-  await using network = await createNetwork({
-    organizations: ['Org1'],
-    ordering: paxos,
-    orderers: 3,
-    storage: { folder },
-    chaincodes: { store: { chaincode } },
-    log: { level: 'silent' },
-  })
-  const put = (key: string) => network.gateway('Org1').contract('store').submit('put', key)
-  const [, other, emptied] = network.orderers
-  await put('a')
-  await emptied!.stop()
-  const files = join(folder, 'nodes', emptied!.name)
-  for (const name of await readdir(files)) await rm(join(files, name), { recursive: true })
-  await emptied!.start()
-  await expect.poll(() => emptied!.status().channels[0]?.consensus.role).toBe('leader')
-  await other!.stop()
-  await put('b')
 })

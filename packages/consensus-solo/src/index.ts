@@ -16,6 +16,8 @@ export const solo = definePlugin<'ordering', SoloOptions>({
     orderingFromLeader({
       ...options,
       isStateless: true,
+      // There is no other orderer that a client could turn to.
+      submitTimeout: Number.POSITIVE_INFINITY,
       join: (host) => ({
         start: () => host.setLeader(host.node, 1),
         propose: (batch) => host.commit(host.lastIndex + 1, batch),

@@ -3,6 +3,7 @@
 
 // `@heddle/core/plugin/ordering`: for ordering plugins that build on a log or on a leader-based protocol.
 
+export { listMembers } from '../adapters/leader-protocol/member-list.ts'
 export { type OrderingFromLeaderOptions, orderingFromLeader } from '../adapters/leader-protocol/ordering-from-leader.ts'
 export { type BatchingConfig, batchingProperties } from '../flow/order/batch-pacer.ts'
 export { LogError, OrderError } from '../flow/order/errors.ts'

@@ -12,7 +12,7 @@ import type { Random } from './random.ts'
 export interface LeaderHost<Message = unknown, State = unknown> {
   /** The name of this orderer. */
   readonly node: string
-  /** The sorted names of the channel's orderers, including this one. It changes when orderers are added or removed. */
+  /** The sorted names of the orderers that vote, including this one. They are fixed, unless `heddle channel recover` has given some up. */
   readonly members: readonly string[]
   /** The index of the last batch that this node has committed or fetched, or 0. The protocol continues from it after a restart. */
   readonly lastIndex: number
@@ -20,7 +20,10 @@ export interface LeaderHost<Message = unknown, State = unknown> {
   readonly lastTerm: number
   /** What the protocol saved last before this start, if anything. */
   readonly state: State | undefined
-  /** True if `state` is undefined although this node may have saved one, because its disk was lost or restored. */
+  /**
+   * True if this node may have voted and has forgotten it, because its disk was lost or restored. It stays true across restarts until the
+   * first `save`. It is false if no member has a state, as on a new channel and after `heddle channel recover`.
+   */
   readonly hasLostState: boolean
   /** For a protocol that needs more than `save`: a folder that belongs to this channel and genesis hash alone. Backups omit it. */
   readonly storage: { readonly disk: Disk; readonly folder: string }
@@ -30,7 +33,7 @@ export interface LeaderHost<Message = unknown, State = unknown> {
 
   /**
    * Replaces the saved state atomically, with the value that it has at the call. The state is written only after the batches up to
-   * `lastIndex` are durable, so it need not contain them. Calls resolve in order. If the disk fails, the channel halts and the promise
+   * `lastIndex` are durable, so neither it nor a log of the protocol needs them afterward. Calls resolve in order. If the disk fails, the channel halts and the promise
    * never settles.
    */
   save(state: State): Promise<void>
@@ -63,12 +66,15 @@ export interface LeaderProtocol<Message = unknown> {
   start(): Awaitable<void>
   /**
    * Starts to agree on a batch, which the protocol must treat as opaque. It is called only on the leader. The first batch of a term
-   * has no envelopes, and no other follows until it is committed. A protocol that is no longer the leader may drop a batch.
+   * has no envelopes, and no other follows until it is committed. A protocol may drop a batch only if it stops leading.
    */
   propose(batch: Uint8Array): Awaitable<void>
-  /** Handles a message from a member. The host does not wait for one call before it makes the next. */
+  /** Handles a message from a member. The host does not check its shape, and does not wait for one call before it makes the next. */
   receive?(from: string, message: Message): Awaitable<void>
-  /** Called when fetched batches have advanced `lastIndex`. */
+  /**
+   * Called when fetched batches have advanced `lastIndex`. That can happen at any time, even on a node that believes it leads: another
+   * leader has then committed batches, which may differ from those that this one has proposed.
+   */
   caughtUp?(): Awaitable<void>
   /** Returns JSON data for operators, which the host adds to its own. */
   status?(): Readonly<Record<string, unknown>>

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, defineChaincode, type Network } from '@heddle/core'
-import { definePlugin, type LeaderHost, type LeaderProtocol, orderingFromLeader } from '@heddle/core/plugin/ordering'
+import { definePlugin, type LeaderHost, type LeaderProtocol, listMembers, orderingFromLeader } from '@heddle/core/plugin/ordering'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 const ORDERER = 'orderer0.orderer'
@@ -19,6 +19,7 @@ function start(change: (host: LeaderHost) => Partial<LeaderProtocol>, folder?: s
     name: 'single',
     provides: 'ordering',
     capabilities: { faultModel: 'none', simulable: true, nodes: { min: 1, max: 1 } },
+    genesisMetadata: listMembers,
     create: () => orderingFromLeader({ join, maxInflightBlocks: 2 }),
   })
   const storage = folder === undefined ? 'memory' : { folder }
@@ -101,11 +102,11 @@ describe('a protocol that breaks a rule', () => {
 describe('the storage of a protocol', () => {
   /** A protocol that counts its starts in its state, and records what the host tells it at each. */
   function counting() {
-    const starts: Pick<LeaderHost, 'state' | 'hasLostState' | 'lastIndex' | 'lastTerm'>[] = []
+    const starts: Pick<LeaderHost, 'state' | 'lastIndex' | 'lastTerm'>[] = []
     const change = (host: LeaderHost): Partial<LeaderProtocol> => ({
       async start() {
-        const { state, hasLostState, lastIndex, lastTerm } = host
-        await host.save({ starts: starts.push({ state, hasLostState, lastIndex, lastTerm }), bytes: Uint8Array.of(1) })
+        const { state, lastIndex, lastTerm } = host
+        await host.save({ starts: starts.push({ state, lastIndex, lastTerm }), bytes: Uint8Array.of(1) })
         host.setLeader(host.node, lastTerm + 1)
       },
     })
@@ -118,25 +119,28 @@ describe('the storage of a protocol', () => {
     await network.orderer(ORDERER).start()
   }
 
-  it('returns the state and the position after a restart, and says when the disk was lost', async () => {
+  it('returns the state and the position after a restart', async () => {
     const { starts, change } = counting()
-    const folder = await temporaryFolder()
-    await using network = await start(change, folder)
+    await using network = await start(change, await temporaryFolder())
     await put(network)
     const { height } = statusOf(network)
     await restart(network)
     await put(network)
-    await restart(network, async () => {
-      const node = join(folder, 'nodes', ORDERER)
-      for (const name of await readdir(node)) await rm(join(node, name), { recursive: true })
-    })
-    await put(network)
-    // Each term starts with a batch that has no block.
+    // The term has started with a batch that has no block.
     expect(starts).toEqual([
-      { state: undefined, hasLostState: false, lastIndex: 0, lastTerm: 0 },
-      { state: { starts: 1, bytes: Buffer.of(1) }, hasLostState: false, lastIndex: height, lastTerm: 1 },
-      { state: undefined, hasLostState: true, lastIndex: height + 2, lastTerm: 2 },
+      { state: undefined, lastIndex: 0, lastTerm: 0 },
+      { state: { starts: 1, bytes: Buffer.of(1) }, lastIndex: height, lastTerm: 1 },
     ])
+  })
+
+  it('does not let a node lead an earlier term after a restart', async () => {
+    const terms = [2, 1]
+    await using network = await start(
+      (host) => ({ start: () => host.setLeader(host.node, terms.shift()!) }),
+      await temporaryFolder(),
+    )
+    await restart(network)
+    expect(statusOf(network).halted?.message).toContain('rule new-term')
   })
 
   it('is refused if it is damaged', async () => {

@@ -6,10 +6,13 @@ import { LEADER_DEFAULTS } from '../../flow/order/leader/limits.ts'
 import type { LeaderHost, LeaderProtocol } from '../../ports/leader-protocol.ts'
 import type { Consenter } from '../../ports/ordering-service.ts'
 import { realClock } from '../environment/clock.ts'
+import { checkMembers } from './member-list.ts'
 import { ProtocolDriver } from './protocol-driver.ts'
 
-/** The options that both forms of `orderingFromLeader` have. Members of Consenter replace defaults that do nothing and accept all. */
-type CommonOptions = BatchingConfig & Partial<Omit<RouterOptions, 'batching'>> & Partial<Omit<Consenter, 'join' | 'logProvider'>>
+/** The options that both forms of `orderingFromLeader` have. Members of Consenter replace defaults that do nothing. */
+type CommonOptions = BatchingConfig &
+  Partial<Omit<RouterOptions, 'batching'>> &
+  Partial<Pick<Consenter, 'start' | 'stop' | 'preflight' | 'forget'>>
 
 /**
  * Options of `orderingFromLeader`. The host derives its own timeouts from `heartbeat` (default: 100 ms) and `electionTimeout` (600 ms).
@@ -19,14 +22,14 @@ export interface OrderingFromLeaderOptions<Message = unknown, State = unknown> e
   /** Creates the protocol for a channel. */
   join(host: LeaderHost<Message, State>): LeaderProtocol<Message>
   /**
-   * For a protocol of one node that commits each batch at once. The host then stores nothing but the blocks, and `lastIndex` and
+   * For a protocol of one node that commits each batch at once. The plugin then needs no `listMembers`, the host stores nothing but the blocks, and `lastIndex` and
    * `lastTerm` are 0 after each start. Default: false.
    */
   readonly isStateless?: boolean
 }
 
 /** Options of `orderingFromLeader` for a protocol that must keep its own formats for batches, messages and block metadata. */
-export interface OrderingFromDriverOptions extends CommonOptions {
+export interface OrderingFromDriverOptions extends CommonOptions, Pick<Consenter, 'validateMetadata' | 'isConsenter'> {
   driver(pipeline: LeaderPipeline): LeaderDriver
 }
 
@@ -36,6 +39,7 @@ export interface OrderingFromDriverOptions extends CommonOptions {
  * batches, answers clients, fetches missing blocks and handles migrations. It trusts the other orderers, so it tolerates crashes only.
  *
  * @example
+ * genesisMetadata: listMembers,
  * create: () => orderingFromLeader({ join: (host) => new MyProtocol(host) })
  */
 export function orderingFromLeader<Message = unknown, State = unknown>(
@@ -58,8 +62,11 @@ export function orderingFromLeader<Message = unknown, State = unknown>(
     'driver' in options
       ? options.driver(pipeline)
       : new ProtocolDriver({ pipeline, timing, isStateless: given.isStateless === true, join: (host) => given.join!(host) })
-  const { start = async () => {}, stop = async () => {}, validateMetadata = () => {}, isConsenter = () => true } = options
-  const { forget, preflight } = options
+  const { start = async () => {}, stop = async () => {}, forget, preflight } = options
+  const { validateMetadata, isConsenter } =
+    'driver' in options
+      ? options
+      : { validateMetadata: given.isStateless === true ? () => {} : checkMembers, isConsenter: () => true }
   return {
     start,
     stop,

@@ -12,7 +12,7 @@ const mapKeys = (record: object, rename: (key: string) => string): object =>
   Object.fromEntries(Object.entries(record).map(([key, value]) => [key.startsWith(BYTES_KEY) ? rename(key) : key, value]))
 
 /** @throws TypeError for a value that would not be read back as it is, such as a Map or NaN. An undefined property is omitted. */
-export function writePlainData(writer: ByteWriter, data: unknown): void {
+export function writePlainData(writer: ByteWriter, data: unknown): ByteWriter {
   const blobs: Uint8Array[] = []
   // The replacer's second argument has been through `toJSON`, which a Buffer and a Date have.
   const text = JSON.stringify([data], function (this: Record<string, unknown>, key) {
@@ -26,6 +26,7 @@ export function writePlainData(writer: ByteWriter, data: unknown): void {
   })
   writer.text(text).varint(blobs.length)
   for (const blob of blobs) writer.bytes(blob)
+  return writer
 }
 
 /** @throws MalformedError */

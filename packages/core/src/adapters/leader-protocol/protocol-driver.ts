@@ -1,19 +1,22 @@
-import { microtask } from '../../concurrency/microtask.ts'
 import type { LeaderDriver, LeaderPipeline, LeaderTiming, Proposal } from '../../flow/order/leader/driver.ts'
 import { violation } from '../../flow/order/leader/violation.ts'
 import { HeddleError, messageOf } from '../../model/errors.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { LeaderHost, LeaderProtocol } from '../../ports/leader-protocol.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
+import type { Logger } from '../../ports/logger.ts'
 import { PluginError } from '../../ports/network-errors.ts'
 import type { ChannelHost, Tip } from '../../ports/ordering-service.ts'
-import { metadataOf, type Position, positionOf } from './position.ts'
+import { Admission } from './admission.ts'
+import { BatchSequence } from './batch-sequence.ts'
+import { membersOf } from './member-list.ts'
+import { type Position, positionOf } from './position.ts'
 import { decodeMessage, encodeMessage, type ProtocolMessage } from './protocol-messages.ts'
-import { ProtocolStore } from './protocol-store.ts'
-import { type OpenBatch, openBatch, sealBatch } from './sealed-batch.ts'
+import { type Admitted, ProtocolStore } from './protocol-store.ts'
+import { type OpenBatch, sealBatch } from './sealed-batch.ts'
 
 /** Larger messages are not urgent: heartbeats that queue behind a batch would trigger an election. */
 const URGENT_MESSAGE_BYTES = 1024
-const NONE = new Uint8Array(0)
 
 export interface ProtocolDriverDeps {
   readonly pipeline: LeaderPipeline
@@ -22,44 +25,67 @@ export interface ProtocolDriverDeps {
   readonly join: (host: LeaderHost) => LeaderProtocol
 }
 
-/** Runs a LeaderProtocol: gives it opaque batches, messages and storage, and checks what it commits. */
+/** Runs a LeaderProtocol: gives it members, opaque batches, messages and storage. */
 export class ProtocolDriver implements LeaderDriver {
   readonly timing: LeaderTiming
   readonly isInstant: boolean
-  readonly isConsenter = true
+  readonly isConsenter: boolean
   readonly unavailableReason = undefined
   private readonly deps: ProtocolDriverDeps
   private readonly pipeline: LeaderPipeline
   private readonly host: ChannelHost
+  private readonly logger: Logger
+  /** The MSP ID of each member in the channel config. */
+  private readonly listed: ReadonlyMap<string, string>
   private readonly store: ProtocolStore
-  private protocol: LeaderProtocol | undefined
+  private readonly sequence: BatchSequence
   /** Resolves when the protocol has started. */
-  private started: Promise<unknown> = Promise.resolve()
+  private readonly started = Promise.withResolvers<void>()
   private readonly stopping = Promise.withResolvers<void>()
-  private position: Position
-  private chainDurable: Promise<void> = Promise.resolve()
-  /** The last index that the protocol has reported since it started. */
-  private reported = 0
-  /** The term that this node leads, or 0, and the last one that it has led. */
+  /** When each member was asked for its position, until it answers. */
+  private readonly askedAt = new Map<string, number>()
+  /** The listed members that no recovery has given up. It is empty until the protocol starts. */
+  private members: readonly string[] = []
+  private admission: Admission | undefined
+  private protocol: LeaderProtocol | undefined
+  /** The term that this node leads, or 0, and the highest one that it must not lead any more. */
   private leading = 0
-  private lastLed = 0
-  private askedAt = Number.NEGATIVE_INFINITY
-  private state: 'starting' | 'running' | 'stopped' = 'starting'
+  private spentTerm = 0
+  private state: 'opening' | 'open' | 'running' | 'stopped' = 'opening'
 
+  /** @throws OrderError ORDER_CONFIG_REFUSED if the channel config lists no members */
   constructor(deps: ProtocolDriverDeps) {
+    const { pipeline, isStateless } = deps
+    const { host } = pipeline
     this.deps = deps
     this.timing = deps.timing
-    this.isInstant = deps.isStateless
-    this.pipeline = deps.pipeline
-    this.host = deps.pipeline.host
-    this.store = new ProtocolStore(this.host)
-    this.position = positionOf(this.host.tip)
+    this.isInstant = isStateless
+    this.pipeline = pipeline
+    this.host = host
+    this.logger = host.environment.logger.child({ subsystem: 'consensus', channel: host.channel })
+    this.listed = isStateless ? new Map([[host.node, '']]) : membersOf(host.genesisConfig)
+    this.isConsenter = this.listed.has(host.node)
+    this.store = new ProtocolStore(host)
+    this.sequence = new BatchSequence(pipeline, !isStateless)
   }
 
-  start(): Promise<void> {
-    const started = this.startProtocol()
-    this.started = started.catch(() => {})
-    return started
+  async start(): Promise<void> {
+    const { host, store, pipeline, timing } = this
+    const { isStateless } = this.deps
+    if (this.isConsenter && !isStateless) await store.open([...this.listed.keys()])
+    await host.recovery?.complete()
+    if (this.isStopped) return
+    this.state = 'open'
+    if (!this.isConsenter) return pipeline.follower.follow()
+    pipeline.setLeader(undefined, 0)
+    const { admitted, incarnation: own } = store.stored
+    if (isStateless || admitted !== undefined) return this.startProtocol(admitted)
+    const others = [...this.listed.keys()].filter((name) => name !== host.node)
+    this.admission = new Admission({ pipeline, timing, own, others, send: (to, message) => this.send(to, message) })
+    const joined = this.admission.outcome.then((outcome) => this.admit(outcome))
+    // The other members may not start before this one has.
+    if (others.length === 0) await Promise.race([joined, this.stopping.promise])
+    else this.call('start', () => joined)
   }
 
   async stop(): Promise<void> {
@@ -74,70 +100,90 @@ export class ProtocolDriver implements LeaderDriver {
   }
 
   send(to: string, message: ProtocolMessage): void {
-    if (this.state === 'stopped') return
+    if (this.isStopped) return
     const { host } = this
     const bytes = encodeMessage(host.genesisHash, message)
-    if (to === host.node) void this.started.then(() => this.receive(to, bytes))
+    if (to === host.node) void this.started.promise.then(() => this.handle(to, decodeMessage(host.genesisHash, bytes)!))
     else host.send(to, bytes, bytes.length <= URGENT_MESSAGE_BYTES && message.kind !== 'forward')
   }
 
-  receive(from: string, bytes: Uint8Array): void {
-    const message = this.state === 'running' ? decodeMessage(this.host.genesisHash, bytes) : undefined
-    // Other orderers may only follow the chain.
-    if (message === undefined || (message.kind !== 'height-request' && !this.host.members.includes(from))) return
-    if (message.kind === 'protocol') this.call('receive', () => this.protocol!.receive?.(from, message.data))
-    else if (message.kind === 'position-request') this.reportPosition(from)
-    else if (message.kind === 'position') void this.advanceTo(message.position)
-    else this.pipeline.receive(from, message)
+  receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
+    const message = this.state === 'opening' ? undefined : decodeMessage(this.host.genesisHash, bytes)
+    if (message === undefined) return
+    // Any orderer may follow the chain.
+    if (message.kind === 'height-request' || message.kind === 'height') this.pipeline.receive(from, message)
+    else if (!this.isConsenter || this.listed.get(from) !== SerializedIdentity.decode(identity).mspid) return
+    else if (message.kind === 'standing-request') this.reportStanding(from, message.id)
+    else if (message.kind === 'standing') this.admission?.handle(from, message)
+    else this.handle(from, message)
   }
 
   adopted(tip: Tip, durable: Promise<void>): void {
-    this.chainDurable = durable
+    this.sequence.chainDurable = durable
     const position = positionOf(tip)
-    if (position.index > this.position.index) this.skipTo(position)
+    if (position.index > this.sequence.position.index) this.skipTo(position)
+  }
+
+  leaderless(): void {
+    const waitingFor = this.admission?.waitingFor ?? []
+    const advice =
+      'start them; if their data is destroyed, give their names to `heddle channel recover --lost` at all other members'
+    if (waitingFor.length > 0) this.logger.warn({ waitingFor }, `consensus starts once all members have answered; ${advice}`)
   }
 
   status(): Readonly<Record<string, unknown>> {
-    return { lastIndex: this.position.index, ...(this.state === 'running' && this.protocol!.status?.()) }
-  }
-
-  private async startProtocol(): Promise<void> {
-    if (!this.deps.isStateless) {
-      const saved = await this.store.open()
-      if (saved.block === this.host.tip.number && saved.index > this.position.index) this.position = saved
-    }
-    await this.host.recovery?.complete()
-    if (this.isStopped) return
-    this.pipeline.setLeader(undefined, 0)
-    this.protocol = this.deps.join(this.leaderHost())
-    // It may be waiting for a `save` that has failed.
-    await Promise.race([this.protocol.start(), this.stopping.promise])
-    if (!this.isStopped) this.state = 'running'
+    if (!this.isConsenter) return { role: 'none' }
+    const own = this.state === 'running' ? this.protocol!.status?.() : { waitingFor: this.admission?.waitingFor ?? [] }
+    return { lastIndex: this.sequence.position.index, ...own }
   }
 
   private get isStopped(): boolean {
     return this.state === 'stopped'
   }
 
-  private leaderHost(): LeaderHost {
-    const driver = this
-    const { host, store, pipeline } = this
-    const { clock, disk, logger, random } = host.environment
+  private async admit(admitted: Admitted): Promise<void> {
+    this.admission = undefined
+    await this.save({ admitted })
+    await this.startProtocol(admitted)
+  }
+
+  private async startProtocol(admitted: Admitted | undefined): Promise<void> {
+    const { sequence } = this
+    const saved = this.store.stored.position
+    if (saved?.block === this.host.tip.number && saved.index > sequence.position.index) sequence.skipTo(saved)
+    this.spentTerm = sequence.position.term
+    this.members = [...this.listed.keys()].filter((name) => !admitted?.excluded.includes(name))
+    this.protocol = this.deps.join(this.leaderHost(admitted?.isLost === true))
+    // It may be waiting for a `save` that has failed.
+    await Promise.race([this.protocol.start(), this.stopping.promise])
+    if (!this.isStopped) this.state = 'running'
+    this.started.resolve()
+  }
+
+  private handle(from: string, message: ProtocolMessage): void {
+    if (this.state !== 'running' || !this.members.includes(from)) return
+    if (message.kind === 'protocol') this.call('receive', () => this.protocol!.receive?.(from, message.data))
+    else if (message.kind === 'position-request') this.reportPosition(from)
+    else if (message.kind === 'position' && this.askedAt.delete(from)) void this.advanceTo(message.position)
+    else if (message.kind === 'forward' || message.kind === 'forward-ack') this.pipeline.receive(from, message)
+  }
+
+  private leaderHost(isLost: boolean): LeaderHost {
+    const { host, store, pipeline, sequence } = this
+    const { clock, disk, random } = host.environment
     return {
       node: host.node,
-      get members() {
-        return host.members.toSorted()
-      },
+      members: this.members,
       get lastIndex() {
-        return driver.position.index
+        return sequence.position.index
       },
       get lastTerm() {
-        return driver.position.term
+        return sequence.position.term
       },
       state: store.state,
-      hasLostState: store.isLost,
+      hasLostState: isLost && store.stored.state === undefined,
       storage: { disk, folder: `${store.folder}/files` },
-      logger: logger.child({ subsystem: 'consensus', channel: host.channel }),
+      logger: this.logger,
       random: random.fork(`consensus ${host.channel} ${host.node} ${clock.monotonic()}`),
       save: (state) => {
         if (this.deps.isStateless) throw new TypeError('a stateless protocol cannot save a state')
@@ -147,21 +193,24 @@ export class ProtocolDriver implements LeaderDriver {
       setTimer: (name, delay, task) =>
         pipeline.timers.set(`protocol ${name}`, clock.monotonic() + delay, () => this.call(`timer ${name}`, task)),
       setLeader: (leader, term) => this.call('setLeader', () => this.setLeader(leader, term)),
-      commit: (index, batch) => this.call('commit', () => this.commit(index, batch)),
+      commit: (index, batch) =>
+        this.call('commit', () => (sequence.commit(index, batch, this.leading) ? this.savePosition() : undefined)),
       catchUp: (member) => {
-        if (clock.monotonic() - this.askedAt < this.timing.heartbeat) return
-        this.askedAt = clock.monotonic()
+        if (clock.monotonic() - (this.askedAt.get(member) ?? Number.NEGATIVE_INFINITY) < this.timing.heartbeat) return
+        this.askedAt.set(member, clock.monotonic())
         this.send(member, { kind: 'position-request' })
       },
     }
   }
 
   private setLeader(leader: string | undefined, term: number): void {
+    if (!Number.isSafeInteger(term) || (leader !== undefined && term < 1)) throw violation('new-term', `${term} is not a term`)
     if (leader !== this.host.node) this.leading = 0
-    else if (term !== this.leading || term === 0) {
-      if (!Number.isSafeInteger(term) || term <= this.lastLed || term === this.position.term)
+    else if (term !== this.leading) {
+      // A term below the last committed one is not refused: a fetch may have overtaken a correct candidate.
+      if (term <= this.spentTerm || term === this.sequence.position.term)
         throw violation('new-term', `this node cannot lead term ${term}`)
-      this.leading = this.lastLed = term
+      this.leading = this.spentTerm = term
       // Once this is committed, no batch of an earlier term can be, and the leader knows the number of the next block.
       this.offer({ term, number: 0, isConfig: false, envelopes: [] })
     }
@@ -169,41 +218,22 @@ export class ProtocolDriver implements LeaderDriver {
   }
 
   private offer(batch: OpenBatch): void {
-    void this.started.then(() => {
+    void this.started.promise.then(() => {
       if (this.leading === batch.term) this.call('propose', () => this.protocol!.propose(sealBatch(this.host.genesisHash, batch)))
     })
   }
 
-  private commit(index: number, bytes: Uint8Array): void {
-    const { position, host } = this
-    if (index === this.reported) throw violation('once', `index ${index} was reported twice`)
-    if (!Number.isSafeInteger(index) || index < this.reported || index > position.index + 1)
-      throw violation('in-order', `index ${index} was reported after index ${position.index}`)
-    this.reported = index
-    const batch = bytes instanceof Uint8Array ? openBatch(host.genesisHash, bytes) : undefined
-    if (batch === undefined) throw violation('unaltered', `index ${index} does not hold a batch that a leader has proposed`)
-    if (index <= position.index) return
-    const { term, number, isConfig, envelopes } = batch
-    if (envelopes.length === 0) {
-      if (term === position.term) throw violation('once', `index ${index} starts term ${term} again`)
-      // A later leader may inherit the first batch of a term that never got further.
-      this.position = { ...position, index, term: Math.max(term, position.term) }
-      this.savePosition()
-      this.pipeline.commit(this.position.term)
-      return
-    }
-    const what = `index ${index} holds block ${number} of term ${term}, but the chain has block ${host.tip.number} and is in term ${position.term}`
-    if (term === position.term && number <= host.tip.number) throw violation('once', what)
-    if (term !== position.term || number !== host.tip.number + 1) throw violation('in-order', what)
-    this.position = { index, term, block: number }
-    const consenterMetadata = this.deps.isStateless ? NONE : metadataOf(this.position)
-    this.chainDurable = this.pipeline.commit(term, { batch: { envelopes, isConfig }, consenterMetadata })!.durable
+  private reportStanding(to: string, asker: number): void {
+    const { incarnation, admitted } = this.store.stored
+    const [isAdmitted, knowsAsker] = [admitted !== undefined, admitted?.ids[to] === asker]
+    const { excluded, block } = admitted ?? { ...incarnation, block: this.host.tip.number }
+    this.send(to, { kind: 'standing', asker, id: incarnation.id, isAdmitted, knowsAsker, block, excluded })
   }
 
   /** Only durable blocks can be fetched. */
   private reportPosition(to: string): void {
-    const { position } = this
-    this.chainDurable.then(
+    const { position, chainDurable } = this.sequence
+    chainDurable.then(
       () => this.send(to, { kind: 'position', position }),
       // The chain has halted.
       () => {},
@@ -211,31 +241,30 @@ export class ProtocolDriver implements LeaderDriver {
   }
 
   private async advanceTo(position: Position): Promise<void> {
-    const { host } = this
-    if (position.index <= this.position.index || this.pipeline.follower.isPulling) return
-    await this.pipeline.follower
+    const { host, sequence } = this
+    const { follower } = this.pipeline
+    if (position.index <= sequence.position.index || follower.isPulling) return
+    await follower
       .pull(position.block)
-      .catch((err: unknown) => host.environment.logger.debug({ err, ...position }, 'failed to fetch missing blocks'))
-    if (this.isStopped || host.tip.number !== position.block || position.index <= this.position.index) return
+      .catch((err: unknown) => this.logger.debug({ err, ...position }, 'failed to fetch missing blocks'))
+    if (this.isStopped || host.tip.number !== position.block || position.index <= sequence.position.index) return
     this.skipTo(position)
     this.savePosition()
   }
 
   private skipTo(position: Position): void {
-    this.position = position
-    this.pipeline.commit(position.term)
-    microtask(() => {
-      if (this.state === 'running' && this.position === position) this.call('caughtUp', () => this.protocol!.caughtUp?.())
-    })
+    this.sequence.skipTo(position)
+    if (this.state === 'running') this.call('caughtUp', () => this.protocol!.caughtUp?.())
   }
 
   private savePosition(): void {
-    if (!this.deps.isStateless) void this.save()
+    if (!this.deps.isStateless) void this.save({})
   }
 
   /** It never rejects, so that a protocol need not handle what halts the channel anyway. */
-  private save(change?: { readonly state: unknown }): Promise<void> {
-    const saved = this.store.save(this.position, this.chainDurable, change)
+  private save(change: Parameters<ProtocolStore['save']>[0]): Promise<void> {
+    const { position, chainDurable } = this.sequence
+    const saved = this.store.save({ ...change, position }, chainDurable)
     return new Promise((resolve) => {
       saved.then(
         () => (this.isStopped ? undefined : resolve()),

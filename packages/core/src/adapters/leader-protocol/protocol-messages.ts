@@ -1,18 +1,45 @@
 import { type PipelineMessage, pipelineMessages } from '../../flow/order/leader/pipeline-messages.ts'
 import { ByteReader, ByteWriter, MalformedError } from '../../storage/byte-codec.ts'
+import { MAX_NAME_BYTES } from './member-list.ts'
 import { readPlainData, writePlainData } from './plain-data.ts'
 import { type Position, readPosition, writePosition } from './position.ts'
+
+/** A member's answer to one that has no state. See `Admission`. */
+export interface Standing {
+  readonly kind: 'standing'
+  /** The ids of the state files of the node that has asked, and of the sender. */
+  readonly asker: number
+  readonly id: number
+  readonly isAdmitted: boolean
+  /** Whether the sender was admitted together with that file of the asker. */
+  readonly knowsAsker: boolean
+  /** The number of the sender's last block, or of the last one at its admission. */
+  readonly block: number
+  readonly excluded: readonly string[]
+}
 
 /** A message between the orderers of a protocol that uses the host's formats. */
 export type ProtocolMessage =
   | { readonly kind: 'protocol'; readonly data: unknown }
   | { readonly kind: 'position-request' }
   | { readonly kind: 'position'; readonly position: Position }
+  | { readonly kind: 'standing-request'; readonly id: number }
+  | Standing
   | PipelineMessage
 
 const VERSION = 1
 /** The index is the kind's number on the wire. Never reorder; only append. */
-const KINDS = ['protocol', 'forward', 'forward-ack', 'height-request', 'height', 'position-request', 'position'] as const
+const KINDS = [
+  'protocol',
+  'forward',
+  'forward-ack',
+  'height-request',
+  'height',
+  'position-request',
+  'position',
+  'standing-request',
+  'standing',
+] as const
 /** Every message carries this many bytes of the genesis hash, which separates networks that use the same names. */
 const CHAIN_ID_BYTES = 16
 
@@ -22,6 +49,8 @@ export function encodeMessage(genesisHash: Uint8Array, message: ProtocolMessage)
   writer.u8(VERSION).raw(genesisHash.subarray(0, CHAIN_ID_BYTES)).u8(KINDS.indexOf(message.kind))
   if (message.kind === 'protocol') writePlainData(writer, message.data)
   else if (message.kind === 'position') writePosition(writer, message.position)
+  else if (message.kind === 'standing-request') writer.varint(message.id)
+  else if (message.kind === 'standing') writeStanding(writer, message)
   else if (message.kind !== 'position-request') pipelineMessages.write(writer, message)
   return writer.done()
 }
@@ -45,5 +74,24 @@ function read(kind: ProtocolMessage['kind'] | undefined, reader: ByteReader): Pr
   if (kind === undefined) return undefined
   if (kind === 'protocol') return { kind, data: readPlainData(reader) }
   if (kind === 'position') return { kind, position: readPosition(reader) }
+  if (kind === 'standing-request') return { kind, id: reader.varint() }
+  if (kind === 'standing') return readStanding(reader)
   return kind === 'position-request' ? { kind } : pipelineMessages.read(kind, reader)
+}
+
+function writeStanding(writer: ByteWriter, { asker, id, isAdmitted, knowsAsker, block, excluded }: Standing): void {
+  writer.varint(asker).varint(id).u8(Number(isAdmitted)).u8(Number(knowsAsker)).varint(block).varint(excluded.length)
+  for (const name of excluded) writer.text(name)
+}
+
+function readStanding(reader: ByteReader): Standing {
+  const [asker, id, isAdmitted, knowsAsker, block] = [
+    reader.varint(),
+    reader.varint(),
+    reader.u8() === 1,
+    reader.u8() === 1,
+    reader.varint(),
+  ]
+  const excluded = Array.from({ length: reader.count() }, () => reader.text(MAX_NAME_BYTES))
+  return { kind: 'standing', asker, id, isAdmitted, knowsAsker, block, excluded }
 }

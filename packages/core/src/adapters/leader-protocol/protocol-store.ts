@@ -1,5 +1,6 @@
 import { claimEpochFolder, epochFolder } from '../../flow/order/epoch-folder.ts'
 import { OrderError } from '../../flow/order/errors.ts'
+import { uniqueNumber } from '../../flow/order/unique-number.ts'
 import type { ChannelHost } from '../../ports/ordering-service.ts'
 import { ByteReader, ByteWriter } from '../../storage/byte-codec.ts'
 import { folderOf } from '../../storage/path.ts'
@@ -7,18 +8,34 @@ import { readFile } from '../../storage/read-file.ts'
 import { displayPath } from '../../storage/segment-file.ts'
 import { writeAtomic } from '../../storage/write-atomic.ts'
 import { readPlainData, writePlainData } from './plain-data.ts'
-import { type Position, readPosition, writePosition } from './position.ts'
+import type { Position } from './position.ts'
 import { seal, unseal } from './sealed-batch.ts'
 
 const ROOT = 'consensus'
 const VERSION = 1
-const NONE = new Uint8Array(0)
+
+/** One life of a node's state file. */
+export interface Incarnation {
+  readonly id: number
+  /** The sorted members that a recovery has given up. */
+  readonly excluded: readonly string[]
+}
+
+/** What a node has learned from the others before its protocol first started. */
+export interface Admitted extends Pick<Incarnation, 'excluded'> {
+  /** The ids of the other members' files. */
+  readonly ids: Readonly<Record<string, number>>
+  readonly isLost: boolean
+  /** The last block that any member had then. */
+  readonly block: number
+}
 
 interface Stored {
-  readonly position: Position
-  readonly isLost: boolean
-  /** Empty until the protocol has saved a state. */
-  readonly state: Uint8Array
+  readonly incarnation: Incarnation
+  readonly admitted?: Admitted
+  readonly position?: Position
+  /** The protocol's state, encoded. */
+  readonly state?: Uint8Array
 }
 
 /**
@@ -27,11 +44,10 @@ interface Stored {
  */
 export class ProtocolStore {
   readonly folder: string
-  /** The state at the start. */
-  state: unknown
+  /** It includes changes that are still being written. */
+  stored: Stored = { incarnation: { id: 0, excluded: [] } }
   private readonly host: ChannelHost
   private readonly path: string
-  private stored: Stored = { position: { index: 0, term: 0, block: 0 }, isLost: false, state: NONE }
   /** Resolves when the blocks up to the stored position are durable. */
   private chainDurable: Promise<void> = Promise.resolve()
   private writing: Promise<void> = Promise.resolve()
@@ -45,52 +61,28 @@ export class ProtocolStore {
     this.path = `${this.folder}/state`
   }
 
-  get isLost(): boolean {
-    return this.stored.isLost
+  get state(): unknown {
+    return this.stored.state && readPlainData(new ByteReader(this.stored.state))
   }
 
   /**
-   * Reads the file or creates it, and returns the position in it.
+   * Reads the file, or creates it if there is none or the channel is being recovered.
    *
    * @throws OrderError ORDER_STATE_CORRUPT; DiskError
    */
-  async open(): Promise<Position> {
-    this.writing = this.load()
-    await this.writing
-    return this.stored.position
-  }
-
-  private async load(): Promise<void> {
-    const { environment, recovery, tip, genesisNumber, wasEmpty } = this.host
-    const { disk } = environment
-    await claimEpochFolder(ROOT, this.host)
-    // The operator has chosen to continue from the chain, which may have another history than the state.
-    const isReset = recovery?.lost !== undefined
-    if (isReset) await disk.remove(this.folder)
-    if (await disk.exists(this.path)) {
-      await this.read()
-      // A killed process may have renamed the file without making that durable.
-      await disk.syncFolder(this.folder)
-    } else {
-      const isLost = !isReset && (recovery !== undefined || (wasEmpty === true && tip.number > genesisNumber))
-      this.stored = { ...this.stored, isLost }
-      await this.write(this.stored)
-    }
-    for (let folder = folderOf(this.folder); folder !== ''; folder = folderOf(folder)) await disk.syncFolder(folder)
+  open(members: readonly string[]): Promise<void> {
+    this.writing = this.load(members)
+    return this.writing
   }
 
   /**
-   * Writes a position, and a new state if one is given, once `chainDurable` has resolved.
+   * Writes a change once `chainDurable` has resolved.
    *
    * @throws TypeError, synchronously, if the state is not plain data
    */
-  save(position: Position, chainDurable: Promise<void>, change?: { readonly state: unknown }): Promise<void> {
-    if (change === undefined) this.stored = { ...this.stored, position }
-    else {
-      const writer = new ByteWriter()
-      writePlainData(writer, change.state)
-      this.stored = { position, isLost: false, state: writer.done() }
-    }
+  save(change: Pick<Stored, 'admitted' | 'position'> & { readonly state?: unknown }, chainDurable: Promise<void>): Promise<void> {
+    const { state, ...rest } = change
+    this.stored = { ...this.stored, ...rest, ...('state' in change && { state: writePlainData(new ByteWriter(), state).done() }) }
     this.chainDurable = chainDurable
     this.queued ??= this.writing.then(async () => {
       this.queued = undefined
@@ -108,20 +100,32 @@ export class ProtocolStore {
     await this.writing.catch(() => {})
   }
 
-  private async read(): Promise<void> {
-    const { environment, genesisHash } = this.host
-    const stored = unseal(genesisHash, await readFile(environment.disk, this.path), (reader) =>
-      reader.u8() === VERSION ? { position: readPosition(reader), isLost: reader.u8() === 1, state: reader.bytes() } : undefined,
-    )
-    if (stored === undefined)
-      throw new OrderError('ORDER_STATE_CORRUPT', `${displayPath(environment.disk, this.path)} is damaged`, { path: this.path })
-    this.stored = stored
-    if (stored.state.length > 0) this.state = readPlainData(new ByteReader(stored.state))
+  private async load(members: readonly string[]): Promise<void> {
+    const { environment, recovery, node } = this.host
+    const { disk } = environment
+    await claimEpochFolder(ROOT, this.host)
+    // The recovered chain may have another history than the state.
+    if (recovery !== undefined) await disk.remove(this.folder)
+    if (await disk.exists(this.path)) this.stored = await this.read()
+    else {
+      const excluded = members.filter((name) => name !== node && recovery?.lost?.includes(name))
+      this.stored = { incarnation: { id: uniqueNumber(environment), excluded } }
+      await this.write(this.stored)
+    }
+    // The folders may be new, and a killed process may have renamed the file without making that durable.
+    for (let folder = this.folder; folder !== ''; folder = folderOf(folder)) await disk.syncFolder(folder)
   }
 
-  private write({ position, isLost, state }: Stored): Promise<void> {
+  private async read(): Promise<Stored> {
     const { environment, genesisHash } = this.host
-    const writer = writePosition(new ByteWriter(state.length + 64).u8(VERSION), position)
-    return writeAtomic(environment.disk, this.path, seal(genesisHash, writer.u8(Number(isLost)).bytes(state)))
+    const bytes = await readFile(environment.disk, this.path)
+    const stored = unseal(genesisHash, bytes, (reader) => (reader.u8() === VERSION ? readPlainData(reader) : undefined))
+    if (stored !== undefined) return stored as Stored
+    throw new OrderError('ORDER_STATE_CORRUPT', `${displayPath(environment.disk, this.path)} is damaged`, { path: this.path })
+  }
+
+  private write(stored: Stored): Promise<void> {
+    const { environment, genesisHash } = this.host
+    return writeAtomic(environment.disk, this.path, seal(genesisHash, writePlainData(new ByteWriter().u8(VERSION), stored)))
   }
 }

@@ -16,7 +16,8 @@ function follower() {
   const host = {
     node: 'follower',
     environment: { clock, random: seededRandom('router') },
-    cutter: () => ({ pending: 0 }),
+    cutter: () => ({ pending: 0, cut: () => [] }),
+    load: { ingress: 0, inFlight: 0, blocks: 0 },
     config: { sequence: 0, batchTimeout: 500 },
   } as unknown as ChannelHost
   const timers = new Timers(clock)
@@ -83,4 +84,20 @@ it('treats a leader that sends heartbeats but does not respond as missing', asyn
   // A new leader resets the timeout.
   router.setLeader('leader', 2)
   expect(router.notReadyReason).toBeUndefined()
+})
+
+it('is not ready as a leader that commits nothing', async () => {
+  const { router, advance } = follower()
+  router.setLeader('follower', 1)
+  await advance(SUBMIT_TIMEOUT_MS)
+  expect(router.notReadyReason).toBe('this leader cannot commit its batches')
+  router.committed(1)
+  await advance(SUBMIT_TIMEOUT_MS)
+  expect(router.notReadyReason).toBeUndefined()
+})
+
+it('takes no forwarded envelopes unless it leads', () => {
+  const { router } = follower()
+  const forward = { kind: 'forward', term: 0, session: 1, first: 1, rejectionsSeen: 0, envelopes: [] } as const
+  expect(router.handleForward('other', forward)).toBe(false)
 })

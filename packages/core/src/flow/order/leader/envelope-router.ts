@@ -97,6 +97,7 @@ export class EnvelopeRouter {
 
   get notReadyReason(): string | undefined {
     if (this.leader === undefined) return 'there is no leader'
+    if (this.intake.stalledFor >= this.deps.options.submitTimeout) return 'this leader cannot commit its batches'
     return this.isPartitioned ? 'the leader is not responding' : undefined
   }
 

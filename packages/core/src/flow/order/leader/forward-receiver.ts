@@ -49,7 +49,7 @@ export class ForwardReceiver {
 
   /** Returns false if the message is for another term or a closed session. */
   handleForward(member: string, message: Forward): boolean {
-    if (message.term !== this.deps.term()) return false
+    if (message.term === 0 || message.term !== this.deps.term()) return false
     const { session } = message
     let sender = this.senders.get(session)
     if (sender === undefined) {

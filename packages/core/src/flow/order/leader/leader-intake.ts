@@ -8,7 +8,7 @@ import { OrderError } from '../errors.ts'
 import { MAX_QUEUED_CONFIG_UPDATES } from '../limits.ts'
 import type { LeaderDriver } from './driver.ts'
 import type { Origin } from './forward-receiver.ts'
-import { MAX_BATCH_BYTES } from './limits.ts'
+import { MAX_BATCH_BYTES, MIN_FORWARDED_BYTES } from './limits.ts'
 import { aborted, type PendingSubmission, type Submissions } from './submissions.ts'
 
 /** An envelope for this leader to order, either submitted locally or forwarded. */
@@ -66,6 +66,8 @@ export class LeaderIntake {
   private configInFlight = false
   /** The proposals of this term that are not yet committed, each with the number of its block. */
   private proposed: { readonly number: number; readonly envelopes: readonly EnvelopeView[]; readonly batch: CutBatch }[] = []
+  /** When this leader started its term, last committed, or proposed a batch while none was uncommitted. */
+  private progressAt = 0
   private forwardedBytes = 0
   private forwarded = 0
   private isFull = false
@@ -102,6 +104,11 @@ export class LeaderIntake {
     return this.leadership !== undefined
   }
 
+  /** For how many milliseconds this leader has been waiting for a commit, or 0. */
+  get stalledFor(): number {
+    return this.isLeader && (!this.ready || this.proposed.length > 0) ? this.now - this.progressAt : 0
+  }
+
   status(): { readonly pending: number; readonly proposed: number; readonly forwarded: number } {
     const waiting = this.cut.reduce((sum, { items }) => sum + items.length, this.held.length + this.cutter.pending)
     return { pending: waiting, proposed: this.proposed.length, forwarded: this.forwarded }
@@ -111,11 +118,13 @@ export class LeaderIntake {
   startTerm(term: number): void {
     this.endTerm()
     this.leadership = { term }
+    this.progressAt = this.now
   }
 
   /** Reports that an entry was committed, and that its block is the tip if it has one. */
   committed(term: number): void {
     const { proposed } = this
+    this.progressAt = this.now
     // A fetched block may have overtaken its entry.
     while (proposed.length > 0 && proposed[0]!.number <= this.host.tip.number) {
       const { batch } = proposed.shift()!
@@ -163,7 +172,8 @@ export class LeaderIntake {
 
   /** Accepts an envelope. Returns false if the queue of forwarded envelopes is full. */
   accept(item: Item): boolean {
-    if (item.submission.size > MAX_BATCH_BYTES) {
+    // An instant protocol puts its batches in no log and no message.
+    if (item.submission.size > MAX_BATCH_BYTES && this.deps.driver.isInstant !== true) {
       this.reject(item, new OrderError('ORDER_TOO_LARGE', `an envelope of ${item.submission.size} bytes does not fit in a batch`))
       return true
     }
@@ -173,12 +183,16 @@ export class LeaderIntake {
         return false
       }
       this.forwarded++
-      this.forwardedBytes += item.submission.size
+      this.forwardedBytes += Math.max(item.submission.size, MIN_FORWARDED_BYTES)
     }
     if (item.own !== undefined) this.deps.submissions.setState(item.own, 'held')
     if (item.isConfig) this.acceptConfig(item)
     else this.acceptNormal(item)
     return true
+  }
+
+  private get now(): number {
+    return this.host.environment.clock.monotonic()
   }
 
   private get isOpen(): boolean {
@@ -304,6 +318,7 @@ export class LeaderIntake {
         return
       }
       this.cut.shift()
+      if (this.proposed.length === 0) this.progressAt = this.now
       this.proposed.push({ number, envelopes, batch })
       for (const { own } of batch.items) if (own !== undefined) submissions.setState(own, 'sent', term)
     }
@@ -339,7 +354,7 @@ export class LeaderIntake {
     for (const { origin, submission } of items) {
       if (origin === undefined) continue
       this.forwarded = Math.max(0, this.forwarded - 1)
-      this.forwardedBytes = Math.max(0, this.forwardedBytes - submission.size)
+      this.forwardedBytes = Math.max(0, this.forwardedBytes - Math.max(submission.size, MIN_FORWARDED_BYTES))
     }
     if (this.isFull && this.forwardedBytes < this.deps.maxForwardedBytes / 2) {
       this.isFull = false

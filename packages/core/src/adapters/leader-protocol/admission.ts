@@ -1,0 +1,75 @@
+import type { LeaderPipeline, LeaderTiming } from '../../flow/order/leader/driver.ts'
+import type { ProtocolMessage, Standing } from './protocol-messages.ts'
+import type { Admitted, Incarnation } from './protocol-store.ts'
+
+export interface AdmissionDeps {
+  readonly pipeline: LeaderPipeline
+  readonly timing: LeaderTiming
+  readonly own: Incarnation
+  /** The other members that the channel config lists. */
+  readonly others: readonly string[]
+  readonly send: (to: string, message: ProtocolMessage) => void
+}
+
+/**
+ * Finds out whether a node without a state is new or has lost it, which its own disk cannot tell.
+ *
+ * Each state file has a random id. The members start once each has heard from all others, and record the ids that they have heard. A node
+ * whose id is not the recorded one has therefore lost a file. After a recovery all survivors have new files, and start as new members do.
+ */
+export class Admission {
+  readonly outcome: Promise<Admitted>
+  private readonly deps: AdmissionDeps
+  private readonly decided = Promise.withResolvers<Admitted>()
+  private readonly ids = new Map<string, number>()
+  private lastBlock = 0
+  /** Counted in polls, so that a pause of this process does not pass for silence of the others. */
+  private waitedMs = 0
+
+  constructor(deps: AdmissionDeps) {
+    this.deps = deps
+    this.outcome = this.decided.promise
+    this.poll()
+  }
+
+  get waitingFor(): readonly string[] {
+    const { others, own } = this.deps
+    return others.filter((name) => !own.excluded.includes(name) && !this.ids.has(name))
+  }
+
+  handle(from: string, { asker, id, isAdmitted, knowsAsker, block, excluded }: Standing): void {
+    const { own } = this.deps
+    if (asker !== own.id) return
+    if (isAdmitted && !knowsAsker) this.decide({ ids: {}, isLost: true, excluded, block })
+    // Survivors that disagree on which members are lost could form two majorities.
+    if (excluded.join() !== own.excluded.join() || own.excluded.includes(from)) return
+    this.ids.set(from, id)
+    this.lastBlock = Math.max(this.lastBlock, block)
+    this.evaluate()
+  }
+
+  private poll(): void {
+    const { pipeline, timing, own, others, send } = this.deps
+    pipeline.timers.set('admission', pipeline.host.environment.clock.monotonic() + timing.heartbeat, () => {
+      this.waitedMs += timing.heartbeat
+      this.poll()
+    })
+    for (const name of others) send(name, { kind: 'standing-request', id: own.id })
+    this.evaluate()
+  }
+
+  private evaluate(): void {
+    const { pipeline, timing, own } = this.deps
+    // Members that are believed to be lost get time to show that they still run.
+    if (this.waitingFor.length > 0 || (own.excluded.length > 0 && this.waitedMs < timing.electionTimeout)) return
+    // No member remembers a vote, so each must have every block that one of them has.
+    const block = pipeline.host.tip.number
+    if (block >= this.lastBlock) this.decide({ ids: Object.fromEntries(this.ids), isLost: false, excluded: own.excluded, block })
+    else if (!pipeline.follower.isPulling) pipeline.follower.pull(this.lastBlock).catch(() => {})
+  }
+
+  private decide(admitted: Admitted): void {
+    this.deps.pipeline.timers.cancel('admission')
+    this.decided.resolve(admitted)
+  }
+}
