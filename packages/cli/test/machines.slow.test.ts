@@ -95,8 +95,11 @@ services: { orderer0.orderer: '127.0.0.1:${ports[2]}', peer0.org1: '${peer}:${po
     event: 'updated',
     blockNumber: null,
   })
+  expect(await heddle('channel', 'update', '--set', 'Orderer/BatchTimeout=timeout:3s', '--yes')).toMatchObject({
+    blockNumber: null,
+  })
   expect(await heddle('channel', 'migrate', '--abort', '--yes')).not.toHaveProperty('error')
-  expect(await heddle('submit', 'notes', 'write')).toMatchObject({ result: 'noted', blockNumber: 9 })
+  expect(await heddle('submit', 'notes', 'write')).toMatchObject({ result: 'noted', blockNumber: 10 })
 
   const certificate = async (): Promise<X509Certificate> =>
     new X509Certificate(await readFile(join(folder, 'data/nodes/peer0.org1/tls/server.crt')))

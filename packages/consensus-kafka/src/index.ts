@@ -21,7 +21,6 @@ const MAX_REQUESTS_IN_FLIGHT = 2
 const CLUSTER_OPTIONS = [
   'clientId',
   'topicPrefix',
-  'topics',
   'createTopics',
   'replicationFactor',
   'minInsyncReplicas',
@@ -61,7 +60,7 @@ async function logs(context: PluginContext, options: KafkaOptions): Promise<Orde
   const given = options.brokers === undefined ? fromEnvironment() : { brokers: options.brokers }
   if (given.brokers.length === 0) {
     const unsupported = CLUSTER_OPTIONS.filter((name) => options[name] !== undefined)
-    if (unsupported.length === 0) return embeddedLogs(context)
+    if (unsupported.length === 0) return embeddedLogs(context, {}, options.topics)
     throw new KafkaError(
       'KAFKA_OPTIONS_WRONG',
       `${unsupported.join(', ')}: not supported by the embedded log; set the brokers option or HEDDLE_KAFKA_BROKERS`,

@@ -1,4 +1,4 @@
-import type { NetworkConfig } from '@heddle/core'
+import type { NetworkConfig, Signer } from '@heddle/core'
 import { loadConfigFile, systemRandom } from '@heddle/core'
 import type { SignedUpdate } from '@heddle/core/host'
 import {
@@ -34,6 +34,7 @@ import { withCommandErrors } from '../network/client.ts'
 import { grpcConnection, toCommandError } from '../network/grpc-connection.ts'
 import { printJoined } from '../network/join-running.ts'
 import type { ChainOptions } from '../network/open-chain.ts'
+import { isInMaintenance } from '../network/peer-status.ts'
 import type { Output } from '../output.ts'
 import { printable } from '../output.ts'
 import { progressLine } from '../progress.ts'
@@ -75,6 +76,12 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   const { channel, chain, unverified } = known
   const { config, block } = known.newest!
   const current = readChannelConfig(channel, config)
+  // Orderers send no blocks to peers during maintenance, not even the one that starts it.
+  const isPeerCutOff = chain?.peer !== undefined && (await isInMaintenance(chain.peer))
+  if (isPeerCutOff)
+    output.log(
+      `channel ${channel} is in maintenance mode, so ${chain.node} may have an old configuration; use --organization with an orderer organization, or ${maintenanceRemedy(channel)}`,
+    )
   const edited = await editedConfig(channel, config, options, known.configAt)
   const computed = computeConfigUpdate(channel, edited.base, edited.config)
   const update = ConfigUpdate.encode(isToBeForced(options, channel) ? forced(computed) : computed)
@@ -106,17 +113,21 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   if (missing.length > 0)
     throw new CommandError('COMMAND_SIGNATURES_MISSING', `nothing was sent: ${describeMissing(missing)}`, { signedBy, missing })
   await confirm(options, `change channel ${channel}, signed by ${signedBy.join(', ')}?`)
-  const envelope = await updateEnvelope(signed, signers[0]!, connection!)
+  // Only orderer organizations may submit during maintenance.
+  const isOfOrderers = ({ mspId }: Signer): boolean => current.organizations.orderer.some((each) => each.mspId === mspId)
+  const submitter = (isPeerCutOff || current.ordering.maintenance ? signers.find(isOfOrderers) : undefined) ?? signers[0]!
+  const envelope = await updateEnvelope(signed, submitter, connection!)
   const progress = progressLine()
   progress.show('waiting for the config block')
-  // Orderers send no blocks to peers during maintenance, not even the one that starts it.
-  const isBlockWithheld = next.ordering.maintenance && chain!.peer !== undefined
+  const isBlockWithheld = isPeerCutOff || (next.ordering.maintenance && chain!.peer !== undefined)
   const blockNumber = await submitUpdate(connection!, current, envelope, isBlockWithheld)
     .catch((error: unknown) => Promise.reject(toCommandError(error)))
     .finally(() => progress.clear())
   if (isBlockWithheld) {
     if (options.json === true) return output.json({ event: 'updated', blockNumber: null, ...summary, joined: [] })
-    return output.print(`channel ${channel} is in maintenance mode, and its peers get no blocks; ${maintenanceRemedy(channel)}\n`)
+    return output.print(
+      `the update is ordered; channel ${channel} is in maintenance mode, and its peers get no blocks; ${maintenanceRemedy(channel)}\n`,
+    )
   }
   // The update is committed, so nothing that follows may fail the command.
   const logFailure = (what: string) => (error: Error) => {

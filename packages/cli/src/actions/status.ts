@@ -1,12 +1,12 @@
 import process from 'node:process'
-import { type AssessedNode, type ChannelConfig, type ChannelNode, type ChannelStatus, loadConfigFile } from '@heddle/core'
-import { assessChannel, blockSignerProblems, describeOrderers, readChannelConfig } from '@heddle/core/host'
+import { type AssessedNode, type ChannelConfig, type ChannelStatus, loadConfigFile } from '@heddle/core'
+import { blockSignerProblems, describeOrderers, readChannelConfig } from '@heddle/core/host'
 import { Config } from '@heddle/core/model'
-import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { STATUS_TIMEOUT_MS } from '../limits.ts'
-import { type ClientOptions, connectTo, type NetworkClient } from '../network/client.ts'
+import { type ClientOptions, connectTo } from '../network/client.ts'
 import { loadNetwork } from '../network/load-network.ts'
+import { statusAt } from '../network/peer-status.ts'
 import { channelOf, organizationOf } from '../network/selection.ts'
 import { type Output, printable, table } from '../output.ts'
 
@@ -83,19 +83,6 @@ async function viewOf(options: StatusOptions): Promise<ChannelView> {
     .then((config) => configWarnings(readChannelConfig(channel, Config.decode(config))))
     .catch((error: Error) => [`cannot check who may sign blocks: ${error.message}`])
   return { peer, status: await statusAt(client), warnings: await warnings }
-}
-
-async function statusAt({ readPeer, channel, peer, mspId }: NetworkClient): Promise<ChannelStatus> {
-  const read = async (name: string) =>
-    JSON.parse(Buffer.from(await readPeer(channel, 'qscc', name, channel, STATUS_TIMEOUT_MS)).toString())
-  try {
-    return await read('GetChannelStatus')
-  } catch (error) {
-    if (!(error instanceof CommandError && error.message.includes('GetChannelStatus not found'))) throw error
-    // A peer of release 0.2 lists the nodes, but compares no chains.
-    const nodes: readonly ChannelNode[] = await read('GetChannelNodes')
-    return assessChannel({ channel, observer: peer, mspId, bft: undefined, nodes }, Date.now())
-  }
 }
 
 function configWarnings(config: ChannelConfig): readonly string[] {

@@ -9,7 +9,11 @@ import {
 } from '@heddle/core/plugin/ordering'
 import { type Disk, type Environment, type LocalNodes, Mutex } from '@heddle/core/plugin/utilities'
 import { KafkaError } from '../errors.ts'
+import type { KafkaOptions } from '../options.ts'
 import { EmbeddedLog, type EmbeddedLogLimits } from './embedded-log.ts'
+
+/** A named topic is a folder of that name. */
+type Topics = NonNullable<KafkaOptions['topics']>
 
 const FOLDER = 'ordered-log'
 const SHARED = '@heddle/consensus-kafka embedded logs'
@@ -72,9 +76,11 @@ class EmbeddedStore {
 class EmbeddedLogs implements OrderedLogProvider {
   private readonly store: EmbeddedStore
   private readonly nodes: () => readonly string[]
+  private readonly topics: Topics
   private running = false
 
-  constructor(store: EmbeddedStore, nodes: () => readonly string[]) {
+  constructor(store: EmbeddedStore, nodes: () => readonly string[], topics: Topics) {
+    this.topics = topics
     this.store = store
     this.nodes = nodes
   }
@@ -96,7 +102,12 @@ class EmbeddedLogs implements OrderedLogProvider {
     await this.store.release()
   }
 
-  async open(channel: string, { members }: LogChannel): Promise<OrderedLog> {
+  startsAfterBlock(channel: string): number {
+    const named = this.topics[channel]
+    return typeof named === 'object' ? named.after : 0
+  }
+
+  async open(name: string, { channel = name, members }: LogChannel): Promise<OrderedLog> {
     const here = this.nodes()
     const elsewhere = members.filter((member) => !here.includes(member))
     if (elsewhere.length > 0) {
@@ -107,7 +118,9 @@ class EmbeddedLogs implements OrderedLogProvider {
         { channel, elsewhere },
       )
     }
-    return new LogHandle(await this.store.log(channel))
+    const named = this.topics[channel] ?? channel
+    // After a migration, the name has a suffix.
+    return new LogHandle(await this.store.log((typeof named === 'object' ? named.name : named) + name.slice(channel.length)))
   }
 }
 
@@ -162,17 +175,20 @@ class LogHandle implements OrderedLog {
 export function embeddedLogs(
   { node, environment, local }: Pick<PluginContext, 'node' | 'local'> & { environment: Environment },
   limits: Partial<EmbeddedLogLimits> = {},
+  topics: Topics = {},
 ): OrderedLogProvider {
   const store = (disk: () => Promise<Disk>): EmbeddedStore => new EmbeddedStore(disk, environment, limits)
   if (local === undefined) {
     return new EmbeddedLogs(
       store(async () => environment.disk),
       () => [node],
+      topics,
     )
   }
   const nodes: LocalNodes = local
   return new EmbeddedLogs(
     nodes.shared(SHARED, () => store(() => nodes.disk())),
     () => nodes.nodes,
+    topics,
   )
 }

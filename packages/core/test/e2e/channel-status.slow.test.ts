@@ -78,6 +78,9 @@ it('reports a fork with its first block everywhere, and the remedy repairs it', 
     expect(await get('/metrics')).toMatch(RegExp(`^heddle_channel_diverged_nodes\\{(?=.*"${node}").*"trusted".*\\} [12]$`, 'm'))
   }
   expect(await get('/readyz')).toContain(`--set-aside ${height}`)
+  await expect(network.channel('main').migrate({ ordering: 'raft', orderers: 1 })).rejects.toThrow(
+    'has forked, so repair it first',
+  )
 
   await orderer.stop()
   await recoverChannel(network.config, 'main', { lost: [], setAside: height, confirm: async () => {} })
@@ -113,6 +116,36 @@ it('reports a fork on a peer that has pruned the block at which the chains part'
     isClaim: false,
     remedy: expect.stringContaining('a peer that has all blocks'),
   })
+})
+
+it('compares a peer that has nothing but a snapshot, which may be of an abandoned chain', async () => {
+  await start()
+  const orderer = network.orderer(ORDERER)
+  const nodes = [...network.peers, orderer]
+  const whileStopped = async (work: (name: string) => Promise<void>): Promise<void> => {
+    for (const node of nodes) await node.stop()
+    for (const { name } of nodes) await work(name)
+    for (const node of nodes.toReversed()) await node.start()
+  }
+  await whileStopped((name) => cp(nodeFolder(name), join(folder, 'copy', name), { recursive: true }))
+  await put('abandoned')
+  await network.channel('main').synchronize()
+  const snapshot = await network.peer(PEER).snapshots('main').create()
+  await network.organization('Org1').addPeer('late', { snapshot })
+  const late = network.peer('late')
+  expect(await late.host.status('main')).toMatchObject({ ...HEALTHY, nodes: Array(4).fill({ chain: { result: 'same' } }) })
+
+  await late.stop()
+  await whileStopped(async (name) => {
+    await rm(nodeFolder(name), { recursive: true })
+    await cp(join(folder, 'copy', name), nodeFolder(name), { recursive: true })
+  })
+  await put('kept')
+  await late.start()
+  const remedy = expect.stringContaining('a snapshot of an abandoned chain')
+  await expect.poll(status).toMatchObject({ nodesAgree: false, findings: [{ kind: 'diverged', nodes: [late.name], remedy }] })
+  await put('next')
+  await expect.poll(async () => (await late.host.status('main')).ownFindings).toMatchObject([{ kind: 'diverged' }])
 })
 
 it("shows another organization's commit hash as a claim, with the first block that differs", async () => {

@@ -2,7 +2,7 @@
 
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { ConfigChain } from '../../channel/config/config-history.ts'
-import { OrderingOptionsToken } from '../../flow/order/chain-support.ts'
+import { ChainSupportToken, OrderingOptionsToken } from '../../flow/order/chain-support.ts'
 import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { OrderingHostToken } from '../../flow/order/ordering-host.ts'
@@ -158,6 +158,12 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
       stop: (observer) => observer.stop(),
     },
   ),
+  useStep('ReportDivergence', [ChainSupportToken, ChannelObserverToken], (support, observer) => {
+    support.divergence = async () => {
+      const finding = (await observer.status()).ownFindings.find(({ kind }) => kind === 'diverged')
+      return finding && `${finding.problem}; ${finding.remedy}`
+    }
+  }),
   useStep('ServeProgress', [Transport, ChannelObserverToken], serveProgress),
   useStep('ServeStatus', [Transport, ChannelObserverToken], serveStatus),
   useStep('ServeTakeover', [Transport, LocalTakeoverToken], (transport, takeover) => takeover.serve(transport)),

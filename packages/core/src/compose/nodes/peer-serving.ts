@@ -127,6 +127,7 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
         directory,
         ask: progressAsker(environment.transport, channel),
         chain: chainOf({ committer, ledger }),
+        base: () => ledger.base,
         report: () => ({ identity: node.identity, problem: node.problem(channel), isLeader: false, isFollower: false }),
       }),
     stop: (observer) => observer.stop(),

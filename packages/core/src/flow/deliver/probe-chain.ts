@@ -22,10 +22,11 @@ import { commitHashIn } from '../commit/commit-hash.ts'
  * - `contradicts`: it has proved that the orderers signed another block with the number `block`. With `mayPartEarlier`, one side has
  *   pruned the blocks that would show whether it is the first.
  * - `silent`: it does not answer, or its answer proves nothing. With `isDisputed`, it has shown another block, but no valid signature.
+ *   With `isPruned`, it says that its chain starts after the tip, at a snapshot, and has no block to prove that.
  */
 export type Finding =
   | { readonly kind: 'agrees' }
-  | { readonly kind: 'silent'; readonly isDisputed?: true }
+  | { readonly kind: 'silent'; readonly isDisputed?: true; readonly isPruned?: true }
   | { readonly kind: 'ahead'; readonly block: number; readonly isPruned: boolean }
   | { readonly kind: 'contradicts'; readonly block: number; readonly mayPartEarlier?: true }
 
@@ -94,7 +95,7 @@ class ChainProbe {
     const next = await this.header(tip.number + 1)
     const last = typeof next === 'string' ? await this.header('newest') : next
     // A peer that has just joined by a snapshot has no block to compare.
-    if (typeof last === 'string') return next === 'missing' ? AGREES : SILENT
+    if (typeof last === 'string') return next === 'missing' ? AGREES : { kind: 'silent', isPruned: true }
     if (last.number > tip.number + 1) {
       await this.verify(last)
       return { kind: 'ahead', block: last.number, isPruned: next === 'pruned' }

@@ -71,6 +71,8 @@ export class ChainSupport {
   ingress = 0
   /** Set by the ordering host, which is created after the ordering service and before that is started. */
   listener: ChainListener | undefined
+  /** See `ConfigProcessorDeps.divergence`. It is set once the orderer compares its chain with others. */
+  divergence = async (): Promise<string | undefined> => undefined
   private signer: { readonly config: ChannelConfig; readonly isUnlisted: boolean } | undefined
 
   private constructor(
@@ -92,6 +94,7 @@ export class ChainSupport {
       random,
       filters,
       config: () => chain.config,
+      divergence: () => this.divergence(),
       checkQuorum: (current, next) => checkQuorumRemains(guarded, current, next),
     })
     const mspIdOf = (node: string): string | undefined => {

@@ -31,6 +31,8 @@ export interface ConfigProcessorDeps {
   readonly config: () => ChannelConfig
   /** See `checkQuorumRemains`. */
   readonly checkQuorum: (current: ChannelConfig, next: ChannelConfig) => Promise<void>
+  /** Returns how this orderer's chain differs from that of the other nodes, with the remedy, if it does. */
+  readonly divergence: () => Promise<string | undefined>
 }
 
 /** Converts config updates into CONFIG envelopes for ordering, and recomputes them when the configuration has changed. */
@@ -53,8 +55,18 @@ export class ConfigProcessor {
   /** Returns the submission for a CONFIG_UPDATE envelope that a client has broadcast. */
   async propose(update: EnvelopeView): Promise<ConfigSubmission> {
     return this.compute(update, async (current, next) => {
+      if (next.ordering.maintenance && !isForcedIn(update)) await this.checkAgreement()
       if (current.ordering.consensusType !== next.ordering.consensusType) await this.checkHandover(current, next)
       else if (!isForcedIn(update)) await this.deps.checkQuorum(current, next)
+    })
+  }
+
+  /** A migration on a chain that is then set aside would retire the plugin that the surviving chain needs. */
+  private async checkAgreement(): Promise<void> {
+    const divergence = await this.deps.divergence()
+    if (divergence === undefined) return
+    throw new OrderError('ORDER_CONFIG_REFUSED', `the channel has forked, so repair it first: ${divergence}`, {
+      reason: 'ORDER_CHAIN_DIVERGED',
     })
   }
 

@@ -94,7 +94,9 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     const { consensusType } = channelConfig.ordering
     const plugin = (await orderingPlugins(config)).get(consensusType)
     if (plugin?.capabilities.externalLog === true && from === undefined)
-      throw impossible(`the orderers of ${channel} recover from the log of ${plugin.name} by themselves`)
+      throw impossible(
+        `the orderers of ${channel} recover from the log of ${plugin.name} by themselves; if that log is lost, replace it as the plugin's documentation says`,
+      )
     const nodes = nodesOf(channelConfig)
     const known = new Set([
       ...nodes.flatMap(({ name, mspId }) => [name, `@${mspId}`]),

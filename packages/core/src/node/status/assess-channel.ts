@@ -63,9 +63,9 @@ function orders({ role, isFollower, isConsenter }: ChannelNode): boolean {
   return role === 'orderer' && isFollower !== true && isConsenter !== false
 }
 
-/** Any other remedy is in vain while the nodes have different chains, and only a channel that orders can leave maintenance mode. */
+/** Any other remedy is in vain while the nodes have different chains. Maintenance mode or a stall may end only once the channel orders. */
 function rankOf({ kind }: ChannelFinding): number {
-  return kind === 'diverged' ? -1 : kind === 'maintenance' ? 1 : 0
+  return kind === 'diverged' ? -1 : kind === 'maintenance' || kind === 'stalled' ? 1 : 0
 }
 
 /** Whether the most advanced consenters are in maintenance mode. Those of release 0.2 do not say so, and look as if they could order. */

@@ -7,12 +7,14 @@ import type { DirectoryNode } from '../network-directory.ts'
 import type { ChainAgreement } from './channel-status.ts'
 import type { NodeProgress } from './node-progress.ts'
 
-/** The hashes are empty if the node does not have its last block, as after a join by snapshot. */
+/** The hashes are empty if the node cannot read that block. */
 export type ChainEnd = Pick<NodeProgress, 'height' | 'blockHash' | 'commitHash'>
 
 export interface ChainComparerDeps extends Pick<ChainProbeDeps, 'channel' | 'transport' | 'provider'> {
   readonly self: DirectoryNode
   readonly chain: ConfigChain
+  /** Returns the snapshot that stands in for a peer's first blocks, with hashes in hex. */
+  base?(): { readonly block: number; readonly blockHash: string; readonly commitHash: string } | undefined
 }
 
 const NONE = new Uint8Array(0)
@@ -94,6 +96,9 @@ export class ChainComparer {
 
   private async endAt(height: number): Promise<ChainEnd> {
     const { chain, self } = this.deps
+    const base = this.deps.base?.()
+    if (base?.block === height - 1)
+      return { height, blockHash: Buffer.from(base.blockHash, 'hex'), commitHash: Buffer.from(base.commitHash, 'hex') }
     const block = await chain.block(height - 1).catch((error: unknown) => {
       if (!(error instanceof HeddleError)) throw error
     })

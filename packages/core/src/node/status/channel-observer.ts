@@ -9,11 +9,11 @@ import { coreToken } from '../../ports/tokens.ts'
 import { OBSERVATION_TIMEOUT_MS, STALLED_AFTER_MS } from '../limits.ts'
 import type { DirectoryNode, NetworkDirectory } from '../network-directory.ts'
 import { assessChannel, believedHeight } from './assess-channel.ts'
-import { ChainComparer } from './chain-comparer.ts'
+import { ChainComparer, type ChainComparerDeps } from './chain-comparer.ts'
 import type { ChannelNode, ChannelObservation, ChannelStatus } from './channel-status.ts'
 import type { NodeProgress } from './node-progress.ts'
 
-export interface ChannelObserverDeps {
+export interface ChannelObserverDeps extends Pick<ChainComparerDeps, 'base'> {
   readonly channel: string
   readonly self: DirectoryNode
   readonly environment: Pick<Environment, 'clock' | 'transport'>

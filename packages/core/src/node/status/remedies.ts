@@ -3,6 +3,7 @@ import { differenceOf, selfOf } from './channel-status.ts'
 import { REPORTED_PROBLEMS } from './node-progress.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
+const WRONG_SNAPSHOT = 'a peer that joined by a snapshot of an abandoned chain must join again by another'
 
 /** Returns what an operator should do about a node's problem. No remedy deletes data. */
 export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: string, node: ChannelNode): string {
@@ -55,13 +56,16 @@ export function divergenceRemedy(observation: ChannelObservation, node: ChannelN
   const { channel, nodes } = observation
   const recover = `heddle channel recover --channel ${channel}`
   if (node.chain?.result === 'other-commit')
-    return 'run `heddle verify` on the ledgers of both peers; move the one that fails elsewhere, and its peer fetches the chain again'
+    return 'run `heddle verify` on the ledgers of both peers; replace the one that fails, and keep its private data; see "Replace the chain of a peer" in the guide "Back up and recover"'
   const block = provedFork(node)
   if (block === undefined) {
     if (node.chain?.result === 'other-block' && node.chain.isProved)
-      return 'the chains part at a block that was pruned; run `heddle status --peer` with a peer that has all blocks'
+      return `the chains part at a block that was pruned; run \`heddle status --peer\` with a peer that has all blocks; ${WRONG_SNAPSHOT}`
     if (hasFoundFork(node) && node.role === 'orderer') return setAsideByLog(channel)
-    const check = node.role === 'peer' ? 'run `heddle verify`' : 'read its /readyz, which compares it with the other nodes'
+    const check =
+      node.role === 'peer'
+        ? `run \`heddle verify\`; ${WRONG_SNAPSHOT}`
+        : 'read its /readyz, which compares it with the other nodes'
     return `no signed block shows this, so change nothing yet; ask the operator of ${node.name} to ${check}`
   }
   const hasObserversChain = (each: ChannelNode): boolean =>

@@ -63,6 +63,7 @@ export class LongestChainSearch {
   get reason(): string {
     const waits = this.waitingFor.map((node) => {
       const finding = this.findings.get(node)
+      if (finding?.kind === 'silent' && finding.isPruned) return `${node}, which starts at a snapshot of a later block`
       if (finding?.kind !== 'ahead') return `${node}, which ${finding === undefined ? 'is being asked' : 'does not answer'}`
       return `${node}, which has block ${finding.block}${finding.isPruned ? ' but has pruned those that this orderer needs first' : ''}`
     })
@@ -185,7 +186,7 @@ export class LongestChainSearch {
     const nodes = this.waitingFor
     const isPruned = nodes.some((node) => {
       const finding = this.findings.get(node)
-      return finding?.kind === 'ahead' && finding.isPruned
+      return finding !== undefined && 'isPruned' in finding && finding.isPruned
     })
     const advice = isPruned
       ? 'start a node that has the pruned blocks, or restore a newer backup'
