@@ -5,7 +5,7 @@ import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import type { Logger } from '../../ports/logger.ts'
 import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '../limits.ts'
 import type { NetworkStatus } from '../network.ts'
-import { HealthMonitor } from './health-monitor.ts'
+import { HealthMonitor, type HealthMonitorDeps } from './health-monitor.ts'
 
 function monitored() {
   const clock = new ManualClock()
@@ -18,6 +18,7 @@ function monitored() {
     notAfter: Number.MAX_SAFE_INTEGER,
     orderers: { a: 'up', b: 'up' } as Record<string, 'up' | 'down' | 'silent'>,
     asked: [] as string[],
+    observers: [] as ReturnType<HealthMonitorDeps['observers']>,
   }
   const endpoint = (name: string) =>
     ({
@@ -37,7 +38,7 @@ function monitored() {
     status: () => ({ peers: [], authorities: [], orderers: [orderer()] }) as unknown as NetworkStatus,
     starting: () => undefined,
     peerChannels: () => [channel],
-    observers: () => [],
+    observers: () => world.observers,
     certificates: () => [{ node: 'peer', kind: 'tls', notAfter: world.notAfter }],
   })
   monitor.start()
@@ -107,4 +108,16 @@ describe('HealthMonitor', () => {
     await rounds(2)
     expect(world.asked).toEqual([])
   })
+})
+
+it('does not take orderers that refuse a peer in maintenance mode for silent', async () => {
+  const { monitor, world, rounds } = monitored()
+  const findings = [{ kind: 'maintenance', remedy: 'end it' }]
+  const status = { observer: 'peer', channel: 'main', canCommit: false, nodes: [], findings, ownFindings: [] }
+  world.orderers = { a: 'down' }
+  await rounds(10)
+  expect(monitor.check()).toMatchObject([{ reason: 'no orderer of channel main responds' }])
+  world.observers = [{ node: 'peer', channel: 'main', status: async () => status as never }]
+  await rounds(2)
+  expect(monitor.check()).toMatchObject([{ reason: expect.stringContaining('maintenance mode; end it') }])
 })

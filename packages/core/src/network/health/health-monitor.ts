@@ -92,7 +92,7 @@ export class HealthMonitor {
     const problems = [
       ...statusProblems(network),
       ...certificateProblems(certificates(), clock.now()),
-      ...this.cutOff(),
+      ...this.cutOff(observed),
       ...observed.flatMap(observedProblems),
     ]
     const activity = this.deps.starting()
@@ -138,11 +138,18 @@ export class HealthMonitor {
     }
   }
 
-  private cutOff(): Problem[] {
+  private cutOff(observed: readonly ChannelStatus[]): Problem[] {
+    const reasonOf = (node: string, channel: string): string => {
+      const status = observed.find((each) => each.observer === node && each.channel === channel)
+      // Orderers refuse peers then, which the probe cannot tell from silence.
+      const maintenance = status?.findings.find(({ kind }) => kind === 'maintenance')
+      if (maintenance === undefined) return `no orderer of channel ${channel} responds`
+      return `the orderers of channel ${channel} send no blocks in maintenance mode; ${maintenance.remedy}`
+    }
     return this.deps
       .peerChannels()
       .filter((each) => this.probes.get(each)?.isCutOff)
-      .map(({ node, channel }) => ({ kind: 'no_orderer', node, channel, reason: `no orderer of channel ${channel} responds` }))
+      .map(({ node, channel }) => ({ kind: 'no_orderer', node, channel, reason: reasonOf(node, channel) }))
   }
 
   private report(key: string, problem: Problem): void {
