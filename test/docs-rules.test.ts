@@ -20,7 +20,15 @@ const PAGES: Readonly<Record<PluginKind | 'network', string>> = {
   network: 'test-a-plugin',
 }
 
-const ALL_CAPABILITIES = { durable: true, snapshot: true, verifies: true, isolated: true, faultModel: 'crash', nodes: { min: 1 } }
+const ALL_CAPABILITIES = {
+  durable: true,
+  snapshot: true,
+  richQuery: true,
+  verifies: true,
+  isolated: true,
+  faultModel: 'crash',
+  nodes: { min: 1 },
+}
 
 /** Returns the rules for a kind of plugin as Markdown list items, by suite. */
 function rulesOf(provides: string): Map<string, string[]> {

@@ -28,6 +28,7 @@ const MISSING = {
   restart: 'the blocks do not survive a restart of their node',
   log: 'the plugin is not built on orderingFromLog',
   richQuery: 'the store does not declare rich queries',
+  startAt: 'the store has no startAt',
   crash: 'no crash hook was given',
   disconnect: 'no disconnect hook was given',
   trim: 'no trim hook was given',
@@ -41,6 +42,11 @@ export interface SuiteOptions {
   readonly skips?: readonly Skip[]
   /** Features that the subject is known to lack. Their rules are skipped before they run, which every test runner can report. */
   readonly without?: readonly Feature[]
+  /**
+   * Fails every rule that cannot be tested, unless `skips`, `without` or a capability that the plugin declares rules it out.
+   * Default: false, which skips it.
+   */
+  readonly strict?: boolean
   /**
    * How long one rule may take before it fails, in milliseconds. Default: the environment variable
    * HEDDLE_CONFORMANCE_TIMEOUT_MS, or 30,000.
@@ -92,7 +98,7 @@ export class NotTested extends Error {
  */
 export function registerSuite<S>(api: TestApi, suite: Suite<S>, options: SuiteOptions = {}): void {
   const { name, rules } = suite
-  const { skips = [], without = [] } = options
+  const { skips = [], without = [], strict = false } = options
   for (const { test, reason } of skips) {
     if (!Object.hasOwn(rules, test)) throw new TypeError(`${name}: cannot skip unknown test "${test}" (reason: ${reason})`)
   }
@@ -113,8 +119,10 @@ export function registerSuite<S>(api: TestApi, suite: Suite<S>, options: SuiteOp
           await runRule(suite, rule, timeoutMs)
         } catch (cause) {
           if (!(cause instanceof NotTested)) throw new Error(`broken rule (${name}): ${title}\n${explain(cause)}`, { cause })
-          if (context?.skip === undefined) warn(title, cause.message)
-          else context.skip(`not tested: ${cause.message}`)
+          // A runner that cannot skip a running test, such as Jest, would count it as passed.
+          if (strict || context?.skip === undefined)
+            throw new Error(`not tested (${name}): ${title}\n${cause.message}; to accept that, use \`without\` or \`skips\``)
+          context.skip(`not tested: ${cause.message}`)
         }
       }
       it(title, body, 3 * timeoutMs + 5000)
@@ -124,11 +132,9 @@ export function registerSuite<S>(api: TestApi, suite: Suite<S>, options: SuiteOp
 
 /** Registers a skipped test. With a runner that cannot skip it only prints the reason, so that no test counts as passed. */
 export function reportNotTested({ it }: TestApi, title: string, reason: string): void {
-  if (it.skip === undefined) warn(title, reason)
+  if (it.skip === undefined) console.warn(`not tested: ${title}: ${reason}`)
   else it.skip(`${title} (not tested: ${reason})`, () => {})
 }
-
-const warn = (title: string, reason: string): void => console.warn(`not tested: ${title}: ${reason}`)
 
 const explain = (error: unknown): string => (error instanceof Error ? error.message : inspect(error))
 

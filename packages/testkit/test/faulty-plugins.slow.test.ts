@@ -454,14 +454,19 @@ describe('a rule that cannot be tested', () => {
     expect(tests.has(TRIM)).toBe(false)
   })
 
-  it('is skipped at run time if the backend lacks the hook, or else printed', async () => {
+  it('is skipped at run time if the backend lacks the hook, and fails if the runner cannot skip', async () => {
     const body = collect(remoteLog(current), { backend: () => (backend(), {}) }).tests.get(TRIM)!
     const skip = vi.fn()
     await body({ skip })
     expect(skip).toHaveBeenCalledWith('not tested: no trim hook was given')
-    using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-    await body()
-    expect(warn).toHaveBeenCalledWith(`not tested: ${TRIM}: no trim hook was given`)
+    await expect(body()).rejects.toThrow(/^not tested .*\nno trim hook was given/)
+  })
+
+  it('fails in strict mode, unless the caller has ruled it out', async () => {
+    backend()
+    const body = collect(remoteLog(current), { strict: true }).tests.get(TRIM)!
+    await expect(body({ skip() {} })).rejects.toThrow(/^not tested .*\nno trim hook was given/)
+    expect(collect(remoteLog(current), { strict: true, without: ['trim'] }).tests.has(TRIM)).toBe(false)
   })
 
   it('can be named in skips, and an unknown title is an error', () => {

@@ -183,25 +183,23 @@ const tests: Rules<BlockStoreSubject> = {
     assert.equal(store.height, 40)
   }),
 
-  'if it has startAt, continues an empty chain after a snapshot and knows the earlier IDs': async (subject) => {
-    if (subject.store.startAt === undefined) return
+  'if it has startAt, continues an empty chain after a snapshot and knows the earlier IDs': needs('startAt', async (subject) => {
     const blocks = longChain(8)
     const start = { first: 5, previousHash: blocks[4]!.hash() }
-    await subject.store.startAt(start, earlierIds)
+    await subject.store.startAt!(start, earlierIds)
     assert.equal(subject.store.height, 5)
     await assert.rejects(async () => subject.store.append(blocks[0]!), hasCode('LEDGER_OUT_OF_ORDER'))
     await subject.store.appendAll(blocks.slice(5))
     await assertStartsAt(subject, start, blocks)
-  },
+  }),
 
-  'if it has startAt, prunes earlier blocks and keeps their IDs and the config block': async (subject) => {
-    if (subject.store.startAt === undefined) return
+  'if it has startAt, prunes earlier blocks and keeps their IDs and the config block': needs('startAt', async (subject) => {
     const blocks = longChain(8)
     await subject.store.appendAll(blocks)
     const start = { first: 5, previousHash: blocks[4]!.hash(), configBlock: blocks[2]! }
-    await subject.store.startAt(start, earlierIds)
+    await subject.store.startAt!(start, earlierIds)
     await assertStartsAt(subject, start, blocks)
-  },
+  }),
 
   'rejects calls after close, and close is idempotent': async ({ store }) => {
     const [block] = longChain(1)
@@ -221,7 +219,7 @@ export function blockStoreConformance(api: TestApi, suite: BlockStoreSuite): voi
       rules: { ...tests, ...modelRules },
       create: () => suite.create(),
       dispose: (subject) => subject.dispose(),
-      features: ({ reopen, crash, disconnect }) => ({ durable: reopen, crash, disconnect }),
+      features: ({ store, reopen, crash, disconnect }) => ({ durable: reopen, startAt: store.startAt, crash, disconnect }),
     },
     suite,
   )

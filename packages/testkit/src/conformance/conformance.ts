@@ -62,10 +62,10 @@ function defaultNodes({ capabilities: { faultModel, nodes } }: Plugin<'ordering'
 }
 
 /** Returns the features that are known to be missing before any test runs. */
-function missingFeatures(plugin: Plugin<PluginKind, never>, { backend }: ConformanceOptions): Feature[] {
-  const missing: Feature[] = backend === undefined ? ['crash', 'disconnect', 'trim'] : []
-  if (is(plugin, 'stateDb') && !plugin.capabilities.snapshot) missing.push('snapshot')
-  if (is(plugin, 'stateDb') && !plugin.capabilities.durable) missing.push('durable')
+function missingFeatures(plugin: Plugin<PluginKind, never>, { backend, strict }: ConformanceOptions): Feature[] {
+  const missing: Feature[] = backend === undefined && !strict ? ['crash', 'disconnect', 'trim'] : []
+  if (is(plugin, 'stateDb'))
+    missing.push(...(['snapshot', 'durable', 'richQuery'] as const).filter((name) => !plugin.capabilities[name]))
   if (is(plugin, 'blockStore') && !plugin.capabilities.durable) missing.push('durable', 'restart')
   return missing
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createPrivateKey, createPublicKey, verify as verifyWithNode } from 'node:crypto'
 import type { CryptoProvider, PublicKey } from '@heddle/core/plugin'
-import { registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { encodePoint, G, multiply, N, toBytes } from './curve.ts'
 import { parseSignature } from './der.ts'
 import { badPoints, badPrivateKeys, pkcs8 } from './key-vectors.ts'
@@ -184,7 +184,7 @@ function suiteTests(reference: CryptoProvider | undefined): Record<string, (prov
     },
 
     'exchanges keys and signatures with the reference provider': (provider) => {
-      if (reference === undefined) return
+      if (reference === undefined) throw new NotTested('no reference provider was given')
       const key = provider.generateKeyPair()
       const there = reference.importPrivateKey(provider.exportPrivateKey(key))
       assert.deepEqual(Buffer.from(there.publicKey.raw), Buffer.from(key.publicKey.raw))
@@ -194,7 +194,7 @@ function suiteTests(reference: CryptoProvider | undefined): Record<string, (prov
     },
 
     'the reference provider agrees on every vector': (provider) => {
-      if (reference === undefined) return
+      if (reference === undefined) throw new NotTested('no reference provider was given')
       const own = mismatches(provider, vectors())
       assert.deepEqual(own, mismatches(reference, vectors()))
     },

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { HeddleError, OrderError, type RemoteNode, type Transport } from '@heddle/core/plugin'
-import { registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 
 /** Two ends of a transport under test. */
 export interface TransportSubject {
@@ -349,7 +349,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
   },
 
   'rejects an oversized message': async ({ a, b }, suite) => {
-    if (suite.tooLarge === undefined) return
+    if (suite.tooLarge === undefined) throw new NotTested('`tooLarge` was not given')
     const large = new Uint8Array(suite.tooLarge)
     b.onRequest('echo', 'c', async (_from, message) => message)
     assert.throws(() => a.send(route, large), hasCode('TRANSPORT_TOO_LARGE'))
