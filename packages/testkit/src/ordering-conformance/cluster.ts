@@ -7,6 +7,7 @@ import {
   type LocalNodes,
   type Ordered,
   type OrderingConfig,
+  type OrderingService,
   orderingFromLog,
   type Plugin,
 } from '@heddle/core/plugin'
@@ -32,6 +33,7 @@ import {
   silentLogger,
   systemClock,
 } from '@heddle/core/testing'
+import { intercepted } from '../intercepted.ts'
 import { MemoryLogs } from '../ordered-log-conformance/memory-log.ts'
 import { CrashDisk } from './crash-disk.ts'
 import { keyedHashMsp, keyedHashProvider, keyedHashSigner } from './keyed-hash-identity.ts'
@@ -69,6 +71,8 @@ export class ClusterNode {
   readonly name: string
   private readonly cluster: Cluster
   private readonly disk = new CrashDisk()
+  /** Receives the next submission on its way from the host to the plugin. */
+  private onSubmission: ((proceed: () => void) => void) | undefined
   private running: { host: OrderingHost; consenter: Consenter; store: BlockFileStore; environment: Environment } | undefined
 
   constructor(cluster: Cluster, name: string) {
@@ -106,7 +110,7 @@ export class ClusterNode {
       signatures: undefined as never,
       ...(this.cluster.local === undefined ? {} : { local: this.cluster.local }),
     }
-    const consenter = await plugin.create(context, options as never)
+    const consenter = this.gated(await plugin.create(context, options as never))
     await consenter.start()
     const host = await openOrdererChannel({
       channel: CHANNEL,
@@ -163,6 +167,30 @@ export class ClusterNode {
 
   submit(envelope: Uint8Array, signal?: AbortSignal): Promise<Ordered> {
     return this.host.broadcast(envelope, signal)
+  }
+
+  /**
+   * Submits an envelope, and holds it after the host has accepted it under the current config. Resolves with the function that passes it
+   * to the plugin at once, and returns the client's outcome.
+   */
+  async hold(envelope: Uint8Array): Promise<() => Promise<Ordered>> {
+    const held = new Promise<() => void>((resolve) => (this.onSubmission = resolve))
+    const outcome = this.submit(envelope)
+    const proceed = await Promise.race([held, outcome.then(() => held)])
+    return () => {
+      proceed()
+      return outcome
+    }
+  }
+
+  private gated(consenter: Consenter): Consenter {
+    const gate = (name: keyof OrderingService, call: () => unknown): unknown => {
+      const { onSubmission } = this
+      if (onSubmission === undefined || (name !== 'submit' && name !== 'configure')) return call()
+      this.onSubmission = undefined
+      return new Promise((resolve) => onSubmission(() => resolve((async () => call())())))
+    }
+    return intercepted(consenter, (name, call) => (name === 'join' ? intercepted(call() as OrderingService, gate) : call()))
   }
 }
 
@@ -223,6 +251,13 @@ export class Cluster {
     return this.nodes[index % this.nodes.length]!
   }
 
+  /** Waits until every node has the blocks that any node has decided, and returns the number of the last. */
+  async settled(): Promise<number> {
+    const last = Math.max(...this.nodes.map(({ host }) => host.height)) - 1
+    await Promise.all(this.nodes.map((node) => node.blocks(last)))
+    return last
+  }
+
   /** Returns an envelope whose content is `text`, padded to `size` bytes. */
   envelope(text: string, size = 0): Promise<Uint8Array> {
     return plainEnvelope(this.client, CHANNEL, ++this.nonces, text, size)
@@ -233,8 +268,8 @@ export class Cluster {
   }
 
   /** Returns a config update computed from a node's current config. */
-  configUpdate(node: ClusterNode, maxMessageCount: number): Promise<Uint8Array> {
-    return this.signedUpdate(node, (config) => setBatchSize(config, { maxMessageCount }))
+  configUpdate(node: ClusterNode, maxMessageCount: number, limits: Partial<BatchLimits> = {}): Promise<Uint8Array> {
+    return this.signedUpdate(node, (config) => setBatchSize(config, { ...limits, maxMessageCount }))
   }
 
   maintenanceUpdate(node: ClusterNode, on: boolean): Promise<Uint8Array> {

@@ -36,7 +36,7 @@ async function order(cluster: Cluster, prefix: string): Promise<string[]> {
 
 /** Asserts that all nodes have the same chain, which holds exactly these envelopes. */
 async function assertChain(cluster: Cluster, texts: readonly string[]): Promise<void> {
-  const last = Math.max(...cluster.nodes.map(({ host }) => host.height)) - 1
+  const last = await cluster.settled()
   const chains = await Promise.all(cluster.nodes.map((node) => node.blocks(last)))
   for (const blocks of chains) {
     // A plugin that retries internally may order an envelope twice in a row.

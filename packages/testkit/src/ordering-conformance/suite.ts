@@ -57,6 +57,9 @@ async function outcomeOf(promise: Promise<unknown>): Promise<'ordered' | OrderEr
   }
 }
 
+/** When an envelope reaches the plugin: just before a config update, just behind it, or after it has taken effect. */
+const MOMENTS = ['before', 'behind', 'after']
+
 const commonTests: Readonly<Record<string, Test>> = {
   'an acknowledgment identifies the block that contains the envelope': async ({ cluster }) => {
     const { nodes, envelope } = bound(await cluster())
@@ -190,12 +193,62 @@ const commonTests: Readonly<Record<string, Test>> = {
 
   'orders only one of two config updates based on the same config': async ({ cluster }) => {
     const running = await cluster()
-    const updates = [await running.configUpdate(running.node(0), 7), await running.configUpdate(running.node(0), 8)]
-    const outcomes = await Promise.all(updates.map((each, i) => outcomeOf(running.node(i).submit(each))))
-    assert.equal(outcomes.filter((each) => each === 'ordered').length, 1)
-    const refused = outcomes.find((each) => each !== 'ordered') as OrderError
-    assert.equal(refused.duty, 'fix-input')
-    assert.equal(running.node(outcomes.indexOf('ordered')).host.config.sequence, 1)
+    for (const [round, isConcurrent] of [true, false].entries()) {
+      const [first, second] = [running.node(round), running.node(round + 1)]
+      const update = (node: ClusterNode, i: number) => running.configUpdate(node, 10 * round + 7 + i)
+      const [one, other] = [await update(first, 0), await update(second, 1)]
+      // A host passes on one update at a time, so holding one would block the other on the same node.
+      const submitOther = first === second ? () => second.submit(other) : await second.hold(other)
+      const earlier = outcomeOf(first.submit(one))
+      if (!isConcurrent) await earlier
+      const outcomes = await Promise.all([earlier, outcomeOf(submitOther())])
+      assert.deepEqual(outcomes.map((each) => (each === 'ordered' ? each : each.duty)).sort(), ['fix-input', 'ordered'])
+      await running.settled()
+      for (const { host } of running.nodes) assert.equal(host.config.sequence, round + 1)
+    }
+  },
+
+  'rechecks an envelope that a config update has overtaken, wherever it was waiting': async ({ cluster }) => {
+    const running = await cluster({ batchSize: { maxMessageCount: 100 } })
+    const limit = 50_000
+    for (const [i, node] of running.nodes.entries()) {
+      const envelopes: { text: string; moment: string; size: number; submit(): Promise<unknown> }[] = []
+      for (const each of new Set([node, running.node(i + 1)]))
+        for (const moment of MOMENTS)
+          for (const size of [0, 0, 0, limit]) {
+            const text = `${i}-${envelopes.length}`
+            envelopes.push({ text, moment, size, submit: await each.hold(await running.envelope(text, size)) })
+          }
+      const configure = await node.hold(
+        await running.configUpdate(node, 2, { absoluteMaxBytes: limit, preferredMaxBytes: limit }),
+      )
+      const outcomes = new Map<string, ReturnType<typeof outcomeOf>>()
+      const release = (now: string): void => {
+        for (const { text, moment, submit } of envelopes) if (moment === now) outcomes.set(text, outcomeOf(submit()))
+      }
+      release('before')
+      const configured = configure()
+      release('behind')
+      const { blockNumber } = await configured
+      await running.settled()
+      release('after')
+      await Promise.all(outcomes.values())
+      const blocks = await node.blocks(await running.settled())
+      const later = blocks.slice(blockNumber + 1)
+      assert.ok(
+        later.every(({ data }) => data.length <= 2),
+        'a block after the update exceeds the new MaxMessageCount',
+      )
+      for (const { text, moment, size } of envelopes) {
+        const outcome = await outcomes.get(text)!
+        const what = `an envelope that reached the plugin ${moment} the update`
+        assert.ok(size === 0 || !textsOf(later).includes(text), `${what} was ordered, although the new config forbids it`)
+        if (outcome === 'ordered') assert.ok(textsOf(blocks).includes(text), `${what} was acknowledged but lost`)
+        else assert.ok(size > 0 || outcome.duty !== 'fix-input', `${what} is still valid, but was rejected with ${outcome.code}`)
+      }
+      await node.submit(await running.configUpdate(node, 100, { absoluteMaxBytes: 10 * limit }))
+      await running.settled()
+    }
   },
 
   'orders consecutive config updates interleaved with transactions': async ({ cluster }) => {
