@@ -24,6 +24,7 @@ const ALL_CAPABILITIES = {
   durable: true,
   snapshot: true,
   richQuery: true,
+  checksums: true,
   verifies: true,
   isolated: true,
   faultModel: 'crash',
@@ -35,7 +36,7 @@ function rulesOf(provides: string): Map<string, string[]> {
   const suites = new Map<string, string[]>()
   let rules: string[] = []
   const add = (title: string): void =>
-    void rules.push(`- ${title.replace(/not tested: no (\w+) hook was given/, 'needs the `$1` hook')}`)
+    void rules.push(`- ${title.replace(/not tested: no (\w+)( hook)? was given/, 'needs the `$1`$2')}`)
   conformance({ name: 'any', provides, capabilities: ALL_CAPABILITIES, create: () => expect.unreachable() } as never, {
     describe(name, body) {
       rules = []

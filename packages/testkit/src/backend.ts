@@ -1,26 +1,32 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { TcpProxy } from './faults/tcp-proxy.ts'
+import { progress, within } from './wait.ts'
 
 /** Injects faults into the external system behind a plugin. A rule that needs a missing hook is reported as not tested. */
 export interface BackendHooks {
+  /** The proxy through which the plugin reaches the backend. */
+  readonly proxy?: TcpProxy
   /** Kills the backend so that it loses what it has not made durable, restarts it, and resolves when it accepts connections. */
   crash?(): Promise<void> | void
-  /** Cuts all connections to the backend and refuses new ones. Returns the function that ends the outage. */
+  /** Cuts all connections to the backend and refuses new ones. Returns the function that ends the outage. Default: the proxy's. */
   disconnect?(): Promise<() => Promise<void> | void> | (() => Promise<void> | void)
   /** Deletes all but the last record of a log, as a retention policy would. `log` is the name passed to `open`. */
   trim?(log: string): Promise<void> | void
 }
 
-/** How long an outage lasts if a call waits for the backend instead of failing. */
-const OUTAGE_MS = 300
+const MIN_GRACE_MS = 150
+/** Leaves time for the call to reconnect first. */
+const GRACE_FACTOR = 5
 const RETRY_DELAY_MS = 20
 /** Ends the retries of a test that has already timed out. */
 const MAX_RETRIES = 3000
 
-const dutyOf = (error: unknown): unknown => (error as { duty?: unknown } | undefined)?.duty
+export const dutyOf = (error: unknown): unknown => (error as { duty?: unknown } | undefined)?.duty
 
 /** Asserts that an error tells the host that the failure is temporary, so that the node does not halt. */
 export function assertTransient(error: unknown): void {
+  if (error instanceof assert.AssertionError) throw error
   const duty = dutyOf(error)
   assert.ok(
     duty === 'retry' || duty === 'ask-status',
@@ -41,23 +47,46 @@ export async function retrying<T>(call: () => Promise<T> | T): Promise<T> {
   }
 }
 
+/** Waits until a promise settles, or for several times as long as that many undisturbed calls take. It never rejects. */
+export type Grace = (pending: Promise<unknown>, calls?: number) => Promise<void>
+
+/**
+ * Times an undisturbed call. A correct plugin may block until a fault ends, which cannot be told from being slow, so a fault lasts until
+ * the plugin reacts or its grace is over. The grace grows with the server's distance and the machine's load, and its end fails no rule.
+ */
+export async function graceOf(call: () => unknown): Promise<Grace> {
+  const start = performance.now()
+  await call()
+  const callMs = performance.now() - start
+  return (pending, calls = 1) =>
+    within(MIN_GRACE_MS + GRACE_FACTOR * calls * callMs, pending, 'the plugin').then(progress, progress)
+}
+
+/** Returns the hooks of a backend as a plain object, with the proxy's `disconnect` unless it has its own. */
+export function boundHooks(backend: BackendHooks): BackendHooks {
+  const { proxy } = backend
+  const disconnect = () => {
+    proxy!.disconnect()
+    return () => proxy!.reconnect()
+  }
+  const given = (['crash', 'disconnect', 'trim'] as const).filter((name) => backend[name] !== undefined)
+  return { ...(proxy && { proxy, disconnect }), ...Object.fromEntries(given.map((name) => [name, backend[name]!.bind(backend)])) }
+}
+
 /**
  * Starts calls during an outage and returns their outcomes. A call may succeed, wait for the end of the outage, or fail
  * with a temporary error.
  */
 export async function duringOutage(
   hooks: BackendHooks,
+  grace: Grace,
   ...calls: readonly (() => unknown)[]
 ): Promise<PromiseSettledResult<unknown>[]> {
-  const reconnect = await hooks.disconnect!()
+  const reconnect = await boundHooks(hooks).disconnect!()
   const settled = Promise.allSettled(calls.map(async (call) => call()))
-  await Promise.race([settled, sleep(OUTAGE_MS)])
+  await grace(settled, calls.length)
   await reconnect()
   const outcomes = await settled
-  for (const outcome of outcomes) {
-    if (outcome.status === 'fulfilled') continue
-    if (outcome.reason instanceof assert.AssertionError) throw outcome.reason
-    assertTransient(outcome.reason)
-  }
+  for (const outcome of outcomes) if (outcome.status === 'rejected') assertTransient(outcome.reason)
   return outcomes
 }

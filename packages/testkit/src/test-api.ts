@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { within } from './wait.ts'
+import { unlessStalled, within } from './wait.ts'
 
 /** The body of a test. */
 export type TestBody = () => Promise<void> | void
@@ -29,6 +29,10 @@ const MISSING = {
   log: 'the plugin is not built on orderingFromLog',
   richQuery: 'the store does not declare rich queries',
   startAt: 'the store has no startAt',
+  embedded: 'the store is in a server',
+  checksums: 'the store does not declare checksums',
+  module: 'no module was given',
+  proxy: 'no proxy was given',
   crash: 'no crash hook was given',
   disconnect: 'no disconnect hook was given',
   trim: 'no trim hook was given',
@@ -48,8 +52,8 @@ export interface SuiteOptions {
    */
   readonly strict?: boolean
   /**
-   * How long one rule may take before it fails, in milliseconds. Default: the environment variable
-   * HEDDLE_CONFORMANCE_TIMEOUT_MS, or 30,000.
+   * How long one rule may take before it fails, in milliseconds; for a store or a log, each call of the rule. Default: the
+   * environment variable HEDDLE_CONFORMANCE_TIMEOUT_MS, or 30,000.
    */
   readonly timeoutMs?: number
 }
@@ -74,6 +78,7 @@ export interface Suite<S> {
 
 /** After a failure, cleanup gets only this long: a broken plugin often cannot close, and the failure must be shown. */
 const CLEANUP_AFTER_FAILURE_MS = 1000
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Returns the time limit of one rule, in milliseconds. */
 export function ruleTimeout({ timeoutMs }: SuiteOptions): number {
@@ -125,7 +130,7 @@ export function registerSuite<S>(api: TestApi, suite: Suite<S>, options: SuiteOp
           context.skip(`not tested: ${cause.message}`)
         }
       }
-      it(title, body, 3 * timeoutMs + 5000)
+      it(title, body, MAX_TIMER_MS)
     }
   })
 }
@@ -147,9 +152,9 @@ async function runRule<S>(suite: Suite<S>, rule: Rule<S>, timeoutMs: number): Pr
     await rule(subject)
   }
   try {
-    await within(
+    await unlessStalled(
       timeoutMs,
-      test(),
+      test,
       () => suite.awaited?.(subject) ?? 'the plugin: a call never returned, or an expected result never arrived',
     )
   } catch (error) {

@@ -12,5 +12,6 @@ const builtIn = [
   ['dissemination', 'deliver'],
 ] as const
 
-for (const [kind, use] of builtIn) conformance((await loadPlugin(kind, { use, options: {} })).plugin, { describe, it })
+for (const [kind, use] of builtIn)
+  conformance((await loadPlugin(kind, { use, options: {} })).plugin, { describe, it, module: use })
 for (const plugin of [solo, ca]) conformance(plugin, { describe, it })

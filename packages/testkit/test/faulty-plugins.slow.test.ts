@@ -1,42 +1,32 @@
 import { createPrivateKey, sign } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { deflateSync } from 'node:zlib'
 import ca from '@heddle/ca'
 import solo from '@heddle/consensus-solo'
 import {
   type BlockStore,
+  type ChannelHost,
   definePlugin,
   LogError,
   type Membership,
+  OrderError,
   type OrderedLog,
   type OrderingService,
-  type PluginKind,
   type Service,
   type StateDB,
   type StateSnapshot,
   type StateWrite,
 } from '@heddle/core/plugin'
 import { describe, expect, it, vi } from 'vitest'
-import { type ConformanceOptions, conformance } from '../src/index.ts'
+import { conformance } from '../src/index.ts'
 import { like } from './collect.fixture.ts'
+import { collect, type Fault, HANG, testFaults } from './faulty-plugins.fixture.ts'
 import { type AnyPlugin, builtIn, changed, remoteBlocks, remoteLog, remoteState, Server } from './remote-plugins.fixture.ts'
 
 let server: Server
 const current = (): Server => server
 const backend = (): Server => (server = new Server())
 const never = (): Promise<never> => new Promise(() => {})
-
-type Body = (context?: { skip(note: string): void }) => Promise<void> | void
-
-/** Returns the tests and the skipped titles that `conformance` registers. */
-function collect(plugin: AnyPlugin<PluginKind>, options: ConformanceOptions = { backend }) {
-  const tests = new Map<string, Body>()
-  const skipped: string[] = []
-  const add = Object.assign((title: string, body: Body) => void tests.set(title, body), {
-    skip: (title: string) => skipped.push(title),
-  })
-  conformance(plugin, { ...options, describe: (_name, body) => body(), it: add })
-  return { tests, skipped }
-}
 
 const [x509, inline, deliver] = await Promise.all([
   builtIn('identity', 'x509'),
@@ -62,6 +52,18 @@ const ordering = (change: (good: OrderingService) => Partial<OrderingService>) =
       return like(service, change(service))
     },
   }))
+
+const withHost = (change: (host: ChannelHost) => Partial<ChannelHost>) =>
+  changed<'ordering'>(solo, (consenter) => ({ join: (host) => consenter.join(like(host, change(host))) }))
+
+const lostResponseAsRetry =
+  (good: OrderedLog, oneWayMs: number): OrderedLog['append'] =>
+  async (records) => {
+    const position = await sleep(oneWayMs).then(() => good.append(records))
+    await sleep(oneWayMs)
+    if (server.isDown) throw new LogError('LOG_UNAVAILABLE', 'the connection was lost')
+    return position
+  }
 
 const service = (change: () => Partial<Service> = () => ({})): AnyPlugin<'service'> =>
   definePlugin({
@@ -89,11 +91,7 @@ const utf16Snapshots = snapshots((view) => ({
   },
 }))
 
-/** The bug, the start of the rule that must report it, the plugin, and the expected explanation. */
-type Fault = readonly [bug: string, rule: string, plugin: AnyPlugin<PluginKind>, explanation: RegExp]
-
 const MODEL = 'every read matches a model'
-const HANG = /timed out/
 
 const faults: Readonly<Record<string, readonly Fault[]>> = {
   'a state database': [
@@ -257,13 +255,17 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
     ],
     [
       'reports retry when only the response is lost',
-      'an append that loses its connection',
+      'an outage that begins',
+      log((good) => ({ append: lostResponseAsRetry(good, 0) })),
+      /despite the duty retry/,
+    ],
+    [
+      'does so far from its server, where a reader learns of a record last',
+      'an outage that begins',
       log((good) => ({
-        async append(records) {
-          const position = await good.append(records)
-          for (let i = 0; i < 20 && !server.isDown; i++) await Promise.resolve()
-          if (server.isDown) throw new LogError('LOG_UNAVAILABLE', 'the connection was lost')
-          return position
+        append: lostResponseAsRetry(good, 40),
+        async *read(after, signal) {
+          for await (const records of good.read(after, signal)) yield await sleep(100, records)
         },
       })),
       /despite the duty retry/,
@@ -316,6 +318,18 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       'puts a config envelope',
       ordering(() => ({ configure: async () => ({ blockNumber: 0 }) })),
       /equal/,
+    ],
+    [
+      'does not recheck',
+      'rechecks an envelope',
+      withHost((host) => ({ recheck: async (submission) => ({ ...submission, configSequence: host.config.sequence }) })),
+      /the new config forbids it/,
+    ],
+    [
+      'rejects every envelope of an earlier config',
+      'rechecks an envelope',
+      withHost(() => ({ recheck: () => Promise.reject(new OrderError('ORDER_FORBIDDEN', 'stale')) })),
+      /still valid/,
     ],
     ['never stops', 'resumes at the same height', ordering(() => ({ stop: never })), HANG],
   ],
@@ -421,28 +435,18 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
   ],
 }
 
-for (const [kind, list] of Object.entries(faults)) {
-  describe(`conformance reports ${kind} that`, () => {
-    for (const [bug, rule, plugin, explanation] of list) {
-      it(bug, async () => {
-        const { tests } = collect(plugin, explanation === HANG ? { backend, timeoutMs: 500 } : { backend })
-        const [title, body] = [...tests].find(([each]) => each.startsWith(rule))!
-        const { message } = await Promise.resolve(body()).then(
-          () => expect.unreachable('the rule passed'),
-          (error: Error) => error,
-        )
-        const [first, ...rest] = message.split('\n')
-        expect(first).toMatch(/^broken rule/)
-        expect(first).toContain(title)
-        expect(rest.join('\n')).toMatch(explanation)
-      })
-    }
-  })
-}
+for (const [kind, list] of Object.entries(faults)) testFaults(kind, list, { backend })
 
 describe('the correct plugins behind the faulty ones', () => {
   for (const plugin of [remoteState(current), remoteBlocks(current), remoteLog(current), service()])
     conformance(plugin, { describe, it, backend })
+})
+
+it('a distant store passes a rule that takes longer than the deadline, because each call restarts it', async () => {
+  const distant = state((db) => ({ snapshot: () => sleep(20).then(() => db.snapshot()) }))
+  await collect(distant, { backend, timeoutMs: 2000 }).tests.get(
+    'released snapshots and closed iterators free their resources',
+  )!()
 })
 
 describe('a rule that cannot be tested', () => {

@@ -83,7 +83,13 @@ export const remoteState = (server: () => Server): AnyPlugin<'stateDb'> =>
         const name = `${node}/${channel}`
         const db = states.get(name) ?? new MemoryStateDB()
         states.set(name, db)
-        const kept = like(db, { capabilities: STATE_CAPABILITIES, close: async () => {} })
+        // A client has read the whole batch before its server applies any of it.
+        const commit: StateDB['commit'] = (writes, at) =>
+          db.commit(
+            writes.map((write) => ({ ...write })),
+            { ...at },
+          )
+        const kept = like(db, { capabilities: STATE_CAPABILITIES, commit, close: async () => {} })
         return server().remote(kept, 'get', 'getMany', 'savePoint', 'snapshot', 'commit')
       },
       close: async () => {},

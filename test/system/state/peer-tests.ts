@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createNetwork, defineChaincode, type NetworkOptions } from '@heddle/core'
-import { freePorts } from '@heddle/testkit'
+import { freePorts, TcpProxy } from '@heddle/testkit'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import type { StoreTest } from './store-suite.ts'
-import { Relay, type ServerStore } from './stores.ts'
+import type { ServerStore } from './stores.ts'
 
 const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
 const COLLECTION = '_implicit_org_Org1MSP'
@@ -36,35 +36,35 @@ async function start(folder: string, options: Partial<NetworkOptions>) {
 export function peerTests(test: StoreTest): void {
   test('a peer waits for its server, reads definitions once, and is not ready during an outage', async (store) => {
     using folder = mkdtempDisposableSync(join(tmpdir(), 'heddle-state-'))
-    using relay = await Relay.to(store.server.url)
+    using proxy = await TcpProxy.to(store.server.url)
     const [port] = await freePorts(1)
     const becomes = async (status: number): Promise<void> => {
       while ((await fetch(`http://127.0.0.1:${port}/readyz`)).status !== status) await sleep(50)
     }
-    relay.failsAt = () => {
-      setTimeout(() => relay.reconnect(), 200)
-      return true
+    proxy.onData = () => {
+      proxy.onData = undefined
+      proxy.disconnect()
+      setTimeout(() => proxy.reconnect(), 200)
     }
     await using peer = await start(folder.path, {
-      stateDb: store.plugin(store.options(relay.url)),
+      stateDb: store.plugin(store.options(proxy.url)),
       operations: { port: port! },
     })
     await peer.write('k', 'first')
     await peer.read('k')
 
     let sent = ''
-    relay.failsAt = (data) => {
-      sent += data.toString('latin1')
-      return false
+    proxy.onData = (data, sender) => {
+      if (sender === 'client') sent += data.toString('latin1')
     }
     for (const text of ['second', 'third']) await peer.write('k', text)
     assert.equal(await peer.read('k'), 'third, private third')
     const mentions = (text: string) => [text, Buffer.from(text).toString('hex')].some((each) => sent.includes(each))
     assert.deepEqual([mentions('notes k'), mentions('_lifecycle')], [true, false])
 
-    relay.disconnect()
+    proxy.disconnect()
     await becomes(503)
-    relay.reconnect()
+    proxy.reconnect()
     await becomes(200)
     await peer.write('k', 'fourth')
   })

@@ -4,11 +4,12 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { StateDB, StateServerOptions } from '@heddle/core/plugin'
+import { TcpProxy } from '@heddle/testkit'
 import { retrying } from '../../../packages/testkit/src/backend.ts'
 import { drain } from '../../../packages/testkit/src/state-db-conformance/subject.ts'
 import { SERVER_TLS } from './servers.ts'
 import type { StoreTest } from './store-suite.ts'
-import { CouchStore, peerContext, put, Relay, type ServerStore, withStore } from './stores.ts'
+import { CouchStore, peerContext, put, type ServerStore, withStore } from './stores.ts'
 
 const text = async (db: StateDB, key: string) => Buffer.from((await db.get('cc', key))?.value ?? []).toString()
 const nameOf = ({ prefix }: StateServerOptions): string => `${prefix}_peer0_org1_main`
@@ -65,16 +66,18 @@ export function serverTests(test: StoreTest): void {
 
   for (const reopens of [false, true]) {
     test(`a commit that is cut off halfway is all or nothing ${reopens ? 'after a restart' : 'for the running peer'}`, async (store) => {
-      using relay = await Relay.to(store.server.url)
-      const [options, context] = [store.options(relay.url), peerContext()]
+      using proxy = await TcpProxy.to(store.server.url)
+      const [options, context] = [store.options(proxy.url), peerContext()]
       let db = await store.open(options, context)
       await put(db, [['deleted', 'old']])
       // Each store sends a batch of this size in several requests.
       const values = Array.from({ length: 80 }, (_, i) => [`k${i}`, 'v'.repeat(60_000)] as const)
       let requests = 0
-      relay.failsAt = (data) => /_bulk_docs|INSERT INTO/.test(data.toString('latin1')) && ++requests === 2
+      proxy.onData = (data) => {
+        if (/_bulk_docs|INSERT INTO/.test(data.toString('latin1')) && ++requests === 2) proxy.disconnect()
+      }
       await assert.rejects(put(db, [...values, ['deleted', undefined]]), { code: 'STATE_DB_OUTCOME_UNKNOWN' })
-      relay.reconnect()
+      proxy.reconnect()
       if (reopens) db = await db.close().then(() => store.open(options, context))
       const entries = await retrying(() => drain(db.range('cc', '', '')))
       // CouchDB has recorded the batch and finishes it. PostgreSQL has rolled it back.
@@ -96,8 +99,8 @@ export function serverTests(test: StoreTest): void {
   })
 
   test('a page of large values ends early, and no result is lost', async (store) => {
-    using relay = await Relay.to(store.server.url)
-    await withStore(store.open(store.options(relay.url)), async (db) => {
+    using proxy = await TcpProxy.to(store.server.url)
+    await withStore(store.open(store.options(proxy.url)), async (db) => {
       const keys = Array.from({ length: 40 }, (_, i) => `k${i + 10}`)
       const text = 'x'.repeat(900_000)
       await db.setIndexes!('cc', [{ name: 'a', fields: ['a'] }])
@@ -107,9 +110,12 @@ export function serverTests(test: StoreTest): void {
       )
       const queries = ['a', 'b'].map((field) => db.query!('cc', JSON.stringify({ selector: { [field]: 1 } })))
       for (const iterator of [db.range('cc', '', ''), ...queries]) {
-        relay.received = 0
+        let received = 0
+        proxy.onData = (data, sender) => {
+          if (sender === 'server') received += data.length
+        }
         const first = await iterator.next(1)
-        assert.ok(relay.received < keys.length * text.length, `${relay.received} bytes were sent for one result`)
+        assert.ok(received < keys.length * text.length, `${received} bytes were sent for one result`)
         assert.deepEqual(
           [...first, ...(await drain(iterator))].map(({ key }) => key),
           keys,
@@ -120,27 +126,27 @@ export function serverTests(test: StoreTest): void {
   })
 
   test('a query that meets an outage continues where it was', async (store) => {
-    using relay = await Relay.to(store.server.url)
-    await withStore(store.open(store.options(relay.url)), async (db) => {
+    using proxy = await TcpProxy.to(store.server.url)
+    await withStore(store.open(store.options(proxy.url)), async (db) => {
       await put(
         db,
         Array.from({ length: 300 }, (_, i) => [`k${i}`, { i }]),
       )
       const results = db.query!('cc', '{"selector":{"i":{"$gte":0}}}')
       const first = await results.next(10)
-      relay.disconnect()
+      proxy.disconnect()
       await assert.rejects(async () => results.next(290), { code: 'STATE_DB_UNAVAILABLE' })
-      relay.reconnect()
+      proxy.reconnect()
       assert.equal(new Set([...first, ...(await retrying(async () => results.next(400)))].map(({ key }) => key)).size, 300)
     })
   })
 
   test('a server that has lost a block is noticed before anything is read from it', async (store) => {
-    using relay = await Relay.to(store.server.url)
-    const options = store.options(relay.url)
+    using proxy = await TcpProxy.to(store.server.url)
+    const options = store.options(proxy.url)
     await withStore(store.open(options), async (db) => {
       for (const value of ['1', '2']) await put(db, [['k', value]])
-      relay.disconnect()
+      proxy.disconnect()
       const ledger = `${nameOf(options)}/ledger`
       if (store instanceof CouchStore)
         await store.request('PUT', ledger, {
@@ -148,7 +154,7 @@ export function serverTests(test: StoreTest): void {
           savePoint: { blockNumber: 1, txNumber: 0 },
         })
       else await store.query(`UPDATE ${nameOf(options)}.ledger SET block = 1`)
-      relay.reconnect()
+      proxy.reconnect()
       let outcome: unknown
       do outcome = await text(db, 'k').catch(({ code }) => code)
       while (outcome === 'STATE_DB_UNAVAILABLE')

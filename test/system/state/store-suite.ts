@@ -1,11 +1,11 @@
 import type { PluginFactory, StateServerOptions } from '@heddle/core/plugin'
-import { conformance } from '@heddle/testkit'
+import { conformance, type Skip, TcpProxy } from '@heddle/testkit'
 import { beforeAll, describe, it, type TestContext } from 'vitest'
 import { peerTests } from './peer-tests.ts'
 import { queryTests } from './query-tests.ts'
 import { RECORDED_LEDGERS, replayRecorded } from './recorded-ledgers.ts'
 import { serverTests } from './server-tests.ts'
-import { type CouchStore, type PostgresStore, Relay, type ServerStore, withStore } from './stores.ts'
+import { type CouchStore, type PostgresStore, type ServerStore, withStore } from './stores.ts'
 
 type Store = CouchStore | PostgresStore
 
@@ -20,6 +20,7 @@ export function storeSuite(
   name: string,
   plugin: PluginFactory<'stateDb', StateServerOptions>,
   start: () => Promise<Store>,
+  skips: readonly Skip[] = [],
 ): void {
   let store: Store
   beforeAll(async () => {
@@ -34,22 +35,16 @@ export function storeSuite(
   for (const ledger of RECORDED_LEDGERS)
     test(`${ledger} replays with Fabric's flags and commit hashes`, () =>
       withStore(store.open(), (db) => replayRecorded(ledger, db)))
-  conformance(plugin, { describe, it, timeoutMs: RULE_TIMEOUT_MS, backend: () => backend(store) })
+  conformance(plugin, { describe, it, skips, timeoutMs: RULE_TIMEOUT_MS, backend: () => backend(store) })
 }
 
 async function backend(store: ServerStore) {
-  const relay = await Relay.to(store.server.url)
-  const options = store.options(relay.url)
+  const proxy = await TcpProxy.to(store.server.url)
+  const options = store.options(proxy.url)
   return {
     options: { ...options },
+    proxy,
     ...(store.crash && { crash: store.crash }),
-    disconnect() {
-      relay.disconnect()
-      return () => relay.reconnect()
-    },
-    async dispose() {
-      relay[Symbol.dispose]()
-      await store.dropAll(options.prefix)
-    },
+    dispose: () => store.dropAll(options.prefix),
   }
 }

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { loadPlugin } from '@heddle/core'
 import type { PluginContext, PluginFactory, StateDB, StateDBProvider, StateServerOptions } from '@heddle/core/plugin'
 import {
@@ -137,62 +136,6 @@ export function peerContext(disk = memoryDisk() as PluginContext['environment'][
     transport,
   }
   return { node, role: 'peer', mspId: 'Org1MSP', identity, environment, signatures: createSignaturePool({}) }
-}
-
-/** A TCP relay in front of a server, which can cut its connections. */
-export class Relay {
-  /** The server's URL through the relay. */
-  url = ''
-  /** Sees what clients send. If it returns true, the data is dropped and an outage begins. */
-  failsAt: ((data: Buffer) => boolean) | undefined
-  /** The bytes that clients have been sent. */
-  received = 0
-  private readonly sockets = new Set<Socket>()
-  private readonly listener = createServer({ noDelay: true })
-  private isDown = false
-
-  static async to(serverUrl: string): Promise<Relay> {
-    const relay = new Relay()
-    const url = new URL(serverUrl)
-    const target = { host: url.hostname, port: Number(url.port || (url.protocol === 'http:' ? 80 : 5432)), noDelay: true }
-    relay.listener.on('connection', (client) => (relay.isDown ? client.destroy() : relay.join(client, connect(target))))
-    await new Promise<void>((resolve) => relay.listener.listen(0, '127.0.0.1', resolve))
-    url.host = `127.0.0.1:${(relay.listener.address() as AddressInfo).port}`
-    relay.url = url.href
-    return relay
-  }
-
-  /** Cuts all connections and refuses new ones until `reconnect`. */
-  disconnect(): void {
-    this.isDown = true
-    for (const socket of this.sockets) socket.destroy()
-  }
-
-  reconnect(): void {
-    this.isDown = false
-    this.failsAt = undefined
-  }
-
-  [Symbol.dispose](): void {
-    this.disconnect()
-    this.listener.close()
-  }
-
-  private join(client: Socket, server: Socket): void {
-    client.on('data', (data: Buffer) => (this.failsAt?.(data) ? this.disconnect() : server.write(data)))
-    server.on('data', (data: Buffer) => (this.received += client.writable ? data.length : 0)).pipe(client)
-    for (const [socket, other] of [
-      [client, server],
-      [server, client],
-    ] as const) {
-      this.sockets.add(socket)
-      socket.on('error', () => {})
-      socket.on('close', () => {
-        this.sockets.delete(socket)
-        other.end()
-      })
-    }
-  }
 }
 
 /** Commits the next block. A value of undefined deletes its key, and one that is not a string is written as JSON. */

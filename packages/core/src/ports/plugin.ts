@@ -73,6 +73,8 @@ export interface PluginKinds {
       readonly richQuery: boolean
       /** Whether the state is in a server. The peer then caches point reads, watches the server, and waits for it at startup. */
       readonly remote?: boolean
+      /** Whether it detects damage to a value in its files. The conformance suite then damages them. Default: false. */
+      readonly checksums?: boolean
     }
   }
   identity: {
@@ -92,7 +94,14 @@ export interface PluginKinds {
     }
   }
   dissemination: { product: Dissemination; capabilities: Record<never, never> }
-  blockStore: { product: BlockStoreProvider; capabilities: { readonly durable: boolean } }
+  blockStore: {
+    product: BlockStoreProvider
+    capabilities: {
+      readonly durable: boolean
+      /** Whether it detects damage to a block in its files. The conformance suite then damages them. Default: false. */
+      readonly checksums?: boolean
+    }
+  }
   transport: { product: TransportProvider; capabilities: Record<never, never> }
   certificateAuthority: { product: AuthorityService; capabilities: Record<never, never> }
 }

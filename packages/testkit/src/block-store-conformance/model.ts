@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { Block } from '@heddle/core/model'
 import type { BlockStore, TransactionLocation } from '@heddle/core/plugin'
-import { type BackendHooks, duringOutage, retrying } from '../backend.ts'
+import { type BackendHooks, duringOutage, graceOf, retrying } from '../backend.ts'
+import { cutAtEachPoint } from '../faults/points.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules } from '../test-api.ts'
-import { sampleEnvelope } from './chain.ts'
+import { longChain, sampleEnvelope } from './chain.ts'
 
 /** A block store under test. */
 export interface BlockStoreSubject extends BackendHooks {
@@ -32,15 +33,15 @@ function randomChain(length: number): Block[] {
 
 const summary = (block: Block | undefined): string | undefined => block && `${block.number}: ${fingerprint(block.encode())}`
 
-/** Asserts that a store holds exactly the first `height` blocks of a chain, in every lookup. */
-async function compare(store: BlockStore, chain: readonly Block[], height: number): Promise<void> {
+/** Asserts that a store holds exactly the first `height` blocks of a chain, in every lookup of the blocks from `from` on. */
+export async function compare(store: BlockStore, chain: readonly Block[], height: number, from = 0): Promise<void> {
   assert.equal(store.height, height, `the height is ${store.height} instead of ${height}`)
   assert.equal(store.lastHash && fingerprint(store.lastHash), height === 0 ? undefined : fingerprint(chain[height - 1]!.hash()))
   const read: unknown[] = []
-  for await (const block of store.read(0)) assert.ok(read.push(summary(block)) <= height, 'read yields too many blocks')
-  assert.deepEqual(read, chain.slice(0, height).map(summary))
+  for await (const block of store.read(from)) assert.ok(read.push(summary(block)) <= height, 'read yields too many blocks')
+  assert.deepEqual(read, chain.slice(from, height).map(summary))
   const locations = new Map<string, TransactionLocation | undefined>()
-  for (const block of chain) {
+  for (const block of chain.slice(from)) {
     const isStored = block.number < height
     assert.equal(summary(await store.get(block.number)), isStored ? summary(block) : undefined)
     assert.equal(summary(await store.byHash(block.hash())), isStored ? summary(block) : undefined)
@@ -87,15 +88,26 @@ export const modelRules: Rules<BlockStoreSubject> = {
     await compare(store, chain, store.height)
   }),
 
+  'a lookup whose connection is cut at any point is correct or fails with a temporary error': needs(
+    'proxy',
+    async ({ store, proxy }) => {
+      const chain = longChain(2, 1)
+      const grace = await graceOf(() => store.appendAll(chain))
+      const call = () => compare(store, chain, 2)
+      await cutAtEachPoint(proxy!, grace, { call, check: () => retrying(call) })
+    },
+  ),
+
   'during an outage a lookup fails with a temporary error, and never reports an item as absent': needs(
     'disconnect',
     async (subject) => {
       const { store } = subject
       const chain = randomChain(4)
-      await store.appendAll(chain)
+      const grace = await graceOf(() => store.appendAll(chain))
       const { txId } = chain[0]!.envelope(0)
       await duringOutage(
         subject,
+        grace,
         async () => assert.equal(summary(await store.get(1)), summary(chain[1])),
         async () => assert.ok(await store.transaction(txId), 'transaction missed a stored ID'),
         async () => assert.ok((await store.knownTransactions([txId])).has(txId), 'knownTransactions missed a stored ID'),

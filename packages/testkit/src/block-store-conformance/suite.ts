@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import type { Block } from '@heddle/core/model'
 import type { BlockStore, ChainStart } from '@heddle/core/plugin'
+import { cutWrite, interruptedWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { longChain, sampleChain } from './chain.ts'
 import { type BlockStoreSubject, modelRules } from './model.ts'
+import { blockWorkload } from './workload.ts'
 
 export type { BlockStoreSubject }
 
@@ -210,16 +212,26 @@ const tests: Rules<BlockStoreSubject> = {
   },
 }
 
+const faultRules = {
+  'an append that is interrupted at any point leaves only whole blocks, each with its index': interruptedWrite(blockWorkload()),
+  'an append whose connection is cut at any point can be repeated from the height': cutWrite(blockWorkload()),
+  'a failed append can be repeated although its request arrives after the height was read': lateWrite(blockWorkload(), 'a read'),
+  'a request of a failed append that arrives after later appends changes nothing': lateWrite(blockWorkload(), 'writes'),
+}
+
 /** Registers the conformance tests of the BlockStore port. */
 export function blockStoreConformance(api: TestApi, suite: BlockStoreSuite): void {
   registerSuite<BlockStoreSubject>(
     api,
     {
       name: `BlockStore: ${suite.name}`,
-      rules: { ...tests, ...modelRules },
-      create: () => suite.create(),
+      rules: { ...tests, ...modelRules, ...faultRules },
+      async create() {
+        const given = await suite.create()
+        return storeSubject(given, given.store)
+      },
       dispose: (subject) => subject.dispose(),
-      features: ({ store, reopen, crash, disconnect }) => ({ durable: reopen, startAt: store.startAt, crash, disconnect }),
+      features: (subject) => ({ ...subject, durable: subject.reopen, startAt: subject.store.startAt }),
     },
     suite,
   )

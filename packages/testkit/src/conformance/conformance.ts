@@ -13,6 +13,11 @@ export interface ConformanceOptions extends Partial<TestApi>, SuiteOptions {
   backend?(): Promise<Backend> | Backend
   /** For an ordering plugin, the number of orderers. Default: three (four if Byzantine), within the plugin's limits. */
   readonly nodes?: number
+  /**
+   * For an embedded store, the URL of the module whose default export is the plugin. A child process then loads it, with the options as
+   * JSON, and is killed while it writes.
+   */
+  readonly module?: string | URL
 }
 
 /**
@@ -35,6 +40,7 @@ export function conformance(
     plugin,
     open: async () => new Fixture({ ...chosen, ...options.options }, await options.backend?.()),
     nodes: is(plugin, 'ordering') ? (options.nodes ?? defaultNodes(plugin)) : 1,
+    module: options.module?.toString(),
     suite: {
       ...options,
       name: plugin.name,
@@ -62,11 +68,16 @@ function defaultNodes({ capabilities: { faultModel, nodes } }: Plugin<'ordering'
 }
 
 /** Returns the features that are known to be missing before any test runs. */
-function missingFeatures(plugin: Plugin<PluginKind, never>, { backend, strict }: ConformanceOptions): Feature[] {
-  const missing: Feature[] = backend === undefined && !strict ? ['crash', 'disconnect', 'trim'] : []
-  if (is(plugin, 'stateDb'))
-    missing.push(...(['snapshot', 'durable', 'richQuery'] as const).filter((name) => !plugin.capabilities[name]))
+function missingFeatures(plugin: Plugin<PluginKind, never>, { backend, module, strict }: ConformanceOptions): Feature[] {
+  const missing: Feature[] = []
+  if (!strict && backend === undefined) missing.push('proxy', 'crash', 'disconnect', 'trim')
+  if (!strict && module === undefined) missing.push('module')
+  if (is(plugin, 'stateDb')) {
+    missing.push(...(['snapshot', 'durable', 'richQuery', 'checksums'] as const).filter((name) => !plugin.capabilities[name]))
+    if (plugin.capabilities.remote) missing.push('embedded')
+  }
   if (is(plugin, 'blockStore') && !plugin.capabilities.durable) missing.push('durable', 'restart')
+  if (is(plugin, 'blockStore') && !plugin.capabilities.checksums) missing.push('checksums')
   return missing
 }
 

@@ -15,14 +15,14 @@ import {
   silentLogger,
   systemClock,
 } from '@heddle/core/testing'
-import type { BackendHooks } from '../backend.ts'
+import { type BackendHooks, boundHooks } from '../backend.ts'
 import { keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import type { SuiteOptions } from '../test-api.ts'
 
 /** The options of a plugin. */
 export type PluginOptions = Readonly<Record<string, unknown>>
 
-/** The external system behind a plugin, for one test. It must start empty. */
+/** The external system behind a plugin, for one test. It must start empty. The suite closes its proxy. */
 export interface Backend extends BackendHooks {
   /** The plugin options that lead to this backend. They are added to the common options. */
   readonly options?: PluginOptions
@@ -38,6 +38,8 @@ export interface Target<K extends PluginKind = PluginKind> {
   readonly open: OpenFixture
   /** The number of orderers. */
   readonly nodes: number
+  /** The URL of the plugin's module. */
+  readonly module: string | undefined
   readonly suite: SuiteOptions & { readonly name: string }
 }
 
@@ -67,9 +69,9 @@ export class Fixture {
 
   constructor(options: PluginOptions, backend: Backend = {}) {
     this.options = { ...options, ...backend.options }
-    const given = (['crash', 'disconnect', 'trim'] as const).filter((name) => backend[name] !== undefined)
-    this.hooks = Object.fromEntries(given.map((name) => [name, backend[name]!.bind(backend)]))
+    this.hooks = boundHooks(backend)
     this.defer(() => backend.dispose?.())
+    this.defer(() => backend.proxy?.[Symbol.dispose]())
   }
 
   /** Returns the contexts of nodes in one process, each with its own disk. Using a context again simulates a restart. */
@@ -85,7 +87,7 @@ export class Fixture {
       const { identity, mspId } = keyedHashSigner('Org1MSP', role, node)
       const transport = this.hub.connect({ name: node, identity })
       const basics = { clock: systemClock, random: seededRandom(node), logger: silentLogger, metrics: noMetrics }
-      const environment = { ...basics, disk: fileDisk(this.folder()), transport, ...given }
+      const environment = { ...basics, disk: given.disk ?? fileDisk(this.folder()), transport, ...given }
       return { node, role, mspId, identity, environment, signatures, local, peers: role === 'peer' ? names : [] }
     })
   }

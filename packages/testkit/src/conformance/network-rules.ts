@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { duringOutage } from '../backend.ts'
+import { duringOutage, graceOf } from '../backend.ts'
 import { needs, type Rules } from '../test-api.ts'
 import { CHANNEL, type TestNetwork } from './test-network.ts'
 
@@ -54,8 +54,7 @@ export const networkRules: Rules<TestNetwork> = {
   }),
 
   'the network resumes by itself after an outage of the backend': needs('disconnect', async (test) => {
-    await test.write()
-    await duringOutage(test.fixture.hooks, () => test.write())
+    await duringOutage(test.fixture.hooks, await graceOf(() => test.write()), () => test.write())
     await test.write()
     await test.verify()
   }),

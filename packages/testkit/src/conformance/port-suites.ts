@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { loadPlugin } from '@heddle/core'
 import type { BlockStore, OrderedLogProvider, Plugin, PluginContext, PluginKind, StateDB } from '@heddle/core/plugin'
-import { longChain } from '../block-store-conformance/chain.ts'
 import { blockStoreConformance } from '../block-store-conformance/suite.ts'
 import { chaincodeRuntimeConformance } from '../chaincode-runtime-conformance/suite.ts'
 import { disseminationConformance } from '../dissemination-conformance/suite.ts'
+import { explained } from '../faults/points.ts'
 import { identityConformance } from '../identity-conformance/suite.ts'
 import { x509Organizations } from '../identity-conformance/x509-organizations.ts'
 import { orderedLogConformance } from '../ordered-log-conformance/suite.ts'
@@ -12,111 +12,86 @@ import { orderingConformance } from '../ordering-conformance/suite.ts'
 import { stateDbConformance } from '../state-db-conformance/suite.ts'
 import { NotTested, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import { certificateAuthority } from './authority-suite.ts'
+import { crashRules } from './crash-rules.ts'
 import { checked, type Fixture, subjectOn, type Target } from './fixture.ts'
 import { service } from './service-suite.ts'
+import { openStores, PEERS, type Store, type StoreKind, workloadOf } from './stores.ts'
 import { transport } from './transport-suite.ts'
 
-const PEERS = ['peer0.org1', 'peer1.org1']
 /** Names that a backend could confuse if it replaced punctuation or matched by prefix. */
 const CHANNELS = ['trade', 'trade-a', 'trade.a']
 
 const peer = (fixture: Fixture): PluginContext => fixture.contexts('peer', PEERS)[0]!
 
-type OpenStore<S> = (fixture: Fixture, context: PluginContext, channels: readonly string[]) => Promise<[S[], () => Promise<void>]>
-
-/** Returns a function that creates a node's provider and opens its stores. It also returns how to close them all. */
-function storeOpener<S extends StateDB | BlockStore>(plugin: Plugin<'stateDb' | 'blockStore', never>): OpenStore<S> {
-  return async (fixture, context, channels) => {
-    const provider = await fixture.create(plugin, context)
-    const stores: S[] = []
-    const close = fixture.defer(async () => {
-      for (const store of stores) await store.close()
-      await provider.close()
-    })
-    for (const channel of channels) {
-      const store = (await provider.open(channel)) as S
-      stores.push(store)
-      if ('open' in store) await store.open()
-    }
-    return [stores, close]
-  }
-}
-
 /** Opens one store, and returns it with the function that reopens it in a new provider. */
-async function reopenable<S>(fixture: Fixture, openStore: OpenStore<S>): Promise<[S, () => Promise<S>]> {
+async function reopenable<S extends Store>(fixture: Fixture, plugin: Plugin<StoreKind, never>): Promise<[S, () => Promise<S>]> {
   const context = peer(fixture)
-  let [stores, close] = await openStore(fixture, context, ['trade'])
+  let [stores, close] = await openStores<S>(fixture, plugin, context)
   const reopen = async (): Promise<S> => {
     await close()
-    ;[stores, close] = await openStore(fixture, context, ['trade'])
-    return stores[0]!
+    ;[stores, close] = await openStores<S>(fixture, plugin, context)
+    return stores[0]
   }
-  return [stores[0]!, reopen]
+  return [stores[0], reopen]
 }
 
-/** Returns the rule that two nodes with the same options, on three channels each, have six independent stores. */
-function separation<S>(
-  openStore: OpenStore<S>,
-  isEmpty: (store: S) => Promise<boolean>,
-  write: (store: S) => unknown,
-): Rules<Fixture> {
-  return {
+/** Registers the rules that need a store's provider or its files. */
+function providerSuite(
+  api: TestApi,
+  port: string,
+  { plugin, open, module, suite }: Target<StoreKind>,
+  own: Rules<Fixture>,
+): void {
+  const rules: Rules<Fixture> = {
+    ...own,
     'each node and each channel has its own store': async (fixture) => {
+      const workload = workloadOf(plugin.provides)
       for (const context of fixture.contexts('peer', PEERS)) {
-        const [stores] = await openStore(fixture, context, CHANNELS)
+        const [stores] = await openStores(fixture, plugin, context, CHANNELS)
         for (const [i, store] of stores.entries()) {
-          assert.ok(await isEmpty(store), `the new store of ${context.node} for ${CHANNELS[i]} has the data of another store`)
-          await write(store)
+          const what = `a write to another store than that of ${context.node} for ${CHANNELS[i]}`
+          await explained(what, async () => assert.equal(await workload.verify(store), 0, 'the new store is not empty'))
+          await workload.write(store, 0)
         }
       }
     },
+    ...crashRules(plugin, module),
   }
-}
-
-function providerSuite(api: TestApi, port: string, { open, suite }: Target, rules: Rules<Fixture>): void {
-  registerSuite(api, { name: `${port}: ${suite.name}`, rules, create: open, dispose: (fixture) => fixture.dispose() }, suite)
+  // What the plugin does not declare is in `without`.
+  const features = () => ({ durable: true, embedded: true, checksums: true, module })
+  registerSuite(
+    api,
+    { name: `${port}: ${suite.name}`, rules, create: open, dispose: (fixture) => fixture.dispose(), features },
+    suite,
+  )
 }
 
 function stateDb(api: TestApi, target: Target<'stateDb'>): void {
   const { plugin, open, suite } = target
-  const openStore = storeOpener<StateDB>(plugin)
   const create = () =>
     subjectOn(open, async (fixture) => {
-      const [db, reopen] = await reopenable(fixture, openStore)
+      const [db, reopen] = await reopenable<StateDB>(fixture, plugin)
       return { db, reopen }
     })
   stateDbConformance(api, { ...suite, create })
-  const version = { blockNumber: 1, txNumber: 0 }
   providerSuite(api, 'StateDBProvider', target, {
     'a store has the capabilities that the plugin declares': async (fixture) => {
-      const [db] = await reopenable(fixture, openStore)
+      const [db] = await reopenable<StateDB>(fixture, plugin)
       for (const name of ['durable', 'snapshot', 'richQuery'] as const)
         assert.equal(db.capabilities[name], plugin.capabilities[name], `the store and the plugin disagree on ${name}`)
     },
-    ...separation(
-      openStore,
-      async (db) => (await db.savePoint()) === undefined && (await db.get('cc', 'k')) === undefined,
-      (db) => db.commit([{ namespace: 'cc', key: 'k', value: Uint8Array.of(1), metadata: undefined, version }], version),
-    ),
   })
 }
 
 function blockStore(api: TestApi, target: Target<'blockStore'>): void {
   const { plugin, open, suite } = target
-  const openStore = storeOpener<BlockStore>(plugin)
   const create = () =>
     subjectOn(open, async (fixture) => {
-      const [store, reopen] = await reopenable(fixture, openStore)
+      const [store, reopen] = await reopenable<BlockStore>(fixture, plugin)
       return plugin.capabilities.durable ? { store, reopen } : { store }
     })
   blockStoreConformance(api, { ...suite, create })
-  const isEmpty = async (store: BlockStore) => store.height === 0 && (await store.transaction('tx-0-0')) === undefined
-  providerSuite(
-    api,
-    'BlockStoreProvider',
-    target,
-    separation(openStore, isEmpty, (store) => store.appendAll(longChain(2))),
-  )
+  providerSuite(api, 'BlockStoreProvider', target, {})
 }
 
 function ordering(api: TestApi, { plugin, open, nodes, suite }: Target<'ordering'>): void {

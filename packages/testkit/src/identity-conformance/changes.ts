@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import { FabricMSPConfig, MSPConfig } from '@heddle/core/model'
-import { duringOutage, retrying } from '../backend.ts'
+import { duringOutage, graceOf, retrying } from '../backend.ts'
 import { N } from '../crypto-conformance/curve.ts'
 import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
@@ -101,7 +101,7 @@ export const changeRules: Rules<IdentitySubject> = {
       const item = { key: subject.provider.keyOf(identity)!, data, signature: await signer.sign(data) }
       const check = async (): Promise<void> =>
         assert.deepEqual([...(await subject.provider.verifyAll([item, { ...item, data: Uint8Array.of(2) }]))], [true, false])
-      await duringOutage(subject, check, () => signer.sign(data))
+      await duringOutage(subject, await graceOf(() => signer.sign(Uint8Array.of(3))), check, () => signer.sign(data))
       await retrying(() => signer.sign(data))
       await retrying(check)
     },

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { CombinedPrincipal, MSPPrincipalClassification, MSPRole, MSPRoleType, SerializedIdentity } from '@heddle/core/model'
 import type { Identity, Membership, Principal, Role } from '@heddle/core/plugin'
+import { boundHooks } from '../backend.ts'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { changeRules } from './changes.ts'
 import type { IdentitySubject, TestMember } from './subject.ts'
@@ -291,7 +292,7 @@ export function identityConformance(api: TestApi, suite: IdentitySuite): void {
       rules: { ...tests, ...changeRules },
       create: () => suite.create(),
       dispose: (subject) => subject.dispose(),
-      features: ({ disconnect }) => ({ disconnect }),
+      features: boundHooks,
     },
     { ...suite, skips },
   )

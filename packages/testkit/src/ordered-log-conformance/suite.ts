@@ -1,27 +1,13 @@
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
-import {
-  compareBytes,
-  type LogChannel,
-  type LogRecord,
-  type OrderedLog,
-  type OrderedLogProvider,
-  type Position,
-} from '@heddle/core/plugin'
-import { assertTransient, type BackendHooks, duringOutage, retrying } from '../backend.ts'
+import { compareBytes, type LogRecord, type Position } from '@heddle/core/plugin'
+import { boundHooks, graceOf } from '../backend.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { turn } from '../wait.ts'
+import { faultRules } from './faults.ts'
+import { bytes, distinct, LOG_NAME, type OrderedLogSubject, open, START, take, text, upTo } from './subject.ts'
 
-/** An ordered log under test. */
-export interface OrderedLogSubject extends BackendHooks {
-  readonly provider: OrderedLogProvider
-  /** Opens another connection to the same logs, as a second node would. Without it, the tests use the first connection. */
-  another?(): Promise<OrderedLogProvider>
-  /** Stops everything and reconnects, as after a restart. Only logs that outlive the process provide it. */
-  reopen?(): Promise<OrderedLogProvider>
-  dispose(): Promise<void>
-}
+export type { OrderedLogSubject }
 
 /** The options of {@link orderedLogConformance}. */
 export interface OrderedLogSuite extends SuiteOptions {
@@ -31,65 +17,6 @@ export interface OrderedLogSuite extends SuiteOptions {
   /** The size in bytes of the largest record that the suite appends. Default: 1 MiB. */
   readonly largest?: number
 }
-
-/** Long enough for a reader to start its blocking call to the backend. */
-const IDLE_MS = 50
-const LOG_NAME = 'conformance'
-const START = new Uint8Array(0)
-const bytes = (text: string): Uint8Array => Buffer.from(text)
-const text = (data: Uint8Array): string => Buffer.from(data).toString()
-
-const channelInfo: LogChannel = { genesisHash: new Uint8Array(32), members: ['conformance'], largestRecord: 1024 * 1024 }
-
-async function open(provider: OrderedLogProvider, channel = LOG_NAME): Promise<OrderedLog> {
-  await provider.start()
-  const log = await provider.open(channel, channelInfo)
-  await log.start()
-  return log
-}
-
-/** Reads the records after a position until `enough` returns true. */
-async function take(log: OrderedLog, after: Position, enough: (records: readonly LogRecord[]) => boolean): Promise<LogRecord[]> {
-  const abort = new AbortController()
-  try {
-    return await read(log, after, enough, abort.signal)
-  } finally {
-    abort.abort()
-  }
-}
-
-async function read(
-  log: OrderedLog,
-  after: Position,
-  enough: (records: readonly LogRecord[]) => boolean,
-  signal: AbortSignal,
-): Promise<LogRecord[]> {
-  const taken: LogRecord[] = []
-  for await (const records of log.read(after, signal)) {
-    for (const record of records) {
-      const previous = taken.at(-1)?.position ?? after
-      assert.ok(compareBytes(record.position, previous) > 0, 'positions must ascend and be after the requested position')
-      // Normalize the class, so that a Buffer equals a Uint8Array with the same bytes.
-      taken.push({ position: Uint8Array.from(record.position), data: Uint8Array.from(record.data) })
-    }
-    if (enough(taken)) return taken
-    // A reader that yields empty batches in a loop would starve the timer of the deadline.
-    await turn()
-  }
-  assert.fail('the reader finished although its signal was not aborted')
-}
-
-const upTo =
-  (position: Position) =>
-  (records: readonly LogRecord[]): boolean => {
-    if (records.some((record) => compareBytes(record.position, position) === 0)) return true
-    const passed = records.some((record) => compareBytes(record.position, position) > 0)
-    assert.ok(!passed, 'no record is at the position that append returned')
-    return false
-  }
-
-/** Returns the texts of the records, without duplicates from retries. */
-const distinct = (records: readonly LogRecord[]): string[] => [...new Set(records.map(({ data }) => text(data)))]
 
 type Subject = OrderedLogSubject & { readonly largest: number }
 
@@ -209,10 +136,11 @@ const tests: Rules<Subject> = {
         await turn()
       }
     })()
-    await Promise.race([reading, Promise.all([log.append([bytes('a')]), caughtUp.promise])])
-    await sleep(IDLE_MS)
+    const grace = await graceOf(() => Promise.race([reading, Promise.all([log.append([bytes('a')]), caughtUp.promise])]))
+    // Nothing shows when the reader has started its blocking call to the backend.
+    await grace(reading)
     await log.append([bytes('b')])
-    await sleep(IDLE_MS)
+    await grace(reading)
     abort.abort()
     await reading
   },
@@ -273,60 +201,6 @@ const tests: Rules<Subject> = {
     // A reader that had fetched the records before the trim may deliver them.
     assert.deepEqual(distinct(seen), ['a', 'b', 'c', 'last'], 'the reader must report the missing records with LOG_TRUNCATED')
   }),
-
-  'an append that loses its connection in flight never claims the duty retry for a stored record': needs(
-    'disconnect',
-    async (subject) => {
-      const log = await open(subject.provider)
-      const refused: string[] = []
-      // The suite cannot see the moment between the write and its response, so it tries several delays.
-      for (const [index, delay] of [async () => {}, turn, () => sleep(1), () => sleep(5)].entries()) {
-        const appending = Promise.allSettled([log.append([bytes(`${index}`)])])
-        await delay()
-        await duringOutage(subject, () => appending)
-        const [outcome] = await appending
-        if (outcome.status === 'rejected') assertTransient(outcome.reason)
-        if (outcome.status === 'rejected' && outcome.reason.duty === 'retry') refused.push(`${index}`)
-        await retrying(() => log.append([bytes(`after ${index}`)]))
-      }
-      const all = distinct(await retrying(() => take(log, START, (records) => distinct(records).includes('after 3'))))
-      assert.deepEqual(
-        all.filter((each) => refused.includes(each)),
-        [],
-        'records were appended despite the duty retry',
-      )
-    },
-  ),
-
-  'a crash neither loses nor moves an acknowledged record': needs('crash', async (subject) => {
-    const log = await open(subject.provider)
-    let last: Position = START
-    for (let i = 0; i < 20; i++) last = await log.append([bytes(`${i}`)])
-    const before = await take(log, START, upTo(last))
-    await subject.crash!()
-    await retrying(() => log.append([bytes('last')]))
-    const after = await retrying(() => take(log, START, (records) => distinct(records).includes('last')))
-    assert.deepEqual(distinct(after), [...distinct(before), 'last'], 'acknowledged records were lost')
-    assert.deepEqual(after.slice(0, before.length), before)
-  }),
-
-  'during an outage calls fail with a temporary error, and the duty retry means that nothing was appended': needs(
-    'disconnect',
-    async (subject) => {
-      const log = await open(subject.provider)
-      const first = await log.append([bytes('a')])
-      const hasLast = (records: readonly LogRecord[]): boolean => distinct(records).includes('last')
-      const live = Promise.allSettled([take(log, first, hasLast)])
-      const [outcome] = await duringOutage(subject, () => log.append([bytes('b')]))
-      await retrying(() => log.append([bytes('last')]))
-      const all = distinct(await retrying(() => take(log, first, hasLast)))
-      if (outcome!.status === 'fulfilled') assert.ok(all.includes('b'), 'an acknowledged record was lost')
-      else if (outcome!.reason.duty === 'retry') assert.ok(!all.includes('b'), 'a record was appended despite the duty retry')
-      const [seen] = await live
-      if (seen.status === 'rejected') assertTransient(seen.reason)
-      else assert.deepEqual(distinct(seen.value), all)
-    },
-  ),
 }
 
 /**
@@ -342,10 +216,10 @@ export function orderedLogConformance(api: TestApi, suite: OrderedLogSuite): voi
     api,
     {
       name: `ordered log: ${suite.name}`,
-      rules: tests,
+      rules: { ...tests, ...faultRules },
       create: async () => Object.assign(await suite.create(), { largest }),
       dispose: (subject) => subject.dispose(),
-      features: ({ reopen, crash, disconnect, trim }) => ({ durable: reopen, crash, disconnect, trim }),
+      features: (subject) => ({ ...boundHooks(subject), durable: subject.reopen }),
     },
     suite,
   )

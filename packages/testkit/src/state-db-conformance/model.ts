@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import type { Height, StateDB, StateReader, StateWrite, VersionedValue } from '@heddle/core/plugin'
-import { assertTransient, duringOutage, retrying } from '../backend.ts'
+import { assertTransient, duringOutage, graceOf, retrying } from '../backend.ts'
+import { cutAtEachPoint } from '../faults/points.ts'
 import { byUtf8, fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules } from '../test-api.ts'
+import { turn } from '../wait.ts'
 import { drain, MAX_ENTRIES, type StateDbSubject } from './subject.ts'
 
 const NAMESPACES = ['cc', 'CC', 'cc\u0000private', 'c', '_lifecycle']
@@ -12,7 +14,7 @@ const LOOKALIKES = ['bom', '\uFEFFbom']
 /** The expected state after a block: for each namespace, the summary of each key's value. */
 type State = ReadonlyMap<string, ReadonlyMap<string, string>>
 
-const summary = (entry: VersionedValue | undefined): string | undefined =>
+export const summary = (entry: VersionedValue | undefined): string | undefined =>
   entry &&
   `${fingerprint(entry.value)}, metadata ${entry.metadata && fingerprint(entry.metadata)}, ` +
     `version ${JSON.stringify([entry.version.blockNumber, entry.version.txNumber])}`
@@ -82,8 +84,15 @@ class Model {
     )
   }
 
-  async compareRange(reader: StateReader, block: number, namespace: string, start = '', end = ''): Promise<void> {
-    const found = await drain(reader.range(namespace, start, end), this.random.pick([3, 100, 5000]))
+  async compareRange(
+    reader: StateReader,
+    block: number,
+    namespace: string,
+    start = '',
+    end = '',
+    page = this.random.pick([3, 100, 5000]),
+  ): Promise<void> {
+    const found = await drain(reader.range(namespace, start, end), page)
     assertSame(
       found.map((entry) => `${label(entry.key)}: ${summary(entry)}`),
       this.expected(block, namespace, start, end),
@@ -122,7 +131,7 @@ class Model {
 }
 
 /** Reports only the first difference, because the lists are long. */
-function assertSame(found: readonly unknown[], expected: readonly unknown[], call: string): void {
+export function assertSame(found: readonly unknown[], expected: readonly unknown[], call: string): void {
   for (let i = 0; i < Math.max(found.length, expected.length); i++) {
     if (found[i] !== expected[i])
       assert.fail(`${call} differs from the model at index ${i}\n  found:    ${found[i]}\n  expected: ${expected[i]}`)
@@ -218,11 +227,12 @@ export const modelRules: Rules<StateDbSubject> = {
 
   'after a crash during commits, the state is exactly that of the save point': needs(['durable', 'crash'], async (subject) => {
     const model = await filled(subject.db, 6)
-    const committing = (async () => {
-      for (let i = 0; i < 10; i++) await subject.db.commit(...model.next())
-    })()
-    const [outcome] = await Promise.all([Promise.allSettled([committing]), subject.crash!()])
-    if (outcome[0].status === 'rejected') assertTransient(outcome[0].reason)
+    let hasCrashed = false
+    const commitUntilCrash = async (): Promise<void> => {
+      while (!hasCrashed) await turn().then(() => subject.db.commit(...model.next()))
+    }
+    const crash = async (): Promise<void> => subject.crash!()
+    await Promise.all([commitUntilCrash().catch(assertTransient), crash().finally(() => (hasCrashed = true))])
     await model.compareStore(await retrying(() => subject.reopen!()))
   }),
 
@@ -230,10 +240,12 @@ export const modelRules: Rules<StateDbSubject> = {
     'disconnect',
     async (subject) => {
       const { db } = subject
-      const model = await filled(db, 6)
+      const model = await filled(db, 5)
+      const grace = await graceOf(() => db.commit(...model.next()))
       const present = (await drain(db.range('cc', '', '')))[0]!.key
       await duringOutage(
         subject,
+        grace,
         () => model.compareGet(db, 6, 'cc', present),
         () => model.compareMany(db, 6, 'cc'),
         () => model.compareRange(db, 6, 'cc'),
@@ -244,11 +256,29 @@ export const modelRules: Rules<StateDbSubject> = {
     },
   ),
 
+  'a read whose connection is cut at any point is correct or fails with a temporary error': needs(
+    'proxy',
+    async ({ db, proxy }) => {
+      const model = new Model()
+      const keys = [...'abcde']
+      const writes = keys.map((key) => ({ namespace: 'cc', key, value: model.random.bytes(100), metadata: undefined }))
+      const grace = await graceOf(() => db.commit(...model.next(writes)))
+      const call = async (): Promise<void> => {
+        await model.compareGet(db, 1, 'cc', 'a')
+        await model.compareMany(db, 1, 'cc', keys)
+        await model.compareRange(db, 1, 'cc', '', '', 3)
+        assert.equal((await db.savePoint())?.blockNumber, 1, 'the save point is wrong')
+      }
+      await cutAtEachPoint(proxy!, grace, { call, check: () => retrying(call) })
+    },
+  ),
+
   'a commit during an outage is applied completely or not at all, and can be repeated': needs('disconnect', async (subject) => {
     const { db } = subject
-    const model = await filled(db, 2)
+    const model = await filled(db, 1)
+    const grace = await graceOf(() => db.commit(...model.next()))
     const batch = model.next()
-    const [outcome] = await duringOutage(subject, () => db.commit(...batch))
+    const [outcome] = await duringOutage(subject, grace, () => db.commit(...batch))
     await retrying(() => db.savePoint())
     if ((await model.compareStore(db)) === 3) return
     assert.equal(outcome!.status, 'rejected', 'the commit resolved, but was not applied')

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import type { KeyedValue, StateDB, StateIterator } from '@heddle/core/plugin'
-import type { BackendHooks } from '../backend.ts'
+import { type BackendHooks, dutyOf } from '../backend.ts'
+import { progress } from '../wait.ts'
 
 /** A store under test. */
 export interface StateDbSubject extends BackendHooks {
@@ -13,11 +14,20 @@ export interface StateDbSubject extends BackendHooks {
 /** More entries than any test writes. An iterator that never ends would otherwise starve the timer of the deadline. */
 export const MAX_ENTRIES = 50_000
 
-/** Reads an iterator to its end and closes it. */
+/** Reads an iterator to its end and closes it. Like the host, it repeats a call that fails with the duty retry, but only once. */
 export async function drain(iterator: StateIterator, page = 100): Promise<KeyedValue[]> {
   const all: KeyedValue[] = []
+  const next = async (): Promise<readonly KeyedValue[]> => {
+    progress()
+    try {
+      return await iterator.next(page)
+    } catch (error) {
+      if (dutyOf(error) !== 'retry') throw error
+      return iterator.next(page)
+    }
+  }
   try {
-    for (let got = await iterator.next(page); got.length > 0; got = await iterator.next(page)) {
+    for (let got = await next(); got.length > 0; got = await next()) {
       assert.ok(got.length <= page, 'a page must not exceed the requested size')
       assert.ok(all.push(...got) <= MAX_ENTRIES, 'the iterator does not end')
     }

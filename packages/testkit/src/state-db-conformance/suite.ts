@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
-import type { Height, KeyedValue, StateReader, StateWrite } from '@heddle/core/plugin'
+import type { Height, KeyedValue, StateDB, StateReader, StateWrite } from '@heddle/core/plugin'
+import { cutWrite, interruptedWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { badQueryRules } from './bad-queries.ts'
 import { contentRules } from './contents.ts'
 import { modelRules } from './model.ts'
 import { drain, type StateDbSubject } from './subject.ts'
+import { stateWorkload } from './workload.ts'
 
 export type { StateDbSubject }
 
@@ -332,16 +334,35 @@ const tests: Rules<StateDbSubject> = {
   }),
 }
 
+const faultRules = {
+  'a commit that is interrupted at any point is applied completely or not at all': interruptedWrite(stateWorkload()),
+  'a large commit that is interrupted at its last write is applied completely or not at all': interruptedWrite(
+    stateWorkload(true),
+  ),
+  'a commit whose connection is cut at any point is applied completely or not at all, and the save point says which': cutWrite(
+    stateWorkload(),
+  ),
+  'a failed commit can be repeated although its request arrives after the save point was read': lateWrite(
+    stateWorkload(),
+    'a read',
+  ),
+  'a request of a failed commit that arrives after later commits changes nothing': lateWrite(stateWorkload(), 'writes'),
+}
+
 /** Registers the conformance tests of the StateDB port. */
 export function stateDbConformance(api: TestApi, suite: StateDbSuite): void {
-  registerSuite<StateDbSubject>(
+  registerSuite<StateDbSubject & { store: StateDB }>(
     api,
     {
       name: `StateDB: ${suite.name}`,
-      rules: { ...tests, ...contentRules, ...badQueryRules, ...modelRules },
-      create: () => suite.create(),
+      rules: { ...tests, ...contentRules, ...badQueryRules, ...modelRules, ...faultRules },
+      async create() {
+        const given = await suite.create()
+        const subject = storeSubject(given, given.db)
+        return { ...subject, db: subject.store }
+      },
       dispose: (subject) => subject.dispose(),
-      features: ({ db, crash, disconnect }) => ({ ...db.capabilities, crash, disconnect }),
+      features: (subject) => ({ ...subject.db.capabilities, ...subject }),
     },
     suite,
   )

@@ -7,7 +7,7 @@ export const fileBlockStore: Plugin<'blockStore', Omit<BlockFilesOptions, 'trans
   name: '@heddle/core/block-files',
   provides: 'blockStore',
   api: 1,
-  capabilities: { durable: true },
+  capabilities: { durable: true, checksums: true },
   options: {
     type: 'object',
     additionalProperties: false,

@@ -11,7 +11,7 @@ export const levelStateDb: Plugin<'stateDb', LevelStateOptions> = {
   name: '@heddle/core/level-state',
   provides: 'stateDb',
   api: 1,
-  capabilities: { durable: true, snapshot: true, richQuery: true },
+  capabilities: { durable: true, snapshot: true, richQuery: true, checksums: true },
   options: {
     type: 'object',
     additionalProperties: false,
