@@ -1,3 +1,4 @@
+import type { Disk } from '@heddle/core/plugin'
 import type { TestApi } from '../src/test-api.ts'
 
 /** A broken subject may never respond, so a test fails after this time. */
@@ -59,4 +60,11 @@ export function like<T extends object>(original: T, changes: Partial<T>): T {
       return typeof value === 'function' ? value.bind(target) : value
     },
   })
+}
+
+/** Returns whether any file of a folder contains the bytes. */
+export async function folderContains(disk: Disk, folder: string, bytes: Uint8Array): Promise<boolean> {
+  const files = await Promise.all((await disk.list(folder)).map((name) => disk.open(`${folder}/${name}`)))
+  const contents = await Promise.all(files.map((file) => file.read(0, file.size)))
+  return contents.some((content) => Buffer.from(content).includes(Buffer.from(bytes)))
 }

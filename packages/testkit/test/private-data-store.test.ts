@@ -3,6 +3,7 @@ import { seededRandom } from '../../core/src/adapters/environment/random.ts'
 import { PrivateFileStore } from '../../core/src/adapters/private-data/private-file-store.ts'
 import { type FaultyDisk, faultyDisk } from '../src/disk/faulty-disk.ts'
 import { privateDataConformance } from '../src/private-data-conformance/suite.ts'
+import { folderContains } from './collect.fixture.ts'
 
 const FOLDER = 'ledgers/c/private'
 const FILE = `${FOLDER}/000000000000.private`
@@ -26,11 +27,7 @@ privateDataConformance(
           store = open(disk)
           return store
         },
-        async contains(bytes) {
-          const files = await Promise.all((await disk.list(FOLDER)).map((name) => disk.open(`${FOLDER}/${name}`)))
-          const contents = await Promise.all(files.map((file) => file.read(0, file.size)))
-          return contents.some((content) => Buffer.from(content).includes(Buffer.from(bytes)))
-        },
+        contains: (bytes) => folderContains(disk, FOLDER, bytes),
         dispose: () => store.close(),
       }
     },

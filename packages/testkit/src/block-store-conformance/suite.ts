@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Block } from '@heddle/core/model'
+import { Block } from '@heddle/core/model'
 import type { BlockStore, ChainStart } from '@heddle/core/plugin'
 import { cutWrite, interruptedWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
@@ -117,7 +117,6 @@ const tests: Rules<BlockStoreSubject> = {
 
   'stores malformed envelopes and does not index an empty ID': async ({ store }) => {
     const [first] = sampleChain([['a']])
-    const { Block } = await import('@heddle/core/model')
     const odd = Block.create(1, first!.hash(), [Uint8Array.of(255, 255), new Uint8Array(0)])
     await store.appendAll([first!, odd])
     sameBlock(await store.get(1), odd)
@@ -132,6 +131,8 @@ const tests: Rules<BlockStoreSubject> = {
     await assert.rejects(async () => store.appendAll([blocks[1]!, blocks[3]!]), hasCode('LEDGER_OUT_OF_ORDER'))
     const [, other] = longChain(2, 3)
     await assert.rejects(async () => store.append(other!), hasCode('LEDGER_OUT_OF_ORDER'))
+    const misnumbered = Block.create(2, blocks[0]!.hash(), blocks[1]!.data)
+    await assert.rejects(async () => store.append(misnumbered), hasCode('LEDGER_OUT_OF_ORDER'))
     assert.equal(store.height, 1)
     await store.appendAll(blocks.slice(1))
     assert.equal(store.height, 4)
@@ -204,11 +205,20 @@ const tests: Rules<BlockStoreSubject> = {
   }),
 
   'rejects calls after close, and close is idempotent': async ({ store }) => {
-    const [block] = longChain(1)
+    const [block, next] = longChain(2)
+    await store.append(block!)
     await store.close()
     await store.close()
-    await assert.rejects(async () => store.append(block!), hasCode('LEDGER_CLOSED'))
-    await assert.rejects(async () => store.get(0), hasCode('LEDGER_CLOSED'))
+    const calls = [
+      () => store.append(next!),
+      () => store.get(0),
+      () => store.byHash(block!.hash()),
+      () => store.transaction('a'),
+      () => store.knownTransactions(['a']),
+      () => collect(store.read(0)),
+    ]
+    for (const call of calls)
+      await assert.rejects(async () => call(), hasCode('LEDGER_CLOSED'), `${call} must fail with LEDGER_CLOSED`)
   },
 }
 

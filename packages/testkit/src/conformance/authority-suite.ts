@@ -10,7 +10,7 @@ import {
   type RegistryEntry,
   systemClock,
 } from '@heddle/core/plugin'
-import { type Rules, registerSuite, type TestApi } from '../test-api.ts'
+import { needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import { type Fixture, subjectOn, type Target } from './fixture.ts'
 
 interface Member extends EnrolledMember {
@@ -62,7 +62,8 @@ async function serve(fixture: Fixture, plugin: Target<'certificateAuthority'>['p
     const renewed = await client.reenroll({ certificate, privateKey, request: key.request, purpose, hosts: ['peer0.example'] })
     return { name, role: 'peer', certificate: renewed, privateKey: key.privateKey }
   }
-  return { root, tls, member, revoked, state, start, stop, renew }
+  const issued = service.issued && (() => service.issued!(environment.disk, root.certificate))
+  return { issued, root, tls, member, revoked, state, start, stop, renew }
 }
 
 function assertIssued({ certificate, privateKey }: Member, issuer: CertificateAuthority): X509Certificate {
@@ -83,6 +84,11 @@ const rules: Rules<Awaited<ReturnType<typeof serve>>> = {
   'issues a TLS certificate from the TLS CA, for the requested hosts': async ({ tls, member, renew }) => {
     assert.ok(assertIssued(await renew(member, 'tls'), tls).checkHost('peer0.example'), 'the host name is missing')
   },
+
+  'issued lists a renewed certificate, so that a revocation covers it': needs('issued', async ({ member, renew, issued }) => {
+    const { serialNumber } = registryEntry(await renew(member))
+    assert.equal((await issued!()).find((each) => each.serialNumber === serialNumber)?.name, member.name)
+  }),
 
   'rejects a revoked member and a foreign certificate, with a duty other than retry': async (subject) => {
     const { member, revoked, renew } = subject
@@ -109,5 +115,15 @@ const rules: Rules<Awaited<ReturnType<typeof serve>>> = {
 /** Registers the conformance tests of a CA service, which run its client against its server. */
 export function certificateAuthority(api: TestApi, { plugin, open, suite }: Target<'certificateAuthority'>): void {
   const create = () => subjectOn(open, (fixture) => serve(fixture, plugin))
-  registerSuite(api, { name: `AuthorityService: ${suite.name}`, rules, create, dispose: (subject) => subject.dispose() }, suite)
+  registerSuite(
+    api,
+    {
+      name: `AuthorityService: ${suite.name}`,
+      rules,
+      create,
+      dispose: (subject) => subject.dispose(),
+      features: ({ issued }) => ({ issued }),
+    },
+    suite,
+  )
 }

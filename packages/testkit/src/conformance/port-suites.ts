@@ -1,10 +1,8 @@
-import assert from 'node:assert/strict'
 import { loadPlugin } from '@heddle/core'
 import type { BlockStore, OrderedLogProvider, Plugin, PluginContext, PluginKind, StateDB } from '@heddle/core/plugin'
 import { blockStoreConformance } from '../block-store-conformance/suite.ts'
 import { chaincodeRuntimeConformance } from '../chaincode-runtime-conformance/suite.ts'
 import { disseminationConformance } from '../dissemination-conformance/suite.ts'
-import { explained } from '../faults/points.ts'
 import { identityConformance } from '../identity-conformance/suite.ts'
 import { x509Organizations } from '../identity-conformance/x509-organizations.ts'
 import { orderedLogConformance } from '../ordered-log-conformance/suite.ts'
@@ -14,12 +12,10 @@ import { NotTested, type Rules, registerSuite, type TestApi } from '../test-api.
 import { certificateAuthority } from './authority-suite.ts'
 import { crashRules } from './crash-rules.ts'
 import { checked, type Fixture, subjectOn, type Target } from './fixture.ts'
+import { blockProviderRules, stateProviderRules } from './provider-rules.ts'
 import { service } from './service-suite.ts'
-import { openStores, PEERS, type Store, type StoreKind, workloadOf } from './stores.ts'
+import { openStores, PEERS, type Store, type StoreKind } from './stores.ts'
 import { transport } from './transport-suite.ts'
-
-/** Names that a backend could confuse if it replaced punctuation or matched by prefix. */
-const CHANNELS = ['trade', 'trade-a', 'trade.a']
 
 const peer = (fixture: Fixture): PluginContext => fixture.contexts('peer', PEERS)[0]!
 
@@ -42,23 +38,12 @@ function providerSuite(
   { plugin, open, module, suite }: Target<StoreKind>,
   own: Rules<Fixture>,
 ): void {
-  const rules: Rules<Fixture> = {
-    ...own,
-    'each node and each channel has its own store': async (fixture) => {
-      const workload = workloadOf(plugin.provides)
-      for (const context of fixture.contexts('peer', PEERS)) {
-        const [stores] = await openStores(fixture, plugin, context, CHANNELS)
-        for (const [i, store] of stores.entries()) {
-          const what = `a write to another store than that of ${context.node} for ${CHANNELS[i]}`
-          await explained(what, async () => assert.equal(await workload.verify(store), 0, 'the new store is not empty'))
-          await workload.write(store, 0)
-        }
-      }
-    },
-    ...crashRules(plugin, module),
-  }
-  // What the plugin does not declare is in `without`.
-  const features = () => ({ durable: true, embedded: true, checksums: true, module })
+  const rules = { ...own, ...crashRules(plugin, module) }
+  // What the plugin does not declare is in `without`, and each rule looks for its optional method itself.
+  const features = () => ({
+    ...Object.fromEntries(Object.values(rules).flatMap(({ needs = [] }) => needs.map((name) => [name, true]))),
+    module,
+  })
   registerSuite(
     api,
     { name: `${port}: ${suite.name}`, rules, create: open, dispose: (fixture) => fixture.dispose(), features },
@@ -74,13 +59,7 @@ function stateDb(api: TestApi, target: Target<'stateDb'>): void {
       return { db, reopen }
     })
   stateDbConformance(api, { ...suite, create })
-  providerSuite(api, 'StateDBProvider', target, {
-    'a store has the capabilities that the plugin declares': async (fixture) => {
-      const [db] = await reopenable<StateDB>(fixture, plugin)
-      for (const name of ['durable', 'snapshot', 'richQuery'] as const)
-        assert.equal(db.capabilities[name], plugin.capabilities[name], `the store and the plugin disagree on ${name}`)
-    },
-  })
+  providerSuite(api, 'StateDBProvider', target, stateProviderRules(plugin))
 }
 
 function blockStore(api: TestApi, target: Target<'blockStore'>): void {
@@ -91,7 +70,7 @@ function blockStore(api: TestApi, target: Target<'blockStore'>): void {
       return plugin.capabilities.durable ? { store, reopen } : { store }
     })
   blockStoreConformance(api, { ...suite, create })
-  providerSuite(api, 'BlockStoreProvider', target, {})
+  providerSuite(api, 'BlockStoreProvider', target, blockProviderRules(plugin))
 }
 
 function ordering(api: TestApi, { plugin, open, nodes, suite }: Target<'ordering'>): void {

@@ -54,7 +54,7 @@ async function connect(fixture: Fixture, plugin: Target<'transport'>['plugin']) 
     authority.revoke(certificate)
     b.admission.setChannel(ROUTE.channel, membership())
   }
-  return { b: b.transport, start, newAuthority, revoke }
+  return { b: b.transport, start, authority, newAuthority, revoke }
 }
 
 type Subject = Awaited<ReturnType<typeof connect>>
@@ -83,6 +83,16 @@ const admissionRules: Rules<Subject> = {
     await transport.request(ROUTE, EMPTY)
     subject.revoke(certificate)
     await assert.rejects(transport.request(ROUTE, EMPTY), HeddleError)
+    assert.deepEqual(callers, ['a'])
+  },
+
+  'connects with the new certificate after rotate': async (subject) => {
+    const callers = serve(subject)
+    const { transport, certificate } = await subject.start('a')
+    const renewed = subject.authority.issue({ enrollmentId: 'a', role: 'peer' })
+    subject.revoke(certificate)
+    transport.rotate({ certificates: renewed.certificate, privateKey: renewed.privateKey! })
+    await transport.request(ROUTE, EMPTY)
     assert.deepEqual(callers, ['a'])
   },
 }

@@ -68,7 +68,8 @@ export function interruptedWrite<S>(workload: Workload<S>): Rule<StoreSubject<S>
       isWriting = false
       if (outcome.status === 'rejected' && reads <= point) throw outcome.reason
       store = await reopen()
-      position = await assertRecovered(workload, store, outcome.status === 'fulfilled' ? outcome.value : position)
+      position = await workload.verify(store)
+      if (outcome.status === 'fulfilled') assert.equal(position, outcome.value, 'a write was acknowledged, but not applied')
       return reads > point
     })
   })

@@ -92,9 +92,13 @@ export const faultRules: Rules<OrderedLogSubject> = {
       await holdAtEachPoint(subject.proxy!, 'a delay', {
         call: appends.next,
         async fault(held) {
-          const overtaking = overtake()
-          // A correct log may make the other writer, or the reader, wait for the delayed append.
+          let isHeld = true
+          // Nothing shows when the server has handled the part that it was sent, so the other writer goes on for the whole grace.
+          const overtaking = (async () => {
+            while (isHeld) await overtake()
+          })()
           await grace(overtaking)
+          isHeld = false
           held.release()
           await overtaking
         },
@@ -139,7 +143,7 @@ export const faultRules: Rules<OrderedLogSubject> = {
       } finally {
         abort.abort()
       }
-      await reader.return?.()
+      await Promise.allSettled([reader.return?.()])
       await appends.resume()
 
       // An append that started a little earlier has been acknowledged. The gaps double, so some fit any round-trip time.
@@ -149,11 +153,13 @@ export const faultRules: Rules<OrderedLogSubject> = {
         hasBegun = true
         return outage(pending)
       })
-      for (let turns = 1; !hasBegun && pending.length < MAX_STAGGERED_APPENDS; turns++) {
-        if (Number.isInteger(Math.log2(turns))) pending.push(appends.next())
-        await turn()
+      const stagger = async (): Promise<void> => {
+        for (let turns = 1; !hasBegun && pending.length < MAX_STAGGERED_APPENDS; turns++) {
+          if (Number.isInteger(Math.log2(turns))) pending.push(appends.next())
+          await turn()
+        }
       }
-      await ended
+      await Promise.all([ended, stagger()])
       await appends.verify()
     },
   ),

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { HeddleError } from '@heddle/core'
-import type { StateDB } from '@heddle/core/plugin'
-import { needs, type Rules } from '../test-api.ts'
+import type { KeyedValue, StateDB } from '@heddle/core/plugin'
+import { dutyOf } from '../backend.ts'
+import { NotTested, needs, type Rules } from '../test-api.ts'
 import { drain, type StateDbSubject } from './subject.ts'
 
 const SECRET = 'stored-secret'
@@ -93,6 +94,38 @@ export const badQueryRules: Rules<StateDbSubject> = {
       await answersOrRefuses(db, query, { size: 2 ** 31 - 1, bookmark: '' })
     }
     assert.ok(await db.get('cc', 'k1'), 'the store must still be usable')
+  }),
+
+  'the bookmarks of a query lead through each result once, and then to an empty page': needs('richQuery', async ({ db }) => {
+    const version = { blockNumber: 1, txNumber: 0 }
+    const keys = [...'abcde']
+    const value = Buffer.from('{"a":1}')
+    await db.commit(
+      keys.map((key) => ({ namespace: 'cc', key, value, metadata: undefined, version })),
+      version,
+    )
+    const pages: string[][] = []
+    const bookmarks = ['']
+    while (pages.length < 4) {
+      const snapshot = await db.snapshot()
+      const results = snapshot.query!('cc', where('{"a":1}'), { size: 2, bookmark: bookmarks.at(-1)! })
+      const page: KeyedValue[] = []
+      try {
+        // The caller, not the iterator, ends a page.
+        for (let i = 0; i < 2; i++) page.push(...(await results.next(1)))
+      } catch (error) {
+        throw pages.length === 0 && dutyOf(error) === 'fix-input' ? new NotTested("the query language is not CouchDB's") : error
+      }
+      if (results.bookmark === undefined) throw new NotTested('the results have no bookmark')
+      bookmarks.push(await results.bookmark())
+      const { examined = page.length } = (await results.statistics?.()) ?? {}
+      assert.ok(examined >= page.length, 'statistics must count every result as examined')
+      await results.close()
+      await snapshot.release()
+      pages.push(page.map(({ key }) => key))
+    }
+    assert.deepEqual([pages.map(({ length }) => length), pages.flat().sort()], [[2, 2, 1, 0], keys])
+    assert.equal(bookmarks[4], bookmarks[3], 'an empty page must keep the bookmark')
   }),
 
   'commits and builds indexes whatever the values and the field names': async ({ db }) => {

@@ -262,6 +262,7 @@ const tests: Rules<StateDbSubject> = {
     }
     assert.equal(await db.get('cc', 'k'), undefined)
     assert.deepEqual({ ...(await db.savePoint())! }, height(2, 5))
+    await db.commit([], height(2, 6))
   },
 
   'entries lists everything by namespace, then key, in UTF-8 byte order': async ({ db }) => {

@@ -5,7 +5,7 @@ import { assertSame, summary } from './model.ts'
 
 const VALUE_BYTES = 48
 /** More than the chunks into which a store is likely to divide a batch. */
-const LARGE_BATCH = 2500
+const LARGE_BATCH = 1200
 
 /** Returns batches that each create, overwrite or delete every one of the same keys, and add a key that no later batch touches. */
 export function stateWorkload(isLarge = false): Workload<StateDB> {

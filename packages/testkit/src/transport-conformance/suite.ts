@@ -41,7 +41,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     })
     a.send(route, bytes('hello'))
     const { from, message } = await got
-    assert.equal(from.name, 'a')
+    assert.deepEqual([from.name, a.self], ['a', 'a'])
     assert.deepEqual(Buffer.from(from.identity), Buffer.from(identity))
     assert.equal(string(message), 'hello')
   },

@@ -1,0 +1,42 @@
+// A mutator that works on lines. It relies on the formatter's spaces around operators, which the type syntax does not have.
+
+/** A source with one line changed. */
+export interface Mutant {
+  /** The line before and after the change, which identifies the mutant. */
+  readonly change: string
+  readonly source: string
+}
+
+const OPERATORS: readonly (readonly [RegExp, string])[] = [
+  [/ === /g, ' !== '],
+  [/ !== /g, ' === '],
+  [/ ([<>])= /g, ' $1 '],
+  [/ ([<>]) /g, ' $1= '],
+  [/ && /g, ' || '],
+  [/ \|\| /g, ' && '],
+  [/ \+ /g, ' - '],
+  [/ - /g, ' + '],
+  [/= true\b/g, '= false'],
+  [/= false\b/g, '= true'],
+  [/\bif \(/g, 'if (false && '],
+  [/\??\.slice\(\)/g, ''],
+  [/\.sort\((?:\w+|.*\))\)/g, ''],
+  // A statement of one line that calls or assigns.
+  [/(?<=^\s+)(?:await )?\w[\w.?]*(?:\(.*\)| = .*[^{(])$/g, ';'],
+]
+
+/** Returns one mutant for each match of each operator. */
+export function mutantsOf(source: string): Mutant[] {
+  const lines = source.split('\n')
+  return lines.flatMap((line, i) => {
+    if (/^\s*(\/[/*]|\*|import )/.test(line)) return []
+    return OPERATORS.flatMap(([pattern, replacement]) =>
+      [...line.matchAll(pattern)].map(({ index, 0: found, 1: group = '' }) => {
+        const mutated = line.slice(0, index) + replacement.replace('$1', group) + line.slice(index + found.length)
+        const scope = lines.slice(0, i + 1).findLast((each) => /^ {2,4}(?!if|for)\w[\w* ]*\(.*\{$/.test(each))
+        const change = `${/(\w+)\(/.exec(scope ?? '')?.[1]}: ${mutated.trim() === ';' ? `without ${line.trim()}` : mutated.trim()}`
+        return { change, source: lines.with(i, mutated).join('\n') }
+      }),
+    )
+  })
+}
