@@ -33,7 +33,7 @@ export function mutantsOf(source: string): Mutant[] {
     return OPERATORS.flatMap(([pattern, replacement]) =>
       [...line.matchAll(pattern)].map(({ index, 0: found, 1: group = '' }) => {
         const mutated = line.slice(0, index) + replacement.replace('$1', group) + line.slice(index + found.length)
-        const scope = lines.slice(0, i + 1).findLast((each) => /^ {2,4}(?!if|for)\w[\w* ]*\(.*\{$/.test(each))
+        const scope = lines.slice(0, i + 1).findLast((each) => /^ +(?!if|for)\w[\w* ]*\(.*\{$/.test(each))
         const change = `${/(\w+)\(/.exec(scope ?? '')?.[1]}: ${mutated.trim() === ';' ? `without ${line.trim()}` : mutated.trim()}`
         return { change, source: lines.with(i, mutated).join('\n') }
       }),
