@@ -1,6 +1,6 @@
 import ca from '@heddle/ca'
 import solo from '@heddle/consensus-solo'
-import type { PluginKind } from '@heddle/core/plugin'
+import type { PluginKind } from '@heddle/core/plugin/utilities'
 import { InlineSignaturePool, memoryDisk, seededRandom } from '@heddle/core/testing'
 import tcp from '@heddle/transport-tcp'
 import { beforeEach, describe, expect, it } from 'vitest'

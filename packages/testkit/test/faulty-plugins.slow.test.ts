@@ -3,20 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { deflateSync } from 'node:zlib'
 import ca from '@heddle/ca'
 import solo from '@heddle/consensus-solo'
-import {
-  type BlockStore,
-  type ChannelHost,
-  definePlugin,
-  LogError,
-  type Membership,
-  OrderError,
-  type OrderedLog,
-  type OrderingService,
-  type Service,
-  type StateDB,
-  type StateSnapshot,
-  type StateWrite,
-} from '@heddle/core/plugin'
+import type { BlockStore } from '@heddle/core/plugin/block-store'
+import type { Membership } from '@heddle/core/plugin/identity'
+import { LogError, type OrderedLog } from '@heddle/core/plugin/ordering'
+import { type ChannelHost, OrderError, type OrderingService } from '@heddle/core/plugin/ordering-service'
+import type { Service } from '@heddle/core/plugin/service'
+import { definePlugin, type StateDB, type StateSnapshot, type StateWrite } from '@heddle/core/plugin/state-db'
 import { describe, expect, it, vi } from 'vitest'
 import { conformance } from '../src/index.ts'
 import { like } from './collect.fixture.ts'

@@ -1,4 +1,5 @@
-import { definePlugin, errorFamily, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/core/plugin'
+import { definePlugin, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/core/plugin/ordering'
+import { errorFamily } from '@heddle/core/plugin/utilities'
 import { describe, expect, it, vi } from 'vitest'
 import { Cluster } from '../src/ordering-conformance/cluster.ts'
 

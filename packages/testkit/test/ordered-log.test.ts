@@ -1,4 +1,11 @@
-import { definePlugin, type LogChannel, LogError, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/core/plugin'
+import {
+  definePlugin,
+  type LogChannel,
+  LogError,
+  type LogRecord,
+  type OrderedLog,
+  orderingFromLog,
+} from '@heddle/core/plugin/ordering'
 import { seededRandom } from '@heddle/core/testing'
 import { describe, expect, it } from 'vitest'
 import { type MemoryLogFaults, MemoryLogs } from '../src/ordered-log-conformance/memory-log.ts'

@@ -1,13 +1,7 @@
 import { loadPlugin } from '@heddle/core'
-import {
-  definePlugin,
-  errorFamily,
-  orderingFromLog,
-  type Plugin,
-  type PluginKind,
-  type PluginKinds,
-  type StateDB,
-} from '@heddle/core/plugin'
+import { definePlugin, orderingFromLog } from '@heddle/core/plugin/ordering'
+import type { StateDB } from '@heddle/core/plugin/state-db'
+import { errorFamily, type Plugin, type PluginKind, type PluginKinds } from '@heddle/core/plugin/utilities'
 import { BlockFileStore, MemoryStateDB, memoryDisk, seededRandom } from '@heddle/core/testing'
 import { type Backend, MemoryLogs } from '../src/index.ts'
 import { like } from './collect.fixture.ts'

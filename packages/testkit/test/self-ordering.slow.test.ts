@@ -5,9 +5,9 @@ import {
   definePlugin,
   OrderError,
   type OrderingService,
-  type Plugin,
-  type Transport,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/ordering-service'
+import type { Transport } from '@heddle/core/plugin/transport'
+import type { Plugin } from '@heddle/core/plugin/utilities'
 import { inProcessHub } from '../../core/src/adapters/environment/in-process-transport.ts'
 import { orderingConformance } from '../src/ordering-conformance/suite.ts'
 import { transportConformance } from '../src/transport-conformance/suite.ts'

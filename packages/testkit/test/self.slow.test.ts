@@ -1,5 +1,5 @@
 import { createPublicKey, verify as opensslVerify } from 'node:crypto'
-import type { StateWrite } from '@heddle/core/plugin'
+import type { StateWrite } from '@heddle/core/plugin/state-db'
 import { describe, expect, it } from 'vitest'
 import { InlineRuntime } from '../../core/src/adapters/chaincode/inline/inline-runtime.ts'
 import { opensslCrypto } from '../../core/src/adapters/crypto/openssl-crypto.ts'

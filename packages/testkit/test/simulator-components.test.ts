@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Clock, Disk, DiskFile } from '@heddle/core/plugin'
+import type { Clock, Disk, DiskFile } from '@heddle/core/plugin/utilities'
 import { BlockFileStore, genesisBlock, silentLogger } from '@heddle/core/testing'
 import { afterEach, describe, expect, it } from 'vitest'
 import { diskConformance } from '../src/disk-conformance/suite.ts'

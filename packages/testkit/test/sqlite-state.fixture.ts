@@ -1,7 +1,7 @@
 import { DatabaseSync } from 'node:sqlite'
 import { deserialize, serialize } from 'node:v8'
 import { crc32 } from 'node:zlib'
-import { definePlugin, type Height, StateError, type StateWrite } from '@heddle/core/plugin'
+import { definePlugin, type Height, StateError, type StateWrite } from '@heddle/core/plugin/state-db'
 import { MemoryStateDB } from '@heddle/core/testing'
 import { like } from './collect.fixture.ts'
 

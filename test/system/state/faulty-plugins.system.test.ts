@@ -1,5 +1,5 @@
 // The rules that need a proxy, against planted bugs in plugins on a real server.
-import { type Height, StateError } from '@heddle/core/plugin'
+import { type Height, StateError } from '@heddle/core/plugin/state-db'
 import { TcpProxy } from '@heddle/testkit'
 import { beforeAll } from 'vitest'
 import { like } from '../../../packages/testkit/test/collect.fixture.ts'

@@ -1,15 +1,10 @@
 // Small plugins on PostgreSQL. Each is correct unless it is given a bug, which only a fault of its connection reveals.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Block } from '@heddle/core/model'
-import {
-  BlockStoreError,
-  definePlugin,
-  LogError,
-  type OrderedLog,
-  orderingFromLog,
-  type Plugin,
-  type StateDB,
-} from '@heddle/core/plugin'
+import { BlockStoreError } from '@heddle/core/plugin/block-store'
+import { definePlugin, LogError, type OrderedLog, orderingFromLog } from '@heddle/core/plugin/ordering'
+import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { Plugin } from '@heddle/core/plugin/utilities'
 import { BlockFileStore, memoryDisk } from '@heddle/core/testing'
 import { postgres } from '@heddle/statedb-postgres'
 import pg from 'pg'

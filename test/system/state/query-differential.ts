@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { Json, StateDB } from '@heddle/core/plugin'
+import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { Json } from '@heddle/core/plugin/state-tools'
 import { RANDOM_INDEXES, type RandomQuery, randomDocuments, randomQueries } from './random-queries.ts'
 
 /*

@@ -1,4 +1,5 @@
-import type { IndexDefinition, Json, JsonObject } from '@heddle/core/plugin'
+import type { IndexDefinition } from '@heddle/core/plugin/state-db'
+import type { Json, JsonObject } from '@heddle/core/plugin/state-tools'
 import fc from 'fast-check'
 
 /** A rich query and the size of its pages. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { Block, BlockMetadataIndex } from '@heddle/core/model'
-import type { StateDB } from '@heddle/core/plugin'
+import type { StateDB } from '@heddle/core/plugin/state-db'
 import { BlockFileStore, MemoryHistory, openPeerChannel, X509IdentityProvider } from '@heddle/core/testing'
 import { keyedHashSigner } from '@heddle/testkit'
 import { peerContext } from './stores.ts'

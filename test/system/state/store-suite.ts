@@ -1,4 +1,5 @@
-import type { PluginFactory, StateServerOptions } from '@heddle/core/plugin'
+import type { StateServerOptions } from '@heddle/core/plugin/state-tools'
+import type { PluginFactory } from '@heddle/core/plugin/utilities'
 import { conformance, type Skip, TcpProxy } from '@heddle/testkit'
 import { beforeAll, describe, it, type TestContext } from 'vitest'
 import { peerTests } from './peer-tests.ts'

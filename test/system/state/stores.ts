@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { loadPlugin } from '@heddle/core'
-import type { PluginContext, PluginFactory, StateDB, StateDBProvider, StateServerOptions } from '@heddle/core/plugin'
+import type { PluginContext, PluginFactory, StateDB, StateDBProvider } from '@heddle/core/plugin/state-db'
+import type { StateServerOptions } from '@heddle/core/plugin/state-tools'
 import {
   createSignaturePool,
   InProcessHub,

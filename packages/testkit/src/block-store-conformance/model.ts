@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { Block } from '@heddle/core/model'
-import type { BlockStore, TransactionLocation } from '@heddle/core/plugin'
+import type { BlockStore, TransactionLocation } from '@heddle/core/plugin/block-store'
 import { type BackendHooks, duringOutage, graceOf, retrying } from '../backend.ts'
 import { cutAtEachPoint } from '../faults/points.ts'
 import { fingerprint, RandomData } from '../random-data.ts'

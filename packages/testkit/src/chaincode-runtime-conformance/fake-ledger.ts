@@ -1,4 +1,5 @@
-import { type ChaincodeResponse, HeddleError, type HistoryPage, type LedgerAccess, type QueryPage } from '@heddle/core/plugin'
+import type { ChaincodeResponse, HistoryPage, LedgerAccess, QueryPage } from '@heddle/core/plugin/chaincode-runtime'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 
 const text = new TextEncoder()
 const PAGE_SIZE = 2

@@ -16,7 +16,7 @@ import type {
   ChaincodeSource,
   Invocation,
   LedgerAccess,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/chaincode-runtime'
 import { within } from '../wait.ts'
 import { FakeLedger } from './fake-ledger.ts'
 

@@ -8,8 +8,8 @@ import {
   newKeyFor,
   presentedCertificate,
   type RegistryEntry,
-  systemClock,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/certificate-authority'
+import { systemClock } from '@heddle/core/plugin/utilities'
 import { needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import { type Fixture, subjectOn, type Target } from './fixture.ts'
 

@@ -1,4 +1,4 @@
-import type { Plugin, PluginKind } from '@heddle/core/plugin'
+import type { Plugin, PluginKind } from '@heddle/core/plugin/utilities'
 import { type Feature, registerSuite, reportNotTested, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { type Backend, Fixture, type PluginOptions, subjectOn, type Target } from './fixture.ts'
 import { networkRules } from './network-rules.ts'

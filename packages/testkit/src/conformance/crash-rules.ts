@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Disk, Plugin, PluginContext } from '@heddle/core/plugin'
+import type { Disk, Plugin, PluginContext } from '@heddle/core/plugin/utilities'
 import { fileDisk } from '@heddle/core/testing'
 import { Child } from '../child.ts'
 import { writeBehindDisk } from '../disk/write-behind-disk.ts'

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { loadPlugin } from '@heddle/core'
-import type { Environment, Plugin, PluginContext, PluginKind, PluginKinds } from '@heddle/core/plugin'
+import type { Environment, Plugin, PluginContext, PluginKind, PluginKinds } from '@heddle/core/plugin/utilities'
 import {
   createSignaturePool,
   fileDisk,

@@ -1,7 +1,8 @@
 // The rules for the members of a store's provider, and for those of a store that concern its files.
 
 import assert from 'node:assert/strict'
-import type { Plugin, StateDB } from '@heddle/core/plugin'
+import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { Plugin } from '@heddle/core/plugin/utilities'
 import { readImage } from '../faults/crash-images.ts'
 import { explained } from '../faults/points.ts'
 import { assertRecovered } from '../faults/store-rules.ts'

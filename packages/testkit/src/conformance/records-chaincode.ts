@@ -1,6 +1,6 @@
 // The chaincode of the network rules. It has no run-time imports, so that a runtime can load it in any thread or process.
 
-import type { ChaincodeStub } from '@heddle/core/plugin'
+import type { ChaincodeStub } from '@heddle/core/plugin/chaincode-runtime'
 
 /** `put KEY VALUE` writes a key, or deletes it if the value is empty. `list` returns all entries as JSON. */
 export default {

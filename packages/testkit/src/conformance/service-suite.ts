@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
-import type { Plugin, Service } from '@heddle/core/plugin'
+import type { Service } from '@heddle/core/plugin/service'
+import type { Plugin } from '@heddle/core/plugin/utilities'
 import { NotTested, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import type { Fixture, Target } from './fixture.ts'
 import { CHANNEL, TestNetwork } from './test-network.ts'

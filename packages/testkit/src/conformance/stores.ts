@@ -1,4 +1,6 @@
-import type { BlockStore, Plugin, PluginContext, StateDB } from '@heddle/core/plugin'
+import type { BlockStore, PluginContext } from '@heddle/core/plugin/block-store'
+import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { Plugin } from '@heddle/core/plugin/utilities'
 import { blockWorkload } from '../block-store-conformance/workload.ts'
 import type { Workload } from '../faults/store-rules.ts'
 import { stateWorkload } from '../state-db-conformance/workload.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { stat } from 'node:fs/promises'
-import type { Disk } from '@heddle/core/plugin'
+import type { Disk } from '@heddle/core/plugin/utilities'
 import { registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 
 /** A disk under test. */

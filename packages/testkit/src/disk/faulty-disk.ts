@@ -1,4 +1,4 @@
-import { type Disk, DiskError, type DiskFile, type OpenOptions, type Random } from '@heddle/core/plugin'
+import { type Disk, DiskError, type DiskFile, type OpenOptions, type Random } from '@heddle/core/plugin/utilities'
 import { ReservedSpace } from './reserved-space.ts'
 
 /** The unit in which a disk writes or loses data. */

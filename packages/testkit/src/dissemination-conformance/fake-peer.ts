@@ -4,13 +4,13 @@ import type {
   ChannelMember,
   DeliverEndpoint,
   DirectoryEntry,
-  Environment,
   NodeDirectory,
   PeerChannelHost,
-  Signer,
   VerificationResult,
   VerifyBlockOptions,
-} from '@heddle/core/plugin'
+} from '@heddle/core/plugin/dissemination'
+import type { Signer } from '@heddle/core/plugin/identity'
+import type { Environment } from '@heddle/core/plugin/utilities'
 import { turn } from '../wait.ts'
 
 /** A peer's channel as a dissemination plugin sees it. It accepts blocks that extend its chain and records every result. */

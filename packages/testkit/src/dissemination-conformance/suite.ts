@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { Block } from '@heddle/core/model'
-import type { Dissemination, Environment } from '@heddle/core/plugin'
+import type { Dissemination } from '@heddle/core/plugin/dissemination'
+import type { Environment } from '@heddle/core/plugin/utilities'
 import { longChain } from '../block-store-conformance/chain.ts'
 import { registerSuite, ruleTimeout, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { turn, until, within } from '../wait.ts'

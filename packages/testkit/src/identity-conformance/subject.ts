@@ -1,4 +1,4 @@
-import type { IdentityProvider, Role } from '@heddle/core/plugin'
+import type { IdentityProvider, Role } from '@heddle/core/plugin/identity'
 import type { BackendHooks } from '../backend.ts'
 
 /** An identity with its private key. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { LogRecord, OrderedLog, Position } from '@heddle/core/plugin'
+import type { LogRecord, OrderedLog, Position } from '@heddle/core/plugin/ordering'
 import { assertTransient, duringOutage, graceOf, retrying } from '../backend.ts'
 import { cutAtEachPoint, holdAtEachPoint } from '../faults/points.ts'
 import { needs, type Rules } from '../test-api.ts'

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { compareBytes, type LogRecord, type Position } from '@heddle/core/plugin'
+import { compareBytes, type LogRecord, type Position } from '@heddle/core/plugin/ordering'
 import { boundHooks, graceOf } from '../backend.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'

@@ -1,16 +1,8 @@
 import { type Block, type Config, ConfigUpdate } from '@heddle/core/model'
-import {
-  type Consenter,
-  consenterMapping,
-  type Environment,
-  type GenesisNode,
-  type LocalNodes,
-  type Ordered,
-  type OrderingConfig,
-  type OrderingService,
-  orderingFromLog,
-  type Plugin,
-} from '@heddle/core/plugin'
+import { type GenesisNode, orderingFromLog } from '@heddle/core/plugin/ordering'
+import type { Consenter, Ordered, OrderingConfig, OrderingService } from '@heddle/core/plugin/ordering-service'
+import { consenterMapping } from '@heddle/core/plugin/ordering-tools'
+import type { Environment, LocalNodes, Plugin } from '@heddle/core/plugin/utilities'
 import {
   type BatchLimits,
   BlockFileStore,

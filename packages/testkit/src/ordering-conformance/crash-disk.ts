@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '@heddle/core/plugin'
+import type { Disk, DiskFile } from '@heddle/core/plugin/utilities'
 import { DiskError, type MemoryDisk, memoryDisk } from '@heddle/core/testing'
 
 /**

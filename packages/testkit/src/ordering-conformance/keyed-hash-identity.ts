@@ -8,7 +8,7 @@ import {
   SerializedIdentity,
   sha256,
 } from '@heddle/core/model'
-import type { Identity, IdentityProvider, Membership, Role, Signer } from '@heddle/core/plugin'
+import type { Identity, IdentityProvider, Membership, Role, Signer } from '@heddle/core/plugin/identity'
 
 class KeyedHashError extends errorFamily('KeyedHashError', {
   KEYED_HASH_UNKNOWN: { duty: 'fix-input', meaning: 'A simulated identity belongs to no organization of the channel.' },

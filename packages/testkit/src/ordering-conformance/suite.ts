@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { BlockMetadataIndex, HeaderType, Metadata } from '@heddle/core/model'
-import { OrderError, type OrderingCapabilities, type Plugin } from '@heddle/core/plugin'
+import { OrderError, type OrderingCapabilities } from '@heddle/core/plugin/ordering'
+import type { Plugin } from '@heddle/core/plugin/utilities'
 import { registerSuite, type Skip, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { Cluster, type ClusterNode, type ClusterOptions, genesisNodes } from './cluster.ts'
 import { migrationTests, multiNodeMigrationTests } from './migration-tests.ts'

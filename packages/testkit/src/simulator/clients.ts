@@ -1,4 +1,6 @@
-import { backoffDelay, HeddleError, OrderError, type Signer } from '@heddle/core/plugin'
+import type { Signer } from '@heddle/core/plugin/identity'
+import { OrderError } from '@heddle/core/plugin/ordering-service'
+import { backoffDelay, HeddleError } from '@heddle/core/plugin/utilities'
 import { keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import type { SimContext } from './context.ts'
 import { type EnvelopeInput, type EnvelopeRecord, plainEnvelope, transactionEnvelope } from './envelope.ts'

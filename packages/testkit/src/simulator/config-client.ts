@@ -1,5 +1,5 @@
 import { type Config, ConfigEnvelope, ConfigUpdate, Envelope, EnvelopeView } from '@heddle/core/model'
-import { HeddleError } from '@heddle/core/plugin'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 import { computeConfigUpdate, configUpdateEnvelope, signConfigUpdate } from '@heddle/core/testing'
 import { keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import type { SimContext } from './context.ts'

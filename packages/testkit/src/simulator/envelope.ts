@@ -14,7 +14,7 @@ import {
   TxReadWriteSet,
   transactionId,
 } from '@heddle/core/model'
-import type { Signer } from '@heddle/core/plugin'
+import type { Signer } from '@heddle/core/plugin/identity'
 import { keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import { CHANNEL } from './names.ts'
 

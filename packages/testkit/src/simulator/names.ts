@@ -1,4 +1,4 @@
-import { HeddleError } from '@heddle/core/plugin'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 
 /** The channel of every simulation. */
 export const CHANNEL = 'simulation'

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/core/plugin'
+import type { Clock, Timer } from '@heddle/core/plugin/utilities'
 import type { Owner, Scheduler } from './scheduler.ts'
 
 /** How a node's clocks differ from true time. */

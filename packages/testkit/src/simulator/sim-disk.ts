@@ -1,5 +1,4 @@
-import type { Disk, DiskFile } from '@heddle/core/plugin'
-import { DiskError } from '@heddle/core/plugin'
+import { type Disk, DiskError, type DiskFile } from '@heddle/core/plugin/utilities'
 import { contentAfterCrash, type SectorFates } from './crash-content.ts'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'

@@ -1,4 +1,4 @@
-import type { TransactionLocation } from '@heddle/core/plugin'
+import type { TransactionLocation } from '@heddle/core/plugin/block-store'
 import type { BlockIndex, IndexEntry } from '@heddle/core/testing'
 import type { Rng } from './rng.ts'
 import type { Owner } from './scheduler.ts'

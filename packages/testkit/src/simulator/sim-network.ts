@@ -1,4 +1,5 @@
-import { HeddleError, type RemoteNode, type Route, type Transport, TransportError } from '@heddle/core/plugin'
+import { type RemoteNode, type Route, type Transport, TransportError } from '@heddle/core/plugin/transport'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
 import { SimLink } from './sim-stream.ts'

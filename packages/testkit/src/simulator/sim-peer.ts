@@ -1,5 +1,6 @@
 import type { Block } from '@heddle/core/model'
-import type { Environment, NodeDirectory } from '@heddle/core/plugin'
+import type { NodeDirectory } from '@heddle/core/plugin/dissemination'
+import type { Environment } from '@heddle/core/plugin/utilities'
 import {
   BlockFileStore,
   DeliverDissemination,

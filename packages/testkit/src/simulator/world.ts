@@ -1,5 +1,6 @@
 import type { Block } from '@heddle/core/model'
-import { consenterMapping, HeddleError } from '@heddle/core/plugin'
+import { consenterMapping } from '@heddle/core/plugin/ordering-tools'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 import { explainLeaderMessage, genesisBlock } from '@heddle/core/testing'
 import { keyedHashMsp } from '../ordering-conformance/keyed-hash-identity.ts'
 import { Adversary } from './byzantine/adversary.ts'

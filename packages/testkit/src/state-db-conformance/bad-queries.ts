@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { HeddleError } from '@heddle/core'
-import type { KeyedValue, StateDB } from '@heddle/core/plugin'
+import type { KeyedValue, StateDB } from '@heddle/core/plugin/state-db'
 import { dutyOf } from '../backend.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
 import { drain, type StateDbSubject } from './subject.ts'

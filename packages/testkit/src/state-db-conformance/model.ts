@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Height, StateDB, StateReader, StateWrite, VersionedValue } from '@heddle/core/plugin'
+import type { Height, StateDB, StateReader, StateWrite, VersionedValue } from '@heddle/core/plugin/state-db'
 import { assertTransient, duringOutage, graceOf, retrying } from '../backend.ts'
 import { cutAtEachPoint } from '../faults/points.ts'
 import { byUtf8, fingerprint, RandomData } from '../random-data.ts'

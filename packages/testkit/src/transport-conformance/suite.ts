@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
-import { HeddleError, OrderError, type RemoteNode, type Transport } from '@heddle/core/plugin'
+import { OrderError } from '@heddle/core/plugin/ordering-service'
+import type { RemoteNode, Transport } from '@heddle/core/plugin/transport'
+import { HeddleError } from '@heddle/core/plugin/utilities'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 
 /** Two ends of a transport under test. */

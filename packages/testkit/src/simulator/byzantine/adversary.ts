@@ -1,5 +1,7 @@
 import type { Block } from '@heddle/core/model'
-import type { BlockCutter, ChannelHost, Consenter, OrderingService, Route, Signer, Transport } from '@heddle/core/plugin'
+import type { Signer } from '@heddle/core/plugin/identity'
+import type { BlockCutter, ChannelHost, Consenter, OrderingService } from '@heddle/core/plugin/ordering-service'
+import type { Route, Transport } from '@heddle/core/plugin/transport'
 import type { World } from '../hooks.ts'
 import { CHANNEL } from '../names.ts'
 import type { ByzantinePlan, Fault } from '../plan.ts'

@@ -2,7 +2,8 @@
 // filters, so the plugin proposes it in its own message format.
 
 import { type Config, ConfigEnvelope, Envelope, EnvelopeView } from '@heddle/core/model'
-import { type ChannelHost, type Signer, type Submission } from '@heddle/core/plugin'
+import type { Signer } from '@heddle/core/plugin/identity'
+import type { ChannelHost, Submission } from '@heddle/core/plugin/ordering-service'
 import { applyConfigUpdate, configEnvelope, setBatchSize, setConsensusType } from '@heddle/core/testing'
 import { keyedHashProvider, keyedHashSigner } from '../../ordering-conformance/keyed-hash-identity.ts'
 import { plainEnvelope } from '../../ordering-conformance/plain-envelope.ts'

@@ -1,4 +1,5 @@
-import type { ChannelHost, OrderingService, Signer } from '@heddle/core/plugin'
+import type { Signer } from '@heddle/core/plugin/identity'
+import type { ChannelHost, OrderingService } from '@heddle/core/plugin/ordering-service'
 import type { World } from '../hooks.ts'
 import type { Rng } from '../rng.ts'
 import type { SimNode } from '../sim-node.ts'

@@ -1,7 +1,9 @@
 // Orderers that lie to clients and peers. The lies are put to core's own code for combining answers.
 
 import { EnvelopeView } from '@heddle/core/model'
-import { bftQuorum, type Clock, HeddleError, OrderError, type Ordered } from '@heddle/core/plugin'
+import { OrderError, type Ordered } from '@heddle/core/plugin/ordering-service'
+import { bftQuorum } from '@heddle/core/plugin/ordering-tools'
+import { type Clock, HeddleError } from '@heddle/core/plugin/utilities'
 import { OrdererHeightTracker, QuorumBroadcaster } from '@heddle/core/testing'
 import { keyedHashSigner } from '../../ordering-conformance/keyed-hash-identity.ts'
 import type { World } from '../hooks.ts'

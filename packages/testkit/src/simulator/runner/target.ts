@@ -1,5 +1,5 @@
 import { loadPlugin } from '@heddle/core'
-import type { Plugin } from '@heddle/core/plugin'
+import type { Plugin } from '@heddle/core/plugin/utilities'
 import { byzantineMinimum } from '../byzantine/coverage.ts'
 import type { SubjectHooks, World } from '../hooks.ts'
 import { mutingAtCommit } from '../mute-at-commit.ts'
