@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { type Height, type IndexDefinition, STATE_PAGE_BYTES, StateError, type StateWrite } from '@heddle/core/plugin/state-db'
 import {
   type Candidates,
@@ -31,8 +32,8 @@ const MAX_DOCUMENTS_PER_REQUEST = 256
 const MAX_CACHED_REVISIONS = 100_000
 /** The revisions of longer IDs are not cached, which bounds the cache's memory. */
 const MAX_CACHED_ID_LENGTH = 256
-/** Stands for the revision of a document that does not exist. */
-const ABSENT = ''
+/** Marks the revision of a document that does not exist. The revision of its tombstone follows, if it has one. */
+const ABSENT = '!'
 
 /** A row of `_all_docs`. A requested ID that never existed has no value, and a deleted document is null. */
 interface Row {
@@ -42,8 +43,19 @@ interface Row {
   readonly error?: string
 }
 
-const revisionOf = ({ value }: Row): string => (value === undefined || value.deleted ? ABSENT : value.rev)
+const revisionOf = ({ value }: Row): string => (value === undefined ? ABSENT : value.deleted ? ABSENT + value.rev : value.rev)
 const sizeOf = (entry: StateEntry | undefined): number => (entry?.value.length ?? 0) + (entry?.metadata?.length ?? 0)
+
+/**
+ * Returns the revision history with which a document is created. CouchDB accepts an ordinary creation over any tombstone, so one that
+ * arrived late would bring back a key that a later block has deleted. With a revision that depends only on the content and the tombstone
+ * before it, the late request repeats one that the server already has, and changes nothing.
+ */
+function historyOf(tombstone: string, fields: string): { start: number; ids: string[] } {
+  const [depth = '0', parent] = tombstone === '' ? [] : tombstone.split('-')
+  const ids = [hash('sha256', tombstone + fields).slice(0, 32), ...(parent === undefined ? [] : [parent])]
+  return { start: Number(depth) + 1, ids }
+}
 
 /**
  * The state of one channel in one database.
@@ -250,19 +262,37 @@ export class CouchStateDB extends RemoteStateDB {
     for (const id of documents.keys()) if (this.revisions.has(id)) revisions.set(id, this.revisions.get(id)!)
     const unknown = [...documents.keys()].filter((id) => !revisions.has(id))
     for await (const row of this.rows(unknown, false)) revisions.set(row.key, revisionOf(row))
-    const docs = [...documents].flatMap(([id, fields]) => {
+    const [created, changed]: [string[], string[]] = [[], []]
+    const createdRevisions = new Map<string, string>()
+    for (const [id, fields] of documents) {
       const revision = revisions.get(id)!
-      if (fields === undefined && revision === ABSENT) return []
-      return `{"_id":${JSON.stringify(id.toWellFormed())},${revision && `"_rev":"${revision}",`}${fields ?? '"_deleted":true'}}`
-    })
-    if (docs.length === 0) return
-    type Result = { id: string; rev: string; error?: string }
-    for (const { id, rev, error } of await this.request<Result[]>('POST', '_bulk_docs', `{"docs":[${docs}]}`)) {
-      // After a conflict, recovery reads the revisions again.
-      const code = error === 'forbidden' ? 'STATE_DB_FAILED' : 'STATE_DB_UNAVAILABLE'
-      if (error !== undefined) throw new StateError(code, `${this.label} refused a document: ${errorName(error)}`)
-      this.remember(id, documents.get(id) === undefined ? ABSENT : rev)
+      const start = `{"_id":${JSON.stringify(id.toWellFormed())}`
+      if (!revision.startsWith(ABSENT)) changed.push(`${start},"_rev":"${revision}",${fields ?? '"_deleted":true'}}`)
+      else if (fields !== undefined) {
+        const history = historyOf(revision.slice(ABSENT.length), fields)
+        createdRevisions.set(id, `${history.start}-${history.ids[0]}`)
+        created.push(`${start},"_revisions":${JSON.stringify(history)},${fields}}`)
+      }
     }
+    // Neither may still be on its way when the failure of the other starts a recovery.
+    const outcomes = await Promise.allSettled([this.bulk(changed, true), this.bulk(created, false)])
+    for (const outcome of outcomes) {
+      if (outcome.status === 'rejected') throw outcome.reason
+      for (const { id, rev } of outcome.value) this.remember(id, documents.get(id) === undefined ? ABSENT + rev : rev)
+    }
+    for (const [id, revision] of createdRevisions) this.remember(id, revision)
+  }
+
+  /** @param isNewEdit whether the server chooses the revisions. Otherwise it returns no results. */
+  private async bulk(docs: readonly string[], isNewEdit: boolean): Promise<readonly { id: string; rev: string }[]> {
+    if (docs.length === 0) return []
+    type Result = { id: string; rev: string; error?: string }
+    const results = await this.request<Result[]>('POST', '_bulk_docs', `{"new_edits":${isNewEdit},"docs":[${docs}]}`)
+    const { error } = results.find((each) => each.error !== undefined) ?? {}
+    if (error === undefined) return results
+    // After a conflict, recovery reads the revisions again.
+    const code = error === 'forbidden' ? 'STATE_DB_FAILED' : 'STATE_DB_UNAVAILABLE'
+    throw new StateError(code, `${this.label} refused a document: ${errorName(error)}`)
   }
 
   private remember(id: string, revision: string): void {

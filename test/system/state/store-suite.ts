@@ -1,6 +1,6 @@
 import type { StateServerOptions } from '@heddle/core/plugin/state-tools'
 import type { PluginFactory } from '@heddle/core/plugin/utilities'
-import { conformance, type Skip, TcpProxy } from '@heddle/testkit'
+import { conformance, TcpProxy } from '@heddle/testkit'
 import { beforeAll, describe, it, type TestContext } from 'vitest'
 import { peerTests } from './peer-tests.ts'
 import { queryTests } from './query-tests.ts'
@@ -21,7 +21,6 @@ export function storeSuite(
   name: string,
   plugin: PluginFactory<'stateDb', StateServerOptions>,
   start: () => Promise<Store>,
-  skips: readonly Skip[] = [],
 ): void {
   let store: Store
   beforeAll(async () => {
@@ -36,7 +35,7 @@ export function storeSuite(
   for (const ledger of RECORDED_LEDGERS)
     test(`${ledger} replays with Fabric's flags and commit hashes`, () =>
       withStore(store.open(), (db) => replayRecorded(ledger, db)))
-  conformance(plugin, { describe, it, skips, timeoutMs: RULE_TIMEOUT_MS, backend: () => backend(store) })
+  conformance(plugin, { describe, it, timeoutMs: RULE_TIMEOUT_MS, backend: () => backend(store) })
 }
 
 async function backend(store: ServerStore) {
