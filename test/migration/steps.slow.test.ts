@@ -147,7 +147,7 @@ test('an edited configuration names the command, and the channels then migrate o
   expect((await network.channel('main').migrate({ allowWeakerFaultModel: true })).retired).toEqual([])
   expect([orderingOf(network).consensusType, orderingOf(network, 'other').consensusType]).toEqual(['solo', 'etcdraft'])
   // The orderers that Raft still needs must not run solo, or each would build its own chain.
-  expect(network.orderers.map((each) => 'pendingBytes' in each.status().channels[0]!.consensus)).toEqual([true, false, false])
+  expect(network.orderers.map((each) => each.status().channels[0]!.consensus.role === undefined)).toEqual([true, false, false])
   await contractOf(network, 'other').submit('put', 'key')
   await expectIntact(network, [])
   expect((await network.channel('other').migrate({ allowWeakerFaultModel: true })).retired).toHaveLength(2)

@@ -21,8 +21,6 @@ export const solo = definePlugin<'ordering', SoloOptions>({
       join: (host) => ({
         start: () => host.setLeader(host.node, 1),
         propose: (batch) => host.commit(host.lastIndex + 1, batch),
-        // Operators would take a leader for one of several nodes.
-        status: () => ({ role: 'solo' }),
       }),
       // Solo stores nothing for a channel except its blocks.
       forget: async () => {},

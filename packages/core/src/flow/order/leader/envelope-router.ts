@@ -91,8 +91,9 @@ export class EnvelopeRouter {
   }
 
   status() {
-    const role = this.intake.isLeader ? 'leader' : 'follower'
-    return { role, leaderNode: this.leader ?? null, term: this.term, waiting: this.submissions.size, ...this.intake.status() }
+    const leadership = { role: this.intake.isLeader ? 'leader' : 'follower', leaderNode: this.leader ?? null, term: this.term }
+    // A role tells tools that another node could take over.
+    return { ...(this.deps.driver.isInstant !== true && leadership), waiting: this.submissions.size, ...this.intake.status() }
   }
 
   get notReadyReason(): string | undefined {
