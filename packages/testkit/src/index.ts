@@ -23,7 +23,7 @@ export {
   type DisseminationSuite,
   disseminationConformance,
 } from './dissemination-conformance/suite.ts'
-export { type HeldConnection, TcpProxy } from './faults/tcp-proxy.ts'
+export { type HeldConnection, type Sender, TcpProxy } from './faults/tcp-proxy.ts'
 export { freePorts } from './free-ports.ts'
 export type { IdentitySubject, RefusedIdentity, TestMember, TestOrganization } from './identity-conformance/subject.ts'
 export { type IdentitySuite, identityConformance } from './identity-conformance/suite.ts'

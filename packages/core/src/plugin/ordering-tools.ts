@@ -16,9 +16,18 @@ export { addBlockSigners, setConsensusMetadata } from '../channel/update/edit-co
 export { type BatchingOptions, BatchPacer, type BatchPacerDeps, resolveBatching } from '../flow/order/batch-pacer.ts'
 export { BatchCutter } from '../flow/order/block-cutter.ts'
 export { claimEpochFolder } from '../flow/order/epoch-folder.ts'
-export type { BlockFollower } from '../flow/order/leader/block-follower.ts'
+export type { BlockFollower, BlockFollowerDeps } from '../flow/order/leader/block-follower.ts'
 export type { LeaderDriver, LeaderPipeline, Proposal } from '../flow/order/leader/driver.ts'
-export { type PipelineMessage, pipelineMessages } from '../flow/order/leader/pipeline-messages.ts'
+export {
+  type Forward,
+  type ForwardAck,
+  type ForwardedEnvelope,
+  type HeightRequest,
+  type HeightResponse,
+  type PipelineMessage,
+  pipelineMessages,
+  type Rejection,
+} from '../flow/order/leader/pipeline-messages.ts'
 export { MAX_CONFIG_SIZE_FACTOR } from '../flow/order/limits.ts'
 export { replayKey } from '../flow/order/ordered-envelopes.ts'
 export { uniqueNumber } from '../flow/order/unique-number.ts'

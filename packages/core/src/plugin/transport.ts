@@ -11,7 +11,7 @@ export {
   type StreamHandler,
   serviceKey,
 } from '../adapters/environment/handlers.ts'
-export { inProcessHub } from '../adapters/environment/in-process-transport.ts'
+export { type HubOptions, type InProcessHub, inProcessHub } from '../adapters/environment/in-process-transport.ts'
 export { countRefusal, withLabels } from '../adapters/environment/metrics.ts'
 export { TransportError } from '../adapters/environment/transport-errors.ts'
 export { decodeError, encodeError } from '../adapters/environment/wire-error.ts'

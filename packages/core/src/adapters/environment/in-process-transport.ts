@@ -7,6 +7,7 @@ import { Handlers, type MessageHandler, type RequestHandler, type StreamHandler,
 import { noMetrics } from './metrics.ts'
 import { TransportError } from './transport-errors.ts'
 
+/** Options of {@link inProcessHub}. */
 export interface HubOptions {
   /** Maximum message size in bytes. Default: 128 MiB, many times Fabric's absolute block size limit. */
   readonly maxMessageBytes?: number

@@ -46,6 +46,7 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
   }
 }
 
+/** Returns the commands that end the maintenance mode of a channel, as advice. */
 export function maintenanceRemedy(channel: string): string {
   const migrate = `heddle channel migrate --channel ${channel}`
   return `end it with \`${migrate} --abort\`, or finish the migration with \`${migrate}\``

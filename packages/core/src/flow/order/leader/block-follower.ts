@@ -1,6 +1,7 @@
 import type { Timers } from '../../../concurrency/timers.ts'
 import type { BlockPuller, OrdererChannelInfo, OrdererCluster } from '../../../ports/ordering-service.ts'
 
+/** Dependencies of {@link BlockFollower}. */
 export interface BlockFollowerDeps {
   readonly host: OrdererChannelInfo & BlockPuller & OrdererCluster
   readonly timers: Timers
