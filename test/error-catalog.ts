@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { filesBelow, root } from './source-tree.ts'
@@ -36,10 +37,17 @@ const APPLICATION_ERRORS: readonly (readonly [codes: readonly string[], situatio
   [['EVENTS_UNAVAILABLE'], 'An event stream was interrupted', 'Resume from the checkpoint'],
 ]
 
-/** Loads every `errors.ts` and renders the contents of docs/errors.md. */
+/** Returns whether a source file declares errors of the product. Outside its `errors.ts`, the testkit declares only those of its test plugins. */
+function declaresErrors(path: string): boolean {
+  if (/\/src\/.*\berrors\.ts$/.test(path)) return true
+  if (!/^packages\/(?!testkit\/)[^/]+\/src\/.*(?<!\.test)\.ts$/.test(path)) return false
+  return readFileSync(join(root, path), 'utf8').includes('extends errorFamily(')
+}
+
+/** Loads every file that declares errors and renders the contents of docs/errors.md. */
 export async function renderErrorCatalog(): Promise<string> {
   for (const path of filesBelow('packages')) {
-    if (/\/src\/.*\berrors\.ts$/.test(path)) await import(pathToFileURL(join(root, path)).href)
+    if (declaresErrors(path)) await import(pathToFileURL(join(root, path)).href)
   }
   const { errorCatalog } = (await import(
     pathToFileURL(join(root, 'packages/core/src/model/errors.ts')).href
