@@ -8,6 +8,15 @@ export interface NamedTopic {
   readonly after: number
 }
 
+/** The option `topics`. */
+export type Topics = NonNullable<KafkaOptions['topics']>
+
+/** Returns the topic that the option `topics` names for a channel, or else `defaultName` from the start of the chain. */
+export function topicOf(topics: Topics, channel: string, defaultName = channel): NamedTopic {
+  const named = topics[channel] ?? defaultName
+  return typeof named === 'string' ? { name: named, after: 0 } : named
+}
+
 /** The brokers, how to connect to them, and the topic settings. Without brokers, the embedded log is used. */
 export interface KafkaOptions extends BatchingConfig {
   /** Bootstrap brokers, as `host:port`. */

@@ -1,6 +1,6 @@
 import type { LogChannel, OrderedLog, OrderedLogProvider, PluginContext } from '@heddle/core/plugin/ordering'
 import { realClock } from '@heddle/core/plugin/utilities'
-import type { KafkaOptions } from '../options.ts'
+import { type KafkaOptions, topicOf } from '../options.ts'
 import { Cluster } from './cluster.ts'
 import { KafkaLog } from './kafka-log.ts'
 import { settingsOf } from './settings.ts'
@@ -25,16 +25,12 @@ export function kafkaLogs(
       cluster?.close()
       cluster = undefined
     },
-    startsAfterBlock(channel) {
-      const named = settings.topics[channel]
-      return typeof named === 'object' ? named.after : 0
-    },
+    startsAfterBlock: (channel) => topicOf(settings.topics, channel).after,
     async open(name: string, info: LogChannel): Promise<OrderedLog> {
       const { channel = name } = info
       cluster ??= new Cluster(settings, { clock, random, logger })
       const chain = Buffer.from(info.genesisHash).toString('hex').slice(0, GENESIS_HASH_DIGITS)
-      const named = settings.topics[channel] ?? `${settings.topicPrefix}${channel}.${chain}`
-      const topic = typeof named === 'string' ? named : named.name
+      const topic = topicOf(settings.topics, channel, `${settings.topicPrefix}${channel}.${chain}`).name
       const others = info.members.filter((member) => member !== node && local?.nodes.includes(member) !== true)
       return new KafkaLog(cluster, topic, info, { channel, others, transport: () => environment.transport, clock })
     },

@@ -9,11 +9,8 @@ import {
 } from '@heddle/core/plugin/ordering'
 import { type Disk, type Environment, type LocalNodes, Mutex } from '@heddle/core/plugin/utilities'
 import { KafkaError } from '../errors.ts'
-import type { KafkaOptions } from '../options.ts'
+import { type Topics, topicOf } from '../options.ts'
 import { EmbeddedLog, type EmbeddedLogLimits } from './embedded-log.ts'
-
-/** A named topic is a folder of that name. */
-type Topics = NonNullable<KafkaOptions['topics']>
 
 const FOLDER = 'ordered-log'
 const SHARED = '@heddle/consensus-kafka embedded logs'
@@ -103,8 +100,7 @@ class EmbeddedLogs implements OrderedLogProvider {
   }
 
   startsAfterBlock(channel: string): number {
-    const named = this.topics[channel]
-    return typeof named === 'object' ? named.after : 0
+    return topicOf(this.topics, channel).after
   }
 
   async open(name: string, { channel = name, members }: LogChannel): Promise<OrderedLog> {
@@ -118,9 +114,8 @@ class EmbeddedLogs implements OrderedLogProvider {
         { channel, elsewhere },
       )
     }
-    const named = this.topics[channel] ?? channel
-    // After a migration, the name has a suffix.
-    return new LogHandle(await this.store.log((typeof named === 'object' ? named.name : named) + name.slice(channel.length)))
+    // A topic is a folder of that name. After a migration, the name has a suffix.
+    return new LogHandle(await this.store.log(topicOf(this.topics, channel).name + name.slice(channel.length)))
   }
 }
 

@@ -45,9 +45,12 @@ export class BatchSequence {
       this.skipTo({ ...position, index, term: Math.max(term, position.term) })
       return true
     }
-    const what = `index ${index} holds block ${number} of term ${term}, but the chain has block ${tip.number} and is in term ${position.term}`
-    if (term === position.term && number <= tip.number) throw violation('once', what)
-    if (term !== position.term || number !== tip.number + 1) throw violation('in-order', what)
+    if (term !== position.term || number !== tip.number + 1) {
+      throw violation(
+        term === position.term && number <= tip.number ? 'once' : 'in-order',
+        `index ${index} holds block ${number} of term ${term}, but the chain has block ${tip.number} and is in term ${position.term}`,
+      )
+    }
     this.position = { index, term, block: number }
     // The protocol may reuse its buffer. A leader's block is made of the envelopes that it has proposed.
     const envelopes = term === leading ? batch.envelopes : batch.envelopes.map((envelope) => Buffer.from(envelope))

@@ -11,9 +11,14 @@ import type { Batch, Tip } from '../../ports/ordering-service.ts'
 
 const EMPTY = new Uint8Array(0)
 
+/** Returns the serialized form of an envelope in a batch. */
+export function envelopeBytes(envelope: Uint8Array | EnvelopeView): Uint8Array {
+  return envelope instanceof Uint8Array ? envelope : envelope.bytes
+}
+
 /** Returns the serialized envelopes of a batch, in order. */
 export function batchData(batch: Batch): Uint8Array[] {
-  return batch.envelopes.map((envelope) => (envelope instanceof Uint8Array ? envelope : envelope.bytes))
+  return batch.envelopes.map(envelopeBytes)
 }
 
 /** Builds the block that follows `parent` from a batch. Its metadata is still empty. */

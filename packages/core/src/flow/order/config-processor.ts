@@ -55,9 +55,10 @@ export class ConfigProcessor {
   /** Returns the submission for a CONFIG_UPDATE envelope that a client has broadcast. */
   async propose(update: EnvelopeView): Promise<ConfigSubmission> {
     return this.compute(update, async (current, next) => {
-      if (next.ordering.maintenance && !isForcedIn(update)) await this.checkAgreement()
+      const isChecked = !isForcedIn(update)
+      if (next.ordering.maintenance && isChecked) await this.checkAgreement()
       if (current.ordering.consensusType !== next.ordering.consensusType) await this.checkHandover(current, next)
-      else if (!isForcedIn(update)) await this.deps.checkQuorum(current, next)
+      else if (isChecked) await this.deps.checkQuorum(current, next)
     })
   }
 

@@ -1,8 +1,8 @@
 import { microtask } from '../../../concurrency/microtask.ts'
 import type { Timers } from '../../../concurrency/timers.ts'
-import type { EnvelopeView } from '../../../model/envelope-view.ts'
 import type { Batch, ChannelHost, Ordered, Submission } from '../../../ports/ordering-service.ts'
 import type { BatchingOptions } from '../batch-pacer.ts'
+import { envelopeBytes } from '../block-assembly.ts'
 import type { OrderError } from '../errors.ts'
 import { uniqueNumber } from '../unique-number.ts'
 import type { LeaderDriver } from './driver.ts'
@@ -141,8 +141,8 @@ export class EnvelopeRouter {
    */
   viewsOf(term: number, envelopes: Batch['envelopes']): Batch['envelopes'] {
     const own = this.intake.nextProposal(term)
-    if (own === undefined) return envelopes.map((each) => this.submissions.viewOf(bytesOf(each)) ?? each)
-    if (own.length === envelopes.length && own.every(({ bytes }, i) => Buffer.compare(bytes, bytesOf(envelopes[i]!)) === 0))
+    if (own === undefined) return envelopes.map((each) => this.submissions.viewOf(envelopeBytes(each)) ?? each)
+    if (own.length === envelopes.length && own.every(({ bytes }, i) => Buffer.compare(bytes, envelopeBytes(envelopes[i]!)) === 0))
       return own
     throw violation('unaltered', `block ${this.deps.host.tip.number + 1} differs from the batch that this leader proposed`)
   }
@@ -280,8 +280,4 @@ export class EnvelopeRouter {
     this.awaitingConfig.add(pending)
     this.recheckConfigs()
   }
-}
-
-function bytesOf(envelope: Uint8Array | EnvelopeView): Uint8Array {
-  return envelope instanceof Uint8Array ? envelope : envelope.bytes
 }

@@ -63,9 +63,8 @@ const MAX_TEXT_BYTES = 4096
 
 /** Encodes the messages of the host without their kind, which is part of the driver's framing. */
 export const pipelineMessages = {
-  /** Returns about the encoded size, in bytes. */
-  sizeOf(message: PipelineMessage): number {
-    if (message.kind !== 'forward') return 256
+  /** Estimates the encoded size of forwarded envelopes, in bytes. The other messages are small. */
+  sizeOf(message: Forward): number {
     let size = 64
     for (const { bytes } of message.envelopes) size += bytes.length + 16
     return size

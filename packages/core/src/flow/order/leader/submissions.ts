@@ -1,6 +1,7 @@
 import { type InFlightHandle, InFlightMap, InFlightSet } from '../../../concurrency/in-flight.ts'
 import type { EnvelopeView } from '../../../model/envelope-view.ts'
 import type { Ordered, Submission } from '../../../ports/ordering-service.ts'
+import { envelopeBytes } from '../block-assembly.ts'
 import { OrderError } from '../errors.ts'
 
 /**
@@ -128,7 +129,7 @@ export class Submissions {
     const pending: PendingSubmission[] = []
     if (this.open.size > 0)
       for (const envelope of envelopes) {
-        const bytes = envelope instanceof Uint8Array ? envelope : envelope.bytes
+        const bytes = envelopeBytes(envelope)
         let found = this.find(this.byKey.get(keyOf(bytes)), bytes)
         for (; found !== undefined; found = this.find(found.next, bytes)) pending.push(found)
       }
