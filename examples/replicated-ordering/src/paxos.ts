@@ -145,7 +145,7 @@ export class Paxos implements LeaderProtocol<Message> {
 
   private countVote(from: string, index: number): void {
     const { host, round } = this
-    // A leader that hears no majority must give way, although its heartbeats may still arrive.
+    // A leader that hears no majority must step down, although its heartbeats may still arrive.
     if (this.heard.add(from).size >= this.majority) this.postponeElection()
     if (round?.slot.index !== index || round.votes.add(from).size < this.majority) return
     this.round = undefined

@@ -51,7 +51,7 @@ const sizeOf = (entry: StateEntry | undefined): number => (entry?.value.length ?
  * arrived late would bring back a key that a later block has deleted. With a revision that depends only on the content and the tombstone
  * before it, the late request repeats one that the server already has, and changes nothing.
  */
-function historyOf(tombstone: string, fields: string): { start: number; ids: string[] } {
+function revisionHistory(tombstone: string, fields: string): { start: number; ids: string[] } {
   const [depth = '0', parent] = tombstone === '' ? [] : tombstone.split('-')
   const ids = [hash('sha256', tombstone + fields).slice(0, 32), ...(parent === undefined ? [] : [parent])]
   return { start: Number(depth) + 1, ids }
@@ -269,7 +269,7 @@ export class CouchStateDB extends RemoteStateDB {
       const start = `{"_id":${JSON.stringify(id.toWellFormed())}`
       if (!revision.startsWith(ABSENT)) changed.push(`${start},"_rev":"${revision}",${fields ?? '"_deleted":true'}}`)
       else if (fields !== undefined) {
-        const history = historyOf(revision.slice(ABSENT.length), fields)
+        const history = revisionHistory(revision.slice(ABSENT.length), fields)
         createdRevisions.set(id, `${history.start}-${history.ids[0]}`)
         created.push(`${start},"_revisions":${JSON.stringify(history)},${fields}}`)
       }

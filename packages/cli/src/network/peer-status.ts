@@ -18,7 +18,7 @@ export async function statusAt({ readPeer, channel, peer, mspId }: NetworkClient
   }
 }
 
-/** Returns whether the orderers tell a peer that its channel is in maintenance mode. It is false if the peer cannot say, as one of Fabric. */
+/** Returns whether the orderers tell a peer that its channel is in maintenance mode. It is false for a peer without that status, such as Fabric's. */
 export async function isInMaintenance(client: NetworkClient): Promise<boolean> {
   const status = await statusAt(client).catch(() => undefined)
   return status?.canCommit === false && status.findings.some(({ kind }) => kind === 'maintenance')

@@ -12,7 +12,7 @@ import type { Random } from './random.ts'
 export interface LeaderHost<Message = unknown, State = unknown> {
   /** The name of this orderer. */
   readonly node: string
-  /** The sorted names of the orderers that vote, including this one. They are fixed, unless `heddle channel recover` has given some up. */
+  /** The sorted names of the orderers that vote, including this one. They are fixed, unless `heddle channel recover` has excluded some. */
   readonly members: readonly string[]
   /** The index of the last batch that this node has committed or fetched, or 0. The protocol continues from it after a restart. */
   readonly lastIndex: number
@@ -33,8 +33,8 @@ export interface LeaderHost<Message = unknown, State = unknown> {
 
   /**
    * Replaces the saved state atomically, with the value that it has at the call. The state is written only after the batches up to
-   * `lastIndex` are durable, so neither it nor a log of the protocol needs them afterward. Calls resolve in order. If the disk fails, the channel halts and the promise
-   * never settles.
+   * `lastIndex` are durable, so neither it nor a log of the protocol needs them afterward. Calls resolve in order. If the disk
+   * fails, the channel halts and the promise never settles.
    */
   save(state: State): Promise<void>
   /** Sends a message to a member, which may be this node. Messages to others may be lost, delayed, repeated or reordered. */

@@ -22,8 +22,8 @@ export interface OrderingFromLeaderOptions<Message = unknown, State = unknown> e
   /** Creates the protocol for a channel. */
   join(host: LeaderHost<Message, State>): LeaderProtocol<Message>
   /**
-   * For a protocol of one node that commits each batch at once. The plugin then needs no `listMembers`, the host stores nothing but the blocks, and `lastIndex` and
-   * `lastTerm` are 0 after each start. Default: false.
+   * For a protocol of one node that commits each batch at once. The plugin then needs no `listMembers`, the host stores nothing but
+   * the blocks, and `lastIndex` and `lastTerm` are 0 after each start. Default: false.
    */
   readonly isStateless?: boolean
 }

@@ -7,12 +7,12 @@ import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { Logger } from '../../ports/logger.ts'
 import { PluginError } from '../../ports/network-errors.ts'
 import type { ChannelHost, Tip } from '../../ports/ordering-service.ts'
-import { Admission } from './admission.ts'
 import { BatchSequence } from './batch-sequence.ts'
+import { BootstrapProbe } from './bootstrap-probe.ts'
 import { membersOf } from './member-list.ts'
 import { type Position, positionOf } from './position.ts'
 import { decodeMessage, encodeMessage, type ProtocolMessage } from './protocol-messages.ts'
-import { type Admitted, ProtocolStore } from './protocol-store.ts'
+import { type BootstrapResult, ProtocolStore } from './protocol-store.ts'
 import { type OpenBatch, sealBatch } from './sealed-batch.ts'
 
 /** Larger messages are not urgent: heartbeats that queue behind a batch would trigger an election. */
@@ -44,13 +44,13 @@ export class ProtocolDriver implements LeaderDriver {
   private readonly stopping = Promise.withResolvers<void>()
   /** When each member was asked for its position, until it answers. */
   private readonly askedAt = new Map<string, number>()
-  /** The listed members that no recovery has given up. It is empty until the protocol starts. */
+  /** The listed members that no recovery has excluded. It is empty until the protocol starts. */
   private members: readonly string[] = []
-  private admission: Admission | undefined
+  private probe: BootstrapProbe | undefined
   private protocol: LeaderProtocol | undefined
   /** The term that this node leads, or 0, and the highest one that it must not lead any more. */
   private leading = 0
-  private spentTerm = 0
+  private highestUsedTerm = 0
   private state: 'opening' | 'open' | 'running' | 'stopped' = 'opening'
 
   /** @throws OrderError ORDER_CONFIG_REFUSED if the channel config lists no members */
@@ -81,8 +81,8 @@ export class ProtocolDriver implements LeaderDriver {
     const { admitted, incarnation: own } = store.stored
     if (isStateless || admitted !== undefined) return this.startProtocol(admitted)
     const others = [...this.listed.keys()].filter((name) => name !== host.node)
-    this.admission = new Admission({ pipeline, timing, own, others, send: (to, message) => this.send(to, message) })
-    const joined = this.admission.outcome.then((outcome) => this.admit(outcome))
+    this.probe = new BootstrapProbe({ pipeline, timing, own, others, send: (to, message) => this.send(to, message) })
+    const joined = this.probe.outcome.then((outcome) => this.completeBootstrap(outcome))
     // The other members may not start before this one has.
     if (others.length === 0) await Promise.race([joined, this.stopping.promise])
     else this.call('start', () => joined)
@@ -95,7 +95,7 @@ export class ProtocolDriver implements LeaderDriver {
   }
 
   propose({ term, number, envelopes, config }: Proposal): boolean {
-    this.offer({ term, number, isConfig: config !== undefined, envelopes: envelopes.map(({ bytes }) => bytes) })
+    this.sealAndPropose({ term, number, isConfig: config !== undefined, envelopes: envelopes.map(({ bytes }) => bytes) })
     return true
   }
 
@@ -113,8 +113,8 @@ export class ProtocolDriver implements LeaderDriver {
     // Any orderer may follow the chain.
     if (message.kind === 'height-request' || message.kind === 'height') this.pipeline.receive(from, message)
     else if (!this.isConsenter || this.listed.get(from) !== SerializedIdentity.decode(identity).mspid) return
-    else if (message.kind === 'standing-request') this.reportStanding(from, message.id)
-    else if (message.kind === 'standing') this.admission?.handle(from, message)
+    else if (message.kind === 'probe-request') this.answerProbe(from, message.id)
+    else if (message.kind === 'probe-response') this.probe?.handle(from, message)
     else this.handle(from, message)
   }
 
@@ -125,7 +125,7 @@ export class ProtocolDriver implements LeaderDriver {
   }
 
   leaderless(): void {
-    const waitingFor = this.admission?.waitingFor ?? []
+    const waitingFor = this.probe?.waitingFor ?? []
     const advice =
       'start them; if their data is destroyed, give their names to `heddle channel recover --lost` at all other members'
     if (waitingFor.length > 0) this.logger.warn({ waitingFor }, `consensus starts once all members have answered; ${advice}`)
@@ -133,7 +133,7 @@ export class ProtocolDriver implements LeaderDriver {
 
   status(): Readonly<Record<string, unknown>> {
     if (!this.isConsenter) return { role: 'none' }
-    const own = this.state === 'running' ? this.protocol!.status?.() : { waitingFor: this.admission?.waitingFor ?? [] }
+    const own = this.state === 'running' ? this.protocol!.status?.() : { waitingFor: this.probe?.waitingFor ?? [] }
     return { lastIndex: this.sequence.position.index, ...own }
   }
 
@@ -141,17 +141,17 @@ export class ProtocolDriver implements LeaderDriver {
     return this.state === 'stopped'
   }
 
-  private async admit(admitted: Admitted): Promise<void> {
-    this.admission = undefined
+  private async completeBootstrap(admitted: BootstrapResult): Promise<void> {
+    this.probe = undefined
     await this.save({ admitted })
     await this.startProtocol(admitted)
   }
 
-  private async startProtocol(admitted: Admitted | undefined): Promise<void> {
+  private async startProtocol(admitted: BootstrapResult | undefined): Promise<void> {
     const { sequence } = this
     const saved = this.store.stored.position
     if (saved?.block === this.host.tip.number && saved.index > sequence.position.index) sequence.skipTo(saved)
-    this.spentTerm = sequence.position.term
+    this.highestUsedTerm = sequence.position.term
     this.members = [...this.listed.keys()].filter((name) => !admitted?.excluded.includes(name))
     this.protocol = this.deps.join(this.leaderHost(admitted?.isLost === true))
     // It may be waiting for a `save` that has failed.
@@ -208,26 +208,26 @@ export class ProtocolDriver implements LeaderDriver {
     if (leader !== this.host.node) this.leading = 0
     else if (term !== this.leading) {
       // A term below the last committed one is not refused: a fetch may have overtaken a correct candidate.
-      if (term <= this.spentTerm || term === this.sequence.position.term)
+      if (term <= this.highestUsedTerm || term === this.sequence.position.term)
         throw violation('new-term', `this node cannot lead term ${term}`)
-      this.leading = this.spentTerm = term
+      this.leading = this.highestUsedTerm = term
       // Once this is committed, no batch of an earlier term can be, and the leader knows the number of the next block.
-      this.offer({ term, number: 0, isConfig: false, envelopes: [] })
+      this.sealAndPropose({ term, number: 0, isConfig: false, envelopes: [] })
     }
     this.pipeline.setLeader(leader, term)
   }
 
-  private offer(batch: OpenBatch): void {
+  private sealAndPropose(batch: OpenBatch): void {
     void this.started.promise.then(() => {
       if (this.leading === batch.term) this.call('propose', () => this.protocol!.propose(sealBatch(this.host.genesisHash, batch)))
     })
   }
 
-  private reportStanding(to: string, asker: number): void {
+  private answerProbe(to: string, requester: number): void {
     const { incarnation, admitted } = this.store.stored
-    const [isAdmitted, knowsAsker] = [admitted !== undefined, admitted?.ids[to] === asker]
+    const [isBootstrapped, knowsRequester] = [admitted !== undefined, admitted?.ids[to] === requester]
     const { excluded, block } = admitted ?? { ...incarnation, block: this.host.tip.number }
-    this.send(to, { kind: 'standing', asker, id: incarnation.id, isAdmitted, knowsAsker, block, excluded })
+    this.send(to, { kind: 'probe-response', requester, id: incarnation.id, isBootstrapped, knowsRequester, block, excluded })
   }
 
   /** Only durable blocks can be fetched. */

@@ -4,16 +4,16 @@ import { MAX_NAME_BYTES } from './member-list.ts'
 import { readPlainData, writePlainData } from './plain-data.ts'
 import { type Position, readPosition, writePosition } from './position.ts'
 
-/** A member's answer to one that has no state. See `Admission`. */
-export interface Standing {
-  readonly kind: 'standing'
-  /** The ids of the state files of the node that has asked, and of the sender. */
-  readonly asker: number
+/** A member's response to a node that has no state. See `BootstrapProbe`. */
+export interface ProbeResponse {
+  readonly kind: 'probe-response'
+  /** The ids of the requester's state file and of the sender's. */
+  readonly requester: number
   readonly id: number
-  readonly isAdmitted: boolean
-  /** Whether the sender was admitted together with that file of the asker. */
-  readonly knowsAsker: boolean
-  /** The number of the sender's last block, or of the last one at its admission. */
+  readonly isBootstrapped: boolean
+  /** Whether the sender recorded that id of the requester when it completed its own probe. */
+  readonly knowsRequester: boolean
+  /** The number of the sender's last block, or of the last one when it completed its probe. */
   readonly block: number
   readonly excluded: readonly string[]
 }
@@ -23,8 +23,8 @@ export type ProtocolMessage =
   | { readonly kind: 'protocol'; readonly data: unknown }
   | { readonly kind: 'position-request' }
   | { readonly kind: 'position'; readonly position: Position }
-  | { readonly kind: 'standing-request'; readonly id: number }
-  | Standing
+  | { readonly kind: 'probe-request'; readonly id: number }
+  | ProbeResponse
   | PipelineMessage
 
 const VERSION = 1
@@ -37,8 +37,8 @@ const KINDS = [
   'height',
   'position-request',
   'position',
-  'standing-request',
-  'standing',
+  'probe-request',
+  'probe-response',
 ] as const
 /** Every message carries this many bytes of the genesis hash, which separates networks that use the same names. */
 const CHAIN_ID_BYTES = 16
@@ -49,8 +49,8 @@ export function encodeMessage(genesisHash: Uint8Array, message: ProtocolMessage)
   writer.u8(VERSION).raw(genesisHash.subarray(0, CHAIN_ID_BYTES)).u8(KINDS.indexOf(message.kind))
   if (message.kind === 'protocol') writePlainData(writer, message.data)
   else if (message.kind === 'position') writePosition(writer, message.position)
-  else if (message.kind === 'standing-request') writer.varint(message.id)
-  else if (message.kind === 'standing') writeStanding(writer, message)
+  else if (message.kind === 'probe-request') writer.varint(message.id)
+  else if (message.kind === 'probe-response') writeProbeResponse(writer, message)
   else if (message.kind !== 'position-request') pipelineMessages.write(writer, message)
   return writer.done()
 }
@@ -74,18 +74,21 @@ function read(kind: ProtocolMessage['kind'] | undefined, reader: ByteReader): Pr
   if (kind === undefined) return undefined
   if (kind === 'protocol') return { kind, data: readPlainData(reader) }
   if (kind === 'position') return { kind, position: readPosition(reader) }
-  if (kind === 'standing-request') return { kind, id: reader.varint() }
-  if (kind === 'standing') return readStanding(reader)
+  if (kind === 'probe-request') return { kind, id: reader.varint() }
+  if (kind === 'probe-response') return readProbeResponse(reader)
   return kind === 'position-request' ? { kind } : pipelineMessages.read(kind, reader)
 }
 
-function writeStanding(writer: ByteWriter, { asker, id, isAdmitted, knowsAsker, block, excluded }: Standing): void {
-  writer.varint(asker).varint(id).u8(Number(isAdmitted)).u8(Number(knowsAsker)).varint(block).varint(excluded.length)
+function writeProbeResponse(
+  writer: ByteWriter,
+  { requester, id, isBootstrapped, knowsRequester, block, excluded }: ProbeResponse,
+): void {
+  writer.varint(requester).varint(id).u8(Number(isBootstrapped)).u8(Number(knowsRequester)).varint(block).varint(excluded.length)
   for (const name of excluded) writer.text(name)
 }
 
-function readStanding(reader: ByteReader): Standing {
-  const [asker, id, isAdmitted, knowsAsker, block] = [
+function readProbeResponse(reader: ByteReader): ProbeResponse {
+  const [requester, id, isBootstrapped, knowsRequester, block] = [
     reader.varint(),
     reader.varint(),
     reader.u8() === 1,
@@ -93,5 +96,5 @@ function readStanding(reader: ByteReader): Standing {
     reader.varint(),
   ]
   const excluded = Array.from({ length: reader.count() }, () => reader.text(MAX_NAME_BYTES))
-  return { kind: 'standing', asker, id, isAdmitted, knowsAsker, block, excluded }
+  return { kind: 'probe-response', requester, id, isBootstrapped, knowsRequester, block, excluded }
 }

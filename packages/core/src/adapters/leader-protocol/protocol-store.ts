@@ -17,12 +17,12 @@ const VERSION = 1
 /** One life of a node's state file. */
 export interface Incarnation {
   readonly id: number
-  /** The sorted members that a recovery has given up. */
+  /** The sorted members that a recovery has excluded. */
   readonly excluded: readonly string[]
 }
 
 /** What a node has learned from the others before its protocol first started. */
-export interface Admitted extends Pick<Incarnation, 'excluded'> {
+export interface BootstrapResult extends Pick<Incarnation, 'excluded'> {
   /** The ids of the other members' files. */
   readonly ids: Readonly<Record<string, number>>
   readonly isLost: boolean
@@ -32,7 +32,7 @@ export interface Admitted extends Pick<Incarnation, 'excluded'> {
 
 interface Stored {
   readonly incarnation: Incarnation
-  readonly admitted?: Admitted
+  readonly admitted?: BootstrapResult
   readonly position?: Position
   /** The protocol's state, encoded. */
   readonly state?: Uint8Array

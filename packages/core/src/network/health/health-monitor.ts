@@ -141,7 +141,7 @@ export class HealthMonitor {
   private cutOff(observed: readonly ChannelStatus[]): Problem[] {
     const reasonOf = (node: string, channel: string): string => {
       const status = observed.find((each) => each.observer === node && each.channel === channel)
-      // Orderers refuse peers then, which the probe cannot tell from silence.
+      // In maintenance mode the orderers refuse peers, which the probe cannot tell from an outage.
       const maintenance = status?.findings.find(({ kind }) => kind === 'maintenance')
       if (maintenance === undefined) return `no orderer of channel ${channel} responds`
       return `the orderers of channel ${channel} send no blocks in maintenance mode; ${maintenance.remedy}`

@@ -40,7 +40,7 @@ export interface LeaderPipeline {
    * @throws OrderError as `ChannelHost.decide` does; ORDER_PROTOCOL_VIOLATION
    */
   commit(term: number, decision?: Decision): Decided | undefined
-  /** Retries what `propose` or `admitConfig` has put off, without waiting for the next heartbeat. */
+  /** Retries what `propose` or `admitConfig` has deferred, without waiting for the next heartbeat. */
   resume(): void
   /** Reports that this node takes no part in consensus any more. It then follows the chain. */
   leave(reason: string): void
@@ -63,7 +63,7 @@ export interface LeaderDriver {
   /** Hands over the leadership before a stop. */
   resign?(): Promise<void>
   stop(): Promise<void>
-  /** Starts to agree on a batch, and must not commit it before it returns. False puts it off. */
+  /** Starts consensus on a batch, and must not commit it before it returns. Returning false defers the batch. */
   propose(proposal: Proposal): boolean
   /**
    * Decides whether a config update may be proposed now.

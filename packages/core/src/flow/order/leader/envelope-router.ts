@@ -86,7 +86,7 @@ export class EnvelopeRouter {
       maxForwardedBytes: options.maxForwardedBytes,
       reject: (origin, code, message) => this.receiver.reject(origin, code, message),
       onCapacity: () => this.receiver.resume(),
-      onPutOff: () => timers.set('retry', this.now + driver.timing.heartbeat, () => this.resume(), true),
+      onDeferred: () => timers.set('retry', this.now + driver.timing.heartbeat, () => this.resume(), true),
     })
   }
 

@@ -35,8 +35,8 @@ export interface LeaderIntakeDeps {
   readonly batchClock: Clock
   /** Maximum bytes of queued forwarded envelopes. Above it, followers must wait. */
   readonly maxForwardedBytes: number
-  /** Called when the driver has put something off, which `resume` must retry. */
-  readonly onPutOff: () => void
+  /** Called when the driver has deferred a batch or a config update, which `resume` must retry. */
+  readonly onDeferred: () => void
   readonly reject: (origin: Origin, code: string, message: string) => void
   /** Called when the queue has room for forwarded envelopes again. */
   readonly onCapacity: () => void
@@ -272,7 +272,7 @@ export class LeaderIntake {
       if (this.deps.driver.admitConfig?.(config) === 'later') {
         this.configs.unshift(item)
         this.configInFlight = false
-        this.deps.onPutOff()
+        this.deps.onDeferred()
         return
       }
     } catch (error) {
@@ -314,7 +314,7 @@ export class LeaderIntake {
       const number = (this.proposed.at(-1)?.number ?? this.host.tip.number) + 1
       const envelopes = batch.items.map(({ submission }) => submission.envelope)
       if (!driver.propose({ term, number, envelopes, config: batch.config })) {
-        this.deps.onPutOff()
+        this.deps.onDeferred()
         return
       }
       this.cut.shift()

@@ -1,8 +1,8 @@
 import type { LeaderPipeline, LeaderTiming } from '../../flow/order/leader/driver.ts'
-import type { ProtocolMessage, Standing } from './protocol-messages.ts'
-import type { Admitted, Incarnation } from './protocol-store.ts'
+import type { ProbeResponse, ProtocolMessage } from './protocol-messages.ts'
+import type { BootstrapResult, Incarnation } from './protocol-store.ts'
 
-export interface AdmissionDeps {
+export interface BootstrapProbeDeps {
   readonly pipeline: LeaderPipeline
   readonly timing: LeaderTiming
   readonly own: Incarnation
@@ -17,16 +17,16 @@ export interface AdmissionDeps {
  * Each state file has a random id. The members start once each has heard from all others, and record the ids that they have heard. A node
  * whose id is not the recorded one has therefore lost a file. After a recovery all survivors have new files, and start as new members do.
  */
-export class Admission {
-  readonly outcome: Promise<Admitted>
-  private readonly deps: AdmissionDeps
-  private readonly decided = Promise.withResolvers<Admitted>()
+export class BootstrapProbe {
+  readonly outcome: Promise<BootstrapResult>
+  private readonly deps: BootstrapProbeDeps
+  private readonly decided = Promise.withResolvers<BootstrapResult>()
   private readonly ids = new Map<string, number>()
   private lastBlock = 0
   /** Counted in polls, so that a pause of this process does not pass for silence of the others. */
   private waitedMs = 0
 
-  constructor(deps: AdmissionDeps) {
+  constructor(deps: BootstrapProbeDeps) {
     this.deps = deps
     this.outcome = this.decided.promise
     this.poll()
@@ -37,10 +37,10 @@ export class Admission {
     return others.filter((name) => !own.excluded.includes(name) && !this.ids.has(name))
   }
 
-  handle(from: string, { asker, id, isAdmitted, knowsAsker, block, excluded }: Standing): void {
+  handle(from: string, { requester, id, isBootstrapped, knowsRequester, block, excluded }: ProbeResponse): void {
     const { own } = this.deps
-    if (asker !== own.id) return
-    if (isAdmitted && !knowsAsker) this.decide({ ids: {}, isLost: true, excluded, block })
+    if (requester !== own.id) return
+    if (isBootstrapped && !knowsRequester) this.decide({ ids: {}, isLost: true, excluded, block })
     // Survivors that disagree on which members are lost could form two majorities.
     if (excluded.join() !== own.excluded.join() || own.excluded.includes(from)) return
     this.ids.set(from, id)
@@ -50,11 +50,11 @@ export class Admission {
 
   private poll(): void {
     const { pipeline, timing, own, others, send } = this.deps
-    pipeline.timers.set('admission', pipeline.host.environment.clock.monotonic() + timing.heartbeat, () => {
+    pipeline.timers.set('bootstrap probe', pipeline.host.environment.clock.monotonic() + timing.heartbeat, () => {
       this.waitedMs += timing.heartbeat
       this.poll()
     })
-    for (const name of others) send(name, { kind: 'standing-request', id: own.id })
+    for (const name of others) send(name, { kind: 'probe-request', id: own.id })
     this.evaluate()
   }
 
@@ -68,8 +68,8 @@ export class Admission {
     else if (!pipeline.follower.isPulling) pipeline.follower.pull(this.lastBlock).catch(() => {})
   }
 
-  private decide(admitted: Admitted): void {
-    this.deps.pipeline.timers.cancel('admission')
+  private decide(admitted: BootstrapResult): void {
+    this.deps.pipeline.timers.cancel('bootstrap probe')
     this.decided.resolve(admitted)
   }
 }
