@@ -48,7 +48,7 @@ export default defineConfig({
       { find: /^@heddle\/core\/(plugin\/[a-z-]+)$/, replacement: source('core/src/$1.ts') },
       { find: /^@heddle\/core\/host$/, replacement: source('core/src/host.ts') },
       { find: /^@heddle\/core\/inspect$/, replacement: source('core/src/inspect.ts') },
-      { find: /^@heddle\/(rest|explorer)$/, replacement: source('$1/src/index.ts') },
+      { find: /^@heddle\/(contract|rest|explorer)$/, replacement: source('$1/src/index.ts') },
       { find: /^@heddle\/core\/model$/, replacement: source('core/src/model/index.ts') },
       { find: /^@heddle\/core\/testing$/, replacement: source('core/src/testing.ts') },
       { find: /^@heddle\/core\/chaincode$/, replacement: source('core/src/chaincode.ts') },

@@ -1,0 +1,192 @@
+import { type BuiltInErrors, decodeReason } from './errors.ts'
+import { unpackEvents } from './events.ts'
+import { canonicalJson, NotJsonError, parseJson, textOf } from './json.ts'
+import type { Input, Member, Output } from './schema.ts'
+
+/** What a gateway gives to a typed client. `ContractHost` of `@heddle/core` implements it, and supplies the exact types. */
+export interface Host {
+  readonly raw: {
+    evaluate(name: string, options: object): Promise<Uint8Array>
+    submit(name: string, options: object): Promise<Uint8Array>
+    submitAsync(
+      name: string,
+      options: object,
+    ): Promise<{ getTransactionId(): string; getResult(): Uint8Array; getStatus(): unknown }>
+    newProposal(name: string, options: object): unknown
+  }
+  events(options?: object): AsyncIterable<{ blockNumber: number; transactionId: string; eventName: string; payload: Uint8Array }>
+  /** Returns the message of the chaincode's response, if that is why a call failed. */
+  refusalOf(error: unknown): string | undefined
+  error(code: 'GATEWAY_BAD_ARGUMENT' | 'GATEWAY_BAD_RESULT', message: string): Error
+  /** Exists only for its type. */
+  readonly callOptions?: object
+}
+
+/** The name and the types of a contract, without its code. */
+export interface ContractReference<Name extends string, Types> {
+  readonly name: Name
+  /** Exists only for its type. */
+  readonly types?: Types
+  /** Exists only for its type, which the gateway narrows to that of its own host. */
+  readonly host?: unknown
+  /** Called by `gateway.contract()`. */
+  createClient(host: Host): ContractClient<Types, Extract<this['host'], Host>>
+}
+
+/** The values for a function's transient schemas `T`. A key is optional if its schema accepts `undefined`. */
+export type TransientValues<T> = { readonly [K in keyof T as undefined extends Input<T[K]> ? never : K]: Input<T[K]> } & {
+  readonly [K in keyof T]?: Input<T[K]>
+}
+
+/** The parameters of a call of a function with the signature `S`. */
+export type CallParameters<S, Options> =
+  object extends TransientValues<Member<S, 'transient'>>
+    ? [
+        ...(undefined extends Input<Member<S, 'args'>> ? [args?: Input<Member<S, 'args'>>] : [args: Input<Member<S, 'args'>>]),
+        options?: Options & { readonly transient?: 'transient' extends keyof S ? TransientValues<S['transient']> : never },
+      ]
+    : [args: Input<Member<S, 'args'>>, options: Options & { readonly transient: TransientValues<Member<S, 'transient'>> }]
+
+/** An event with one of the schemas `E`. Its `name` narrows its `payload`. */
+export type ContractEvent<E> = { [N in keyof E]: { readonly name: N; readonly payload: Output<E[N]> } }[keyof E] & {
+  readonly blockNumber: number
+  readonly transactionId: string
+  /** Whether more events of the same transaction follow. A checkpoint does not move past a transaction before its last event. */
+  readonly hasMore: boolean
+}
+
+/** The typed client of a contract. Its calls throw the errors of the gateway's own `Contract`. */
+export interface ContractClient<
+  Types,
+  H extends Host,
+  F = Member<Types, 'functions'>,
+  Options = Omit<NonNullable<H['callOptions']>, 'arguments' | 'transient'>,
+  Errors = BuiltInErrors & { [N in keyof Member<Types, 'errors'>]: Output<Member<Types, 'errors'>[N]> },
+> {
+  /** Runs a read-only function on one peer. */
+  readonly evaluate: {
+    readonly [N in keyof F as F[N] extends { readOnly: true } ? N : never]: (
+      ...call: CallParameters<F[N], Options>
+    ) => Promise<Output<Member<F[N], 'returns'>>>
+  }
+  /** Endorses and submits a transaction, and waits for its commit. */
+  readonly submit: {
+    readonly [N in keyof F as F[N] extends { readOnly: true } ? never : N]: (
+      ...call: CallParameters<F[N], Options>
+    ) => Promise<Output<Member<F[N], 'returns'>>>
+  }
+  /** Endorses and submits a transaction. Its result counts only if its status is successful. */
+  readonly submitAsync: {
+    readonly [N in keyof F as F[N] extends { readOnly: true } ? never : N]: (...call: CallParameters<F[N], Options>) => Promise<
+      Pick<Awaited<ReturnType<H['raw']['submitAsync']>>, 'getTransactionId' | 'getStatus'> & {
+        getResult(): Output<Member<F[N], 'returns'>>
+      }
+    >
+  }
+  /** Creates a proposal, for running the steps separately or signing offline. Its result is JSON in bytes. */
+  readonly newProposal: {
+    readonly [N in keyof F]: (...call: CallParameters<F[N], Options>) => ReturnType<H['raw']['newProposal']>
+  }
+  /** The untyped contract. */
+  readonly raw: H['raw']
+  /** Streams the events of valid transactions in ledger order. */
+  events(...options: Parameters<H['events']>): AsyncIterableIterator<ContractEvent<Member<Types, 'events'>>>
+  /** Tests whether a call failed with a declared or built-in error, or with the named one, which `error.reason` then holds. */
+  isError<N extends keyof Errors = keyof Errors>(
+    error: unknown,
+    name?: N,
+  ): error is Error & { readonly reason: { [K in N]: { readonly name: K; readonly data: Errors[K] } }[N] }
+}
+
+/**
+ * Refers to a contract by its type, so that a client loads neither its code nor its schemas. Use it too if the chaincode was deployed under
+ * another name.
+ *
+ * ```ts
+ * import type marbles from './contract.ts'
+ * const client = gateway.contract(contractReference<typeof marbles>('marbles'))
+ * ```
+ */
+export function contractReference<C extends { readonly types?: unknown }, Name extends string = string>(
+  chaincode: Name,
+): ContractReference<Name, NonNullable<C['types']>> {
+  return { name: chaincode, createClient: (host) => createClient(host) as never }
+}
+
+function createClient(host: Host): object {
+  const { raw } = host
+  const isError = (error: unknown, name?: string): boolean => {
+    const reason = decodeReason(host.refusalOf(error) ?? '')
+    if (reason !== undefined) Object.assign(error as Error, { reason })
+    return reason !== undefined && (name === undefined || name === reason.name)
+  }
+  const resultOf = (name: string, bytes: Uint8Array): unknown => {
+    const result = bytes.length === 0 ? undefined : parseJson(textOf(bytes))
+    if (result !== undefined || bytes.length === 0) return result
+    throw host.error('GATEWAY_BAD_RESULT', `the result of '${name}' is not JSON, so the chaincode is not this contract`)
+  }
+  const calls = (send: (name: string, options: object) => Promise<unknown>) =>
+    methods(async (name, args, options) => {
+      try {
+        return await send(name, encodeCall(host, args, options))
+      } catch (error) {
+        isError(error)
+        throw error
+      }
+    })
+  return {
+    raw,
+    isError,
+    evaluate: calls(async (name, options) => resultOf(name, await raw.evaluate(name, options))),
+    submit: calls(async (name, options) => resultOf(name, await raw.submit(name, options))),
+    submitAsync: calls(async (name, options) => {
+      const submitted = await raw.submitAsync(name, options)
+      return {
+        getTransactionId: () => submitted.getTransactionId(),
+        getStatus: () => submitted.getStatus(),
+        getResult: () => resultOf(name, submitted.getResult()),
+      }
+    }),
+    newProposal: methods((name, args, options) => raw.newProposal(name, encodeCall(host, args, options))),
+    events: (options?: object) => unpacked(host.events(options)),
+  }
+}
+
+/** Returns an object with a method of every name, because a reference does not know the functions. */
+function methods(call: (name: string, args: unknown, options?: object) => unknown): object {
+  const isFunction = (name: string | symbol): name is string => typeof name === 'string' && name !== 'then' && name !== 'toJSON'
+  return new Proxy({}, { get: (_, name) => (isFunction(name) ? call.bind(undefined, name) : undefined) })
+}
+
+function encodeCall(host: Host, args: unknown, { transient, ...options }: { transient?: object } = {}): object {
+  const json = (value: unknown, key?: string): string => {
+    try {
+      return canonicalJson(value)
+    } catch (error) {
+      if (!(error instanceof NotJsonError)) throw error
+      const path = key === undefined ? ['args', ...error.path] : ['transient', key]
+      throw host.error('GATEWAY_BAD_ARGUMENT', `${path.join('.')}: ${error.message}`)
+    }
+  }
+  const given = Object.entries(transient ?? {}).filter(([, value]) => value !== undefined)
+  return {
+    ...options,
+    arguments: args === undefined ? [] : [json(args)],
+    ...(transient && { transient: Object.fromEntries(given.map(([key, value]) => [key, json(value, key)])) }),
+  }
+}
+
+function unpacked(stream: ReturnType<Host['events']>): AsyncIterableIterator<object> {
+  const source = stream[Symbol.asyncIterator]()
+  const events = (async function* () {
+    for (let next = await source.next(); !next.done; next = await source.next()) {
+      const { blockNumber, transactionId, eventName, payload } = next.value
+      const all = unpackEvents({ name: eventName, json: textOf(payload) })
+      for (const [i, { name, payload }] of all.entries())
+        yield { name, payload, blockNumber, transactionId, hasMore: i < all.length - 1 }
+    }
+  })()
+  // A generator that is waiting would end only after the next event.
+  const end = events.return.bind(events)
+  return Object.assign(events, { return: async () => Promise.resolve(source.return?.()).then(() => end()) })
+}

@@ -1,0 +1,65 @@
+import { type Caller, callerOf } from './caller.ts'
+import { ContractError } from './errors.ts'
+import { LedgerTable } from './ledger-table.ts'
+import { encode, type Input, type Member, type Schemas } from './schema.ts'
+import { dateOf, type Stub } from './stub.ts'
+import type { TableDefinition, TableOf } from './table.ts'
+import type { Transaction } from './transaction.ts'
+
+/** What the functions of a contract share. */
+export interface Model {
+  readonly tables?: Readonly<Record<string, TableDefinition>>
+  readonly events?: Schemas
+  readonly errors?: Schemas
+}
+
+/** What a read-only function receives. `M` is the type of an object with the contract's `tables`, `events` and `errors`. */
+export interface ReadContext<M> {
+  readonly tables: { readonly [N in keyof Member<M, 'tables'>]: TableOf<Member<M, 'tables'>[N], true> }
+  /** Creates a declared error, for the function to throw. The client receives its data. */
+  readonly errors: { readonly [N in keyof Member<M, 'errors'>]: (data: Input<Member<M, 'errors'>[N]>) => ContractError }
+  readonly caller: Caller
+  readonly transactionId: string
+  /** The time that the client gave to the proposal. It is the same on every endorser, but only as exact as the peers require. */
+  readonly time: Date
+  /** The raw stub. Its reads do not see the transaction's writes, and tables do not see its writes. */
+  readonly stub: Stub
+}
+
+/** What a function receives. */
+export interface Context<M> extends Omit<ReadContext<M>, 'tables'> {
+  readonly tables: { readonly [N in keyof Member<M, 'tables'>]: TableOf<Member<M, 'tables'>[N], false> }
+  /** Adds an event. Clients receive all events of a valid transaction, in order. */
+  readonly emit: { readonly [N in keyof Member<M, 'events'>]: (payload: Input<Member<M, 'events'>[N]>) => void }
+}
+
+export function createContext({ tables, events, errors }: Model, transaction: Transaction, transient: object): object {
+  const { stub } = transaction
+  let caller: Caller | undefined
+  return {
+    stub,
+    transient,
+    transactionId: stub.getTxID(),
+    tables: mapValues(tables, (table, name) => new LedgerTable(transaction, name, table)),
+    errors: mapValues(errors, (_, name) => (data: unknown) => new ContractError(name, data)),
+    emit: mapValues(events, (schema, name) => (payload: unknown) => {
+      void transaction.write(
+        () => encode(schema, payload, `event ${name}`),
+        (json) => transaction.events.push({ name, json: json || 'null' }),
+      )
+    }),
+    get caller() {
+      caller ??= callerOf(stub.getCreator())
+      return caller
+    },
+    get time() {
+      return dateOf(stub.getTxTimestamp())
+    },
+  }
+}
+
+function mapValues<T>(members: Readonly<Record<string, T>> | undefined, map: (member: T, name: string) => unknown): object {
+  const mapped: Record<string, unknown> = {}
+  for (const name in members) mapped[name] = map(members[name]!, name)
+  return mapped
+}

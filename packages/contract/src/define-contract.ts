@@ -1,0 +1,65 @@
+import { type ContractReference, contractReference } from './client.ts'
+import type { Model } from './context.ts'
+import { type ContractOptions, checkDefinition, type Definition, type Implementation, type Signature } from './definition.ts'
+import { dispatch } from './dispatch.ts'
+import type { Output, Schemas } from './schema.ts'
+import type { Stub } from './stub.ts'
+
+/** A contract. It is a chaincode for Heddle and for fabric-shim, and selects the typed client in `gateway.contract()`. */
+export interface TypedContract<Name extends string, Types> extends ContractReference<Name, Types> {
+  /** The entry point for Heddle's runtimes. */
+  invoke(stub: Stub): Promise<string>
+  /** The entry point for fabric-shim, as in `Shim.start(contract)`. */
+  Invoke(stub: Stub): Promise<{ status: number; message: string; payload: Uint8Array }>
+  /** The same as `Invoke`. */
+  Init(stub: Stub): Promise<{ status: number; message: string; payload: Uint8Array }>
+}
+
+/**
+ * Defines a contract. Its schemas validate arguments, records, results, events and errors, give the contract and its clients their types,
+ * and describe it in Fabric's contract metadata.
+ *
+ * ```ts
+ * export default defineContract({
+ *   name: 'marbles',
+ *   tables: { marbles: { key: ['id'], value: Marble } },
+ *   functions: { create: { args: Marble, run: (ctx, marble) => ctx.tables.marbles.insert(marble) } },
+ * })
+ * ```
+ *
+ * @throws TypeError if the definition has an unknown key, a bad name, or something else in place of a schema
+ */
+export function defineContract<
+  const Name extends string,
+  const Functions,
+  const Tables extends NonNullable<Model['tables']> = Record<never, never>,
+  Events extends Schemas = Record<never, never>,
+  Errors extends Schemas = Record<never, never>,
+>(
+  definition: ContractOptions & {
+    /** The name of the chaincode that `gateway.contract(definition)` calls. */
+    readonly name: Name
+    readonly tables?: Tables & NoInfer<{ [N in keyof Tables]: { readonly key: readonly (keyof Output<Tables[N]['value']>)[] } }>
+    readonly events?: Events
+    readonly errors?: Errors
+    // The compiler infers through the two mapped types before it checks `run`, which can therefore depend on the schemas beside it.
+    readonly functions: {
+      [N in keyof Functions]: { [K in keyof Functions[N]]: Functions[N][K] } & Signature &
+        NoInfer<Implementation<{ tables: Tables; events: Events; errors: Errors }, Functions[N]>>
+    }
+  },
+): TypedContract<Name, { functions: { [N in keyof Functions]: Omit<Functions[N], 'run'> }; events: Events; errors: Errors }> {
+  const untyped = definition as unknown as Definition
+  checkDefinition(untyped)
+  const contract: TypedContract<Name, never> = {
+    ...contractReference<never, Name>(definition.name),
+    invoke: (stub) => dispatch(untyped, stub),
+    Init: (stub) => contract.Invoke(stub),
+    Invoke: (stub) =>
+      contract.invoke(stub).then(
+        (json) => ({ status: 200, message: '', payload: Buffer.from(json) }),
+        (thrown) => ({ status: 500, message: String(thrown?.message ?? thrown), payload: Buffer.alloc(0), thrown }),
+      ),
+  }
+  return contract as never
+}

@@ -1,0 +1,98 @@
+import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import type { Context, Model, ReadContext } from './context.ts'
+import { BUILT_IN_ERRORS } from './errors.ts'
+import type { Input, Member, Output, Schemas } from './schema.ts'
+
+/** What a client needs to know of a function. */
+export interface Signature {
+  readonly description?: string
+  /** The schema of its one argument, usually an object. Without it, the function takes none. */
+  readonly args?: Schema
+  /** The schemas of the values that reach the endorsers but not the ledger, by key. */
+  readonly transient?: Schemas
+  /** The schema of its result. The result of a submitted transaction is on the ledger, so it must not be private. */
+  readonly returns?: Schema
+  /** Marks a query: it cannot write or emit events, and clients evaluate it. */
+  readonly readOnly?: boolean
+}
+
+/** The code of a function with the signature `S`, in a contract with the model `M`. */
+export interface Implementation<M, S> {
+  readonly run: (
+    ctx: (Member<S, 'readOnly'> extends true ? ReadContext<M> : Context<M>) & {
+      readonly transient: { readonly [K in keyof Member<S, 'transient'>]: Output<Member<S, 'transient'>[K]> }
+    },
+    args: Output<Member<S, 'args'>>,
+  ) => Member<S, 'returns'> extends Schema
+    ? Input<Member<S, 'returns'>> | Promise<Input<Member<S, 'returns'>>>
+    : void | Promise<void>
+}
+
+/** The parts of a definition that do not affect its types. */
+export interface ContractOptions {
+  /** The version in the metadata. Default: `latest`, as in Fabric's contract API for Go. */
+  readonly version?: string
+  readonly description?: string
+  /** Converts a schema to JSON Schema for the metadata, if its library does not implement Standard JSON Schema. */
+  // biome-ignore lint/suspicious/noExplicitAny: each library's converter takes its own type of schema.
+  readonly toJsonSchema?: (schema: any) => object
+}
+
+/** A definition as the library sees it. */
+export interface Definition extends Model, ContractOptions {
+  readonly name: string
+  readonly functions: Readonly<Record<string, Signature & { run(ctx: object, args: unknown): unknown }>>
+}
+
+/**
+ * Checks a definition, which may come from untyped JavaScript. With a misspelled `collection`, private records would be public.
+ *
+ * @throws TypeError
+ */
+export function checkDefinition(definition: Definition): void {
+  const { name, tables, events, errors, functions } = definition
+  checkKeys('the definition', definition, 'name version description toJsonSchema tables events errors functions')
+  check(
+    typeof name === 'string' && /^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$/.test(name),
+    'name must be a chaincode name, such as my-contract',
+  )
+  check(typeof functions === 'object', 'functions is missing')
+  for (const [path, schema] of [...members('events', events), ...members('errors', errors)]) checkSchema(path, schema)
+  for (const each of BUILT_IN_ERRORS) check(errors?.[each] === undefined, `errors.${each} is built in; choose another name`)
+  for (const [path, table] of members('tables', tables)) {
+    checkKeys(path, table, 'key value collection')
+    checkSchema(`${path}.value`, table.value)
+    check(Array.isArray(table.key), `${path}.key must be a list of field names`)
+    check(!('collection' in table) || Boolean(table.collection), `${path}.collection must be the name of a collection`)
+  }
+  for (const [path, each] of members('functions', functions)) {
+    checkKeys(path, each, 'description args transient returns readOnly run')
+    check(typeof each.run === 'function', `${path}.run must be a function`)
+    for (const key of ['args', 'returns'] as const) if (key in each) checkSchema(`${path}.${key}`, each[key])
+    for (const [key, schema] of Object.entries(each.transient ?? {})) checkSchema(`${path}.transient.${key}`, schema)
+  }
+}
+
+function members<T>(path: string, group: Readonly<Record<string, T>> = {}): [string, T][] {
+  return Object.entries(group).map(([name, member]) => {
+    // `await` and `JSON.stringify` call these two methods of a client by themselves.
+    check(
+      /^(?!(then|toJSON)$)[A-Za-z]\w*$/.test(name),
+      `${path}.${name} needs a name of letters, digits and underscores, other than then and toJSON`,
+    )
+    return [`${path}.${name}`, member]
+  })
+}
+
+function checkKeys(path: string, value: object, known: string): void {
+  for (const key of Object.keys(value))
+    check(known.split(' ').includes(key), `${path} has the unknown key ${key}; valid keys: ${known.replaceAll(' ', ', ')}`)
+}
+
+function checkSchema(path: string, schema: Schema | undefined): void {
+  check(schema?.['~standard']?.version === 1, `${path} must be a Standard Schema, such as z.object({ ... })`)
+}
+
+function check(condition: boolean, message: string): void {
+  if (!condition) throw new TypeError(`defineContract: ${message}`)
+}

@@ -1,0 +1,54 @@
+import { createContext } from './context.ts'
+import type { Definition } from './definition.ts'
+import { builtInError, ContractError, decodeReason, encodeReason, type Issue } from './errors.ts'
+import { textOf } from './json.ts'
+import { GET_METADATA, metadataOf } from './metadata.ts'
+import { decode, encode } from './schema.ts'
+import type { Stub } from './stub.ts'
+import { Transaction } from './transaction.ts'
+
+/** Runs the function that an invocation names, and returns the JSON of its result. The message of what it throws is for the client. */
+export async function dispatch(definition: Definition, stub: Stub): Promise<string> {
+  try {
+    return await call(definition, stub)
+  } catch (error) {
+    if (error instanceof ContractError) {
+      const { name, data } = error.reason
+      const schema = definition.errors?.[name]
+      if (schema !== undefined) error.message = encodeReason(name, (await encode(schema, data, `error ${name}`)) || 'null')
+      throw error
+    }
+    // The text may come from a client or from another chaincode, and must not pass for a declared error.
+    const message = String((error as Error | undefined)?.message ?? error)
+    throw decodeReason(message) === undefined ? error : new Error(`Error: ${message}`, { cause: error })
+  }
+}
+
+async function call(definition: Definition, stub: Stub): Promise<string> {
+  const { functions } = definition
+  const [qualified = '', ...texts] = stub.getStringArgs()
+  if (qualified === GET_METADATA) return JSON.stringify(await metadataOf(definition))
+  const name = qualified.startsWith(`${definition.name}:`) ? qualified.slice(definition.name.length + 1) : qualified
+  if (!Object.hasOwn(functions, name)) throw builtInError('UnknownFunction', { functions: Object.keys(functions) })
+  const called = functions[name]!
+
+  const refuse = (issues: readonly Issue[]) => builtInError('InvalidArguments', { issues })
+  if (texts.length > (called.args ? 1 : 0))
+    throw refuse([{ path: [], message: `${name} takes ${called.args ? 'one argument, as JSON' : 'no arguments'}` }])
+  const args = called.args && (await decode(called.args, texts[0], false, refuse))
+  const transient: Record<string, unknown> = {}
+  for (const [key, schema] of Object.entries(called.transient ?? {})) {
+    const bytes = stub.getTransient().get(key)
+    transient[key] = await decode(schema, bytes && textOf(bytes), true, (issues) =>
+      builtInError('InvalidTransient', { issues: issues.map(({ path, message }) => ({ path: [key, ...path], message })) }),
+    )
+  }
+
+  const transaction = new Transaction(stub, called.readOnly === true)
+  const result = await called.run(createContext(definition, transaction, transient), args)
+  await transaction.finish()
+  const of = `the result of ${name}`
+  if (called.returns !== undefined) return encode(called.returns, result, of)
+  if (result === undefined) return ''
+  throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: 'has no schema; declare `returns`' }] })
+}

@@ -1,0 +1,71 @@
+import { canonicalJson, parseJson } from './json.ts'
+
+/** One way in which a value fails its schema. */
+export interface Issue {
+  /** The position of the field, such as `['lines', 0, 'kilos']`. A name that may be private is `*`. */
+  readonly path: readonly (string | number)[]
+  readonly message: string
+}
+
+/** The key of a record in an error. */
+export interface KeyDescription {
+  readonly table: string
+  /** Its parts, as stored. In a private table, a part that is not among the arguments of the call is `*`. */
+  readonly key: readonly string[]
+  /** In a private table, the SHA-256 of the key in hex, by which the ledger knows it. */
+  readonly keyHash?: string
+}
+
+/** The errors that every contract has, with their data. */
+export interface BuiltInErrors {
+  UnknownFunction: { readonly functions: readonly string[] }
+  InvalidArguments: { readonly issues: readonly Issue[] }
+  /** Each path starts with the transient key. */
+  InvalidTransient: { readonly issues: readonly Issue[] }
+  /** A part of a key is neither a non-negative integer nor a non-empty string without U+0000 and U+10FFFF. */
+  InvalidKey: { readonly table: string; readonly field: string }
+  /** A stored record does not match its schema. */
+  InvalidRecord: KeyDescription & { readonly issues: readonly Issue[] }
+  /** The contract produced a result, record, event or error that does not match its schema. */
+  InvalidOutput: { readonly of: string; readonly issues: readonly Issue[] }
+  NotFound: KeyDescription
+  AlreadyExists: KeyDescription
+}
+
+export const BUILT_IN_ERRORS: readonly string[] = [
+  'UnknownFunction',
+  'InvalidArguments',
+  'InvalidTransient',
+  'InvalidKey',
+  'InvalidRecord',
+  'InvalidOutput',
+  'NotFound',
+  'AlreadyExists',
+] satisfies (keyof BuiltInErrors)[]
+
+/** A declared or built-in error inside a contract. Create one with `ctx.errors.NAME(data)`. */
+export class ContractError extends Error {
+  override readonly name = 'ContractError'
+  readonly reason: { readonly name: string; readonly data: unknown }
+
+  constructor(name: string, data: unknown) {
+    super(name)
+    this.reason = { name, data }
+  }
+}
+
+export function builtInError<N extends keyof BuiltInErrors>(name: N, data: BuiltInErrors[N]): ContractError {
+  return Object.assign(new ContractError(name, data), { message: encodeReason(name, canonicalJson(data)) })
+}
+
+/** Fabric's gateway passes on only the message of a failed response, so the data has to be in it. */
+export function encodeReason(name: string, json: string): string {
+  return `[${name}] ${json}`
+}
+
+/** The inverse of `encodeReason`. Returns undefined for any other message. */
+export function decodeReason(message: string): ContractError['reason'] | undefined {
+  const [, name, json = ''] = /^\[(\w+)\] (.*)$/s.exec(message) ?? []
+  const data = parseJson(json)
+  return name === undefined || data === undefined ? undefined : { name, data }
+}

@@ -1,0 +1,18 @@
+export type { Caller } from './caller.ts'
+export {
+  type CallParameters,
+  type ContractClient,
+  type ContractEvent,
+  type ContractReference,
+  contractReference,
+  type Host,
+  type TransientValues,
+} from './client.ts'
+export type { Context, Model, ReadContext } from './context.ts'
+export { defineContract, type TypedContract } from './define-contract.ts'
+export type { ContractOptions, Implementation, Signature } from './definition.ts'
+export { type BuiltInErrors, ContractError, type Issue, type KeyDescription } from './errors.ts'
+export { canonicalJson } from './json.ts'
+export type { Input, Member, Output, Schemas } from './schema.ts'
+export type { Stub } from './stub.ts'
+export type { Change, KeyOf, PrefixOf, ReadTable, Table, TableDefinition, TableOf } from './table.ts'

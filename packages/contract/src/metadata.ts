@@ -1,0 +1,51 @@
+import type { StandardSchemaV1 as Schema, StandardJSONSchemaV1 } from '@standard-schema/spec'
+import type { Definition } from './definition.ts'
+import type { Schemas } from './schema.ts'
+
+/** The function through which Fabric's contract APIs publish their metadata. */
+export const GET_METADATA = 'org.hyperledger.fabric:GetMetadata'
+
+/** Returns Fabric's contract metadata. Transient data, events and errors are extensions, whose keys start with `x-`. */
+export async function metadataOf(definition: Definition): Promise<object> {
+  const { name, version = 'latest', description, functions, toJsonSchema } = definition
+  const schemas: Record<string, unknown> = {}
+  const convert = (schema: Schema, side: 'input' | 'output'): unknown => {
+    const { jsonSchema } = schema['~standard'] as Partial<StandardJSONSchemaV1.Props>
+    let json: string
+    try {
+      json = JSON.stringify({ ...(toJsonSchema?.(schema) ?? jsonSchema?.[side]({ target: 'draft-07' })), $schema: undefined })
+    } catch {
+      // JSON Schema cannot express every schema. The contract still validates the value.
+      return {}
+    }
+    if (!json.includes('"$ref":"#')) return JSON.parse(json)
+    // A reference is relative to the whole document.
+    const id = `Schema${Object.keys(schemas).length + 1}`
+    schemas[id] = JSON.parse(json.replaceAll('"$ref":"#', `"$ref":"#/components/schemas/${id}`))
+    return { $ref: `#/components/schemas/${id}` }
+  }
+  const parameter = async ([name, schema]: [string, Schema]) => ({
+    name,
+    schema: convert(schema, 'input'),
+    required: Boolean((await schema['~standard'].validate(undefined)).issues),
+  })
+  const outputs = (group: Schemas = {}) =>
+    Object.entries(group).map(([name, each]) => ({ name, schema: convert(each, 'output') }))
+  const transactions: object[] = []
+  for (const [name, { description, readOnly, args, transient, returns }] of Object.entries(functions)) {
+    const tags = readOnly ? ['EVALUATE'] : ['SUBMIT']
+    transactions.push({
+      name,
+      description,
+      // Fabric's schema and its API for Go say `tag`, and its API for Node.js says `tags`.
+      tag: tags,
+      tags,
+      parameters: args === undefined ? [] : [await parameter(['args', args])],
+      returns: returns && convert(returns, 'output'),
+      'x-transient': transient && (await Promise.all(Object.entries(transient).map(parameter))),
+    })
+  }
+  const info = { title: name, version, description }
+  const extensions = { 'x-encoding': 'json', 'x-events': outputs(definition.events), 'x-errors': outputs(definition.errors) }
+  return { info, contracts: { [name]: { name, info, default: true, transactions, ...extensions } }, components: { schemas } }
+}

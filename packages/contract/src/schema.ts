@@ -1,0 +1,91 @@
+import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import { builtInError, type Issue } from './errors.ts'
+import { canonicalJson, NotJsonError, type Path, parseJson } from './json.ts'
+
+/** Schemas by name. */
+export type Schemas = Readonly<Record<string, Schema>>
+/** The type that a schema accepts, or `undefined` without a schema. */
+export type Input<S> = S extends Schema ? Schema.InferInput<S> : undefined
+/** The type that a schema produces, or `undefined` without a schema. */
+export type Output<S> = S extends Schema ? Schema.InferOutput<S> : undefined
+/** The type of an optional member of a definition, or `unknown` if the definition omits it. */
+export type Member<T, K extends string> = K extends keyof T ? T[K] : unknown
+
+export type Awaitable<T> = T | Promise<T>
+type Refuse = (issues: readonly Issue[]) => Error
+
+/** A refusal travels in gRPC trailers, which many clients limit to 8 KiB, and the gateway repeats it for each endorser. */
+const MAX_ISSUES = 4
+const MAX_MESSAGE_CHARS = 120
+const MAX_PATH_SEGMENTS = 8
+export const MAX_NAME_CHARS = 64
+/** A recursive schema may create new objects without end. */
+const MAX_SCHEMA_OBJECTS = 5_000
+
+/** Continues synchronously if it can, so that an error is thrown at the contract's own line. */
+export function andThen<T, R>(value: Awaitable<T>, next: (value: T) => Awaitable<R>): Awaitable<R> {
+  return value instanceof Promise ? value.then(next) : next(value)
+}
+
+/**
+ * Parses and validates JSON text. An absent text is the value `undefined`.
+ *
+ * @param isSecret whether the issues must reveal nothing of the value
+ */
+export function decode(schema: Schema, text: string | undefined, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
+  const value = text === undefined ? undefined : parseJson(text)
+  if (text !== undefined && value === undefined) throw refuse([{ path: [], message: 'is not JSON' }])
+  return validate(schema, value, isSecret, text === undefined ? () => refuse([{ path: [], message: 'is missing' }]) : refuse)
+}
+
+/**
+ * Validates a value that the contract produced, and returns the JSON of the schema's output; an empty text for `undefined`. Any such value
+ * may derive from private data.
+ *
+ * @throws ContractError InvalidOutput
+ */
+export function encode(schema: Schema, value: unknown, of: string): Awaitable<string> {
+  const refuse: Refuse = (issues) => builtInError('InvalidOutput', { of, issues })
+  return andThen(validate(schema, value, true, refuse), (output) => {
+    try {
+      return output === undefined ? '' : canonicalJson(output)
+    } catch (error) {
+      throw error instanceof NotJsonError ? refuse([{ path: publicPath(schema, error.path), message: error.message }]) : error
+    }
+  })
+}
+
+function validate(schema: Schema, value: unknown, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
+  const thrown = (error: unknown): Schema.FailureResult => ({ issues: [{ message: String(error) }] })
+  let result: Awaitable<Schema.Result<unknown>>
+  try {
+    result = schema['~standard'].validate(value)
+  } catch (error) {
+    result = thrown(error)
+  }
+  return andThen(result instanceof Promise ? result.catch(thrown) : result, (outcome) => {
+    if (!outcome.issues) return outcome.value
+    const issues = outcome.issues.slice(0, MAX_ISSUES).map(({ message, path: segments = [] }) => {
+      const keys = segments.slice(0, MAX_PATH_SEGMENTS).map((each) => (typeof each === 'object' ? each.key : each))
+      const path = keys.map((key) => (typeof key === 'number' ? key : String(key).slice(0, MAX_NAME_CHARS)))
+      // Libraries quote the value in their messages.
+      if (isSecret) return { path: publicPath(schema, path), message: 'does not match its schema' }
+      return { path, message: message.slice(0, MAX_MESSAGE_CHARS) }
+    })
+    throw refuse(issues)
+  })
+}
+
+/** Hides the names that come from the value, such as the keys of a map. A name that occurs in the schema is part of the code. */
+function publicPath(schema: Schema, path: Path): Path {
+  const hidden = new Set(path.filter((key) => typeof key === 'string'))
+  const objects = new Set<object>([schema])
+  for (const object of objects) {
+    if (hidden.size === 0 || objects.size > MAX_SCHEMA_OBJECTS) break
+    for (const [name, member] of Object.entries(object)) {
+      if (!Array.isArray(object)) hidden.delete(name)
+      if (typeof member === 'object' && member !== null) objects.add(member)
+    }
+  }
+  return path.map((key) => (hidden.has(key as string) ? '*' : key))
+}
