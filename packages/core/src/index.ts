@@ -40,7 +40,15 @@ export type { Policy, PolicyManager, PolicyShape } from './channel/policy/policy
 export { parseSignaturePolicy, signaturePolicyToString } from './channel/policy/policy-text.ts'
 /** Changes to a decoded channel configuration, for `channel.update`. */
 export * as configEdits from './channel/update/edit-config.ts'
-export { type BlockAndPrivateData, ChannelClient, type EventOptions, type PrivateDataWrite } from './client/channel-client.ts'
+export {
+  type BlockAndPrivateData,
+  ChannelClient,
+  type ClientOf,
+  type ContractBinding,
+  type ContractHost,
+  type EventOptions,
+  type PrivateDataWrite,
+} from './client/channel-client.ts'
 export { type Checkpoint, type Checkpointer, fileCheckpointer, inMemoryCheckpointer } from './client/checkpointer.ts'
 export { Commit, type CommitStatus } from './client/commit.ts'
 export type { BlockWithWriteSets, ChaincodeEvent, Conflict, EventPosition, GatewayConnection } from './client/connection.ts'
@@ -59,6 +67,7 @@ export {
   SubmitError,
 } from './client/errors.ts'
 export { connect, Gateway } from './client/gateway.ts'
+export type { KnownName, NetworkNames } from './client/names.ts'
 export type { CallArguments, CallOptions, ClientIdentity, GatewayOptions, StepTimeouts, UserIdentity } from './client/options.ts'
 export { Proposal } from './client/proposal.ts'
 export { Transaction } from './client/transaction.ts'
@@ -114,6 +123,9 @@ export type { OrderingStatus } from './flow/order/ordering-host.ts'
 export { SnapshotError } from './flow/snapshot/errors.ts'
 export type { SnapshotInfo } from './flow/snapshot/format.ts'
 export { inject, injectable } from './injection.ts'
+export type { ReplayDifference } from './inspect/replay/differences.ts'
+export { ReplayError } from './inspect/replay/errors.ts'
+export type { ReplayResult } from './inspect/replay/replay-transaction.ts'
 export type { MissingSignatures } from './inspect/update-preview.ts'
 export { type ExportSnapshotOptions, exportSnapshot } from './ledger-tools/verify/export-snapshot.ts'
 export type { Difference, DifferenceKind, VerifyReport } from './ledger-tools/verify/report.ts'
@@ -124,6 +136,7 @@ export { Block } from './model/block.ts'
 export { EnvelopeView } from './model/envelope-view.ts'
 export { type Duty, type ErrorData, HeddleError } from './model/errors.ts'
 export { serializeIdentity } from './model/messages/identities.ts'
+export { formatTrace, type Trace, type TracedCall } from './model/trace.ts'
 export { TxValidationCode, validationCodeName } from './model/validation-code.ts'
 export { NetworkChannel, type UpdateOptions, type UpdateResult } from './network/channel-handle.ts'
 export { adoptMspFolder } from './network/consortium/adopt-msp-folder.ts'
@@ -150,6 +163,7 @@ export { Network, type NetworkSnapshot, type NetworkStatus } from './network/net
 export { type NodeStatus, Orderer, type OrdererStatus, Peer, type PeerStatus } from './network/node-handles.ts'
 export type { AddPeerOptions } from './network/node-launcher.ts'
 export { Organization } from './network/organization-handle.ts'
+export type { ReplayOptions } from './network/replay.ts'
 export { NodeError } from './node/errors.ts'
 export type { ParticipationInfo } from './node/orderer/participation.ts'
 export type { CommitEvent, LedgerReader } from './node/peer/ledger-reader.ts'

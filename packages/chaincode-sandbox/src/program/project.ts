@@ -2,6 +2,9 @@ import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, relative, sep } from 'node:path'
 import { MAX_PROGRAM_BYTES } from '../limits.ts'
 
+/** The built code of `@heddle/contract` beside this package, which is outside `node_modules` in a clone of Heddle. */
+const CONTRACT_LIBRARY = join(import.meta.dirname, '../../../contract/dist')
+
 function isWithin(folder: string, path: string): boolean {
   const rest = relative(folder, path)
   return rest.split(sep)[0] !== '..' && !isAbsolute(rest)
@@ -28,7 +31,7 @@ export class Project {
     this.main = realpathSync(main)
     this.root = ancestorsOf(this.main).find((folder) => existsSync(join(folder, 'package.json'))) ?? dirname(this.main)
     const above = [...ancestorsOf(this.root), ...ancestorsOf(import.meta.dirname)]
-    this.folders = [this.root, ...above.map((folder) => join(folder, 'node_modules'))]
+    this.folders = [this.root, ...above.map((folder) => join(folder, 'node_modules')), CONTRACT_LIBRARY]
   }
 
   idOf(path: string): string {

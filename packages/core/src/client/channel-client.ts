@@ -5,9 +5,10 @@ import type { Checkpointer } from './checkpointer.ts'
 import type { ChaincodeEvent, EventPosition, EventsCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { Contract } from './contract.ts'
-import { GatewayError } from './errors.ts'
+import { GatewayError, refusalOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
-import { checkNames } from './options.ts'
+import type { KnownName, NetworkNames } from './names.ts'
+import { type CallOptions, checkNames } from './options.ts'
 
 /** Options that control where an event stream starts and when it ends. */
 export interface EventOptions {
@@ -39,8 +40,28 @@ export interface BlockAndPrivateData {
   readonly privateData: readonly PrivateDataWrite[]
 }
 
+/** What a library for typed contracts builds its client on. */
+export interface ContractHost {
+  readonly raw: Contract
+  events(options?: EventOptions): AsyncIterable<ChaincodeEvent>
+  /** Returns the message of the chaincode's response, if that is why a call failed. */
+  refusalOf(error: unknown): string | undefined
+  error(code: GatewayError['code'], message: string): GatewayError
+  /** Exists only for its type. */
+  readonly callOptions?: CallOptions
+}
+
+/** A chaincode with a client of its own, such as the result of `defineContract`. */
+export interface ContractBinding {
+  readonly name: string
+  createClient(host: ContractHost): unknown
+}
+
+/** The type of the client that `contract()` returns for a typed contract, as in `ClientOf<typeof marbles>`. */
+export type ClientOf<B extends ContractBinding> = ReturnType<(B & { readonly host: ContractHost })['createClient']>
+
 /** A client's view of one channel. */
-export class ChannelClient {
+export class ChannelClient<out N extends NetworkNames = NetworkNames> {
   readonly name: string
   private readonly context: GatewayContext
   private readonly contracts = new Map<string, Contract>()
@@ -51,12 +72,23 @@ export class ChannelClient {
     this.name = name
   }
 
+  /** Returns the client of a typed contract. */
+  contract<B extends ContractBinding>(contract: B & { readonly name: KnownName<B['name'], N['chaincode']> }): ClientOf<B>
   /**
    * Returns a chaincode, or with `contractName`, one of the contracts in it.
    *
    * @throws GatewayError GATEWAY_BAD_ARGUMENT
    */
-  contract(chaincode: string, contractName?: string): Contract {
+  contract<Name extends string>(chaincode: KnownName<Name, N['chaincode']>, contractName?: string): Contract
+  contract(chaincode: string | ContractBinding, contractName?: string): unknown {
+    if (typeof chaincode === 'object' && typeof chaincode?.createClient === 'function') {
+      return chaincode.createClient({
+        raw: this.contract(chaincode.name),
+        events: (options) => this.chaincodeEvents(chaincode.name, options),
+        refusalOf,
+        error: (code, message) => new GatewayError(code, message),
+      })
+    }
     checkChaincode(chaincode)
     const key = contractName === undefined ? chaincode : `${chaincode}:${contractName}`
     let contract = this.contracts.get(key)
@@ -73,7 +105,10 @@ export class ChannelClient {
    *
    * @throws EventsError
    */
-  chaincodeEvents(chaincode: string, options: EventOptions = {}): AsyncIterable<ChaincodeEvent> {
+  chaincodeEvents<Name extends string>(
+    chaincode: KnownName<Name, N['chaincode']>,
+    options: EventOptions = {},
+  ): AsyncIterable<ChaincodeEvent> {
     checkChaincode(chaincode)
     const call = { ...this.call(options), chaincode }
     return this.stream(options, call, (signal) => this.context.connection.chaincodeEvents(call, signal))
@@ -125,7 +160,7 @@ function writesOf({ txNumber, namespace: chaincode, collection, rwset }: BlockWr
 }
 
 /** @throws GatewayError GATEWAY_BAD_ARGUMENT */
-function checkChaincode(name: unknown): void {
+function checkChaincode(name: unknown): asserts name is string {
   if (typeof name !== 'string')
     throw new GatewayError('GATEWAY_BAD_ARGUMENT', `the chaincode's name must be a string, not ${typeof name}`)
 }

@@ -19,7 +19,10 @@ export interface Checkpointer {
   read(): Checkpoint
   checkpointBlock(blockNumber: number): Promise<void>
   checkpointTransaction(blockNumber: number, transactionId: string): Promise<void>
-  checkpointChaincodeEvent(event: ChaincodeEvent): Promise<void>
+  /** If more events of the same transaction follow, as a typed contract says with `hasMore`, the position stays before it. */
+  checkpointChaincodeEvent(
+    event: Pick<ChaincodeEvent, 'blockNumber' | 'transactionId'> & Partial<ChaincodeEvent & { readonly hasMore: boolean }>,
+  ): Promise<void>
 }
 
 /** Returns a checkpointer whose position is lost when the process exits. */
@@ -105,8 +108,13 @@ class PersistentCheckpointer implements Checkpointer {
     return this.advance({ blockNumber, transactionId })
   }
 
-  checkpointChaincodeEvent(event: ChaincodeEvent): Promise<void> {
-    return this.checkpointTransaction(event.blockNumber, event.transactionId)
+  checkpointChaincodeEvent({
+    blockNumber,
+    transactionId,
+    hasMore,
+  }: Parameters<Checkpointer['checkpointChaincodeEvent']>[0]): Promise<void> {
+    if (hasMore !== true) return this.checkpointTransaction(blockNumber, transactionId)
+    return this.advance(this.state.blockNumber === blockNumber ? this.state : { blockNumber, transactionId: undefined })
   }
 
   private advance(next: Checkpoint): Promise<void> {

@@ -3,6 +3,7 @@ import { within } from '../concurrency/deadlines.ts'
 import { CommitStatusRequest, SignedCommitStatusRequest } from '../model/messages/gateway.ts'
 import { sha256 } from '../model/sha256.ts'
 import { TxValidationCode, validationCodeName } from '../model/validation-code.ts'
+import { withCallerStack } from './caller-stack.ts'
 import type { CommitOutcome, Conflict } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { CommitError, CommitStatusError } from './errors.ts'
@@ -54,7 +55,12 @@ export class Commit {
    * Resolves when the gateway's peer has committed the transaction, valid or not.
    * @throws CommitStatusError
    */
-  async getStatus(): Promise<CommitStatus> {
+  getStatus(): Promise<CommitStatus> {
+    return withCallerStack(this.status())
+  }
+
+  /** @internal `getStatus` for a call that has its caller's stack already. */
+  async status(): Promise<CommitStatus> {
     const { context, channel, transactionId } = this
     context.checkOpen()
     const cancellation = new Cancellation()

@@ -1,3 +1,4 @@
+import { withCallerStack } from './caller-stack.ts'
 import { type Commit, type CommitStatus, commitError } from './commit.ts'
 import type { GatewayContext } from './context.ts'
 import { EndorseError } from './errors.ts'
@@ -8,10 +9,10 @@ import { timeoutSuffix } from './timeout-suffix.ts'
 /** An ordered transaction and the chaincode's result. */
 export class SubmittedTransaction {
   private readonly commit: Commit
-  private readonly result: Uint8Array
+  private readonly result: Buffer
 
   /** @internal */
-  constructor(commit: Commit, result: Uint8Array) {
+  constructor(commit: Commit, result: Buffer) {
     this.commit = commit
     this.result = result
   }
@@ -21,7 +22,7 @@ export class SubmittedTransaction {
   }
 
   /** Returns the chaincode's result from endorsement. It takes effect only if the commit status is successful. */
-  getResult(): Uint8Array {
+  getResult(): Buffer {
     return this.result
   }
 
@@ -52,7 +53,7 @@ export class Contract {
    *
    * @throws EvaluateError
    */
-  evaluate(name: string, ...args: CallArguments): Promise<Uint8Array> {
+  evaluate(name: string, ...args: CallArguments): Promise<Buffer> {
     return this.newProposal(name, ...args).evaluate()
   }
 
@@ -63,12 +64,12 @@ export class Contract {
    * @throws CommitError if the transaction is on the ledger but invalid; read conflicts are first retried
    * `retryConflicts` times
    */
-  async submit(name: string, ...args: CallArguments): Promise<Uint8Array> {
+  async submit(name: string, ...args: CallArguments): Promise<Buffer> {
     const call = parseCall(name, args, this.prefix)
     return this.withPermit(call, async () => {
       for (let left = call.options.retryConflicts ?? 0; ; left--) {
         const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
-        const status = await (await transaction.submit()).getStatus()
+        const status = await (await transaction.submit()).status()
         if (status.successful) return transaction.getResult()
         const error = commitError(status)
         if (left <= 0 || error.code !== 'TRANSACTION_CONFLICT' || call.options.signal?.aborted === true) throw error
@@ -92,10 +93,11 @@ export class Contract {
 
   /** Holds one permit for all steps, so that a started transaction finishes before queued ones start. */
   private withPermit<T>({ name, options: { signal } }: Call, steps: () => Promise<T>): Promise<T> {
-    return this.context.withPermit('endorse', signal, steps, (cause) => {
+    const running = this.context.withPermit('endorse', signal, steps, (cause) => {
       const message = `'${name}' of ${this.name} was queued and did not start ${timeoutSuffix(signal)}`
       return new EndorseError('ENDORSE_TIMEOUT', message, {}, { cause })
     })
+    return withCallerStack(running)
   }
 
   /** Creates a proposal, for running the steps of {@link Contract.submit} separately. */

@@ -1,4 +1,5 @@
 import { type ErrorData, errorFamily } from '../model/errors.ts'
+import type { Trace } from '../model/trace.ts'
 import type { Conflict } from './connection.ts'
 
 /** The error of one node that rejected or failed a request, as listed in `data.details` of the errors below. */
@@ -17,6 +18,8 @@ export interface StepErrorData extends ErrorData {
   readonly details?: readonly ErrorDetail[]
   /** The status of the chaincode's response, if the chaincode rejected the call. */
   readonly status?: number
+  /** What the chaincode did before it rejected the call, if the network has `debug.traces`. */
+  readonly trace?: Trace
 }
 
 /** The stage of an endorsement: the `first` simulation, on which the plan is based, or the `others` that the plan requires. */
@@ -49,6 +52,11 @@ export class GatewayError extends errorFamily('GatewayError', {
   GATEWAY_BAD_ARGUMENT: {
     duty: 'fix-input',
     meaning: 'An argument of a client call has the wrong type or format. The message names it.',
+  },
+  GATEWAY_BAD_RESULT: {
+    duty: 'fix-chaincode',
+    meaning:
+      'The call succeeded, but its result is not in the format of the typed contract. Check the name and version of the chaincode.',
   },
   GATEWAY_OVERLOADED: {
     duty: 'retry',
@@ -90,7 +98,7 @@ export class EndorseError extends errorFamily('EndorseError', {
   ENDORSERS_DISAGREE: {
     duty: 'fix-chaincode',
     meaning:
-      'Endorsers computed different results: the chaincode is not deterministic, or their states differ. `data.difference` names the first difference.',
+      'Endorsers computed different results: the chaincode is not deterministic, or their states differ. The message names the first difference, as does `data.difference` if two peers differ.',
   },
   ENDORSE_POLICY_UNSATISFIABLE: {
     duty: 'tell-operator',
@@ -185,3 +193,10 @@ export class EventsError extends errorFamily('EventsError', {
     meaning: 'The checkpoint file cannot be read; remove it to start from the beginning, or restore it.',
   },
 }) {}
+
+/** Returns the message of the chaincode's response, if that is why a call failed. */
+export function refusalOf(error: unknown): string | undefined {
+  if (!(error instanceof EndorseError || error instanceof EvaluateError)) return undefined
+  const prefix = `chaincode response ${error.data.status}, `
+  return error.data.details?.find(({ message }) => message.startsWith(prefix))?.message.slice(prefix.length)
+}

@@ -1,11 +1,12 @@
 import { systemClock } from '../adapters/environment/clock.ts'
 import { systemRandom } from '../adapters/environment/random.ts'
-import { ChannelClient } from './channel-client.ts'
+import { ChannelClient, type ClientOf, type ContractBinding } from './channel-client.ts'
 import { type Commit, restoreCommit } from './commit.ts'
 import type { GatewayConnection } from './connection.ts'
 import { GatewayContext } from './context.ts'
 import type { Contract } from './contract.ts'
 import { GatewayError } from './errors.ts'
+import type { KnownName, NetworkNames } from './names.ts'
 import { type ClientIdentity, checkGateway, checkSignature, DEFAULT_TIMEOUTS, type GatewayOptions } from './options.ts'
 import { type Proposal, restoreProposal } from './proposal.ts'
 import { createStepSemaphores, type StepSemaphores } from './semaphore.ts'
@@ -16,10 +17,10 @@ import { restoreTransaction, type Transaction } from './transaction.ts'
  * hyperledger/fabric-gateway, each step has its own type (proposal → transaction → commit), so steps cannot be called
  * out of order.
  */
-export class Gateway {
+export class Gateway<out N extends NetworkNames = NetworkNames> {
   private readonly context: GatewayContext
   private readonly defaultChannel: string | undefined
-  private readonly channels = new Map<string, ChannelClient>()
+  private readonly channels = new Map<string, ChannelClient<N>>()
 
   /** @internal Use `connect` or `network.gateway`. */
   constructor(context: GatewayContext, defaultChannel: string | undefined) {
@@ -33,7 +34,7 @@ export class Gateway {
   }
 
   /** @throws GatewayError GATEWAY_UNKNOWN_CHANNEL */
-  channel(name: string): ChannelClient {
+  channel<Name extends string>(name: KnownName<Name, N['channel']>): ChannelClient<N> {
     let client = this.channels.get(name)
     if (client === undefined) {
       const known = this.context.connection.channels
@@ -48,21 +49,24 @@ export class Gateway {
   }
 
   /** An alias of {@link Gateway.channel}, under the name that Fabric's clients use. */
-  network(name: string): ChannelClient {
-    return this.channel(name)
+  network<Name extends string>(name: KnownName<Name, N['channel']>): ChannelClient<N> {
+    return this.channel<string>(name)
   }
 
+  /** Returns the client of a typed contract on the default channel. */
+  contract<B extends ContractBinding>(contract: B & { readonly name: KnownName<B['name'], N['chaincode']> }): ClientOf<B>
   /** Returns a chaincode on the default channel, which is the one in the options or else the only channel. */
-  contract(chaincode: string, contractName?: string): Contract {
+  contract<Name extends string>(chaincode: KnownName<Name, N['chaincode']>, contractName?: string): Contract
+  contract(chaincode: string | ContractBinding, contractName?: string): unknown {
     const known = this.context.connection.channels
     const name = this.defaultChannel ?? (known.length === 1 ? known[0] : undefined)
     if (name === undefined)
       throw new GatewayError(
         'GATEWAY_UNKNOWN_CHANNEL',
-        `specify the channel with gateway.channel(NAME).contract('${chaincode}'); available channels: ${known.join(', ')}`,
+        `specify the channel with gateway.channel(NAME).contract(...); available channels: ${known.join(', ')}`,
         { channels: known },
       )
-    return this.channel(name).contract(chaincode, contractName)
+    return this.channel(name).contract(chaincode as string, contractName)
   }
 
   /**

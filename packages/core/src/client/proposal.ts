@@ -6,6 +6,7 @@ import { sha256 } from '../model/sha256.ts'
 import { transactionId } from '../model/transaction-id.ts'
 import { utf8Bytes } from '../model/utf8.ts'
 import type { ChaincodeResponse } from '../ports/chaincode.ts'
+import { withCallerStack } from './caller-stack.ts'
 import type { PreparedTransaction, ProposalCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { encodeProposal } from './encode-proposal.ts'
@@ -83,7 +84,7 @@ export class Proposal {
    *
    * @throws EvaluateError
    */
-  evaluate(): Promise<Uint8Array> {
+  evaluate(): Promise<Buffer> {
     const { context, data } = this
     const timeoutError = (cause: unknown) =>
       new EvaluateError(
@@ -100,9 +101,9 @@ export class Proposal {
         () => context.connection.evaluate(call, data.signal),
         timeoutError,
       )
-      return response.payload
+      return Buffer.from(response.payload)
     }
-    return context.withPermit('evaluate', data.signal, run, timeoutError)
+    return withCallerStack(context.withPermit('evaluate', data.signal, run, timeoutError))
   }
 
   /**
@@ -131,7 +132,7 @@ export class Proposal {
       )
       return new Transaction(context, { channel, transactionId: id, prepared, signal, hasPermit })
     }
-    return hasPermit ? collect() : context.withPermit('endorse', signal, collect, timeoutError)
+    return hasPermit ? collect() : withCallerStack(context.withPermit('endorse', signal, collect, timeoutError))
   }
 
   private async signed(step: 'evaluate' | 'endorse', timeoutError: (cause: unknown) => Error): Promise<ProposalCall> {

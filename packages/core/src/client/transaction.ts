@@ -6,6 +6,7 @@ import { ChaincodeAction } from '../model/messages/proposal.ts'
 import { ProposalResponsePayload } from '../model/messages/proposal-response.ts'
 import { ChaincodeActionPayload, Transaction as TransactionMessage } from '../model/messages/transaction.ts'
 import { sha256 } from '../model/sha256.ts'
+import { withCallerStack } from './caller-stack.ts'
 import { Commit } from './commit.ts'
 import type { PreparedTransaction } from './connection.ts'
 import type { GatewayContext } from './context.ts'
@@ -41,8 +42,8 @@ export class Transaction {
   }
 
   /** Returns the chaincode's result. The transaction is not committed yet. */
-  getResult(): Uint8Array {
-    return this.draft.prepared.response.payload
+  getResult(): Buffer {
+    return Buffer.from(this.draft.prepared.response.payload)
   }
 
   /** Returns the MSP IDs of the organizations that endorsed. */
@@ -82,7 +83,7 @@ export class Transaction {
       const message = `transaction ${transactionId} was not sent ${timeoutSuffix(signal)}`
       return new SubmitError('SUBMIT_UNAVAILABLE', message, { transactionId, details: [] }, { cause })
     }
-    return this.context.withPermit('submit', signal, () => this.send(), timeoutError)
+    return withCallerStack(this.context.withPermit('submit', signal, () => this.send(), timeoutError))
   }
 
   private async send(): Promise<Commit> {

@@ -75,6 +75,10 @@ export const DEFAULTS = {
     value: '@heddle/fabric/processes',
     reason: 'Builds with the toolchains of the machine and needs no Docker. Used only for projects and installed packages.',
   },
+  debug: {
+    value: 'true | false',
+    reason: 'On only for a network in code and in memory, which is a test. A trace shows state that the chaincode may hide.',
+  },
   allowedChaincode: {
     value: ['module', 'process', 'sandbox', 'external'],
     reason: 'Only administrators can add chaincode, and unconfined processes need a separate opt-in.',

@@ -235,6 +235,11 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   readonly processChaincode?: PluginChoice<'chaincodeRuntime'> | { readonly options: Readonly<Record<string, unknown>> }
   /** How the peers may run chaincode. They refuse to load or install any other kind. Default: all. */
   readonly allowedChaincode?: readonly ChaincodeMode[]
+  /**
+   * Aids for testing chaincode. `traces` tells the client of a failed call what the chaincode read and wrote. `determinism` runs each
+   * endorsement of the inline runtime again, and refuses a result that changes. Default: both, only for a network in code and in memory.
+   */
+  readonly debug?: boolean | { readonly traces?: boolean; readonly determinism?: boolean }
   readonly dissemination?: PluginChoice<'dissemination', T['dissemination']>
   readonly blockStore?: PluginChoice<'blockStore', T['blockStore']>
   readonly storage?: StorageDefinition
@@ -424,6 +429,7 @@ export interface NetworkConfig {
   readonly externalChaincode: PluginReference<'chaincodeRuntime'> | undefined
   readonly processChaincode: PluginReference<'chaincodeRuntime'>
   readonly allowedChaincode: readonly ChaincodeMode[]
+  readonly debug: { readonly traces: boolean; readonly determinism: boolean }
   readonly dissemination: PluginReference<'dissemination'>
   readonly blockStore: PluginReference<'blockStore'>
   /** The absolute path of the data folder, or undefined for in-memory storage. */

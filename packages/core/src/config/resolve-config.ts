@@ -92,6 +92,9 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
         intendedChannels: definition.chaincodes?.[each.name]?.channels ?? 'all',
       }
   const operations = resolveOperations(definition.operations)
+  const isTest = origin.from === 'code' && folder === undefined
+  const { debug = {} } = definition
+  const isDebugged = (aid: 'traces' | 'determinism') => (typeof debug === 'boolean' ? debug : (debug[aid] ?? isTest))
   const config: NetworkConfig = {
     name: definition.name ?? DEFAULTS.name.value,
     base: origin.base,
@@ -111,6 +114,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     externalChaincode: definition.externalChaincode === undefined ? undefined : reference(definition.externalChaincode, ''),
     processChaincode: reference(definition.processChaincode, DEFAULTS['processChaincode.use'].value),
     allowedChaincode: definition.allowedChaincode ?? DEFAULTS.allowedChaincode.value,
+    debug: { traces: isDebugged('traces'), determinism: isDebugged('determinism') },
     dissemination: reference(definition.dissemination, DEFAULTS['dissemination.use'].value),
     blockStore: reference(definition.blockStore, DEFAULTS['blockStore.use'].value),
     folder,

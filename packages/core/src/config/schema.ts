@@ -208,6 +208,20 @@ export const NETWORK_SCHEMA: Schema = {
       uniqueItems: true,
       description: 'How the peers may run chaincode: in their own process, in a child process, in a sandbox, or as a server.',
     }),
+    debug: withDefault('debug', {
+      description: 'Aids for testing chaincode.',
+      anyOf: [
+        { type: 'boolean' },
+        {
+          type: 'object',
+          additionalProperties: false,
+          properties: {
+            traces: { type: 'boolean', description: 'Tell the client of a failed call what the chaincode read and wrote.' },
+            determinism: { type: 'boolean', description: 'Run each endorsement of the inline runtime again, and compare.' },
+          },
+        },
+      ],
+    }),
     dissemination: plugin('dissemination.use', 'How blocks reach peers.'),
     blockStore: plugin('blockStore.use', 'Where blocks are stored.'),
     storage: withDefault('storage', {

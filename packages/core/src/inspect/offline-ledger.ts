@@ -1,7 +1,13 @@
+import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { VerifyError } from '../adapters/block-store/offline/errors.ts'
-import { openLedgerFolder } from '../adapters/block-store/offline/ledger-folder.ts'
+import { openLedgerFolder, stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
+import { memoryDisk } from '../adapters/disk/memory-disk.ts'
+import { systemRandom } from '../adapters/environment/random.ts'
 import { MemoryHistory } from '../adapters/history/memory-history.ts'
 import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
+import { PrivateFileStore, privateFileName } from '../adapters/private-data/private-file-store.ts'
 import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
 import { MemoryStateDB } from '../adapters/state-db/memory/memory-state-db.ts'
 import { channelConfigFromBlock } from '../channel/config/load-config.ts'
@@ -13,6 +19,7 @@ import { HeddleError } from '../model/errors.ts'
 import { BlockMetadataIndex } from '../model/messages/common.ts'
 import { ledgerTransactionId } from '../model/transaction-id.ts'
 import type { TransactionLocation } from '../ports/block-store.ts'
+import type { BlockWriteSet } from '../ports/private-data.ts'
 import { blockSummary, codeOf } from './block-view.ts'
 import { hex } from './field-views.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
@@ -25,12 +32,17 @@ export interface OfflineLedger extends InspectedLedger {
 
 /**
  * Reads a peer's ledger into memory, from any folder that `verifyFolder` accepts, Fabric's included. The state and the key history are
- * derived from the stored validation codes. Nothing is verified, the folder is not changed, and private values are not read.
+ * derived from the stored validation codes. Nothing is verified, and the folder is not changed.
  *
  * @param progress called after each block with the number of blocks so far
+ * @param withPrivateData whether the result has the private write sets of a Heddle peer
  * @throws VerifyError if the folder has no readable ledger, several, or that of an orderer
  */
-export async function openOfflineLedger(folder: string, progress?: (blocks: number) => void): Promise<OfflineLedger> {
+export async function openOfflineLedger(
+  folder: string,
+  progress?: (blocks: number) => void,
+  withPrivateData = false,
+): Promise<OfflineLedger> {
   const identityProvider = new X509IdentityProvider(new InlineSignaturePool())
   const state = new MemoryStateDB()
   const history = new MemoryHistory()
@@ -70,7 +82,9 @@ export async function openOfflineLedger(folder: string, progress?: (blocks: numb
   }
   if (config === undefined) throw unreadable(folder, damage ?? 'block 0 is not a config block')
   const block = async (number: number) => encoded[number] && Block.decode(encoded[number])
+  const stateFolder = withPrivateData ? await stateFolderIn(folder) : undefined
   return {
+    ...(stateFolder && { privateWrites: (number) => readPrivateWrites(join(stateFolder, '../private'), number) }),
     height: encoded.length,
     config,
     identityProvider,
@@ -82,6 +96,17 @@ export async function openOfflineLedger(folder: string, progress?: (blocks: numb
     history: (namespace, key) => keyHistory(history, { get: block }, namespace, key),
     changedBefore: async (namespace, key, at) => history.writes(namespace, key, 1, at)[0],
   }
+}
+
+/** Reads a copy of the file, because the store repairs what it opens and the peer may be running. */
+async function readPrivateWrites(folder: string, blockNumber: number): Promise<readonly BlockWriteSet[]> {
+  const name = privateFileName(blockNumber)
+  if (!existsSync(join(folder, name))) return []
+  const disk = memoryDisk()
+  const copy = await disk.open(`private/${name}`, { create: true })
+  await copy.append([await readFile(join(folder, name))])
+  await copy.close()
+  return new PrivateFileStore(disk, 'private', systemRandom()).get(blockNumber)
 }
 
 function unreadable(folder: string, reason: string): VerifyError {

@@ -21,6 +21,7 @@ import type { ChaincodeDefinition, OrganizationDefinition } from '../config/defi
 import { suggestion } from '../config/nearest.ts'
 import { resolveOrganization } from '../config/resolve-config.ts'
 import { configuredPackageId } from '../flow/lifecycle/packages/configured-package.ts'
+import type { ReplayResult } from '../inspect/replay/replay-transaction.ts'
 import type { Block } from '../model/block.ts'
 import { HeddleError } from '../model/errors.ts'
 import { Config, ConfigUpdate } from '../model/messages/configtx.ts'
@@ -31,6 +32,7 @@ import { NetworkError } from '../ports/network-errors.ts'
 import { committedDefinition, mostAdvancedPeer, waitForHeight } from './channel-peers.ts'
 import { noneRunning } from './connections/network-connection.ts'
 import type { NetworkComponents } from './open-network.ts'
+import type { ReplayOptions } from './replay.ts'
 
 export type NetworkChannelDeps = Pick<
   NetworkComponents,
@@ -141,6 +143,17 @@ export class NetworkChannel {
    */
   blocks(from = 0, signal?: AbortSignal): AsyncIterable<Block> {
     return this.peer().ledger.blocks(from, signal)
+  }
+
+  /**
+   * Runs a committed transaction again, valid or not, with its creator, time and arguments, on the state that it read. It compares the
+   * result with the ledger, and writes nothing.
+   *
+   * @throws ReplayError; VerifyError if `ledger` cannot be read; ChaincodeError if the code cannot be loaded
+   */
+  async replay(transactionId: string, options: ReplayOptions = {}): Promise<ReplayResult> {
+    checkOptions(options as object, ['chaincodes', 'transient', 'ledger', 'peer', 'timeout'])
+    return (await import('./replay.ts')).replayOnPeer(this.deps, this.peer(), transactionId, options)
   }
 
   /** Resolves when every running peer of this process has reached the channel's current height. */

@@ -2,7 +2,16 @@ import { isAbsolute } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Overrides } from '../compose/container.ts'
 import { Tokens } from '../compose/tokens.ts'
-import type { NetworkConfig, NetworkDefinition, OptionTypes, UncheckedOptions } from '../config/definition.ts'
+import type {
+  ChaincodeDefinition,
+  ChannelDefinition,
+  NetworkConfig,
+  NetworkDefinition,
+  OptionTypes,
+  OrdererDefinition,
+  OrganizationDefinition,
+  UncheckedOptions,
+} from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
 import { loadConfigFile } from '../config/load-file.ts'
 import { suggestion } from '../config/nearest.ts'
@@ -62,7 +71,7 @@ export interface NetworkOptions<T extends OptionTypes = UncheckedOptions> extend
  * ```
  *
  * If any step fails, everything that was started is stopped before the promise rejects. The type parameters are the option
- * types of the plugins; the compiler infers them.
+ * types of the plugins and the names in the network; the compiler infers them.
  *
  * @throws ConfigError if the options are invalid or contradict the ledgers in the data folder
  * @throws PluginError if a plugin cannot be found, loaded or created
@@ -78,6 +87,10 @@ export async function createNetwork<
   D = never,
   B = never,
   C = never,
+  Organization extends string = string,
+  Orderer extends string = 'Orderer',
+  Channel extends string = 'main',
+  Chaincode extends string = string,
 >(
   options: NetworkOptions<{
     ordering: O
@@ -89,13 +102,23 @@ export async function createNetwork<
     dissemination: D
     blockStore: B
     certificateAuthority: C
-  }>,
-): Promise<Network> {
+  }> & {
+    readonly organizations: readonly (Organization | (OrganizationDefinition & { readonly name: Organization }))[]
+    readonly orderers?:
+      | number
+      | (OrdererDefinition & { readonly organization?: Orderer })
+      | readonly (OrdererDefinition & { readonly organization?: Orderer })[]
+    readonly channels?: { readonly [Name in Channel]?: ChannelDefinition }
+    readonly chaincodes?: { readonly [Name in Chaincode]?: ChaincodeDefinition }
+  },
+): Promise<Network<{ organization: Organization | Orderer; channel: Channel; chaincode: Chaincode }>> {
   if (typeof options !== 'object' || options === null)
     throw new ConfigError('CONFIG_INVALID', `createNetwork requires an object with organizations, not ${typeof options}`)
   const { base, overrides, clock, random, logger, metrics, only, allowMigration, ...definition } = options
-  const config = resolveConfig(definition as NetworkDefinition, { from: 'code', base: baseUrl(base) })
-  return startNetwork(config, { ...withoutUndefined({ overrides, clock, random, logger, metrics, only, allowMigration }) })
+  const config = resolveConfig(definition as unknown as NetworkDefinition, { from: 'code', base: baseUrl(base) })
+  return startNetwork(config, {
+    ...withoutUndefined({ overrides, clock, random, logger, metrics, only, allowMigration }),
+  }) as Promise<Network<never>>
 }
 
 /** @throws ConfigError CONFIG_INVALID */

@@ -1,6 +1,7 @@
 import { withLabels } from '../adapters/environment/metrics.ts'
 import { channelConfigFromBlock } from '../channel/config/load-config.ts'
 import type { Gateway } from '../client/gateway.ts'
+import type { KnownName, NetworkNames } from '../client/names.ts'
 import type { ClientIdentity, GatewayOptions, UserIdentity } from '../client/options.ts'
 import type { BroadcastEndpoint } from '../client/orderers/broadcast-endpoint.ts'
 import { Tokens } from '../compose/tokens.ts'
@@ -65,8 +66,10 @@ export interface NetworkServices {
  * organization, peer and orderer handles inspect and administer it.
  *
  * Call {@link Network.stop}, or declare it with `await using`, to release its ports, threads and files.
+ *
+ * The compiler accepts only the names that `createNetwork` was given. To use names that are added later, declare it as a plain `Network`.
  */
-export class Network {
+export class Network<out N extends NetworkNames = NetworkNames> {
   private readonly components: NetworkComponents
   private readonly services: NetworkServices
   private stopping: Promise<void> | undefined
@@ -95,12 +98,15 @@ export class Network {
    * client is the identity named by `options.as`, or else its first configured client, or else its administrator.
    * @throws NetworkError NETWORK_UNKNOWN_NAME
    */
-  gateway(identityOrOrganization: string | ClientIdentity, options: GatewayOptions & { readonly as?: string } = {}): Gateway {
+  gateway<Name extends string, Channel extends string>(
+    identityOrOrganization: KnownName<Name, N['organization']> | ClientIdentity,
+    options: Omit<GatewayOptions, 'channel'> & { readonly as?: string; readonly channel?: KnownName<Channel, N['channel']> } = {},
+  ): Gateway<N> {
     const { as, ...rest } = options
     return this.components.gateways.connect(
       typeof identityOrOrganization === 'string' ? this.client(identityOrOrganization, as) : identityOrOrganization,
       rest,
-    )
+    ) as Gateway<N>
   }
 
   /**
@@ -108,7 +114,7 @@ export class Network {
    *
    * @throws NetworkError NETWORK_UNKNOWN_NAME
    */
-  organization(name: string): Organization {
+  organization<Name extends string>(name: KnownName<Name, N['organization']>): Organization {
     return new Organization(this.components, this.components.organizations.get(name))
   }
 
@@ -122,7 +128,7 @@ export class Network {
    *
    * @throws NetworkError NETWORK_UNKNOWN_NAME
    */
-  channel(name: string): NetworkChannel {
+  channel<Name extends string>(name: KnownName<Name, N['channel']>): NetworkChannel {
     const names = [...this.components.channels.records.keys()]
     if (!names.includes(name)) throw unknownName('channel', name, names)
     return new NetworkChannel(this.components, name)

@@ -30,6 +30,11 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
     duty: 'fix-chaincode',
     meaning: 'The chaincode could not be loaded, or the loaded code is not a chaincode.',
   },
+  CHAINCODE_NOT_DETERMINISTIC: {
+    duty: 'fix-chaincode',
+    meaning:
+      'A test network ran the transaction again and got another result, so endorsers could disagree. The message names the difference. `debug: { determinism: false }` turns the check off.',
+  },
   CHAINCODE_TIMEOUT: { duty: 'fix-chaincode', meaning: 'The chaincode did not respond within the invocation timeout.' },
   CHAINCODE_CRASHED: {
     duty: 'fix-chaincode',
@@ -140,4 +145,8 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
 export function interrupted(chaincode: string): ChaincodeError {
   const message = `chaincode ${chaincode} was restarted while it was running this invocation; try again`
   return new ChaincodeError('CHAINCODE_INTERRUPTED', message, { chaincode })
+}
+
+export function invocationEnded(): ChaincodeError {
+  return new ChaincodeError('CHAINCODE_INVOCATION_ENDED', 'the stub was used after its invocation had ended')
 }

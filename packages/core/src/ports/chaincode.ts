@@ -1,3 +1,4 @@
+import type { Trace } from '../model/trace.ts'
 import type { Awaitable, Lifecycle } from './lifecycle.ts'
 
 /** The response of a chaincode. A status below 400 is endorsed; 500 or above indicates a chaincode error. */
@@ -10,6 +11,8 @@ export interface ChaincodeResponse {
    * error and is never serialized.
    */
   readonly thrown?: unknown
+  /** What a failed invocation did. The peer adds it if the network has `debug.traces`. */
+  readonly trace?: Trace
 }
 
 /** The input of a chaincode invocation, taken from the signed proposal. It is identical on every endorser. */
@@ -24,6 +27,10 @@ export interface Invocation {
    * Default: false.
    */
   readonly isCalled?: boolean
+  /** A hint that the result is for a query, and will not be endorsed. Default: false. */
+  readonly isEvaluated?: boolean
+  /** A hint that the peer wants a trace if the invocation fails. Default: false. */
+  readonly isTraced?: boolean
   /** The size limit of a value or event, for a runtime that checks writes before it forwards them. Default: 8 MiB. */
   readonly maxValueBytes?: number
   /** The SerializedIdentity of the client, exactly as signed. */

@@ -22,7 +22,7 @@ export type ChaincodeFunction = (stub: ChaincodeStub, ...args: string[]) => unkn
 
 /**
  * Creates a chaincode from named functions. The first argument of an invocation selects the function, and the rest are
- * its arguments.
+ * its arguments. A call with too few is refused; give a parameter a default value to make it optional.
  *
  * @example
  * export default defineChaincode({
@@ -37,6 +37,9 @@ export function defineChaincode(functions: Readonly<Record<string, ChaincodeFunc
       const { fcn, params } = stub.getFunctionAndParameters()
       const called = table.get(fcn)
       if (called === undefined) throw new Error(`there is no function '${fcn}'; there are ${[...table.keys()].join(', ')}`)
+      const needed = called.length - 1
+      if (params.length < needed)
+        throw new Error(`'${fcn}' needs ${needed} argument${needed === 1 ? '' : 's'}, but got ${params.length}`)
       const returned = called.call(functions, stub, ...params)
       return returned instanceof Promise ? returned.then(asPayload) : asPayload(returned)
     },

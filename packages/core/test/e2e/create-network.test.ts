@@ -81,9 +81,9 @@ describe('createNetwork', () => {
 
   it('suggests the closest name for an unknown organization, identity, channel or peer', async () => {
     await using network = await two()
-    expect(() => network.gateway('Orgg1')).toThrow(/no organization 'Orgg1'; did you mean 'Org1'\?/)
+    expect(() => network.gateway('Orgg1' as string)).toThrow(/no organization 'Orgg1'; did you mean 'Org1'\?/)
     expect(() => network.gateway('Org1', { as: 'clent' })).toThrow(/no identity 'clent'; did you mean 'client'\?/)
-    expect(() => network.channel('mian')).toThrow(/no channel 'mian'; did you mean 'main'\?/)
+    expect(() => network.channel('mian' as string)).toThrow(/no channel 'mian'; did you mean 'main'\?/)
     expect(() => network.peer('peer0.org3')).toThrow(/did you mean 'peer0.org/)
   })
 })

@@ -43,7 +43,7 @@ async function expectEqual(a: Peer, b: Peer): Promise<void> {
 
 describe('a peer that joins by a snapshot', () => {
   it('continues the commit hash, and says where its chain starts', async () => {
-    await using network = await createNetwork(BASE)
+    await using network: Network = await createNetwork(BASE)
     const old = await (
       await contractOf(network)
         .newProposal('put', { arguments: ['a', 'a'] })

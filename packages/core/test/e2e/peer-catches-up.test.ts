@@ -1,4 +1,4 @@
-import { createNetwork } from '@heddle/core'
+import { createNetwork, type Network } from '@heddle/core'
 import { expect, it } from 'vitest'
 import { asset, text } from '../support/network/asset.fixture.ts'
 import { lateState } from '../support/network/late-state.fixture.ts'
@@ -6,7 +6,7 @@ import { lateState } from '../support/network/late-state.fixture.ts'
 it('a new peer reports to clients and load balancers that it is catching up, and does not emit old events as new', async () => {
   const disk = Promise.withResolvers<void>()
   const stateDb = lateState('peer1.org1', () => disk.promise)
-  await using network = await createNetwork({
+  await using network: Network = await createNetwork({
     organizations: ['Org1'],
     stateDb,
     base: import.meta.url,

@@ -5,7 +5,7 @@ import { createNetwork, defineChaincode, manualClock, type Network } from '@hedd
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
 
-const two = () =>
+const two = (): Promise<Network> =>
   createNetwork({
     organizations: ['Org1', 'Org2'],
     base: import.meta.url,

@@ -88,7 +88,7 @@ export class TestNetwork {
   /** Starts the network, or stops it and starts a new one on the same data folder. */
   async open(): Promise<void> {
     await this.running?.stop()
-    this.running = await createNetwork(this.options)
+    this.running = await createNetwork({ ...this.options, debug: false })
     if (this.isDisposed) await this.running.stop()
   }
 

@@ -182,7 +182,7 @@ export class PrivateFileStore implements PrivateDataStore {
   }
 
   private pathOf(base: number): string {
-    return `${this.folder}/${String(base).padStart(12, '0')}.private`
+    return `${this.folder}/${privateFileName(base)}`
   }
 
   private corrupt(base: number, offset: number): PrivateStoreError {
@@ -190,6 +190,11 @@ export class PrivateFileStore implements PrivateDataStore {
     const text = `${path} is corrupt at byte ${offset}: restore it from a backup, or move it and the state folder aside so that the peer fetches the data again`
     return new PrivateStoreError('PRIVATE_STORE_CORRUPT', text, { path, offset })
   }
+}
+
+/** Returns the name of the file that holds a block's write sets. */
+export function privateFileName(blockNumber: number): string {
+  return `${String(baseOf(blockNumber)).padStart(12, '0')}.private`
 }
 
 function baseOf(blockNumber: number): number {

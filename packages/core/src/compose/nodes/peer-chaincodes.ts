@@ -1,5 +1,6 @@
 import type { ChaincodeConfig } from '../../config/definition.ts'
 import type { ChaincodeLoader } from '../../node/peer/chaincode/chaincode-loader.ts'
+import type { ChaincodeInstance } from '../../ports/chaincode.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Logger } from '../../ports/logger.ts'
 
@@ -40,6 +41,11 @@ export class PeerChaincodes {
     const isNew = !this.list.includes(chaincode)
     if (isNew) this.list.push(chaincode)
     await this.loadWhenSettled(chaincode, isNew, true)
+  }
+
+  /** See {@link ChaincodeLoader.instantiate}. The peer must be running. */
+  instantiate(chaincode: ChaincodeConfig): Promise<ChaincodeInstance> {
+    return this.deps.loader()!.instantiate(chaincode)
   }
 
   /** See {@link ChaincodeLoader.retire}. */

@@ -1,6 +1,7 @@
 import { DEFAULTS } from '../../config/defaults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import type { ChaincodePlugins } from '../../node/peer/chaincode/chaincode-runtimes.ts'
+import type { ChaincodeSource } from '../../ports/chaincode.ts'
 import type { PluginContext } from '../../ports/plugin.ts'
 import { indexesOf } from './chaincode-indexes.ts'
 import { mainModuleOf, sourceOf } from './chaincode-source.ts'
@@ -10,7 +11,7 @@ import { pluginStep } from './plugin-step.ts'
 
 /** Connects a peer's chaincode loader to the plugins that the configuration names. */
 export function chaincodePlugins(
-  { base, externalChaincode, processChaincode, allowedChaincode }: NetworkConfig,
+  { base, externalChaincode, processChaincode, allowedChaincode, debug }: NetworkConfig,
   plugins: NetworkPlugins,
   context: PluginContext,
 ): ChaincodePlugins {
@@ -26,6 +27,12 @@ export function chaincodePlugins(
     sourceOf: (chaincode) => sourceOf(chaincode, context.node, base),
     indexesOf: (chaincode) => indexesOf(chaincode, base),
     mainModuleOf,
-    load: (runtime, name, source) => pluginStep(runtime, context, () => runtime.load(name, source)),
+    async load(runtime, name, source) {
+      const load = (code: ChaincodeSource) => pluginStep(runtime, context, () => runtime.load(name, code))
+      const determinism = debug.determinism && runtime.name === 'inline'
+      if (!debug.traces && !determinism) return load(source)
+      const { DebuggedChaincode } = await import('../../shim/debug/debugged-chaincode.ts')
+      return new DebuggedChaincode(await load(source), { ...debug, determinism, source, load })
+    },
   }
 }

@@ -26,7 +26,7 @@ export function historyWrites(block: Block): HistoryWrite[] {
 
 /** Yields the modifications of a key, newest first, with their values read from the blocks. */
 export async function* keyHistory(
-  history: HistoryStore,
+  history: Pick<HistoryStore, 'writes'>,
   blocks: Pick<BlockStore, 'get'>,
   namespace: string,
   key: string,

@@ -275,7 +275,7 @@ export class Endorser {
     const simulator = channel === undefined || !simulates ? undefined : await this.host.simulator(channel, holder)
     const unsigned = evaluate || channel === undefined
     try {
-      const outcome = await this.simulate(proposal, { channel, simulator, creator, holder })
+      const outcome = await this.simulate(proposal, { channel, simulator, creator, holder, isEvaluated: evaluate })
       const results = simulator?.results()
       const answer = respond(proposal, outcome, results, unsigned)
       // Fabric's endorser adds no interest to a refusal.

@@ -1,6 +1,6 @@
 import { andThen } from '../../concurrency/awaitable.ts'
 import type { ChaincodeResponse, HistoryPage, KeyModification, LedgerAccess, QueryPage } from '../../ports/chaincode.ts'
-import { ChaincodeError } from '../../ports/chaincode-errors.ts'
+import { ChaincodeError, invocationEnded } from '../../ports/chaincode-errors.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import { checkEvent, checkKey } from './argument-checks.ts'
 import type { CollectionAccess, CollectionUse } from './collection-access.ts'
@@ -196,7 +196,7 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   private check(): void {
-    if (this.ended) throw new ChaincodeError('CHAINCODE_INVOCATION_ENDED', 'the stub was used after its invocation had ended')
+    if (this.ended) throw invocationEnded()
   }
 }
 

@@ -32,7 +32,7 @@ export interface TransactionHost {
   readonly systemChaincodes: ReadonlyMap<string, SystemChaincode>
   readonly localMembership: Membership | undefined
   channel(name: string): EndorserChannel | undefined
-  definitions(channel: string): RunningDefinitions
+  definitions(channel: string): Pick<RunningDefinitions, 'find'>
   simulator(channel: EndorserChannel, holder: StateHolder, budget?: ReadBudget): Awaitable<TransactionSimulator>
   identify(creator: Uint8Array, channel: EndorserChannel): Identity
 }
@@ -44,6 +44,7 @@ export interface CallScope {
   readonly creator: Identity
   /** The holder of this transaction's commit locks. */
   readonly holder: StateHolder
+  readonly isEvaluated?: boolean
 }
 
 export interface Outcome {
@@ -298,6 +299,7 @@ export class TransactionContext {
       args,
       isInit,
       isCalled,
+      isEvaluated: this.own.isEvaluated === true,
       maxValueBytes,
       creator,
       nonce,

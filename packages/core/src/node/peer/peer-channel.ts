@@ -56,7 +56,7 @@ export class PeerChannel {
     @inject(ChannelSnapshotsToken) readonly snapshots: ChannelSnapshots,
     @inject(DisseminationHostToken) readonly host: DisseminationHost,
     @inject(PortTokens.BlockStore) private readonly blockStore: BlockStore,
-    @inject(ChaincodeRegistryToken) private readonly chaincodes: ChaincodeRegistry,
+    @inject(ChaincodeRegistryToken) readonly chaincodes: ChaincodeRegistry,
     @inject(ChannelIndexesToken) private readonly indexes: ChannelIndexes,
     @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
   ) {

@@ -4,6 +4,7 @@ import type { ChaincodeStub } from '../chaincode-stub.ts'
 import { ChaincodeHandler } from '../protocol/chaincode-handler.ts'
 import { thrownResponse } from '../response.ts'
 import { CONTEXT } from '../stub-context.ts'
+import { observerOf, observeStub, type StubObserver } from './observed-stub.ts'
 import { type ShimPackage, silenceShim } from './shim-package.ts'
 import { connectShim } from './shim-stream.ts'
 
@@ -35,14 +36,20 @@ const UNLIMITED = { concurrent: Infinity, pendingRequests: Infinity, abandoned: 
 export function runOnShim(name: string, shim: ShimPackage, chaincode: ShimChaincode): Promise<LoadedChaincode> {
   const { promise, resolve, reject } = Promise.withResolvers<LoadedChaincode>()
   let mspId = ''
+  const observers = new Map<string, StubObserver>()
   const guarded = (method: ShimChaincode['Invoke']) => (stub: ShimStub) => {
     // The shim reads this from the environment, which peers in one process share.
     Object.defineProperty(stub, 'getMspID', { value: () => mspId, writable: true, configurable: true })
-    return respond(stub, () => method.call(chaincode, stub))
+    const observer = observers.get(stub.txId)
+    observers.delete(stub.txId)
+    if (observer !== undefined) observeStub(chaincode, stub, observer)
+    return respond(stub, () => method.call(chaincode, stub), observer)
   }
   const invoke = (stub: ChaincodeStub) => {
     const context = stub[CONTEXT]()
     mspId = context.mspId
+    const observer = observerOf(context.ledger)
+    if (observer !== undefined) observers.set(stub.txId, observer)
     return handler.invoke(context.invocation, context.ledger)
   }
   const handler = new ChaincodeHandler({
@@ -73,15 +80,18 @@ export function runOnShim(name: string, shim: ShimPackage, chaincode: ShimChainc
  * Calls the chaincode. On Fabric, a chaincode that throws or returns what cannot be encoded never answers, and the
  * client waits until the timeout. Here the client gets the error.
  */
-async function respond(stub: ShimStub, call: () => unknown): Promise<unknown> {
+async function respond(stub: ShimStub, call: () => unknown, observer: StubObserver | undefined): Promise<unknown> {
   const { handler, channel_id: channelId, txId } = stub
   try {
-    const response = encodable(await call())
+    const returned = (await call()) as { thrown?: unknown; message?: unknown } | undefined
+    observer?.onThrow(returned?.thrown ?? returned?.message)
+    const response = encodable(returned)
     // The shim sends one request at a time, and the response overtakes any that the chaincode did not await. An empty
     // request goes behind them, so that no write is lost.
     if (handler.msgQueueHandler.txQueues[channelId + txId] !== undefined) await handler.handleQueryStateClose('', channelId, txId)
     return response
   } catch (error) {
+    observer?.onThrow(error)
     const { status, message } = thrownResponse(error)
     return { status, message }
   }

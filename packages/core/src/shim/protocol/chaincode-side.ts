@@ -13,6 +13,7 @@ import {
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '../../ports/chaincode.ts'
 import { thrownResponse } from '../response.ts'
 import { ProtocolLedger } from './protocol-ledger.ts'
+import { TRACE_REQUEST } from './transaction-message.ts'
 
 /**
  * The chaincode's side of Fabric's protocol. It registers, runs the peer's transactions, and echoes KEEPALIVE.
@@ -51,7 +52,10 @@ export function serveChaincode(
   }
 }
 
-function invocationOf(chaincode: string, { type, txid, channelId, timestamp, payload, proposal }: ChaincodeMessage): Invocation {
+function invocationOf(
+  chaincode: string,
+  { type, txid, channelId, timestamp, payload, proposal, chaincodeEvent }: ChaincodeMessage,
+): Invocation {
   const { args, decorations } = ChaincodeInput.decode(payload)
   const signed = Proposal.decode(proposal!.proposalBytes)
   const { creator, nonce } = SignatureHeader.decode(Header.decode(signed.header).signatureHeader)
@@ -61,6 +65,7 @@ function invocationOf(chaincode: string, { type, txid, channelId, timestamp, pay
     chaincode,
     args,
     isInit: type === Type.INIT,
+    isTraced: chaincodeEvent?.eventName === TRACE_REQUEST,
     creator,
     nonce,
     transient: ChaincodeProposalPayload.decode(signed.payload).transientMap,

@@ -5,12 +5,16 @@ import type { Invocation } from '../../ports/chaincode.ts'
 /** The protobuf tag of `ChaincodeMessage.proposal`: field 5, length-delimited. */
 const PROPOSAL_TAG = 0x2a
 
+/** The event with which a peer asks for a trace. Fabric's shims ignore an event in this message. */
+export const TRACE_REQUEST = 'heddle.trace'
+
 /**
  * Encodes the message that starts a transaction in a chaincode. The client's signed proposal is appended as raw bytes,
  * because decoding and re-encoding it would cost more than everything else.
  */
 export function transactionMessage({
   isInit,
+  isTraced,
   txId,
   channelId,
   args,
@@ -24,6 +28,7 @@ export function transactionMessage({
     payload: ChaincodeInput.encode({ args, decorations, isInit }),
     txid: txId,
     channelId,
+    chaincodeEvent: isTraced ? { eventName: TRACE_REQUEST } : undefined,
   })
   return Buffer.concat([message, Uint8Array.of(PROPOSAL_TAG, ...varint(signedProposal.length)), signedProposal])
 }

@@ -1,8 +1,8 @@
-import { type LoadedChaincode, responseOf } from '../../../shim/chaincode.ts'
-import { ChaincodeStub } from '../../../shim/chaincode-stub.ts'
+import type { LoadedChaincode } from '../../../shim/chaincode.ts'
 import { interceptStart } from '../../../shim/fabric/started-package.ts'
 import { loadChaincode } from '../../../shim/load-module.ts'
 import { serveChaincode } from '../../../shim/protocol/chaincode-side.ts'
+import { runInvocation } from '../../../shim/run-invocation.ts'
 import { StrayErrors } from '../../../shim/stray-errors.ts'
 
 /** The chaincode of a process. */
@@ -38,8 +38,7 @@ export async function runChaincodeProcess(
   let count = 0
   return serveChaincode(
     id,
-    (invocation, ledger) =>
-      strays.run(++count, () => responseOf(chaincode, new ChaincodeStub(invocation, ledger, mspId), invocation.isInit)),
+    (invocation, ledger) => strays.run(++count, () => runInvocation(chaincode, invocation, ledger, mspId)),
     send,
   )
 }

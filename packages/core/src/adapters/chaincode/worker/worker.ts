@@ -1,10 +1,10 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Invocation } from '../../../ports/chaincode.ts'
-import { type LoadedChaincode, responseOf } from '../../../shim/chaincode.ts'
-import { ChaincodeStub } from '../../../shim/chaincode-stub.ts'
+import type { LoadedChaincode } from '../../../shim/chaincode.ts'
 import { compact, plainError } from '../../../shim/ledger-messages.ts'
 import { loadChaincode } from '../../../shim/load-module.ts'
 import { RemoteLedger } from '../../../shim/remote-ledger.ts'
+import { runInvocation } from '../../../shim/run-invocation.ts'
 import { StrayErrors } from '../../../shim/stray-errors.ts'
 import { unpackInvocation } from './packed-invocation.ts'
 import { batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
@@ -32,9 +32,8 @@ async function run(chaincode: LoadedChaincode, id: number, invocation: Invocatio
   const ledger = new RemoteLedger((operations) => postInBatch(['operations', id, operations]), invocation)
   running.set(id, ledger)
   Atomics.store(setup.progress, LAST_STARTED, id)
-  const stub = new ChaincodeStub(invocation, ledger, setup.mspId)
   try {
-    const { status, message, payload } = await strays.run(id, () => responseOf(chaincode, stub, invocation.isInit))
+    const { status, message, payload } = await strays.run(id, () => runInvocation(chaincode, invocation, ledger, setup.mspId))
     postInBatch(['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined])
   } catch (error) {
     postInBatch(['done', id, [], undefined, plainError(error)])

@@ -75,7 +75,8 @@ export class ChaincodeLoader {
     this.retiring.add(timer)
   }
 
-  private async instantiate(chaincode: ChaincodeConfig): Promise<ChaincodeInstance> {
+  /** Loads a chaincode without registering it. The caller closes it. */
+  async instantiate(chaincode: ChaincodeConfig): Promise<ChaincodeInstance> {
     const { name, timeout } = chaincode
     const instance = await this.runtimes.load(name, await this.deps.plugins.sourceOf(chaincode), chaincode.runtime)
     return this.limited(instance, name, timeout)

@@ -145,8 +145,9 @@ export function endorseFailedError(call: ProposalCall, stage: EndorseStage, fail
   const details = failures.map(({ candidate, error }) => detailOf(candidate, error))
   const final =
     failures.find(({ error }) => !canFailOver(error)) ?? failures.find(({ error }) => !isRetryable(error)) ?? failures[0]!
-  const code = isRetryable(final.error) ? 'ENDORSE_UNAVAILABLE' : 'ENDORSE_REFUSED'
-  const status = final.error instanceof ChaincodeResponseError ? { status: final.error.status } : {}
+  const disagrees = detailOf(final.candidate, final.error).code === 'CHAINCODE_NOT_DETERMINISTIC'
+  const code = isRetryable(final.error) ? 'ENDORSE_UNAVAILABLE' : disagrees ? 'ENDORSERS_DISAGREE' : 'ENDORSE_REFUSED'
+  const status = final.error instanceof ChaincodeResponseError ? final.error.data : {}
   return new EndorseError(
     code,
     `${final.candidate.endpoint.node}: ${messageOf(final.error)}`,

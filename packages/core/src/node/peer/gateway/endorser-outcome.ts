@@ -1,5 +1,5 @@
 // The outcome of a call to one endorser, and what it means for the choice of the next.
-import type { ErrorDetail } from '../../../client/errors.ts'
+import type { ErrorDetail, StepErrorData } from '../../../client/errors.ts'
 import { HeddleError, isTransient, messageOf } from '../../../model/errors.ts'
 import type { ProposalResponse } from '../../../model/messages/proposal-response.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
@@ -18,11 +18,14 @@ export interface Failed {
 /** A chaincode's error response. */
 export class ChaincodeResponseError extends Error {
   readonly status: number
+  /** What the client's error says of the response. */
+  readonly data: Pick<StepErrorData, 'status' | 'trace'>
 
   constructor(response: ChaincodeResponse | undefined) {
     const options = response?.thrown === undefined ? undefined : { cause: response.thrown }
     super(`chaincode response ${response?.status ?? 500}, ${response?.message ?? 'no response'}`, options)
     this.status = response?.status ?? 500
+    this.data = { status: this.status, ...(response?.trace && { trace: response.trace }) }
   }
 }
 

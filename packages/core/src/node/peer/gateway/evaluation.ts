@@ -65,8 +65,8 @@ export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeRe
     const { candidate, response } = answered
     if (isSuccess(response.response)) return response.response!
     const error = new ChaincodeResponseError(response.response)
-    const { message, status, cause } = error
-    const data = { transactionId, status, details: [...details(), detailOf(candidate, error)] }
+    const { message, cause } = error
+    const data = { transactionId, ...error.data, details: [...details(), detailOf(candidate, error)] }
     throw new EvaluateError('EVALUATE_REFUSED', message, data, cause === undefined ? undefined : { cause })
   }
   // Retrying is pointless only if no peer was merely unavailable.

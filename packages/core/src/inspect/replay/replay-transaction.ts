@@ -1,0 +1,207 @@
+import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
+import { simulationLimits } from '../../flow/endorse/limits.ts'
+import { parseProposalParts } from '../../flow/endorse/proposal.ts'
+import { TransactionSimulator } from '../../flow/endorse/simulator.ts'
+import { TransactionContext, type TransactionHost } from '../../flow/endorse/transaction-context.ts'
+import { LEGACY_LIFECYCLE_NAMESPACE, readDefinition } from '../../flow/lifecycle/definitions.ts'
+import type { EnvelopeView } from '../../model/envelope-view.ts'
+import { messageOf } from '../../model/errors.ts'
+import { Header, Payload } from '../../model/messages/common.ts'
+import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
+import { ChaincodeProposalPayload, Proposal } from '../../model/messages/proposal.ts'
+import { hashedKey, hashedNamespace, LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
+import { decodeTxRwSet } from '../../model/rwset-view.ts'
+import type { Trace } from '../../model/trace.ts'
+import { validationCodeName } from '../../model/validation-code.ts'
+import type { ChaincodeInstance } from '../../ports/chaincode.ts'
+import { textOf } from '../../shim/debug/ledger-call.ts'
+import { Recorder } from '../../shim/debug/recorder.ts'
+import { unpackTrace } from '../../shim/debug/remote-trace.ts'
+import { RESPONSE_CODE, thrownResponse } from '../../shim/response.ts'
+import { actionOf } from '../block-view.ts'
+import type { InspectedLedger } from '../inspected-ledger.ts'
+import { LedgerPast } from '../ledger-past.ts'
+import { differencesOf, type Effects, type ReplayDifference } from './differences.ts'
+import { ReplayError } from './errors.ts'
+import { PastState } from './past-state.ts'
+
+/** The result of running a committed transaction again. */
+export interface ReplayResult {
+  readonly transactionId: string
+  readonly blockNumber: number
+  /** The name of the committed transaction's validation code. */
+  readonly status: string
+  readonly chaincode: string
+  /** The function and its arguments, as text or hex. */
+  readonly args: readonly string[]
+  /** The response of the replay. The payload is text or hex. */
+  readonly response: { readonly status: number; readonly message: string; readonly payload: string }
+  /** Empty if the replay gave the committed result. If the chaincode failed, only the response is compared. */
+  readonly differences: readonly ReplayDifference[]
+  /** What the replay needed, or may have needed, and did not have. Each can explain a difference. */
+  readonly gaps: readonly string[]
+  readonly trace: Trace
+}
+
+export interface ReplaySetup {
+  readonly ledger: InspectedLedger
+  readonly transient: ReadonlyMap<string, Uint8Array>
+  /** Returns the code for a version of a chaincode. `otherVersion` is set if only other code is left. */
+  code(
+    name: string,
+    version: string,
+  ): Promise<{ readonly instance: ChaincodeInstance; readonly otherVersion?: string } | undefined>
+}
+
+/** The ledger does not keep the signature of a proposal. */
+const NO_SIGNATURE = new Uint8Array(1)
+
+/**
+ * Simulates a committed transaction as an endorser would, on the state that it read. It writes nothing.
+ *
+ * @throws ReplayError
+ */
+export async function replayTransaction(transactionId: string, { ledger, transient, code }: ReplaySetup): Promise<ReplayResult> {
+  const { at, proposal, committed, config, creator } = await findCall(ledger, transactionId, transient)
+  const state = new PastState(ledger, at, committed.rwset)
+  const instances = new Map<string, ChaincodeInstance>()
+  let trace: Trace = { stack: [], calls: [], omitted: 0 }
+  const find = async (_: unknown, name: string) => {
+    const { version = '', initRequired = false } = (await readDefinition(state, name)) ?? {}
+    const found = await code(name, version)
+    if (found === undefined && name === proposal.chaincode)
+      throw new ReplayError('REPLAY_NO_CODE', `the replay needs the code of chaincode ${name}, version ${version}`, {
+        name,
+        version,
+      })
+    if (found === undefined) throw state.lacks(`the code of chaincode ${name}, which was called`)
+    if (found.otherVersion !== undefined)
+      state.lacks(`version ${version} of chaincode ${name}; version ${found.otherVersion} ran instead`)
+    instances.set(
+      name,
+      traced(found.instance, (recorded) => (trace = recorded)),
+    )
+    return { name, version, initRequired, sequence: 0, packageId: undefined, endorsementPlugin: '' }
+  }
+  const simulator = new PastSimulator(state, config.ordering.batchSize.absoluteMaxBytes)
+  const channel: EndorserChannel = {
+    name: proposal.channelId,
+    config,
+    snapshot: () => state,
+    hasTransaction: () => false,
+    chaincode: ({ name }) => instances.get(name),
+    distribute: async () => {},
+    history: (namespace, key) => state.history(namespace, key),
+  }
+  const host: TransactionHost = {
+    mspId: creator.mspId,
+    limits: simulator.limits,
+    systemChaincodes: new Map(),
+    localMembership: undefined,
+    channel(name) {
+      throw state.lacks(`the state of channel ${name}: the ledger does not record what a call read there`)
+    },
+    definitions: () => ({ find }),
+    simulator: () => simulator,
+    identify: () => creator,
+  }
+  const context = new TransactionContext(host, proposal, {
+    channel,
+    simulator,
+    creator,
+    holder: { holds: 0, waits: 0 },
+    isEvaluated: true,
+  })
+  try {
+    const { response, event } = await context.run()
+    const hasFailed = response.status >= RESPONSE_CODE.ERRORTHRESHOLD
+    const rwset = decodeTxRwSet(simulator.results().bytes)
+    const differences = differencesOf(committed, hasFailed ? { ...committed, response } : { response, event, rwset })
+    const gaps = [...state.gaps, ...(hasFailed || differences.some(({ kind }) => kind === 'range') ? state.doubts : [])]
+    if (transient.size === 0 && (hasFailed || differences.some(({ collection }) => collection !== undefined)))
+      gaps.push('the transient data, if the call had any: the ledger never has it')
+    return {
+      transactionId,
+      blockNumber: at.blockNumber,
+      status: validationCodeName(at.code),
+      chaincode: proposal.chaincode,
+      args: proposal.args.map(textOf),
+      response: { status: response.status, message: response.message, payload: textOf(response.payload) },
+      differences,
+      gaps,
+      trace,
+    }
+  } finally {
+    context.end()
+    simulator.release()
+  }
+}
+
+/**
+ * Returns a committed call with what it needs in order to run again.
+ *
+ * @throws ReplayError REPLAY_UNKNOWN_TRANSACTION, REPLAY_NOT_A_CALL
+ */
+export async function findCall(ledger: InspectedLedger, transactionId: string, transient: ReplaySetup['transient'] = new Map()) {
+  const at = await ledger.transaction(transactionId)
+  const block = at && (await ledger.block(at.blockNumber))
+  if (at === undefined || block === undefined) {
+    const message = `the ledger has no transaction ${transactionId}${ledger.first ? ` from block ${ledger.first} on, where it starts` : ''}`
+    throw new ReplayError('REPLAY_UNKNOWN_TRANSACTION', message, { transactionId })
+  }
+  const config = await new LedgerPast(ledger).configBefore(at.blockNumber)
+  try {
+    const { proposal, committed } = decodeCall(block.envelope(at.txNumber), transient)
+    return { at, proposal, committed, config, creator: config.membership.identity(proposal.creator) }
+  } catch (cause) {
+    const message = `transaction ${transactionId} cannot be replayed: ${messageOf(cause)}`
+    throw new ReplayError('REPLAY_NOT_A_CALL', message, { transactionId }, { cause })
+  }
+}
+
+function decodeCall(envelope: EnvelopeView, transientMap: ReplaySetup['transient']) {
+  const action = actionOf(envelope)
+  const response = action?.chaincodeAction.response
+  if (action === undefined || response === undefined) throw new Error('it does not call a chaincode')
+  const { input } = ChaincodeProposalPayload.decode(action.chaincodeProposalPayload)
+  const header = Header.encode(Payload.decode(envelope.payload).header!)
+  const payload = ChaincodeProposalPayload.encode({ input, transientMap })
+  const proposal = parseProposalParts(Proposal.encode({ header, payload }), NO_SIGNATURE)
+  if ([LIFECYCLE_NAMESPACE, LEGACY_LIFECYCLE_NAMESPACE].includes(proposal.chaincode))
+    throw new Error('it calls a system chaincode')
+  const event = action.events.length === 0 ? undefined : { name: action.event.eventName, payload: action.event.payload }
+  const committed: Effects = { response, event, rwset: action.rwset() }
+  return { proposal, committed }
+}
+
+/** Reports the trace of the outermost invocation. A crash or a timeout becomes a response, so that its trace is not lost. */
+function traced(instance: ChaincodeInstance, report: (trace: Trace) => void): ChaincodeInstance {
+  return {
+    close: async () => {},
+    async invoke(invocation, ledger, signal) {
+      if (invocation.isCalled) return instance.invoke(invocation, ledger, signal)
+      const recorder = new Recorder(ledger)
+      const run = async () => instance.invoke({ ...invocation, isTraced: true }, recorder.ledger, signal)
+      const response = await run().then(unpackTrace, thrownResponse)
+      report(response.trace ?? recorder.trace(response.thrown))
+      return response
+    },
+  }
+}
+
+class PastSimulator extends TransactionSimulator {
+  private readonly state: PastState
+
+  constructor(state: PastState, absoluteMaxBytes: number) {
+    super(state, { limits: simulationLimits(absoluteMaxBytes) })
+    this.state = state
+  }
+
+  override async getStateMetadata(namespace: string, key: string, collection?: string) {
+    await super.getStateMetadata(namespace, key, collection)
+    const metadata = await (collection === undefined
+      ? this.state.metadata(namespace, key)
+      : this.state.metadata(hashedNamespace(namespace, collection), hashedKey(key)))
+    return metadata && new Map(KVMetadataWrite.decode(metadata).entries.map(({ name, value }) => [name, value]))
+  }
+}

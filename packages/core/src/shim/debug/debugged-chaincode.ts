@@ -1,0 +1,67 @@
+import { messageOf } from '../../model/errors.ts'
+import { sha256Hex } from '../../model/sha256.ts'
+import type { ChaincodeInstance, ChaincodeResponse, ChaincodeSource, Invocation, LedgerAccess } from '../../ports/chaincode.ts'
+import { RESPONSE_CODE } from '../response.ts'
+import { checkDeterminism } from './determinism.ts'
+import { loadCopy } from './module-copy.ts'
+import { Recorder } from './recorder.ts'
+import { unpackTrace } from './remote-trace.ts'
+
+export interface DebugOptions {
+  readonly traces: boolean
+  /** Needs a runtime that runs the chaincode on this thread. */
+  readonly determinism: boolean
+  readonly source: ChaincodeSource
+  load(source: ChaincodeSource): Promise<ChaincodeInstance>
+}
+
+/** Further functions share one copy. */
+const MAX_COPIES = 32
+
+/** A chaincode of a test or development network. It adds traces to failures, and refuses to endorse a result that is not deterministic. */
+export class DebuggedChaincode implements ChaincodeInstance {
+  private readonly inner: ChaincodeInstance
+  private readonly options: DebugOptions
+  private readonly copies = new Map<string, Promise<ChaincodeInstance>>()
+
+  constructor(inner: ChaincodeInstance, options: DebugOptions) {
+    this.inner = inner
+    this.options = options
+  }
+
+  async invoke(invocation: Invocation, ledger: LedgerAccess, signal: AbortSignal): Promise<ChaincodeResponse> {
+    const { traces, determinism } = this.options
+    const isChecked = determinism && invocation.isEvaluated !== true
+    const recorder = new Recorder(ledger, isChecked ? Number.POSITIVE_INFINITY : undefined)
+    const response = await this.inner.invoke({ ...invocation, isTraced: traces }, recorder.ledger, signal)
+    // The endorser reports a malformed response.
+    if (!(response?.payload instanceof Uint8Array)) return response
+    if (response.status >= RESPONSE_CODE.ERRORTHRESHOLD)
+      return traces ? { trace: recorder.trace(response.thrown), ...unpackTrace(response) } : response
+    if (!isChecked) return response
+    const calls = recorder.end()
+    await checkDeterminism(await this.copyFor(invocation), invocation, { calls, response }, signal)
+    return response
+  }
+
+  async close(): Promise<void> {
+    for (const instance of new Set([this.inner, ...(await Promise.all(this.copies.values()))])) await instance.close()
+  }
+
+  /** Each function has its own copy of the code. Like a peer that has restarted, the copy lacks what other functions left in memory. */
+  private copyFor({ chaincode, args }: Invocation): Promise<ChaincodeInstance> {
+    const { source, load } = this.options
+    const own = sha256Hex(...args.slice(0, 1)).slice(0, 8)
+    const id = this.copies.has(own) || this.copies.size < MAX_COPIES ? own : 'shared'
+    if (!this.copies.has(id)) {
+      const loading = source.kind === 'module' ? loadCopy(source.url, id, (url) => load({ ...source, url })) : load(source)
+      const fallBack = (error: unknown): ChaincodeInstance => {
+        const message = `chaincode ${chaincode} cannot be loaded twice, so its state is checked only in part: ${messageOf(error)}`
+        process.emitWarning(message, { type: 'ChaincodeWarning', code: 'HEDDLE_NO_MODULE_COPY' })
+        return this.inner
+      }
+      this.copies.set(id, loading.catch(fallBack))
+    }
+    return this.copies.get(id)!
+  }
+}

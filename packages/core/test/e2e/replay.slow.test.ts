@@ -1,0 +1,138 @@
+import { readFileSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { type CallArguments, type ChaincodeStub, createNetwork, defineChaincode, KeyEndorsementPolicy } from '@heddle/core'
+import { LedgerInspector, openOfflineLedger } from '@heddle/core/inspect'
+import { afterAll, expect, it } from 'vitest'
+import { kv } from '../support/endorse/recorded-kv.fixture.ts'
+
+const OWN = '_implicit_org_Org2MSP'
+async function values(results: AsyncIterable<{ value: Buffer }>): Promise<string> {
+  let text = ''
+  for await (const { value } of results) text += value
+  return text
+}
+const store = defineChaincode({
+  put: (stub, value, ...keys) => Promise.all(keys.map((key) => stub.putState(key, value))).then(() => {}),
+  async append(stub, key) {
+    await stub.putState(key, `${await stub.getState(key)}+`)
+    stub.setEvent('appended', `${stub.getCreator().mspid} ${stub.getDateTimestamp().toJSON()} ${stub.getTxID()}`)
+  },
+  range: (stub, prefix) => values(stub.getStateByRange(prefix, `${prefix}~`)),
+  query: (stub) => values(stub.getQueryResult('{"selector":{"color":"red"}}')),
+  history: (stub, key) => values(stub.getHistoryForKey(key)),
+  async swapPolicy(stub, key, mspId) {
+    const policy = new KeyEndorsementPolicy()
+    policy.addOrgs('PEER', mspId)
+    await stub.setStateValidationParameter(key, policy.getPolicy())
+    return new KeyEndorsementPolicy(await stub.getStateValidationParameter(key)).listOrgs()
+  },
+  hide: (stub) => stub.putPrivateData(OWN, 'p', stub.getTransient().get('value')!),
+  reveal: (stub) => stub.getPrivateData(OWN, 'p'),
+})
+const folder = await mkdtemp(join(tmpdir(), 'heddle-replay-'))
+const network = await createNetwork({
+  organizations: ['Org1', 'Org2'],
+  chaincodes: { store: { chaincode: store, endorsement: "OR('Org1MSP.peer', 'Org2MSP.peer')" } },
+  storage: { folder },
+})
+afterAll(() => network.stop().then(() => rm(folder, { recursive: true })))
+const channel = network.channel('main')
+const contract = network.gateway('Org2').contract('store')
+const SAME = { differences: [], gaps: [] }
+
+async function submit(name: string, ...args: CallArguments): Promise<string> {
+  const { transactionId, status } = await (await contract.submitAsync(name, ...args)).getStatus()
+  expect(status).toBe('VALID')
+  await channel.synchronize()
+  return transactionId
+}
+
+it('runs a transaction on the versions that it read, even if it lost a conflict, and writes nothing', async () => {
+  await submit('put', 'a', 'k')
+  const loser = await contract.newProposal('append', 'k').endorse()
+  const winner = await submit('append', 'k')
+  await (await loser.submit()).getStatus()
+  await submit('put', 'later', 'k')
+  const { height } = channel
+  expect(await channel.replay(loser.getTransactionId())).toMatchObject({ ...SAME, status: 'MVCC_READ_CONFLICT' })
+  const replayed = await channel.replay(winner)
+  expect(replayed).toMatchObject(SAME)
+  expect(replayed.trace.calls[0]).toMatchObject({
+    call: 'getState("k")',
+    result: 'a',
+    at: expect.stringContaining('replay.slow'),
+  })
+  expect([channel.height, String(await contract.evaluate('range', 'k'))]).toEqual([height, 'later'])
+})
+
+it('shows what changed code does, with the earlier values of keys that the transaction did not read', async () => {
+  await submit('put', 'then', 'other')
+  const id = await submit('put', 'v', 'changed')
+  await submit('put', 'now', 'other')
+  const chaincode = async (stub: ChaincodeStub) => stub.putState('changed', await stub.getState('other'))
+  expect((await channel.replay(id, { chaincodes: { store: { chaincode } } })).differences).toEqual([
+    { kind: 'write', chaincode: 'store', key: 'changed', committed: 'v', replayed: 'then' },
+    { kind: 'read', chaincode: 'store', key: 'other', committed: undefined, replayed: '(read)' },
+  ])
+  await expect(channel.replay(id, { chaincodes: { stor: { chaincode } } })).rejects.toMatchObject({
+    code: 'NETWORK_UNKNOWN_NAME',
+  })
+})
+
+it.each([3, 130])('restores a range of %i keys that has changed since', async (length) => {
+  const prefix = `r${length}-`
+  await submit('put', 'x', ...Array.from({ length }, (_, i) => prefix + i))
+  const id = await submit('range', prefix)
+  await submit('put', '', `${prefix}0`, `${prefix}1`, `${prefix}99`)
+  await submit('put', 'y', `${prefix}1`, `${prefix}2`, `${prefix}5a`)
+  expect(await channel.replay(id)).toMatchObject({ ...SAME, response: { payload: 'x'.repeat(length) } })
+})
+
+it('restores histories, key policies and the results of rich queries', async () => {
+  await submit('put', '{"color":"red"}', 'doc')
+  await submit('swapPolicy', 'doc', 'Org2MSP')
+  const ids = [await submit('history', 'doc'), await submit('query'), await submit('swapPolicy', 'doc', 'Org1MSP')]
+  await submit('put', '{"color":"blue"}', 'doc')
+  expect(await Promise.all(ids.map((id) => channel.replay(id)))).toMatchObject([
+    SAME,
+    { differences: [], gaps: [expect.stringContaining('rich query')] },
+    { ...SAME, response: { payload: '["Org2MSP"]' } },
+  ])
+})
+
+it('reads earlier private values from a peer or its folder, and says what it lacks', async () => {
+  const hidden = await submit('hide', { transient: { value: 'first' } })
+  const revealed = await submit('reveal')
+  await submit('hide', { transient: { value: 'second' } })
+  expect((await channel.replay(hidden)).gaps).toEqual([expect.stringContaining('transient data')])
+  expect(await channel.replay(hidden, { transient: { value: 'first' } })).toMatchObject(SAME)
+  expect(await channel.replay(revealed)).toMatchObject(SAME)
+  expect(await channel.replay(revealed, { ledger: join(folder, 'nodes/peer0.org2') })).toMatchObject(SAME)
+  expect((await channel.replay(revealed, { peer: 'peer0.org1' })).gaps[0]).toContain('the private value of "p"')
+})
+
+it("gives the results of Fabric's peers for a recorded ledger, and typed errors for what is not a call", async () => {
+  const vectors = fileURLToPath(new URL('../vectors/fabric-ledger', import.meta.url))
+  const ledger = await openOfflineLedger(vectors)
+  const chaincodes = { kv: { chaincode: kv }, kv2: { chaincode: kv } }
+  const outcomes: Record<string, number> = {}
+  for (const line of readFileSync(join(vectors, 'transactions.jsonl'), 'utf8').trim().split('\n')) {
+    const { block: blockNumber, tx: txNumber } = JSON.parse(line)
+    const { transactionId, status, function: name } = (await LedgerInspector.of(ledger).transaction({ blockNumber, txNumber }))!
+    const outcome = await channel.replay(transactionId, { ledger, chaincodes }).then(
+      ({ differences }) => (differences.length === 0 ? 'same' : `${status} ${name}`),
+      (error) => error.code,
+    )
+    outcomes[outcome] = (outcomes[outcome] ?? 0) + 1
+  }
+  expect(outcomes).toEqual({})
+})
+
+it('uses the version of the code that endorsed the transaction', async () => {
+  const id = await submit('put', 'v', 'before-upgrade')
+  await channel.deploy('store', { version: '2', chaincode: () => 'new' })
+  expect(await channel.replay(id)).toMatchObject(SAME)
+})

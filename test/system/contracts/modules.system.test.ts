@@ -1,0 +1,53 @@
+// These tests need Node's own module loader, which vitest replaces in the other projects.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createNetwork } from '@heddle/core'
+import processes from '@heddle/fabric/processes'
+import { afterAll, expect, it } from 'vitest'
+import { root } from '../../source-tree.ts'
+
+mkdirSync(join(root, '.cache'), { recursive: true })
+const folder = mkdtempSync(join(root, '.cache', 'modules-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+const FILES = {
+  'package.json': '{ "name": "careless", "version": "1.0.0", "main": "contract.cjs" }',
+  'state.mjs': "export default { id: crypto.randomUUID(), cached: 'none' }",
+  'state.cjs': "module.exports = { id: crypto.randomUUID(), cached: 'none' }",
+  'plain.mjs': `import state from './state.mjs'
+    const functions = { id: () => state.id, remember() { state.cached = 'x' }, recall: () => state.cached }
+    export default (stub) => functions[stub.getArgs()[0]]()`,
+  'contract.cjs': `const state = require('./state.cjs')
+    exports.contracts = [class Careless extends require('fabric-contract-api').Contract {
+      async id() { return state.id }
+      async remember() { state.cached = 'x' }
+      async recall() { return state.cached }
+      async fail(ctx) {
+        await ctx.stub.putState('k', 'v')
+        throw new Error('no')
+      }
+    }]`,
+}
+for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text)
+
+it.each(['plain.mjs', 'contract.cjs'])('finds the state of a file that %s imports', async (file) => {
+  await using network = await createNetwork({ organizations: ['Org1'], chaincodes: { c: { module: join(folder, file) } } })
+  const contract = network.gateway('Org1').contract('c')
+  await contract.submit('remember')
+  for (const name of ['id', 'recall']) await expect(contract.submit(name)).rejects.toThrow('is not deterministic')
+})
+
+it.each([
+  ['inline', { module: folder }],
+  ['in a worker', { module: folder, runtime: 'worker' }],
+  ['in a process', { project: folder }],
+])("traces a contract for Fabric's contract API %s", async (_, code) => {
+  const processChaincode = processes({ development: true })
+  await using network = await createNetwork({ organizations: ['Org1'], processChaincode, chaincodes: { c: code } })
+  const { data } = await network
+    .gateway('Org1')
+    .contract('c')
+    .submit('fail')
+    .catch((error) => error)
+  expect(data.trace.stack[0]).toContain('contract.cjs:8:')
+  expect(data.trace.calls).toMatchObject([{ call: 'putState("k", v)', at: expect.stringContaining('contract.cjs:7:') }])
+})
