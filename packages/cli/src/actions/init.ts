@@ -4,6 +4,7 @@ import process from 'node:process'
 import { CommandError } from '../errors.ts'
 import { type NetworkAnswers, networkText } from '../init/network-text.ts'
 import { type Question, questions } from '../init/questions.ts'
+import { writeStarter } from '../init/starter.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 
@@ -17,17 +18,19 @@ export interface InitOptions {
   readonly chaincode?: string
   readonly port?: string
   readonly processes?: true
+  readonly starter?: true
   readonly yes?: true
   readonly force?: true
   readonly json?: true
 }
 
 /**
- * Writes network.yaml.
+ * Writes network.yaml, or a starter project.
  *
  * @throws CommandError COMMAND_FILE_EXISTS, COMMAND_BAD_ARGUMENT
  */
 export async function init(given: string, options: InitOptions, output: Output): Promise<void> {
+  if (options.starter === true) return writeStarter(given, options.json === true, output)
   const folder = resolve(given)
   const path = join(folder, 'network.yaml')
   if (options.force !== true && (await exists(path)))

@@ -1,9 +1,9 @@
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { existsSync, readdirSync } from 'node:fs'
+import { resolve } from 'node:path'
 import type { PluginKind } from '@heddle/core/plugin/utilities'
 import { CommandError } from '../errors.ts'
 import type { Output } from '../output.ts'
-import { packageFiles } from '../plugin/package-files.ts'
+import { packageFiles, writeFiles } from '../plugin/package-files.ts'
 
 export interface CreateOptions {
   readonly kind: PluginKind
@@ -23,10 +23,7 @@ export function createPlugin(name: string, { kind, folder: given, json }: Create
   if (existsSync(folder) && readdirSync(folder).length > 0)
     throw new CommandError('COMMAND_FILE_EXISTS', `${folder} is not empty; choose another folder with --folder`, { folder })
   const files = packageFiles(name, kind)
-  for (const [path, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, path)), { recursive: true })
-    writeFileSync(join(folder, path), text, { flag: 'wx' })
-  }
+  writeFiles(folder, files)
   if (json) output.json({ name, kind, folder: resolve(folder), files: Object.keys(files) })
   else output.print(`Created ${name} in ${folder}. Next:\n  cd ${folder}\n  npm install\n  npm test\n`)
 }

@@ -81,7 +81,7 @@ function proposalOf(
 ): Proposal {
   const options: ProposalOptions = { arguments: [...args] }
   if (endorser !== undefined) options.endorsingOrganizations = [...endorser]
-  if (transient.length > 0) options.transientData = Object.fromEntries(transient.map(pair))
+  if (transient.length > 0) options.transientData = transientOf(transient)
   const proposal = client.gateway.getNetwork(client.channel).getContract(chaincode).newProposal(name, options)
   return init === true ? client.gateway.newProposal(asInit(proposal.getBytes())) : proposal
 }
@@ -102,6 +102,11 @@ function seconds(given = '60'): number {
   const value = given.trim() === '' ? Number.NaN : Number(given)
   if (value >= 0 && value <= 86_400) return value
   throw new CommandError('COMMAND_BAD_ARGUMENT', `--timeout ${given}: expected 0 to 86400 seconds`)
+}
+
+/** Parses the values of `--transient`. */
+export function transientOf(given: readonly string[]): Record<string, string> {
+  return Object.fromEntries(given.map(pair))
 }
 
 function pair(given: string): readonly [string, string] {

@@ -11,14 +11,17 @@ export function example(...lines: readonly string[]): string {
   return `\n${lines.length > 1 ? 'Examples' : 'Example'}:\n${lines.map((line) => `  $ ${line}\n`).join('')}`.trimEnd()
 }
 
-/** Adds the options of a command that connects to a running network. Without a network.yaml, that is the one of `heddle dev`. */
+/** Adds the option that names a network's file. Without a network.yaml, the default is the file of `heddle dev`. */
+export function withNetwork(command: Command): Command {
+  return command.option(...CONFIG).hook('preAction', () => {
+    if (command.getOptionValueSource('config') !== 'default' || existsSync(CONFIG[2])) return
+    command.setOptionValue('config', findDevConfig(process.cwd()) ?? CONFIG[2])
+  })
+}
+
+/** Adds the options of a command that connects to a running network. */
 export function withClient(command: Command, defaultUser = "the organization's first client"): Command {
-  return command
-    .option(...CONFIG)
-    .hook('preAction', () => {
-      if (command.getOptionValueSource('config') !== 'default' || existsSync(CONFIG[2])) return
-      command.setOptionValue('config', findDevConfig(process.cwd()) ?? CONFIG[2])
-    })
+  return withNetwork(command)
     .option(
       '--organization <name>',
       'organization to act as, by name or MSP ID (default: the first whose keys are here; for administrative commands, the owner of --peer)',

@@ -1,11 +1,11 @@
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import type { PluginKind } from '@heddle/core/plugin/utilities'
 import { CLI_FOLDER, CLI_MANIFEST, specifierOf } from './heddle-packages.ts'
 import { TEMPLATES } from './templates.ts'
 
 /** Node runs the tests as TypeScript, so the sources use only syntax that it can strip. */
-const TSCONFIG = {
+export const TSCONFIG = {
   compilerOptions: {
     target: 'ES2024',
     module: 'NodeNext',
@@ -29,12 +29,23 @@ import plugin from '../src/index.ts'
 conformance(plugin, { options: {} })
 `
 
+export const COMPILER_PACKAGES = { '@types/node': '^24.0.0', typescript: '^5.9.0' }
+
+export const jsonText = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`
+
+/** Creates files, by their paths below a folder. It overwrites none. */
+export function writeFiles(folder: string, files: Readonly<Record<string, string>>): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true })
+    writeFileSync(join(folder, path), text, { flag: 'wx' })
+  }
+}
+
 /** Returns the files of a new plugin package, by path. */
 export function packageFiles(name: string, kind: PluginKind): Record<string, string> {
-  const json = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`
   return {
-    'package.json': json(manifest(name, kind)),
-    'tsconfig.json': json(TSCONFIG),
+    'package.json': jsonText(manifest(name, kind)),
+    'tsconfig.json': jsonText(TSCONFIG),
     '.gitignore': 'node_modules\ndist\n',
     'README.md': readme(name, kind),
     'src/index.ts': readFileSync(join(CLI_FOLDER, 'templates', TEMPLATES[kind].file), 'utf8').replaceAll('PLUGIN_NAME', name),
@@ -59,8 +70,7 @@ function manifest(name: string, kind: PluginKind): object {
     peerDependencies: Object.fromEntries(peers.map((each) => [each, `^${CLI_MANIFEST.version}`])),
     devDependencies: {
       ...Object.fromEntries(heddle.map((each) => [each, specifierOf(each)])),
-      '@types/node': '^24.0.0',
-      typescript: '^5.9.0',
+      ...COMPILER_PACKAGES,
     },
   }
 }

@@ -1,0 +1,132 @@
+import { existsSync, statSync } from 'node:fs'
+import inspector from 'node:inspector'
+import module from 'node:module'
+import { resolve } from 'node:path'
+import solo from '@heddle/consensus-solo'
+import { createNetwork, formatTrace, type NetworkConfig, type ReplayOptions, type ReplayResult } from '@heddle/core'
+import { DataFolder } from '@heddle/core/host'
+import { LedgerInspector } from '@heddle/core/inspect'
+import processes from '@heddle/fabric/processes'
+import { typeOfProject } from '../chaincode/project.ts'
+import { CommandError } from '../errors.ts'
+import { Exit } from '../exit.ts'
+import { loadNetwork } from '../network/load-network.ts'
+import { type Output, printable, shownKey } from '../output.ts'
+import { readLedger } from './explore.ts'
+import { transientOf } from './transact.ts'
+
+export interface ReplayCommandOptions {
+  readonly config: string
+  readonly peer?: string
+  readonly channel?: string
+  readonly ledger?: string
+  readonly chaincode?: readonly string[]
+  readonly transient?: readonly string[]
+  readonly runtime?: 'sandbox'
+  readonly inspect?: true | string
+  readonly json?: true
+}
+
+type Code = NonNullable<ReplayOptions['chaincodes']>[string]
+
+const DEFAULT_INSPECT_PORT = 9229
+const DEBUGGING_TIMEOUT_MS = 24 * 60 * 60 * 1000
+const MAX_SHOWN_CHARS = 2_000
+
+/** Runs a committed transaction again, and prints how the result differs. The exit status is 1 if it does. */
+export async function replay(id: string, options: ReplayCommandOptions, output: Output): Promise<void> {
+  const transient = transientOf(options.transient ?? [])
+  const port = typeof options.inspect === 'string' ? Number(options.inspect) : DEFAULT_INSPECT_PORT
+  if (!Number.isInteger(port) || port < 0 || port > 65_535)
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `--inspect ${options.inspect}: expected a port`)
+  const config = options.ledger === undefined ? await loadNetwork(options.config) : undefined
+  const ledger = await readLedger(options.ledger ?? ledgerFolder(config!, options), output, true)
+  const called = (await LedgerInspector.of(ledger).transaction(id))?.chaincode ?? ''
+  const defined = (await LedgerInspector.of(ledger).chaincodes()).map(({ name }) => name)
+  const chaincodes: Record<string, Code> = {}
+  // Configured code keeps its runtime, which may be a sandbox.
+  for (const { name, module, export: exported, project, runtime } of config?.chaincodes ?? [])
+    if (defined.includes(name) && (module ?? project) !== undefined)
+      chaincodes[name] = { module, export: exported, project, runtime } as Code
+  for (const given of options.chaincode ?? []) {
+    const [, name = called, place] = /^(?:([\w-]+)=)?(.*)$/s.exec(given)!
+    chaincodes[name] = await codeAt(place!, options)
+  }
+  if (defined.includes(called) && !Object.hasOwn(chaincodes, called))
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `name the code of chaincode ${printable(called)}, as in --chaincode .`)
+  module.setSourceMapsSupport(true)
+  // This network only hosts the runtimes. It is in memory, and no transaction reaches it.
+  await using network = await createNetwork({
+    base: config?.base ?? import.meta.url,
+    organizations: ['Replay'],
+    ordering: { use: solo },
+    ...(config && { chaincodeRuntime: config.chaincodeRuntime }),
+    processChaincode: config?.processChaincode ?? processes(),
+    log: { level: 'silent' },
+  })
+  if (options.inspect !== undefined) {
+    output.log('waiting for a debugger; set a breakpoint in the chaincode, or write `debugger` in it')
+    inspector.open(port, '127.0.0.1', true)
+  }
+  const timeout = options.inspect === undefined ? {} : { timeout: DEBUGGING_TIMEOUT_MS }
+  const result = await network.channel('main').replay(id, { ledger, chaincodes, transient, ...timeout })
+  if (options.inspect !== undefined) inspector.close()
+  if (options.json === true) output.json(result)
+  else output.print(`${linesOf(result).map(clipped).join('\n')}\n`)
+  if (result.differences.length > 0) process.exitCode = Exit.FAILED
+}
+
+function ledgerFolder({ folder, organizations, channels }: NetworkConfig, options: ReplayCommandOptions): string {
+  const { peer, channel = channels[0]?.name ?? '' } = options
+  const peers = peer === undefined ? organizations.flatMap((each) => each.peers) : [peer]
+  const found = folder && peers.map((name) => new DataFolder(folder).ledger(name, channel)).find((path) => existsSync(path))
+  if (found) return found
+  const message = `this machine has no ledger of channel ${channel} for ${peers.join(' or ')}; name a copy of one with --ledger`
+  throw new CommandError('COMMAND_BAD_ARGUMENT', message)
+}
+
+/** Node.js code runs in this process, where a debugger reaches it. */
+async function codeAt(place: string, { runtime }: ReplayCommandOptions): Promise<Code> {
+  const [, file, exported] = /^(.*?)(?:#(\w+))?$/s.exec(place)!
+  const path = resolve(file!)
+  if (!existsSync(path)) {
+    if (/:\d+$/.test(place)) return { server: place, runtime: (await import('@heddle/fabric/chaincode')).default }
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `--chaincode ${place}: expected a file, a project's folder, or host:port`)
+  }
+  const code = { module: path, ...(exported && { export: exported }) }
+  if (runtime === 'sandbox') return { ...code, runtime: (await import('@heddle/chaincode-sandbox')).default }
+  if (statSync(path).isFile() || (await typeOfProject(path)) === 'node') return { ...code, runtime: 'inline' }
+  return { project: path, runtime: processes({ development: true }) }
+}
+
+function linesOf({
+  transactionId,
+  blockNumber,
+  status,
+  chaincode,
+  args,
+  response,
+  differences,
+  gaps,
+  trace,
+}: ReplayResult): string[] {
+  return [
+    `transaction  ${transactionId}, ${status} in block ${blockNumber}`,
+    `call         ${chaincode} ${args.join(' ')}`,
+    `response     ${response.status} ${response.message}${response.payload}`,
+    '',
+    ...formatTrace(trace).split('\n'),
+    '',
+    differences.length === 0 ? 'The replay gave the committed result.' : 'The replay differs from the committed result:',
+    ...differences.flatMap(({ kind, chaincode, collection, key, committed = '(none)', replayed = '(none)' }) => [
+      `  ${[kind, chaincode, collection, key && shownKey(key)].filter(Boolean).join(' ')}`,
+      `    - ${committed}`,
+      `    + ${replayed}`,
+    ]),
+    ...(gaps.length === 0 ? [] : ['', 'The replay did not have:', ...gaps.map((gap) => `  ${gap}`)]),
+  ]
+}
+
+function clipped(line: string): string {
+  return printable(line.length > MAX_SHOWN_CHARS ? `${line.slice(0, MAX_SHOWN_CHARS)}… (--json has all of it)` : line)
+}

@@ -1,0 +1,56 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { CommandError } from '../errors.ts'
+import type { Output } from '../output.ts'
+import { CLI_FOLDER, CLI_MANIFEST, specifierOf } from '../plugin/heddle-packages.ts'
+import { COMPILER_PACKAGES, jsonText, TSCONFIG, writeFiles } from '../plugin/package-files.ts'
+
+const SOURCES = ['src/contract.ts', 'src/client.ts', 'test/contract.ts']
+
+const README = `# assets
+
+\`\`\`sh
+npm install
+npm test       # checks the types, and runs test/contract.ts on a network in memory
+heddle dev     # serves src/contract.ts, and deploys it again when it changes
+npm run client # runs src/client.ts against heddle dev, in another terminal
+\`\`\`
+
+The chaincode has the name of this package. If you rename it, also change the name in the three TypeScript files.
+`
+
+/**
+ * Writes a project with a typed contract, a test and a client.
+ *
+ * @throws CommandError COMMAND_FILE_EXISTS, before it writes anything
+ */
+export function writeStarter(folder: string, json: boolean, output: Output): void {
+  const heddle = (...names: string[]) => Object.fromEntries(names.map((name) => [name, specifierOf(name)]))
+  const { declaration, rootDir, outDir, ...compilerOptions } = TSCONFIG.compilerOptions
+  const files: Record<string, string> = {
+    'package.json': jsonText({
+      name: 'assets',
+      version: '0.1.0',
+      private: true,
+      type: 'module',
+      main: 'src/contract.ts',
+      engines: CLI_MANIFEST.engines,
+      scripts: { test: 'tsc && node --test', client: 'node src/client.ts' },
+      dependencies: { ...heddle('@heddle/contract'), zod: '^4.2.0' },
+      devDependencies: { ...heddle('@heddle/consensus-solo', '@heddle/core', '@heddle/fabric'), ...COMPILER_PACKAGES },
+    }),
+    'tsconfig.json': jsonText({ compilerOptions: { ...compilerOptions, noEmit: true }, include: ['src', 'test'] }),
+    '.gitignore': 'node_modules\n.heddle\n',
+    'README.md': README,
+    ...Object.fromEntries(SOURCES.map((path) => [path, readFileSync(join(CLI_FOLDER, 'templates/starter', path), 'utf8')])),
+  }
+  const path = Object.keys(files).find((each) => existsSync(join(folder, each)))
+  if (path !== undefined)
+    throw new CommandError('COMMAND_FILE_EXISTS', `${join(folder, path)} already exists; name a new folder`, { path })
+  writeFiles(folder, files)
+  if (json) output.json({ event: 'written', folder: resolve(folder), files: Object.keys(files) })
+  else
+    output.print(
+      `Created a contract, a test and a client. Next:\n${folder === '.' ? '' : `  cd ${folder}\n`}  npm install\n  npm test\n`,
+    )
+}
