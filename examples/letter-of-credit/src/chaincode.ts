@@ -1,281 +1,212 @@
-import { type ChaincodeStub, KeyEndorsementPolicy } from '@heddle/core'
+import { type Context, defineContract, type ReadContext } from '@heddle/contract'
+import * as z from 'zod'
 import {
-  type BillOfLading,
-  CARRIER,
-  type DatedChange,
-  EXPORTER_BANK,
-  IMPORTER_BANK,
-  type Letter,
-  type LetterPage,
-  type LetterStatus,
-  type LetterWithBill,
-  type Terms,
+  Account,
+  Application,
+  Bill,
+  ById,
+  Cents,
+  DatedChange,
+  Letter,
+  LetterWithBill,
+  Salt,
+  StoredTerms,
+  Terms,
 } from './letter.ts'
-
-/**
- * The business rules of the letter of credit.
- *
- * The chaincode checks the caller and the status of the letter. The endorsement policy (both banks) and the key-level
- * policy of the bill of lading (the carrier and the exporter's bank) ensure that no organization can write a change
- * alone.
- *
- * Terms and balances are in the private data collection of the two banks. Arguments and responses of a transaction go into its
- * block, so these values arrive as transient data, and only queries return them.
- */
-export default class LetterOfCreditChaincode {
-  async invoke(stub: ChaincodeStub): Promise<string> {
-    const { fcn, params } = stub.getFunctionAndParameters()
-    // Exclude inherited properties such as `constructor`.
-    const step = Object.hasOwn(steps, fcn) ? steps[fcn] : undefined
-    if (step === undefined) throw new Error(`unknown function '${fcn}'; available functions: ${Object.keys(steps).join(', ')}`)
-    const result = await step(stub, params)
-    return JSON.stringify(result ?? null)
-  }
-}
-
-/** The collection of the two banks. network.yaml defines it. */
-const BANKS = 'banks'
-
-/** Every member of the channel sees the hash of a private value. Without a salt, it could find the value by hashing guesses. */
-const MIN_SALT_LENGTH = 16
+import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './organizations.ts'
 
 const PAGE_SIZE = 25
 
-type Salted<T> = T & { readonly salt: string }
-
-type Step = (stub: ChaincodeStub, params: string[]) => Promise<unknown>
-
-const steps: Record<string, Step> = {
-  /** Opens a bank's account: `open BANK`, with transient `balance` and `salt`. */
-  async open(stub, [bank = '']) {
-    requireCaller(stub, IMPORTER_BANK, EXPORTER_BANK)
-    if ((await stub.getPrivateDataHash(BANKS, accountKey(stub, bank))).length > 0)
-      throw new Error(`${bank} already has an account`)
-    const balance = positiveInteger(transient(stub, 'balance'), 'balance')
-    await putPrivate<Account>(stub, accountKey(stub, bank), { bank, balance, salt: saltOf(stub) })
+const model = {
+  tables: {
+    letter: { key: ['id'], value: Letter },
+    bill: { key: ['letter'], value: Bill },
+    // network.yaml defines the collection.
+    terms: { key: ['id'], value: StoredTerms, collection: 'banks' },
+    account: { key: ['bank'], value: Account, collection: 'banks' },
   },
+  events: { issued: ById, shipped: ById, paid: ById },
+  errors: { NotAuthorized: z.string(), WrongStatus: z.string(), NotCovered: z.string() },
+} as const
 
-  /** The importer applies to its bank for a letter: `apply JSON`, with transient `terms` (JSON) and `salt`. */
-  async apply(stub, [application = '']) {
-    requireCaller(stub, IMPORTER_BANK)
-    const { id, applicant, beneficiary, documents } = JSON.parse(application) as Letter
-    // `accept` iterates over this list.
-    if (!Array.isArray(documents) || documents.some((document) => typeof document !== 'string'))
-      throw new Error(`letter ${id} needs 'documents', a list of strings`)
-    if ((await stub.getState(letterKey(stub, id))).length > 0) throw new Error(`letter ${id} already exists`)
-    const { amount, currency, goods } = JSON.parse(transient(stub, 'terms')) as Terms
-    for (const [name, value] of Object.entries({ id, applicant, beneficiary, currency, goods }))
-      if (typeof value !== 'string') throw new Error(`letter ${id} needs '${name}', a string`)
-    const terms = { amount: positiveInteger(String(amount), 'amount'), currency, goods }
-    await putPrivate<Terms>(stub, termsKey(stub, id), { ...terms, salt: saltOf(stub) })
-    const letter: Letter = { id, applicant, beneficiary, documents, status: 'applied', amendments: 0, presented: [] }
-    await put(stub, letterKey(stub, id), letter)
-    return letter
-  },
+type Ctx = Context<typeof model>
 
-  /**
-   * The importer's bank undertakes to pay: `issue ID`. From then on, changes to the bill of lading need the carrier's
-   * endorsement.
-   */
-  async issue(stub, [id = '']) {
-    requireCaller(stub, IMPORTER_BANK)
-    const letter = await transition(stub, id, ['applied'], { status: 'issued' })
-    const bill: BillOfLading = { letter: id, status: 'awaited' }
-    await put(stub, billKey(stub, id), bill)
-    const policy = new KeyEndorsementPolicy()
-    policy.addOrgs('PEER', CARRIER, EXPORTER_BANK)
-    await stub.setStateValidationParameter(billKey(stub, id), policy.getPolicy())
-    stub.setEvent('issued', Buffer.from(id))
-    return letter
+/**
+ * The business rules of the letter of credit. The contract checks the caller and the status of the letter. The endorsement policies ensure
+ * that no organization can write a change alone.
+ *
+ * Arguments and results of a transaction go into its block, so private values arrive as transient data, and only queries return them.
+ */
+export default defineContract({
+  name: 'letters',
+  ...model,
+  functions: {
+    open: {
+      args: Account.pick({ bank: true }),
+      transient: { balance: Cents, salt: Salt },
+      async run(ctx, { bank }) {
+        requireCaller(ctx, IMPORTER_BANK, EXPORTER_BANK)
+        await ctx.tables.account.insert({ bank, ...ctx.transient })
+      },
+    },
+    apply: {
+      args: Application,
+      transient: { terms: Terms, salt: Salt },
+      async run(ctx, application) {
+        requireCaller(ctx, IMPORTER_BANK)
+        await ctx.tables.letter.insert({ ...application, status: 'applied', amendments: 0, presented: [] })
+        await ctx.tables.terms.put({ ...ctx.transient.terms, id: application.id, salt: ctx.transient.salt })
+      },
+    },
+    issue: {
+      description: "The importer's bank undertakes to pay, and sets the amount aside.",
+      args: ById,
+      async run(ctx, { id }) {
+        await transition(ctx, IMPORTER_BANK, id, 'applied', { status: 'issued' })
+        await reserve(ctx, (await ctx.tables.terms.require({ id })).amount)
+        await ctx.tables.bill.put({ letter: id, status: 'awaited' })
+        await ctx.tables.bill.setEndorsers({ letter: id }, [CARRIER, EXPORTER_BANK])
+        ctx.emit.issued({ id })
+      },
+    },
+    amend: {
+      args: ById,
+      transient: { amount: Cents, salt: Salt },
+      async run(ctx, { id }) {
+        const { amendments } = await ctx.tables.letter.require({ id })
+        await transition(ctx, IMPORTER_BANK, id, 'issued', { amendments: amendments + 1 })
+        await requireBill(ctx, id, 'awaited')
+        const terms = await ctx.tables.terms.require({ id })
+        await reserve(ctx, ctx.transient.amount - terms.amount)
+        await ctx.tables.terms.put({ ...terms, ...ctx.transient, id })
+      },
+    },
+    ship: {
+      args: ById.extend({ vessel: z.string() }),
+      async run(ctx, { id, vessel }) {
+        await requireLetter(ctx, CARRIER, id, 'issued')
+        await requireBill(ctx, id, 'awaited')
+        await ctx.tables.bill.put({ letter: id, status: 'shipped', vessel })
+        ctx.emit.shipped({ id })
+      },
+    },
+    present: {
+      args: Application.pick({ id: true, documents: true }),
+      async run(ctx, { id, documents }) {
+        await transition(ctx, EXPORTER_BANK, id, 'issued', { status: 'presented', presented: documents })
+        await requireBill(ctx, id, 'shipped')
+      },
+    },
+    accept: {
+      args: ById,
+      async run(ctx, { id }) {
+        const { documents, presented } = await transition(ctx, IMPORTER_BANK, id, 'presented', { status: 'accepted' })
+        const missing = documents.filter((document) => !presented.includes(document))
+        if (missing.length > 0) throw ctx.errors.WrongStatus(`letter ${id} lacks ${missing.join(', ')}`)
+      },
+    },
+    refuse: {
+      args: ById.extend({ discrepancy: z.string() }),
+      async run(ctx, { id, discrepancy }) {
+        await transition(ctx, IMPORTER_BANK, id, 'presented', { status: 'refused', discrepancy })
+        await reserve(ctx, -(await ctx.tables.terms.require({ id })).amount)
+      },
+    },
+    pay: {
+      args: ById,
+      async run(ctx, { id }) {
+        await transition(ctx, IMPORTER_BANK, id, 'accepted', { status: 'paid' })
+        const { amount } = await ctx.tables.terms.require({ id })
+        await reserve(ctx, -amount)
+        // These reads see the write above.
+        for (const [bank, change] of Object.entries({ [IMPORTER_BANK]: -amount, [EXPORTER_BANK]: amount })) {
+          const account = await ctx.tables.account.require({ bank })
+          await ctx.tables.account.put({ ...account, balance: account.balance + change })
+        }
+        ctx.emit.paid({ id })
+      },
+    },
+    show: {
+      readOnly: true,
+      args: ById,
+      returns: LetterWithBill,
+      run: async (ctx, key) => withBill(ctx, await ctx.tables.letter.require(key)),
+    },
+    list: {
+      description: 'Reads a page of letters. The bookmark is empty for the first page, and after the last.',
+      readOnly: true,
+      args: z.object({ bookmark: z.string() }),
+      returns: z.object({ letters: z.array(LetterWithBill), bookmark: z.string() }),
+      async run(ctx, { bookmark }) {
+        const { values, next } = await ctx.tables.letter.page({ size: PAGE_SIZE, from: bookmark ? { id: bookmark } : undefined })
+        return { letters: await Promise.all(values.map((letter) => withBill(ctx, letter))), bookmark: next?.id ?? '' }
+      },
+    },
+    history: {
+      readOnly: true,
+      args: ById,
+      returns: z.array(DatedChange),
+      async run({ tables }, { id }) {
+        const changes = [...(await tables.letter.history({ id })), ...(await tables.bill.history({ letter: id }))]
+        const dated = changes.flatMap(({ transactionId, time, value }): DatedChange[] => {
+          if (value === undefined || value.status === 'awaited') return []
+          const change = value.status === 'issued' && value.amendments > 0 ? 'amended' : value.status
+          return [{ change, transactionId, time: time.getTime() }]
+        })
+        return dated.sort((a, b) => b.time - a.time)
+      },
+    },
+    // The collection's `memberOnlyRead` rejects a caller that is not a bank.
+    terms: { readOnly: true, args: ById, returns: StoredTerms, run: (ctx, key) => ctx.tables.terms.require(key) },
+    // A party that is shown the terms can check them against this.
+    termsHash: { readOnly: true, args: ById, returns: z.string().default(''), run: (ctx, key) => ctx.tables.terms.hash(key) },
+    balance: {
+      readOnly: true,
+      args: Account.pick({ bank: true }),
+      returns: z.int(),
+      run: async (ctx, key) => (await ctx.tables.account.require(key)).balance,
+    },
   },
+})
 
-  /** Both banks agree on a new amount before the goods are shipped: `amend ID`, with transient `amount` and `salt`. */
-  async amend(stub, [id = '']) {
-    requireCaller(stub, IMPORTER_BANK)
-    const bill = await get<BillOfLading>(stub, billKey(stub, id), `bill of lading of ${id}`)
-    if (bill.status === 'shipped') throw new Error(`the goods of letter ${id} are shipped; it can no longer be amended`)
-    const { amendments } = await read(stub, id)
-    const amount = positiveInteger(transient(stub, 'amount'), 'amount')
-    await putPrivate<Terms>(stub, termsKey(stub, id), { ...(await readTerms(stub, id)), amount, salt: saltOf(stub) })
-    return transition(stub, id, ['issued'], { amendments: amendments + 1 })
-  },
-
-  /** The carrier loads the goods: `ship ID VESSEL`. */
-  async ship(stub, [id = '', vessel = '']) {
-    requireCaller(stub, CARRIER)
-    const letter = await read(stub, id)
-    if (letter.status !== 'issued')
-      throw new Error(`letter ${id} is ${letter.status}; only goods under an issued letter are shipped`)
-    const bill = await get<BillOfLading>(stub, billKey(stub, id), `bill of lading of ${id}`)
-    if (bill.status === 'shipped') throw new Error(`the goods of letter ${id} are already shipped`)
-    const shipped: BillOfLading = { letter: id, status: 'shipped', vessel }
-    await put(stub, billKey(stub, id), shipped)
-    stub.setEvent('shipped', Buffer.from(id))
-    return shipped
-  },
-
-  /** The exporter's bank presents documents: `present ID DOCUMENT...`. */
-  async present(stub, [id = '', ...documents]) {
-    requireCaller(stub, EXPORTER_BANK)
-    const bill = await get<BillOfLading>(stub, billKey(stub, id), `bill of lading of ${id}`)
-    if (bill.status !== 'shipped') throw new Error(`the goods of letter ${id} are not shipped yet`)
-    return transition(stub, id, ['issued'], { status: 'presented', presented: documents })
-  },
-
-  /** The importer's bank accepts complete documents: `accept ID`. */
-  async accept(stub, [id = '']) {
-    requireCaller(stub, IMPORTER_BANK)
-    const letter = await read(stub, id)
-    const missing = letter.documents.filter((document) => !letter.presented.includes(document))
-    if (letter.status === 'presented' && missing.length > 0) throw new Error(`letter ${id} lacks ${missing.join(', ')}`)
-    return transition(stub, id, ['presented'], { status: 'accepted' })
-  },
-
-  /** The importer's bank refuses the documents: `refuse ID REASON`. */
-  async refuse(stub, [id = '', discrepancy = '']) {
-    requireCaller(stub, IMPORTER_BANK)
-    return transition(stub, id, ['presented'], { status: 'refused', discrepancy })
-  },
-
-  /** The importer's bank pays, once: `pay ID`. */
-  async pay(stub, [id = '']) {
-    requireCaller(stub, IMPORTER_BANK)
-    const letter = await transition(stub, id, ['accepted'], { status: 'paid' })
-    const { amount } = await readTerms(stub, id)
-    const payer = await readAccount(stub, IMPORTER_BANK)
-    const payee = await readAccount(stub, EXPORTER_BANK)
-    if (payer.balance < amount) throw new Error(`${payer.bank} holds ${payer.balance} cents, letter ${id} requires ${amount}`)
-    await putPrivate(stub, accountKey(stub, payer.bank), { ...payer, balance: payer.balance - amount })
-    await putPrivate(stub, accountKey(stub, payee.bank), { ...payee, balance: payee.balance + amount })
-    stub.setEvent('paid', Buffer.from(id))
-    return letter
-  },
-
-  /** Reads a letter with its bill of lading: `show ID`. */
-  async show(stub, [id = '']) {
-    return withBill(stub, await read(stub, id))
-  },
-
-  /** Reads a page of letters, in the order of their IDs: `list [BOOKMARK]`. */
-  async list(stub, [bookmark = '']): Promise<LetterPage> {
-    // A bookmark is a key. The caller gets only the ID in it, and so cannot select other keys.
-    const start = bookmark === '' ? '' : letterKey(stub, bookmark)
-    const found: Letter[] = []
-    for await (const { value } of stub.getStateByPartialCompositeKeyWithPagination('letter', [], PAGE_SIZE + 1, start))
-      found.push(JSON.parse(text(value)))
-    const letters: LetterWithBill[] = []
-    for (const letter of found.slice(0, PAGE_SIZE)) letters.push(await withBill(stub, letter))
-    return { letters, bookmark: found[PAGE_SIZE]?.id ?? '' }
-  },
-
-  /** Lists the transactions that changed a letter or its bill of lading, newest first: `history ID`. */
-  async history(stub, [id = '']) {
-    const changes: DatedChange[] = []
-    for (const key of [letterKey(stub, id), billKey(stub, id)]) {
-      for await (const { txId, timestamp, value } of stub.getHistoryForKey(key)) {
-        const record = JSON.parse(text(value)) as Letter | BillOfLading
-        if (record.status === 'awaited') continue
-        const change = record.status === 'issued' && record.amendments > 0 ? 'amended' : record.status
-        changes.push({ change, transactionId: txId, time: Number(timestamp.seconds) * 1e3 + timestamp.nanos / 1e6 })
-      }
-    }
-    return changes.sort((a, b) => b.time - a.time)
-  },
-
-  /** Reads the terms of a letter: `terms ID`. The collection's `memberOnlyRead` rejects a caller that is not a bank. */
-  async terms(stub, [id = '']) {
-    return readTerms(stub, id)
-  },
-
-  /** Reads the SHA-256 of a letter's terms, in hex: `termsHash ID`. A party that is shown the terms can check them against it. */
-  async termsHash(stub, [id = '']) {
-    return Buffer.from(await stub.getPrivateDataHash(BANKS, termsKey(stub, id))).toString('hex')
-  },
-
-  /** Reads a bank's balance: `balance BANK`. */
-  async balance(stub, [bank = '']) {
-    return (await readAccount(stub, bank)).balance
-  },
+function requireCaller({ caller: { mspId }, errors }: Ctx, ...allowed: string[]): void {
+  if (!allowed.includes(mspId))
+    throw errors.NotAuthorized(`${mspId} is not authorized; the caller must be ${allowed.join(' or ')}`)
 }
 
-interface Account {
-  readonly bank: string
-  readonly balance: number
+async function requireLetter(ctx: Ctx, caller: string, id: string, status: Letter['status']): Promise<Letter> {
+  requireCaller(ctx, caller)
+  const letter = await ctx.tables.letter.require({ id })
+  if (letter.status !== status) throw ctx.errors.WrongStatus(`letter ${id} is ${letter.status}, not ${status}`)
+  return letter
 }
 
-function requireCaller(stub: ChaincodeStub, ...allowed: string[]): void {
-  const { mspid } = stub.getCreator()
-  if (!allowed.includes(mspid)) throw new Error(`${mspid} is not authorized; the caller must be ${allowed.join(' or ')}`)
+async function requireBill(ctx: Ctx, id: string, status: 'awaited' | 'shipped'): Promise<void> {
+  if ((await ctx.tables.bill.require({ letter: id })).status === status) return
+  throw ctx.errors.WrongStatus(`the goods of letter ${id} are ${status === 'shipped' ? 'not shipped yet' : 'already shipped'}`)
 }
 
-/** Updates a letter, which must have one of the statuses in `from`. */
 async function transition(
-  stub: ChaincodeStub,
+  ctx: Ctx,
+  caller: string,
   id: string,
-  from: readonly LetterStatus[],
+  from: Letter['status'],
   change: Partial<Letter>,
 ): Promise<Letter> {
-  const letter = await read(stub, id)
-  if (!from.includes(letter.status)) throw new Error(`letter ${id} is ${letter.status}, not ${from.join(' or ')}`)
-  const next = { ...letter, ...change }
-  await put(stub, letterKey(stub, id), next)
-  return next
+  const letter = { ...(await requireLetter(ctx, caller, id, from)), ...change }
+  await ctx.tables.letter.put(letter)
+  return letter
 }
 
-function read(stub: ChaincodeStub, id: string): Promise<Letter> {
-  return get<Letter>(stub, letterKey(stub, id), `letter ${id}`)
+/** Sets funds of the importer's bank aside, or releases them if `cents` is negative. */
+async function reserve(ctx: Ctx, cents: number): Promise<void> {
+  const account = await ctx.tables.account.require({ bank: IMPORTER_BANK })
+  const free = account.balance - account.reserved
+  if (cents > free)
+    throw ctx.errors.NotCovered(`${IMPORTER_BANK} has ${free} cents available, and the letter needs ${cents} more`)
+  await ctx.tables.account.put({ ...account, reserved: Math.max(0, account.reserved + cents) })
 }
 
-async function withBill(stub: ChaincodeStub, letter: Letter): Promise<LetterWithBill> {
-  const bill = await stub.getState(billKey(stub, letter.id))
-  return { ...letter, bill: bill.length === 0 ? null : JSON.parse(text(bill)) }
-}
-
-async function readTerms(stub: ChaincodeStub, id: string): Promise<Salted<Terms>> {
-  return parse(await stub.getPrivateData(BANKS, termsKey(stub, id)), `letter ${id}`)
-}
-
-async function readAccount(stub: ChaincodeStub, bank: string): Promise<Salted<Account>> {
-  return parse(await stub.getPrivateData(BANKS, accountKey(stub, bank)), `account of ${bank}`)
-}
-
-async function get<T>(stub: ChaincodeStub, key: string, what: string): Promise<T> {
-  return parse(await stub.getState(key), what)
-}
-
-function parse<T>(value: Uint8Array, what: string): T {
-  if (value.length === 0) throw new Error(`${what} does not exist`)
-  return JSON.parse(text(value)) as T
-}
-
-async function putPrivate<T>(stub: ChaincodeStub, key: string, value: Salted<T>): Promise<void> {
-  await stub.putPrivateData(BANKS, key, Buffer.from(JSON.stringify(value)))
-}
-
-function transient(stub: ChaincodeStub, name: string): string {
-  const value = stub.getTransient().get(name)
-  if (value === undefined) throw new Error(`the transient data has no '${name}'`)
-  return text(value)
-}
-
-function saltOf(stub: ChaincodeStub): string {
-  const salt = transient(stub, 'salt')
-  if (salt.length < MIN_SALT_LENGTH) throw new Error(`the salt must have at least ${MIN_SALT_LENGTH} characters`)
-  return salt
-}
-
-function put(stub: ChaincodeStub, key: string, value: object): Promise<void> {
-  return Promise.resolve(stub.putState(key, Buffer.from(JSON.stringify(value))))
-}
-
-const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8')
-const letterKey = (stub: ChaincodeStub, id: string): string => stub.createCompositeKey('letter', [id])
-const termsKey = (stub: ChaincodeStub, id: string): string => stub.createCompositeKey('terms', [id])
-const billKey = (stub: ChaincodeStub, id: string): string => stub.createCompositeKey('bill', [id])
-const accountKey = (stub: ChaincodeStub, bank: string): string => stub.createCompositeKey('account', [bank])
-
-function positiveInteger(value: string, what: string): number {
-  const number = Number(value)
-  if (!Number.isSafeInteger(number) || number <= 0) throw new Error(`${what} must be a positive integer, not '${value}'`)
-  return number
+async function withBill(ctx: ReadContext<typeof model>, letter: Letter): Promise<LetterWithBill> {
+  return { ...letter, bill: (await ctx.tables.bill.get({ letter: letter.id })) ?? null }
 }

@@ -1,60 +1,45 @@
-/** The status of a letter of credit. It only moves forward. */
-export type LetterStatus = 'applied' | 'issued' | 'presented' | 'accepted' | 'refused' | 'paid'
+import * as z from 'zod'
 
-/**
- * The public part of a letter of credit. It holds no transaction ID, time or certificate, so identical runs produce
- * identical states.
- */
-export interface Letter {
-  readonly id: string
-  readonly applicant: string
-  readonly beneficiary: string
-  /** Documents that the beneficiary has to present. */
-  readonly documents: readonly string[]
-  readonly status: LetterStatus
-  readonly amendments: number
-  /** Documents that were presented. */
-  readonly presented: readonly string[]
-  /** Why the documents were refused. */
-  readonly discrepancy?: string
-}
+/** In the smallest unit of the currency, so that sums are exact. */
+export const Cents = z.int().positive()
+
+/** Every member of the channel sees the hash of a private value. Without a salt, it could find the value by hashing guesses. */
+export const Salt = z.string().min(16)
+
+export const ById = z.object({ id: z.string().min(1) })
+
+/** `documents` are those that the beneficiary has to present. */
+export const Application = ById.extend({ applicant: z.string(), beneficiary: z.string(), documents: z.array(z.string()) })
+
+/** The public part of a letter of credit. It holds no transaction ID, time or certificate, so identical runs produce identical states. */
+export const Letter = Application.extend({
+  status: z.enum(['applied', 'issued', 'presented', 'accepted', 'refused', 'paid']),
+  amendments: z.int(),
+  presented: z.array(z.string()),
+  discrepancy: z.string().optional(),
+})
 
 /** The commercial terms of a letter. Only the banks' peers have them. */
-export interface Terms {
-  /** In the smallest unit of the currency (cents), so that sums are exact. */
-  readonly amount: number
-  readonly currency: string
-  readonly goods: string
-}
+export const Terms = z.object({ amount: Cents, currency: z.string(), goods: z.string() })
 
-/** The carrier's bill of lading. It has its own key-level endorsement policy. */
-export interface BillOfLading {
-  readonly letter: string
-  readonly status: 'awaited' | 'shipped'
-  readonly vessel?: string
-}
+// The defaults are for records from before these fields existed.
+export const StoredTerms = Terms.extend({ id: z.string().default(''), salt: Salt })
+/** `reserved` is the part of the balance that issued letters need. */
+export const Account = z.object({ bank: z.string(), balance: z.int().min(0), reserved: z.int().default(0), salt: Salt })
 
-/** The result of `show`. A letter has a bill of lading from the time it is issued. */
-export interface LetterWithBill extends Letter {
-  readonly bill: BillOfLading | null
-}
+/** The carrier's bill of lading. It exists once the letter is issued, and has its own endorsement policy. */
+export const Bill = z.object({ letter: z.string(), status: z.enum(['awaited', 'shipped']), vessel: z.string().optional() })
 
-/** The result of `list`. */
-export interface LetterPage {
-  readonly letters: readonly LetterWithBill[]
-  /** Selects the next page. Empty on the last one. */
-  readonly bookmark: string
-}
+export const LetterWithBill = Letter.extend({ bill: Bill.nullable() })
 
-/** An entry in the result of `history`. */
-export interface DatedChange {
-  readonly change: LetterStatus | 'amended' | 'shipped'
-  readonly transactionId: string
-  /** The client's timestamp, in milliseconds since 1970. */
-  readonly time: number
-}
+/** `time` is the client's, in milliseconds since 1970. */
+export const DatedChange = z.object({
+  change: z.enum([...Letter.shape.status.options, 'amended', 'shipped']),
+  transactionId: z.string(),
+  time: z.number(),
+})
 
-/** The MSP IDs of the example's three organizations. */
-export const IMPORTER_BANK = 'ImporterBankMSP'
-export const EXPORTER_BANK = 'ExporterBankMSP'
-export const CARRIER = 'CarrierMSP'
+export type Letter = z.infer<typeof Letter>
+export type Terms = z.infer<typeof Terms>
+export type LetterWithBill = z.infer<typeof LetterWithBill>
+export type DatedChange = z.infer<typeof DatedChange>

@@ -13,17 +13,18 @@ import {
   verifyFolder,
 } from '@heddle/core'
 import { BlockchainInfo } from '@heddle/core/model'
+import { LETTERS } from './client.ts'
 import { clearDataFolder } from './data-folder.ts'
 import { LeaderKiller, NoLeaderError } from './leader-killer.ts'
-import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './letter.ts'
 import { LettersFileError, readLetters } from './letters-file.ts'
 import { Migrations, orderersFor } from './migrations.ts'
 import { DEFAULT_CONFIG, HELP, type Options, readOptions } from './options.ts'
+import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './organizations.ts'
 import { createReporter, type Reporter } from './reporter.ts'
 import { withRetry } from './retry.ts'
 import { type Parties, runScenario } from './scenario.ts'
 
-const CHAINCODE = 'letters'
+const CHAINCODE = LETTERS.name
 
 /** The output of `--json`. */
 interface Summary {
@@ -71,7 +72,7 @@ async function runAsClient(options: Options, reporter: Reporter): Promise<Client
       ['ordering', ordering],
     ])
     await withRetry(() => network.deploy())
-    const { refused, unexpected } = await runScenario(remoteParties(network), letters, CHAINCODE, reporter)
+    const { refused, unexpected } = await runScenario(remoteParties(network), letters, reporter)
     return { refused, asExpected: unexpected.length === 0, ordering, dissemination }
   } finally {
     await network.stop()
@@ -97,7 +98,7 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
     const killer = options.killLeader ? await LeaderKiller.of(network, reporter) : undefined
     const migrations = new Migrations(network, channelOf(network), options.migrate, reporter)
     const parties = { ...partiesOf(network, killer), afterStep: () => migrations.afterStep() }
-    const { refused, unexpected } = await runScenario(parties, letters, CHAINCODE, reporter)
+    const { refused, unexpected } = await runScenario(parties, letters, reporter)
     await migrations.finish()
     await killer?.restart()
     const seen = await readPeerViews(network)
@@ -171,7 +172,6 @@ async function runWeb(options: Options, reporter: Reporter): Promise<void> {
     const { waitForBlock } = partiesOf(network, undefined)
     const web = await serveWeb(network, {
       channel: channelOf(network),
-      chaincode: CHAINCODE,
       accounts,
       port: options.port,
       waitForBlock,

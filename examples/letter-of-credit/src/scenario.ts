@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
-import type { CallArguments, Commit, CommitStatus, Contract, Gateway, Transaction } from '@heddle/core'
-import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './letter.ts'
+import { canonicalJson } from '@heddle/contract'
+import type { Commit, CommitStatus, Gateway, Proposal, Transaction } from '@heddle/core'
+import { LETTERS, type Letters } from './client.ts'
 import type { LettersFile } from './letters-file.ts'
+import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './organizations.ts'
 import type { Reporter, Step } from './reporter.ts'
 import { withRetry } from './retry.ts'
 
@@ -32,31 +34,20 @@ export interface Outcome {
   readonly unexpected: readonly Step[]
 }
 
-/** Data for the endorsers that does not go into the transaction. */
-type Transient = Readonly<Record<string, string>>
-
-const BANKS = [IMPORTER_BANK, EXPORTER_BANK]
-const SHIPPING = [CARRIER, EXPORTER_BANK]
+const by = (...endorsingOrganizations: string[]) => ({ endorsingOrganizations })
+const BANKS = by(IMPORTER_BANK, EXPORTER_BANK)
 
 /** Runs every letter in the file from application to payment, including the steps that must be rejected. */
-export async function runScenario(parties: Parties, file: LettersFile, chaincode: string, reporter: Reporter): Promise<Outcome> {
-  const importer = parties.importerBank.contract(chaincode)
-  const exporter = parties.exporterBank.contract(chaincode)
-  const carrier = parties.carrier.contract(chaincode)
+export async function runScenario(parties: Parties, file: LettersFile, reporter: Reporter): Promise<Outcome> {
+  const importer = parties.importerBank.contract(LETTERS)
+  const exporter = parties.exporterBank.contract(LETTERS)
+  const carrier = parties.carrier.contract(LETTERS)
   const steps: Step[] = []
   const unexpected: Step[] = []
 
-  /** Endorses at the given organizations, submits, waits for the commit, and reports the outcome. */
-  const act = async (
-    description: string,
-    expected: Expectation,
-    contract: Contract,
-    endorsers: readonly string[],
-    call: readonly string[],
-    transient?: Transient,
-  ): Promise<void> => {
-    await record(await attempt(description, expected, () => propose(contract, endorsers, call, transient).endorse()))
-  }
+  /** Endorses, submits, waits for the commit, and reports the outcome. */
+  const act = async (description: string, proposal: Proposal, expected: Expectation = 'VALID'): Promise<void> =>
+    record(await attempt(description, expected, () => proposal.endorse()))
   const record = async (step: Step): Promise<void> => {
     if (step.block !== undefined) await parties.waitForBlock(step.block)
     steps.push(step)
@@ -69,78 +60,69 @@ export async function runScenario(parties: Parties, file: LettersFile, chaincode
   reporter.heading('Accounts')
   reporter.note('balances and terms are private to the banks; this script uses fixed salts, an application must use random ones')
   for (const [bank, balance] of Object.entries(file.accounts)) {
-    const secret = { balance: String(balance), salt: fixedSalt(bank) }
-    await act(`${short(bank)} opens an account of ${money(balance)}`, 'VALID', importer, BANKS, ['open', bank], secret)
+    const transient = { balance, salt: fixedSalt(bank) }
+    await act(
+      `${short(bank)} opens an account of ${money(balance)}`,
+      importer.newProposal.open({ bank }, { ...BANKS, transient }),
+    )
   }
 
+  const { apply, issue, amend, accept, refuse, pay } = importer.newProposal
   for (const [index, letter] of file.letters.entries()) {
-    const { id, applicant, beneficiary, documents, amount, currency, goods } = letter
+    const { id, applicant, beneficiary, amount, amendTo, currency, goods, vessel, discrepancy = 'discrepant documents' } = letter
+    const documents = [...letter.documents]
+    const present = () => exporter.newProposal.present({ id, documents: [...letter.present] }, BANKS)
+    const ship = (endorsers: typeof BANKS) => carrier.newProposal.ship({ id, vessel }, endorsers)
     reporter.heading(`${id} · ${applicant} → ${beneficiary}`)
     reporter.note(`${goods}, ${currency} ${money(amount)}; documents: ${documents.join(', ')}`)
-    const application = JSON.stringify({ id, applicant, beneficiary, documents })
-    const secret = { terms: JSON.stringify({ amount, currency, goods }), salt: fixedSalt(id) }
-    await act('importer applies for the letter', 'VALID', importer, BANKS, ['apply', application], secret)
-    if (index === 0) {
-      await act('importer’s bank tries to issue it alone', 'ENDORSEMENT_POLICY_FAILURE', importer, [IMPORTER_BANK], ['issue', id])
-      await act('carrier tries to issue it', 'ENDORSE_REFUSED', carrier, BANKS, ['issue', id])
-    }
-    await act('importer’s bank issues it, both banks endorse', 'VALID', importer, BANKS, ['issue', id])
-    if (letter.amendTo !== undefined) {
-      const amendment = { amount: String(letter.amendTo), salt: fixedSalt(`${id} amended`) }
-      await act(`both banks amend it to ${money(letter.amendTo)}`, 'VALID', importer, BANKS, ['amend', id], amendment)
+    const transient = { terms: { amount, currency, goods }, salt: fixedSalt(id) }
+    await act('importer applies for the letter', apply({ id, applicant, beneficiary, documents }, { ...BANKS, transient }))
+    if (amount > funds) {
+      await act('importer’s bank would promise more than it has', issue({ id }, BANKS), 'ENDORSE_REFUSED')
+      continue
     }
     if (index === 0) {
-      await act('carrier tries to read the terms', 'ENDORSE_REFUSED', carrier, [CARRIER], ['terms', id])
+      await act('importer’s bank tries to issue it alone', issue({ id }, by(IMPORTER_BANK)), 'ENDORSEMENT_POLICY_FAILURE')
+      await act('carrier tries to issue it', carrier.newProposal.issue({ id }, BANKS), 'ENDORSE_REFUSED')
+    }
+    await act('importer’s bank issues it, both banks endorse', issue({ id }, BANKS))
+    const due = amendTo !== undefined && amendTo <= funds ? amendTo : amount
+    if (amendTo !== undefined) {
+      const amendment = amend({ id }, { ...BANKS, transient: { amount: amendTo, salt: fixedSalt(`${id} amended`) } })
+      await act(`both banks amend it to ${money(amendTo)}`, amendment, due === amendTo ? 'VALID' : 'ENDORSE_REFUSED')
+    }
+    if (index === 0) {
+      await act('carrier tries to read the terms', carrier.newProposal.terms({ id }, by(CARRIER)), 'ENDORSE_REFUSED')
       await compareViews(exporter, carrier, id, reporter)
-      await act('exporter’s bank presents before shipment', 'ENDORSE_REFUSED', exporter, BANKS, [
-        'present',
-        id,
-        ...letter.present,
-      ])
-      await act('carrier ships with the banks’ endorsements only', 'ENDORSEMENT_POLICY_FAILURE', carrier, BANKS, [
-        'ship',
-        id,
-        letter.vessel,
-      ])
+      await act('exporter’s bank presents before shipment', present(), 'ENDORSE_REFUSED')
+      await act('carrier ships with the banks’ endorsements only', ship(BANKS), 'ENDORSEMENT_POLICY_FAILURE')
     }
-    await act(`carrier takes the goods aboard ${letter.vessel}`, 'VALID', carrier, SHIPPING, ['ship', id, letter.vessel])
-    const presents = act('exporter’s bank presents the documents', 'VALID', exporter, BANKS, ['present', id, ...letter.present])
+    await act(`carrier takes the goods aboard ${vessel}`, ship(by(CARRIER, EXPORTER_BANK)))
+    const presents = act('exporter’s bank presents the documents', present())
     await (index === Math.floor(file.letters.length / 2) ? Promise.all([presents, parties.injectFault()]) : presents)
     if (letter.decision === 'refuse') {
-      await act('importer’s bank refuses the documents', 'VALID', importer, BANKS, [
-        'refuse',
-        id,
-        letter.discrepancy ?? 'discrepant documents',
-      ])
-      await act('importer’s bank is asked to pay all the same', 'ENDORSE_REFUSED', importer, BANKS, ['pay', id])
+      await act('importer’s bank refuses the documents', refuse({ id, discrepancy }, BANKS))
+      await act('importer’s bank is asked to pay all the same', pay({ id }, BANKS), 'ENDORSE_REFUSED')
       continue
     }
-    await act('importer’s bank accepts the documents', 'VALID', importer, BANKS, ['accept', id])
-    const due = letter.amendTo ?? amount
-    if (due > funds) {
-      await act('importer’s bank would pay more than it has', 'ENDORSE_REFUSED', importer, BANKS, ['pay', id])
-      continue
-    }
+    await act('importer’s bank accepts the documents', accept({ id }, BANKS))
     funds -= due
     for (const step of await payTwice(importer, id)) await record(step)
-    await act('importer’s bank is asked to pay again', 'ENDORSE_REFUSED', importer, BANKS, ['pay', id])
+    await act('importer’s bank is asked to pay again', pay({ id }, BANKS), 'ENDORSE_REFUSED')
   }
 
   reporter.heading('Balances')
   const facts: [string, string][] = []
-  for (const bank of Object.keys(file.accounts)) {
-    facts.push([short(bank), money(Number(Buffer.from(await withRetry(() => importer.evaluate('balance', bank))).toString()))])
-  }
+  for (const bank of Object.keys(file.accounts))
+    facts.push([short(bank), money(await withRetry(() => importer.evaluate.balance({ bank })))])
   reporter.facts(facts)
   return { refused: steps.filter(({ outcome }) => outcome !== 'valid').length, unexpected }
 }
 
 /** Shows the terms as a bank's peer has them, and their hash, which is all that the carrier's peer has. */
-async function compareViews(bank: Contract, carrier: Contract, id: string, reporter: Reporter): Promise<void> {
-  const read = async (contract: Contract, name: string, mspId: string): Promise<string> =>
-    Buffer.from(await withRetry(() => contract.evaluate(name, id, { endorsingOrganizations: [mspId] }))).toString()
-  const terms = await read(bank, 'terms', EXPORTER_BANK)
-  const hash = JSON.parse(await read(carrier, 'termsHash', CARRIER)) as string
+async function compareViews(bank: Letters, carrier: Letters, id: string, reporter: Reporter): Promise<void> {
+  const terms = canonicalJson(await withRetry(() => bank.evaluate.terms({ id }, by(EXPORTER_BANK))))
+  const hash = await withRetry(() => carrier.evaluate.termsHash({ id }, by(CARRIER)))
   if (hash !== createHash('sha256').update(terms).digest('hex'))
     throw new Error(`the carrier has another hash for ${id}: ${hash}`)
   reporter.note(`the banks see     ${terms}`)
@@ -148,10 +130,10 @@ async function compareViews(bank: Contract, carrier: Contract, id: string, repor
 }
 
 /** Endorses two payments of one letter before either is ordered. Only one of them commits as valid. */
-async function payTwice(contract: Contract, id: string): Promise<Step[]> {
+async function payTwice(contract: Letters, id: string): Promise<Step[]> {
   const started = performance.now()
   // Retry both together: a peer that was down for one endorsement may be back for the other.
-  const transactions = await withRetry(() => Promise.all([0, 1].map(() => propose(contract, BANKS, ['pay', id]).endorse())))
+  const transactions = await withRetry(() => Promise.all([0, 1].map(() => contract.newProposal.pay({ id }, BANKS).endorse())))
   const statuses = await Promise.all(transactions.map(submitAndWait))
   const milliseconds = performance.now() - started
   const inOrder = statuses
@@ -215,16 +197,6 @@ function stepOf(
       : { reason: `${readable(conflict.key)} was changed by transaction ${conflict.transactionId?.slice(0, 8) ?? 'unknown'}` }),
     asExpected: status.status === expected,
   }
-}
-
-function propose(
-  contract: Contract,
-  endorsers: readonly string[],
-  [name = '', ...args]: readonly string[],
-  transient: Transient = {},
-) {
-  const call: CallArguments = [...args, { endorsingOrganizations: endorsers, transient }]
-  return contract.newProposal(name, ...call)
 }
 
 /**

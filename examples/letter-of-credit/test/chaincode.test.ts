@@ -3,17 +3,24 @@ import { expect, it } from 'vitest'
 import chaincode from '../src/chaincode.ts'
 import { collections } from './collections.ts'
 
-it('rejects an unknown function, and a letter without a valid document list', async () => {
+it('issues and amends letters only as far as the funds cover all of them', async () => {
   await using network = await createNetwork({
     organizations: ['ImporterBank', 'ExporterBank', 'Carrier'],
     chaincodes: { letters: { chaincode, endorsement: "AND('ImporterBankMSP.peer', 'ExporterBankMSP.peer')", collections } },
   })
-  const bank = network.gateway('ImporterBank').contract('letters')
-  const refused = (message: string) => ({ code: 'ENDORSE_REFUSED', message: expect.stringContaining(message) })
-  for (const name of ['pai', 'constructor', 'toString', '__proto__'])
-    await expect(bank.submit(name)).rejects.toMatchObject(refused(`unknown function '${name}'`))
-  for (const documents of [undefined, 'bill of lading', [7]])
-    await expect(bank.submit('apply', JSON.stringify({ id: 'L', amount: 5, documents }))).rejects.toMatchObject(
-      refused("letter L needs 'documents'"),
-    )
+  const { submit } = network.gateway('ImporterBank').contract(chaincode)
+  const salt = 'sixteen characters'
+  const transient = { terms: { amount: 60, currency: 'USD', goods: 'tea' }, salt }
+  const application = { applicant: 'a', beneficiary: 'b', documents: [] }
+  const notCovered = { reason: { name: 'NotCovered' } }
+  await submit.open({ bank: 'ImporterBankMSP' }, { transient: { balance: 100, salt } })
+  for (const id of ['A', 'B']) await submit.apply({ ...application, id }, { transient })
+  await submit.issue({ id: 'A' })
+  await expect(submit.issue({ id: 'B' })).rejects.toMatchObject(notCovered)
+  await expect(submit.amend({ id: 'A' }, { transient: { amount: 101, salt } })).rejects.toMatchObject(notCovered)
+  await submit.amend({ id: 'A' }, { transient: { amount: 40, salt } })
+  await submit.issue({ id: 'B' })
+  await expect(submit.apply({ ...application, id: 'C', documents: [7 as never] }, { transient })).rejects.toMatchObject({
+    reason: { name: 'InvalidArguments', data: { issues: [{ path: ['documents', 0] }] } },
+  })
 })

@@ -47,7 +47,6 @@ async function runInMemory(
       injectFault: async () => {},
     },
     file,
-    'letters',
     { heading() {}, note() {}, step: (step) => steps.push(step), facts: (given) => facts.push(...given.flat()) },
   )
   let chain = ''
@@ -66,7 +65,7 @@ it("the carrier's blocks have the parties of a letter, but no terms, balance or 
 })
 
 describe('a custom letters file', () => {
-  it('rejects a payment with insufficient funds as expected, and continues', async () => {
+  it('refuses to issue a letter that cannot be paid, and continues', async () => {
     const file = await letters(({ accounts }) => {
       accounts.ImporterBankMSP = 31_000_000
     })
@@ -74,7 +73,7 @@ describe('a custom letters file', () => {
     expect(unexpected).toEqual([])
     expect(steps.at(-1)).toMatchObject({
       code: 'ENDORSE_REFUSED',
-      reason: expect.stringContaining('ImporterBankMSP holds 13100000 cents, letter LC-2043 requires 30500000'),
+      reason: expect.stringContaining('ImporterBankMSP has 13100000 cents available, and the letter needs'),
     })
     expect(facts).toEqual(['ImporterBank', '131,000.00', 'ExporterBank', '229,000.00'])
   })

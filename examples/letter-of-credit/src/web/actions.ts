@@ -1,20 +1,17 @@
 import { randomBytes } from 'node:crypto'
-import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from '../letter.ts'
+import type { Proposal } from '@heddle/core'
+import type { Letters } from '../client.ts'
+import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from '../organizations.ts'
 import { type Action, type ActionRequest, CURRENCY, ID_PATTERN, MAX_AMOUNT, MAX_TEXT_LENGTH } from './protocol.ts'
-
-/** A call of the chaincode. */
-export interface Call {
-  /** They go into the block, where every member of the channel can read them. */
-  readonly arguments: readonly string[]
-  /** It goes only to the endorsers. */
-  readonly transient?: Readonly<Record<string, string>>
-  readonly endorsingOrganizations: readonly string[]
-}
 
 interface Definition<A extends Action> {
   /** The JSON Schema of each field. */
   readonly fields: Readonly<Record<string, object>>
-  call(request: ActionRequest<A>): Call
+  propose(
+    call: Letters['newProposal'][A],
+    request: ActionRequest<A>,
+    options: { endorsingOrganizations: readonly string[] },
+  ): Proposal
 }
 
 export const BANKS: readonly string[] = [IMPORTER_BANK, EXPORTER_BANK]
@@ -26,31 +23,31 @@ const text = { type: 'string', maxLength: MAX_TEXT_LENGTH, pattern: '^[^\\p{Cc}\
 const amount = { type: 'integer', minimum: 1, maximum: MAX_AMOUNT }
 const documents = { type: 'array', items: text, maxItems: 20, uniqueItems: true }
 
-const byBanks = (...args: string[]): Call => ({ arguments: args, endorsingOrganizations: BANKS })
-
-/** Turns each form into a call of the chaincode function of the same name. The chaincode decides whether the caller may make it. */
+/**
+ * Turns each form into a call of the contract's function of the same name. The contract decides whether the caller may make it. Arguments
+ * go into the block, where every member can read them; transient data goes only to the endorsers.
+ */
 export const ACTIONS: { readonly [A in Action]: Definition<A> } = {
   apply: {
     fields: { applicant: text, beneficiary: text, goods: text, amount, documents },
-    call: ({ id, applicant, beneficiary, documents, amount, goods }) => ({
-      ...byBanks(JSON.stringify({ id, applicant, beneficiary, documents })),
-      transient: { terms: JSON.stringify({ amount, currency: CURRENCY, goods }), salt: randomSalt() },
-    }),
+    propose(apply, { id, applicant, beneficiary, documents, amount, goods }, options) {
+      const transient = { terms: { amount, currency: CURRENCY, goods }, salt: randomSalt() }
+      return apply({ id, applicant, beneficiary, documents }, { ...options, transient })
+    },
   },
-  issue: { fields: {}, call: ({ id }) => byBanks(id) },
+  issue: { fields: {}, propose: (issue, { id }, options) => issue({ id }, options) },
   amend: {
     fields: { amount },
-    call: ({ id, amount }) => ({ ...byBanks(id), transient: { amount: String(amount), salt: randomSalt() } }),
+    propose: (amend, { id, amount }, options) => amend({ id }, { ...options, transient: { amount, salt: randomSalt() } }),
   },
-  ship: {
-    fields: { vessel: text },
-    // The bill of lading has its own endorsement policy.
-    call: ({ id, vessel }) => ({ arguments: [id, vessel], endorsingOrganizations: [CARRIER, EXPORTER_BANK] }),
+  ship: { fields: { vessel: text }, propose: (ship, { id, vessel }, options) => ship({ id, vessel }, options) },
+  present: { fields: { documents }, propose: (present, { id, documents }, options) => present({ id, documents }, options) },
+  accept: { fields: {}, propose: (accept, { id }, options) => accept({ id }, options) },
+  refuse: {
+    fields: { discrepancy: text },
+    propose: (refuse, { id, discrepancy }, options) => refuse({ id, discrepancy }, options),
   },
-  present: { fields: { documents }, call: ({ id, documents }) => byBanks(id, ...documents) },
-  accept: { fields: {}, call: ({ id }) => byBanks(id) },
-  refuse: { fields: { discrepancy: text }, call: ({ id, discrepancy }) => byBanks(id, discrepancy) },
-  pay: { fields: {}, call: ({ id }) => byBanks(id) },
+  pay: { fields: {}, propose: (pay, { id }, options) => pay({ id }, options) },
 }
 
 /** Returns the JSON Schema of an action's request. */
@@ -63,6 +60,11 @@ export function schemaOf(action: Action): object {
   }
 }
 
-export function callOf<A extends Action>(action: A, request: ActionRequest<A>): Call {
-  return ACTIONS[action].call(request)
+/** @param mspId the caller's organization */
+export function proposalOf<A extends Action>(contract: Letters, mspId: string, action: A, request: ActionRequest<A>): Proposal {
+  // The bill of lading has its own endorsement policy.
+  const required = action === 'ship' ? [CARRIER, EXPORTER_BANK] : BANKS
+  return ACTIONS[action].propose(contract.newProposal[action], request, {
+    endorsingOrganizations: request.alone ? [mspId] : required,
+  })
 }

@@ -1,5 +1,6 @@
 // What the backend and the pages share.
-import { CARRIER, type DatedChange, EXPORTER_BANK, IMPORTER_BANK, type LetterWithBill, type Terms } from '../letter.ts'
+import type { DatedChange, LetterWithBill, Terms } from '../letter.ts'
+import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from '../organizations.ts'
 
 /** The roles, by their name in URLs. Each acts with the identity of its own organization. */
 export const ROLES = {

@@ -1,8 +1,9 @@
 import { Readable } from 'node:stream'
-import type { Contract, Gateway } from '@heddle/core'
+import type { Gateway } from '@heddle/core'
 import type { FastifyInstance } from 'fastify'
-import type { DatedChange, LetterPage, LetterWithBill, Terms } from '../letter.ts'
-import { ACTIONS, BANKS, callOf, schemaOf } from './actions.ts'
+import type { Letters } from '../client.ts'
+import type { LetterWithBill } from '../letter.ts'
+import { ACTIONS, BANKS, proposalOf, schemaOf } from './actions.ts'
 import {
   type Action,
   type ActionRequest,
@@ -17,42 +18,39 @@ import { type Ledger, transact } from './transact.ts'
 export interface Party {
   readonly gateway: Gateway
   readonly channel: string
-  readonly contract: Contract
+  readonly contract: Letters
 }
 
 /** Adds the API of one role. A real application would authenticate its users here, and hold only its own organization's keys. */
 export function addRoleRoutes(app: FastifyInstance, { gateway, channel, contract }: Party, ledger: Ledger): void {
   const { mspId } = gateway.identity
+  // Queries go to the role's own peer, so the carrier's pages show only what the carrier's peer has.
   const own = { endorsingOrganizations: [mspId] }
   const isBank = BANKS.includes(mspId)
 
-  /** Asks the role's own peer, so the carrier's pages show only what the carrier's peer has. */
-  const query = async <T>(name: string, argument: string): Promise<T> =>
-    JSON.parse(Buffer.from(await contract.evaluate(name, argument, own)).toString())
-
   const withTerms = async (letter: LetterWithBill): Promise<LetterView> => {
-    const termsHash = await query<string>('termsHash', letter.id)
+    const termsHash = await contract.evaluate.termsHash({ id: letter.id }, own)
     if (!isBank) return { ...letter, termsHash }
-    const { amount, currency, goods } = await query<Terms>('terms', letter.id)
+    const { amount, currency, goods } = await contract.evaluate.terms({ id: letter.id }, own)
     return { ...letter, termsHash, terms: { amount, currency, goods } }
   }
 
   app.get<{ Querystring: { bookmark: string } }>('/letters', parameter('bookmark'), async (request): Promise<LetterList> => {
-    const { letters, bookmark } = await query<LetterPage>('list', request.query.bookmark)
-    const balance = isBank ? { balance: await query<number>('balance', mspId) } : {}
+    const { letters, bookmark } = await contract.evaluate.list({ bookmark: request.query.bookmark }, own)
+    const balance = isBank ? { balance: await contract.evaluate.balance({ bank: mspId }, own) } : {}
     return { letters: await Promise.all(letters.map(withTerms)), bookmark, ...balance }
   })
 
   app.get<{ Querystring: { id: string } }>('/letter', parameter('id'), async (request): Promise<LetterDetails> => {
-    const letter = await withTerms(await query('show', request.query.id))
-    const history = await query<DatedChange[]>('history', letter.id)
+    const letter = await withTerms(await contract.evaluate.show({ id: request.query.id }, own))
+    const history = await contract.evaluate.history({ id: letter.id }, own)
     return { ...letter, history: history.map((change) => ({ ...change, link: ledger.linkTo(change.transactionId) })) }
   })
 
   for (const action of Object.keys(ACTIONS) as Action[])
     app.post<{ Body: ActionRequest }>(`/actions/${action}`, { schema: { body: schemaOf(action) } }, ({ body }, reply) => {
-      const proposal = contract.newProposal(action, { ...callOf(action, body), ...(body.alone ? own : {}) })
-      const lines = Readable.from(transact(proposal, ledger)).map((result) => `${JSON.stringify(result)}\n`)
+      const proposal = proposalOf(contract, mspId, action, body)
+      const lines = Readable.from(transact(contract, proposal, ledger)).map((result) => `${JSON.stringify(result)}\n`)
       return reply.type('application/x-ndjson').send(lines)
     })
 

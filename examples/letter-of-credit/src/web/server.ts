@@ -1,9 +1,10 @@
 import { fileURLToPath } from 'node:url'
 import files from '@fastify/static'
-import { HeddleError, type Network } from '@heddle/core'
+import type { Network } from '@heddle/core'
 import { serveExplorer } from '@heddle/explorer'
 import { startServer } from '@heddle/rest'
 import type { FastifyInstance } from 'fastify'
+import { LETTERS } from '../client.ts'
 import { BANKS, randomSalt } from './actions.ts'
 import { ROLES } from './protocol.ts'
 import { addRoleRoutes, type Party } from './routes.ts'
@@ -11,7 +12,6 @@ import type { Ledger } from './transact.ts'
 
 export interface WebOptions {
   readonly channel: string
-  readonly chaincode: string
   /** The opening balances by MSP ID, in cents. They apply only to accounts that do not exist yet. */
   readonly accounts: Readonly<Record<string, number>>
   /** 0 picks any free port. Default: the first free one from 7200 on. */
@@ -34,11 +34,11 @@ const PAGES = fileURLToPath(new URL('../../dist/ui/', import.meta.url))
  * @throws RestError REST_LISTEN_FAILED
  */
 export async function serveWeb(network: Network, options: WebOptions): Promise<WebApplication> {
-  const { channel, chaincode, accounts, port, waitForBlock } = options
+  const { channel, accounts, port, waitForBlock } = options
   const partyOf = (mspId: string): Party => {
     const { name } = network.config.organizations.find((each) => each.mspId === mspId)!
     const gateway = network.gateway(name, { channel })
-    return { gateway, channel, contract: gateway.contract(chaincode) }
+    return { gateway, channel, contract: gateway.contract(LETTERS) }
   }
   await openAccounts(partyOf(ROLES['importer-bank'].mspId), accounts)
   await waitForBlock(network.channel(channel).height - 1)
@@ -75,11 +75,9 @@ export async function serveWeb(network: Network, options: WebOptions): Promise<W
 async function openAccounts({ contract }: Party, accounts: WebOptions['accounts']): Promise<void> {
   for (const [bank, balance] of Object.entries(accounts)) {
     try {
-      await contract.evaluate('balance', bank)
+      await contract.submit.open({ bank }, { transient: { balance, salt: randomSalt() }, endorsingOrganizations: BANKS })
     } catch (error) {
-      if (!(error instanceof HeddleError && error.code === 'EVALUATE_REFUSED')) throw error
-      const transient = { balance: String(balance), salt: randomSalt() }
-      await contract.submit('open', bank, { transient, endorsingOrganizations: BANKS })
+      if (!contract.isError(error, 'AlreadyExists')) throw error
     }
   }
 }

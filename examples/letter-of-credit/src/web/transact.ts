@@ -1,4 +1,5 @@
-import { type CommitStatus, EndorseError, HeddleError, type Proposal } from '@heddle/core'
+import { type CommitStatus, HeddleError, type Proposal } from '@heddle/core'
+import type { Letters } from '../client.ts'
 import { type PhaseResult, ROLES } from './protocol.ts'
 
 export interface Ledger {
@@ -9,7 +10,7 @@ export interface Ledger {
 }
 
 /** Takes a proposal through endorsement, ordering and commit, and yields the result of each. `contract.submit` does all three in one call. */
-export async function* transact(proposal: Proposal, ledger: Ledger): AsyncGenerator<PhaseResult> {
+export async function* transact(contract: Letters, proposal: Proposal, ledger: Ledger): AsyncGenerator<PhaseResult> {
   let phase: PhaseResult['phase'] = 'endorse'
   let started = performance.now()
   const ended = (summary: string): PhaseResult => {
@@ -35,7 +36,7 @@ export async function* transact(proposal: Proposal, ledger: Ledger): AsyncGenera
     }
   } catch (error) {
     if (!(error instanceof HeddleError)) throw error
-    yield { ...ended('Not completed'), failure: { code: error.code, explanation: explainError(error) } }
+    yield { ...ended('Not completed'), failure: { code: error.code, explanation: explainError(contract, error) } }
   }
 }
 
@@ -54,11 +55,10 @@ function explainStatus({ status }: CommitStatus): string {
 }
 
 /** An error's `duty` says whether the transaction may still take effect. */
-function explainError(error: HeddleError): string {
-  if (error instanceof EndorseError && error.code === 'ENDORSE_REFUSED') {
-    const reason = (error.data.details?.[0] ?? error).message.replace(/^chaincode response \d+, /, '')
-    return `The contract refused: ${reason}. Nothing was sent to the ordering service.`
-  }
+function explainError(contract: Letters, error: HeddleError): string {
+  const refused = (reason: string) => `The contract refused: ${reason}. Nothing was sent to the ordering service.`
+  if (contract.isError(error, 'AlreadyExists')) return refused(`letter ${error.reason.data.key[0]} already exists`)
+  if (contract.isError(error) && typeof error.reason.data === 'string') return refused(error.reason.data)
   if (error.duty === 'ask-status') return `The outcome is unknown; check the letter before you try again. ${error.message}`
   return `Nothing was changed. ${error.message}`
 }
