@@ -19,6 +19,8 @@ const RUN_NODES = 'docs/guides/run-nodes.md'
 const SNAPSHOTS = 'docs/guides/use-snapshots.md'
 const SERVICE = 'docs/guides/plugins/service.md'
 const TEST_CHAINCODE = 'docs/guides/test-chaincode.md'
+const CONTRACT = 'docs/guides/write-a-contract.md'
+const DEBUG = 'docs/guides/debug-a-transaction.md'
 const FOUNDING = 'docs/reference/founding.md'
 const CORE = 'packages/core/README.md'
 const TESTKIT = 'packages/testkit/README.md'
@@ -37,6 +39,8 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [RUN_NODES]: ['network.yaml', 'regions.yaml', 'behind-a-proxy.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
   [TEST_CHAINCODE]: ['rent.test.ts'],
+  [CONTRACT]: ['custody.ts', 'client.ts', 'start.ts'],
+  [DEBUG]: ['replay.ts'],
   [FOUNDING]: ['found.ts'],
   [CORE]: ['compose.ts'],
   [TESTKIT]: ['conformance.test.ts'],
@@ -100,6 +104,8 @@ describe('snippets', () => {
     [QUERY, 'indexed.ts'],
     [PRIVATE_DATA, 'prices.ts'],
     [RECOVER, 'verify.ts'],
+    [CONTRACT, 'client.ts'],
+    [DEBUG, 'replay.ts'],
     [FOUNDING, 'found.ts'],
     [SNAPSHOTS, 'join-by-snapshot.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {

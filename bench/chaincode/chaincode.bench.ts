@@ -23,6 +23,7 @@ async function transferCpuMs(chaincodeRuntime: string, file: string): Promise<nu
   await using network = await createNetwork({
     organizations: ['Org1', 'Org2'],
     chaincodeRuntime,
+    debug: false,
     chaincodes: { assets: { module, endorsement: "AND('Org1MSP.peer', 'Org2MSP.peer')" } },
   })
   const contract = network.gateway('Org1').contract('assets')

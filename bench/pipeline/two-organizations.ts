@@ -47,6 +47,7 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}, is
       ordering: { use: solo },
       stateDb: 'level',
       storage: { folder },
+      debug: false,
       log: { level: 'error' },
       chaincodes: {
         kv: {

@@ -44,7 +44,7 @@ await runBenchmark('rest', async (log) => [
 
 /** It runs first, because most of the cost is the code that is loaded. */
 async function explorerMemory(): Promise<readonly BenchmarkRow[]> {
-  await using network = await createNetwork({ organizations: ['Org1'], base, chaincodes: { kv } })
+  await using network = await createNetwork({ organizations: ['Org1'], base, debug: false, chaincodes: { kv } })
   const retained = () => {
     globalThis.gc!()
     const { heapUsed, external } = process.memoryUsage()
@@ -59,6 +59,7 @@ async function explorerMemory(): Promise<readonly BenchmarkRow[]> {
 async function rates(log: (line: string) => void): Promise<readonly BenchmarkRow[]> {
   const peerServices = { rest: { use: '@heddle/rest', options: { port: 0, anonymous: 'client' }, peers: ['peer0.org1'] } }
   await using network = await createNetwork({
+    debug: false,
     organizations: ['Org1', 'Org2'],
     base,
     chaincodes: { kv },
