@@ -32,7 +32,7 @@ export class PastState implements StateSnapshot {
   readonly height: Height
   /** What the ledger could not provide. */
   readonly gaps = new Set<string>()
-  /** The ranges that may lack deleted keys. The hashes in the read set can still prove them complete. */
+  /** Why ranges may be wrong. The hashes in the read set can still prove them right. */
   readonly doubts = new Set<string>()
   private readonly ledger: InspectedLedger
   private readonly past: LedgerPast
