@@ -4,6 +4,8 @@ import { type Plan, peer1, TestLedger, transaction } from '../../test/support/va
 import type { Block } from '../model/block.ts'
 import { ChaincodeInvocationSpec } from '../model/messages/chaincode.ts'
 import { BlockMetadataIndex } from '../model/messages/common.ts'
+import { CommitChaincodeDefinitionArgs } from '../model/messages/lifecycle.ts'
+import { LifecycleStateData } from '../model/messages/lifecycle-db.ts'
 import { ChaincodeProposalPayload } from '../model/messages/proposal.ts'
 import { utf8Bytes } from '../model/utf8.ts'
 import { actionOf, invocationOf } from './block-view.ts'
@@ -84,6 +86,41 @@ describe('the view of a transaction', () => {
     const apart = await ledgerOf(envelopes(), (key) => 1 + (Number(key.slice(1)) % 2))
     expect((await apart.last()).writes.at(-1)).toMatchObject({ before: undefined, after: { text: 'new' } })
     expect(apart.block.mock.calls.length).toBeLessThan(40)
+  })
+})
+
+describe('a lifecycle call', () => {
+  const commit = async (argument: Uint8Array, writes: Record<string, string> = {}, chaincode = '_lifecycle') => {
+    const proposal = proposalOf([utf8Bytes('CommitChaincodeDefinition'), argument])
+    return (await ledgerOf([call({ [chaincode]: { writes } }, { chaincode, proposal })])).last()
+  }
+  const encode = (fields: object) => CommitChaincodeDefinitionArgs.encode({ name: 'cc', ...fields })
+
+  it.each([
+    ['is malformed', Uint8Array.of(0xff), '_lifecycle'],
+    ['has a malformed policy', encode({ validationParameter: Uint8Array.of(0xff) }), '_lifecycle'],
+    ['is very large', encode({ version: 'x'.repeat(40_000) }), '_lifecycle'],
+    ['goes to another chaincode', encode({}), 'cc'],
+  ])('is shown as bytes if it %s', async (_, argument, chaincode) => {
+    const view = await commit(argument, { 'namespaces/fields/cc/Collections': 'junk' }, chaincode)
+    expect(view).toMatchObject({ decodeError: undefined, arguments: [{ size: argument.length }] })
+    expect(view.arguments[0]).not.toHaveProperty('decoded')
+    expect(view.writes[0]!.after).toEqual({ size: 4, text: 'junk' })
+  })
+
+  it('is decoded within bounds, whatever its policies and numbers are', async () => {
+    const staticCollectionConfig = { memberOrgsPolicy: { signaturePolicy: { rule: { signedBy: 9 } } } }
+    const collections = { config: new Array(150).fill({ staticCollectionConfig }) }
+    // The length is chosen so that the encoding is valid UTF-8.
+    const value = Buffer.from(LifecycleStateData.encode({ string: 'x'.repeat(20_546) })).toString()
+    const writes = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`a/fields/${i}/PackageID`, value]))
+    const view = await commit(encode({ sequence: 2n ** 60n, collections }), writes)
+    expect(view.arguments[0]!.decoded).toMatchObject({
+      sequence: `${2n ** 60n}`,
+      collections: new Array(100).fill({ policy: expect.stringContaining('without a text form') }),
+      omittedCollections: 50,
+    })
+    expect([0, 99].map((i) => typeof view.writes[i]!.after!.decoded)).toEqual(['string', 'undefined'])
   })
 })
 

@@ -119,6 +119,36 @@ describe('a recorded ledger', async () => {
     expect(view!.signers.length).toBeGreaterThanOrEqual(3)
   })
 
+  it.each([1, 7, 100])('lists every transaction once, newest first, in pages of %i', async (limit) => {
+    const expected = (await inspector.blocks(Number.POSITIVE_INFINITY, 100)).flatMap(({ number, transactions }) =>
+      Array.from({ length: transactions }, (_, i) => ({ blockNumber: number, txNumber: transactions - 1 - i })),
+    )
+    const pages = [await inspector.transactions(undefined, limit)]
+    while (pages.at(-1)!.next) pages.push(await inspector.transactions(pages.at(-1)!.next, limit))
+    expect(pages.flatMap(({ transactions }) => transactions)).toMatchObject(expected)
+    expect(pages).toHaveLength(Math.ceil(expected.length / limit))
+  })
+
+  it('decodes the approval and the commit of a definition, and what the commit writes', async () => {
+    const called = (name: string) => all.findLast(({ view }) => view.function === name && view.status === 'VALID')!.view
+    const commit = called('CommitChaincodeDefinition')
+    const { name } = commit.arguments[0]!.decoded as { name: string }
+    const { sequence, version, endorsement, collections } = JSON.parse(JSON.stringify(await inspector.chaincode(name)))
+    expect(commit.arguments[0]!.decoded).toMatchObject({ sequence, version, collections })
+    expect(called('ApproveChaincodeDefinitionForMyOrg').arguments[0]!.decoded).toMatchObject({
+      name,
+      packageId: expect.stringMatching(/:[0-9a-f]{64}$/),
+    })
+    const writes = all.flatMap(({ view }) => view.writes).filter(({ key }) => key.split('/')[2] === name)
+    expect(Object.fromEntries(writes.map(({ key, after }) => [key.split('/').at(-1), after?.decoded]))).toMatchObject({
+      [name]: { datatype: 'ChaincodeDefinition' },
+      Sequence: sequence,
+      EndorsementInfo: { version },
+      ValidationInfo: { endorsement },
+      Collections: { collections },
+    })
+  })
+
   it('counts the conflicts of each key', async () => {
     const { conflicts, keys } = await inspector.conflicts()
     const explained = all.filter(({ view }) => view.failure?.conflict !== undefined)

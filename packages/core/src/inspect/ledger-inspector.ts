@@ -5,10 +5,11 @@ import { metadataKey, NAMESPACES } from '../flow/lifecycle/state-layout.ts'
 import type { Block } from '../model/block.ts'
 import { LIFECYCLE_NAMESPACE } from '../model/namespace.ts'
 import type { Height } from '../ports/state-db.ts'
-import { blockSummary, blockView, codeOf, isConflict, sizeOf } from './block-view.ts'
+import { blockSummary, blockView, codeOf, isConflict, sizeOf, transactionSummary } from './block-view.ts'
 import { explainFailure } from './failure.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
 import { LedgerPast } from './ledger-past.ts'
+import { definitionView } from './lifecycle-view.ts'
 import {
   MAX_CACHED_SUMMARIES,
   MAX_REPORT_BLOCKS,
@@ -17,7 +18,16 @@ import {
   MAX_REPORT_TRANSACTIONS,
 } from './limits.ts'
 import { type CollectionFilter, TransactionDecoder } from './transaction-view.ts'
-import type { BlockSummary, BlockView, ChaincodeView, ConflictReport, TransactionView } from './views.ts'
+import type {
+  BlockSummary,
+  BlockView,
+  ChaincodeView,
+  ConflictReport,
+  DefinitionView,
+  TransactionPage,
+  TransactionSummary,
+  TransactionView,
+} from './views.ts'
 import { WorkBudget } from './work-budget.ts'
 
 /** The most chaincodes that are listed for a channel. */
@@ -74,6 +84,34 @@ export class LedgerInspector {
     const block = at && (await this.ledger.block(at.blockNumber))
     if (at === undefined || block === undefined || at.txNumber >= block.data.length) return undefined
     return new TransactionDecoder(this.ledger, this.past, block, at.txNumber).decode(mayRead)
+  }
+
+  /**
+   * Returns up to `limit` transactions, newest first. A page is shorter if its blocks are very large.
+   *
+   * @param before the position before which the page starts; undefined for the end of the ledger
+   */
+  async transactions(before: Height | undefined, limit: number): Promise<TransactionPage> {
+    const { height, first = 0 } = this.ledger
+    let { blockNumber, txNumber } =
+      before !== undefined && before.blockNumber < height ? before : { blockNumber: height, txNumber: 0 }
+    const transactions: TransactionSummary[] = []
+    const budget = new WorkBudget()
+    for (let blocks = 0; blocks < limit && transactions.length < limit && !budget.isExhausted; blocks++) {
+      if (txNumber === 0) [blockNumber, txNumber] = [blockNumber - 1, Number.POSITIVE_INFINITY]
+      const block = blockNumber < first ? undefined : await this.ledger.block(blockNumber)
+      if (block === undefined) return { transactions, next: undefined }
+      txNumber = Math.min(txNumber, block.data.length)
+      while (txNumber > 0 && transactions.length < limit) transactions.push(transactionSummary(block, --txNumber))
+      await budget.spend(sizeOf(block))
+    }
+    return { transactions, next: blockNumber > first || txNumber > 0 ? { blockNumber, txNumber } : undefined }
+  }
+
+  /** Returns the definition of a chaincode with its policies and collections, or undefined if it has none. */
+  async chaincode(name: string): Promise<DefinitionView | undefined> {
+    const definition = await readDefinition(this.ledger.state, name)
+    return definition && definitionView(definition, this.ledger.config.policies)
   }
 
   /** Returns the chaincodes that are defined on the channel, by name. */

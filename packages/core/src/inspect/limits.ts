@@ -29,6 +29,8 @@ export const MAX_REPORT_CONFLICT_STEPS = MAX_REQUEST_STEPS / 8
 export const STEPS_PER_SLICE = 500_000
 /** The work of listing or visiting a change, apart from its key. */
 export const CHANGE_STEPS = 64
+/** The work for each byte of a lifecycle message. The text of a policy repeats a principal for each rule of a few bytes. */
+export const LIFECYCLE_BYTE_STEPS = 256
 
 /** The report of conflicting keys covers the latest blocks, up to whichever of these limits is reached first. */
 export const MAX_REPORT_BLOCKS = 500

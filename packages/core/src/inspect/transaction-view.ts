@@ -11,7 +11,8 @@ import { isVerdict } from '../model/errors.ts'
 import { HeaderType } from '../model/messages/common.ts'
 import { ConfigEnvelope } from '../model/messages/configtx.ts'
 import { type KVMetadataEntry, KVMetadataWrite } from '../model/messages/kv-rwset.ts'
-import { DecodeError } from '../model/protobuf/errors.ts'
+import { LIFECYCLE_NAMESPACE } from '../model/namespace.ts'
+import { DecodeError, decoded } from '../model/protobuf/errors.ts'
 import type { NsRwSet } from '../model/rwset-view.ts'
 import type { Height } from '../ports/state-db.ts'
 import { actionOf, invocationOf, transactionSummary } from './block-view.ts'
@@ -20,8 +21,9 @@ import { explainFailure } from './failure.ts'
 import { clipped, heightOf, hex, identityView, valueView } from './field-views.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
 import type { LedgerPast } from './ledger-past.ts'
-import { DETAIL_VALUE_BYTES, MAX_LIST_ITEMS } from './limits.ts'
-import type { Plain } from './plain.ts'
+import { lifecycleArgument, lifecycleValue } from './lifecycle-view.ts'
+import { DETAIL_VALUE_BYTES, LIFECYCLE_BYTE_STEPS, MAX_LIST_ITEMS } from './limits.ts'
+import { type Plain, toPlain } from './plain.ts'
 import type { ConfigChange, KeyView, TransactionView, ValueView, WriteView } from './views.ts'
 import { WorkBudget } from './work-budget.ts'
 
@@ -37,7 +39,7 @@ export class TransactionDecoder {
   private readonly block: Block
   private readonly at: Height
   private readonly view: Mutable<TransactionView>
-  /** For previous and private values. The explanation has its own. */
+  /** For previous, private and decoded values. The explanation has its own. */
   private readonly budget = new WorkBudget()
 
   constructor(ledger: InspectedLedger, past: LedgerPast, block: Block, txNumber: number) {
@@ -92,7 +94,8 @@ export class TransactionDecoder {
     const { view } = this
     view.endorsers = this.bounded(action.endorsements).map(({ endorser }) => identityView(endorser))
     const { args, omitted } = invocationOf(action, 1 + MAX_LIST_ITEMS)
-    view.arguments = args.slice(1).map((bytes) => valueView(bytes))
+    const first = args[1] && (await this.value(view.chaincode, args[1], (bytes) => lifecycleArgument(view.function, bytes)))
+    if (first !== undefined) view.arguments = [first, ...args.slice(2).map((bytes) => valueView(bytes))]
     view.omitted += omitted
     const { response } = action.chaincodeAction
     view.result = response && valueView(response.payload)
@@ -119,6 +122,7 @@ export class TransactionDecoder {
     { namespace, kv, collections }: NsRwSet,
     mayRead: CollectionFilter | undefined,
   ): Promise<void> {
+    const stored = (key: string, value: Uint8Array) => this.value(namespace, value, (bytes) => lifecycleValue(key, bytes))
     const written = this.bounded(kv.writes, writes)
     const before = await this.past.valuesBefore(
       namespace,
@@ -128,9 +132,11 @@ export class TransactionDecoder {
     )
     for (const [i, { key, isDelete, value }] of written.entries()) {
       const previous = before[i]
-      const write = { ...publicKey(namespace, key), before: previous && valueView(previous.value) }
+      const write = { ...publicKey(namespace, key), before: previous && (await stored(key, previous.value)) }
       writes.push(
-        isDelete || value.length === 0 ? { ...write, kind: 'delete' } : { ...write, kind: 'put', after: valueView(value) },
+        isDelete || value.length === 0
+          ? { ...write, kind: 'delete' }
+          : { ...write, kind: 'put', after: await stored(key, value) },
       )
     }
     for (const { key, entries } of this.bounded(kv.metadataWrites, writes))
@@ -143,11 +149,25 @@ export class TransactionDecoder {
         const key =
           known === undefined ? hashedKey(namespace, collection, keyHash) : { ...publicKey(namespace, known.key), collection }
         if (isDelete) writes.push({ ...key, kind: isPurge ? 'purge' : 'delete' })
-        else writes.push({ ...key, kind: 'put', valueHash: hex(valueHash), after: known?.value && valueView(known.value) })
+        else
+          writes.push({
+            ...key,
+            kind: 'put',
+            valueHash: hex(valueHash),
+            after: known?.value && (await stored(known.key, known.value)),
+          })
       }
       for (const { keyHash, entries } of this.bounded(hashed.metadataWrites, writes))
         writes.push({ ...hashedKey(namespace, collection, keyHash), kind: 'policy', after: policyView(entries) })
     }
+  }
+
+  /** Returns the view of a value, with its content if it belongs to `_lifecycle` and can be decoded. */
+  private async value(chaincode: string, bytes: Uint8Array, decode: (bytes: Uint8Array) => unknown): Promise<ValueView> {
+    const view = valueView(bytes)
+    if (chaincode !== LIFECYCLE_NAMESPACE || view.truncated) return view
+    const content = (await this.budget.spend(bytes.length * LIFECYCLE_BYTE_STEPS)) ? decoded(() => decode(bytes)) : undefined
+    return content === undefined ? view : { ...view, decoded: toPlain(content) }
   }
 
   /** Returns the transaction's writes to a collection by key hash, if the peer has them and the caller may see them. */

@@ -11,6 +11,8 @@ export interface ValueView {
   readonly base64?: string
   /** Present if only the start of the value is given. */
   readonly truncated?: true
+  /** In a transaction, the content of an argument or value of `_lifecycle`. Absent if the bytes are malformed or too large. */
+  readonly decoded?: Plain
 }
 
 /** The identity of a client or node. */
@@ -57,6 +59,13 @@ export interface TransactionSummary extends Height {
   readonly creator: IdentityView
   readonly chaincode: string
   readonly function: string
+}
+
+/** Transactions, newest first. */
+export interface TransactionPage {
+  readonly transactions: readonly TransactionSummary[]
+  /** The position before which the next page starts. Undefined after the last page. */
+  readonly next: Height | undefined
 }
 
 /** A key of the public state or of a collection. */
@@ -179,4 +188,32 @@ export interface ChaincodeView {
   readonly sequence: number
   /** The names of its collections, without the implicit ones. */
   readonly collections: readonly string[]
+}
+
+/** A committed chaincode definition with its policies. */
+export interface DefinitionView extends Omit<ChaincodeView, 'collections'> {
+  readonly initRequired: boolean
+  /** A signature policy such as `AND('Org1MSP.peer', 'Org2MSP.peer')`, or the path of a channel policy. */
+  readonly endorsement: string
+  /** If `endorsement` is a path, what that policy requires in the current config. */
+  readonly channelPolicy: string | undefined
+  /** The first 100, without the implicit ones. */
+  readonly collections: readonly CollectionView[]
+  /** The number of further collections, if any. */
+  readonly omittedCollections: number | undefined
+}
+
+/** The settings of a private data collection. */
+export interface CollectionView {
+  readonly name: string
+  /** The policy that names its members. */
+  readonly policy: string
+  /** Undefined if the chaincode's policy applies. */
+  readonly endorsement: string | undefined
+  readonly requiredPeerCount: number
+  readonly maxPeerCount: number
+  /** The number of blocks after which a value expires, or 0 for never. */
+  readonly blockToLive: number
+  readonly memberOnlyRead: boolean
+  readonly memberOnlyWrite: boolean
 }

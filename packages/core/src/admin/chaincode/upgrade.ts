@@ -1,11 +1,10 @@
 // What an upgrade does to the definition on the ledger: it changes the settings that it names, and keeps the others.
 
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { PolicyError } from '../../channel/errors.ts'
 import { parseApplicationPolicy } from '../../channel/policy/application-policy.ts'
 import { implies } from '../../channel/policy/implication.ts'
 import type { PolicyShape } from '../../channel/policy/policy.ts'
-import { signaturePolicyToString } from '../../channel/policy/policy-text.ts'
+import { policyText } from '../../channel/policy/policy-text.ts'
 import { type CollectionDefinition, collectionConfigs } from '../../config/collections.ts'
 import { DEFAULTS } from '../../config/defaults.ts'
 import { ApplicationPolicy } from '../../model/messages/application-policy.ts'
@@ -120,14 +119,4 @@ function shapeOf(policy: Policy, channel: Pick<ChannelConfig, 'policies'> | unde
   if (policy?.signaturePolicy !== undefined) return { kind: 'signature', envelope: policy.signaturePolicy }
   const path = policy?.channelConfigPolicyReference
   return path === undefined ? undefined : channel?.policies.policy(path)?.shape
-}
-
-function policyText(policy: Policy): string {
-  if (policy?.signaturePolicy === undefined) return policy?.channelConfigPolicyReference ?? 'none'
-  try {
-    return signaturePolicyToString(policy.signaturePolicy)
-  } catch (error) {
-    if (!(error instanceof PolicyError)) throw error
-    return `a policy without a text form (${Buffer.from(ApplicationPolicy.encode(policy)).toString('base64')})`
-  }
 }

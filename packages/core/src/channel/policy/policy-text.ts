@@ -1,3 +1,4 @@
+import { ApplicationPolicy } from '../../model/messages/application-policy.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { type MSPPrincipal, MSPPrincipalClassification, MSPRole, OrganizationUnit } from '../../model/messages/msp-principal.ts'
 import type { SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
@@ -199,6 +200,17 @@ export function describeSignaturePolicy({ rule, identities }: SignaturePolicyEnv
   } catch (error) {
     if (error instanceof PolicyError) return undefined
     throw error
+  }
+}
+
+/** Returns the policy of a chaincode or collection for display: a signature policy, or the path of a channel policy. */
+export function policyText(policy: Partial<ApplicationPolicy> | undefined): string {
+  if (policy?.signaturePolicy === undefined) return policy?.channelConfigPolicyReference ?? 'none'
+  try {
+    return signaturePolicyToString(policy.signaturePolicy)
+  } catch (error) {
+    if (!(error instanceof PolicyError)) throw error
+    return `a policy without a text form (${Buffer.from(ApplicationPolicy.encode(policy)).toString('base64')})`
   }
 }
 

@@ -16,31 +16,41 @@ export interface StatePage {
   readonly entries: readonly KeyedValue[]
   /** Continues after this page, which may yield an empty one. Undefined after the last page. */
   readonly bookmark: string | undefined
-  /** For a rich query, how it was run, if the store reports that. */
+  /** How a search by `parts` was run, or a rich query if the store reports that. */
   readonly statistics?: QueryStatistics | undefined
 }
 
 const DEFAULT_PAGE_ENTRIES = 100
 const MAX_PAGE_ENTRIES = 1_000
 const MAX_PAGE_BYTES = 4 << 20
+const MAX_SCANNED_ENTRIES = 10_000
 
 /**
  * Returns a page of the entries whose keys begin with `prefix`, in key order and including composite keys. It applies no
  * access control.
+ *
+ * `parts` selects composite keys. Each of its words must begin a part of the key or a word in a part, in any order. No index serves
+ * this, so a page ends after 10,000 keys or 4 MiB have been examined, even if it is still empty.
  *
  * @throws ChaincodeError CHAINCODE_BAD_ARGUMENT for an invalid limit
  */
 export async function listState(
   state: StateReader,
   namespace: Namespace,
-  { prefix = '', limit, bookmark }: StatePageOptions & { readonly prefix?: string | undefined } = {},
+  {
+    parts,
+    prefix = parts ? '\0' : '',
+    limit,
+    bookmark,
+  }: StatePageOptions & { readonly prefix?: string | undefined; readonly parts?: string | undefined } = {},
 ): Promise<StatePage> {
   const size = pageSize(limit)
   const next = bookmark ? `${Buffer.from(bookmark, 'base64url')}\0` : prefix
   const iterator = state.range(namespace, compareUtf8(next, prefix) > 0 ? next : prefix, '')
   try {
+    if (parts) return await scanPage(entriesOf(iterator, prefix), parts.trim().split(/\s+/), size)
     const { items: entries, isLast } = await fillPage(entriesOf(iterator, prefix), size)
-    return { entries, bookmark: isLast ? undefined : Buffer.from(entries.at(-1)!.key).toString('base64url') }
+    return { entries, bookmark: isLast ? undefined : bookmarkAfter(entries.at(-1)!) }
   } finally {
     await iterator.close()
   }
@@ -109,6 +119,22 @@ async function fillPage<T extends { readonly value: Uint8Array }>(
   }
   return { items, isLast: true }
 }
+
+async function scanPage(source: AsyncIterable<KeyedValue>, words: readonly string[], size: number): Promise<StatePage> {
+  const entries: KeyedValue[] = []
+  const statistics = { index: undefined, examined: 0 }
+  let bytes = 0
+  for await (const entry of source) {
+    const { key, value } = entry
+    if (key[0] === '\0' && words.every((word) => key.includes(`\0${word}`) || key.includes(` ${word}`))) entries.push(entry)
+    bytes += key.length * words.length + value.length
+    if (++statistics.examined === MAX_SCANNED_ENTRIES || entries.length === size || bytes > MAX_PAGE_BYTES)
+      return { entries, bookmark: bookmarkAfter(entry), statistics }
+  }
+  return { entries, bookmark: undefined, statistics }
+}
+
+const bookmarkAfter = ({ key }: KeyedValue): string => Buffer.from(key).toString('base64url')
 
 /** Reads no entry ahead, because the bookmark of a query follows the last entry that was read. */
 async function* entriesOf(iterator: StateIterator, prefix: string): AsyncGenerator<KeyedValue> {

@@ -104,11 +104,11 @@ async function checkMember(state: StateReader, channel: EndorserChannel, request
 async function pageOf(
   state: StateReader,
   read: string,
-  { chaincode, collection, argument, ...page }: StateRequest,
+  { chaincode, collection, argument, limit, bookmark }: StateRequest,
 ): Promise<StatePage> {
   const namespace = collection === undefined ? chaincode : privateNamespace(chaincode, collection)
-  if (read === 'list') return listState(state, namespace, { ...page, prefix: argument })
-  if (read === 'query') return queryState(state, namespace, argument, page)
+  if (read === 'list') return listState(state, namespace, { limit, bookmark, prefix: argument })
+  if (read === 'query') return queryState(state, namespace, argument, { limit, bookmark })
   const found = await state.get(namespace, argument)
   const entries =
     found === undefined ? [] : [{ key: argument, value: found.value, metadata: found.metadata, version: found.version }]
