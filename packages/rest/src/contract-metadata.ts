@@ -6,10 +6,13 @@ import { MAX_METADATA_BYTES } from './limits.ts'
 export interface ContractFunction {
   /** The name to call it by, with the contract's name unless that is the default contract. */
   readonly name: string
+  readonly description: string | undefined
   /** Whether it is marked as a query. Otherwise it is meant to be submitted. */
   readonly isQuery: boolean
   /** `schema` is a JSON Schema, which may refer to `#/components/schemas/NAME`. */
   readonly parameters: readonly { readonly name: string; readonly schema: unknown }[]
+  /** The transient keys that it declares in the extension `x-transient`. Each value is JSON text that matches `schema`. */
+  readonly transient: readonly { readonly name: string; readonly required: boolean; readonly schema: unknown }[]
 }
 
 export interface ContractMetadata {
@@ -35,9 +38,11 @@ interface Document {
 
 interface Transaction {
   readonly name: string
+  readonly description?: unknown
   readonly tag?: readonly string[]
   readonly tags?: readonly string[]
   readonly parameters?: readonly { readonly name: string; readonly schema?: unknown }[]
+  readonly 'x-transient'?: readonly { readonly name: string; readonly required?: unknown; readonly schema?: unknown }[]
 }
 
 /** Queries a chaincode's metadata. Returns undefined if it has none or too much, or if the query fails. */
@@ -67,11 +72,19 @@ function parseMetadata({ contracts, components }: Document): ContractMetadata {
   const own = Object.entries(contracts).filter(([name]) => name !== SYSTEM_CONTRACT)
   const functions = own.flatMap(([contract, { transactions = [], ...marks }]) => {
     const isDefault = own.length === 1 || (marks.default ?? marks.contractInstance?.default) === true
-    return transactions.map(({ name, tag, tags = tag ?? [], parameters = [] }) => ({
+    return transactions.map(({ name, description, tag, tags = tag ?? [], parameters = [], 'x-transient': transient = [] }) => ({
       name: (isDefault ? String(name) : `${contract.slice(0, MAX_NAME_CHARS)}:${name}`).toWellFormed(),
+      description: typeof description === 'string' ? description : undefined,
       isQuery: tags.some((each) => /^evaluate/i.test(each)),
-      parameters: parameters.map(({ name, schema = {} }) => ({ name: String(name), schema })),
+      parameters: parameters.map(({ name, schema }) => ({ name: String(name), schema: schemaOf(schema) })),
+      transient: transient.map(({ name, required, schema }) => ({
+        name: String(name),
+        required: required === true,
+        schema: schemaOf(schema),
+      })),
     }))
   })
   return { functions, schemas: { ...components?.schemas } }
 }
+
+const schemaOf = (value: unknown): object => (typeof value === 'object' && value !== null && !Array.isArray(value) ? value : {})

@@ -24,8 +24,9 @@ export const MAX_CONCURRENT_READS = 4
 /** Maximum number of arguments, of transient values and of endorsing organizations in a call. */
 export const MAX_CALL_ITEMS = 10_000
 
-/** Maximum number of blocks in a list. */
+/** Maximum number of blocks or transactions in a list. */
 export const MAX_PAGE_BLOCKS = 100
+export const MAX_PAGE_TRANSACTIONS = 100
 
 /** Maximum number of event streams, in all and per identity. */
 export const MAX_STREAMS = 1_000

@@ -41,6 +41,7 @@ const VALUE = object(
     text: text('The value, if it is text.'),
     base64: text('The value, if it is not text.'),
     truncated: { ...BOOLEAN, description: 'Present if only the start of the value is given.' },
+    decoded: { description: 'In a transaction, the content of an argument or value of `_lifecycle`.' },
   },
   ['size'],
 )
@@ -54,8 +55,8 @@ export const RESULT = {
   },
 }
 
-/** Returns the schema of a call's body, given that of its arguments. */
-export const callBody = (args: Schema = { type: 'array', items: {} }): Schema =>
+/** Returns the schema of a call's body, given those of its arguments and its transient data. */
+export const callBody = (args: Schema = { type: 'array', items: {} }, transient: Schema = {}): Schema =>
   strict({
     args: {
       ...args,
@@ -63,6 +64,7 @@ export const callBody = (args: Schema = { type: 'array', items: {} }): Schema =>
       description: 'A string is passed as it is, and any other value as JSON.',
     },
     transient: {
+      ...transient,
       type: 'object',
       additionalProperties: true,
       maxProperties: MAX_CALL_ITEMS,
@@ -145,10 +147,38 @@ export const CHANNEL_VIEW = object({
   ordererOrganizations: list(STRING),
 })
 export const CHAINCODE_VIEW = object({ name: STRING, version: STRING, sequence: INTEGER, collections: list(STRING) })
-export const FUNCTION_VIEW = object({ name: STRING, isQuery: BOOLEAN, parameters: list(object({ name: STRING, schema: {} })) })
+export const DEFINITION_VIEW = object({
+  name: STRING,
+  version: STRING,
+  sequence: INTEGER,
+  initRequired: BOOLEAN,
+  endorsement: text('A signature policy, or the path of a channel policy.'),
+  channelPolicy: text('What that channel policy requires now.'),
+  collections: list(
+    object({
+      name: STRING,
+      policy: STRING,
+      endorsement: STRING,
+      requiredPeerCount: INTEGER,
+      maxPeerCount: INTEGER,
+      blockToLive: INTEGER,
+      memberOnlyRead: BOOLEAN,
+      memberOnlyWrite: BOOLEAN,
+    }),
+  ),
+  omittedCollections: count('The number of collections after the first 100.'),
+})
+export const FUNCTION_VIEW = object({
+  name: STRING,
+  description: STRING,
+  isQuery: BOOLEAN,
+  parameters: list(object({ name: STRING, schema: {} })),
+  transient: list(object({ name: STRING, required: BOOLEAN, schema: {} })),
+})
 
 export const ENTRY = object({ key: STRING, value: VALUE, version: POSITION })
 const BOOKMARK = text('Pass it to get the next page. Absent after the last page.')
+export const TRANSACTION_PAGE = object({ transactions: list(object(TRANSACTION_FIELDS)), bookmark: BOOKMARK })
 export const STATE_PAGE = object({
   entries: list(ENTRY),
   bookmark: BOOKMARK,

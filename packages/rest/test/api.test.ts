@@ -83,6 +83,28 @@ describe('calls', () => {
     expect(await functions(DEEP)).toEqual([])
   })
 
+  it('are documented with their transient keys', async () => {
+    const transient = [
+      { name: 'terms', required: true, schema: { type: 'object', properties: { next: { $ref: '#' } } } },
+      { name: 'salt', schema: { type: 'string' } },
+      { name: '__proto__', required: 'yes', schema: null },
+    ]
+    hooks.metadata = JSON.stringify({
+      contracts: { c: { transactions: [{ name: 'f', description: 'Offers.', 'x-transient': transient }] } },
+    })
+    onTestFinished(() => {
+      hooks.metadata = undefined
+    })
+    const { description, requestBody } = (await api('/openapi.json')).body.paths[`${COUNTER}/submit/f`].post
+    const { required, properties } = requestBody.content['application/json'].schema
+    expect([description, required, properties.transient.required]).toEqual(['Offers.', ['transient'], ['terms']])
+    expect(Object.entries(properties.transient.properties)).toEqual([
+      ['terms', { type: 'object', properties: { next: {} } }],
+      ['salt', expect.objectContaining({ contentMediaType: 'application/json', contentSchema: { type: 'string' } })],
+      ['__proto__', expect.objectContaining({ contentSchema: {} })],
+    ])
+  })
+
   it('name an unknown field, and the known ones', async () => {
     const { body } = await api(`${COUNTER}/submit/add`, { body: { transiant: {} } })
     expect(body.detail).toMatch(/"transiant".* transient/)
@@ -166,6 +188,15 @@ describe('an idempotency key', () => {
     })
     expect((await submit('add', ['own'], keyed('k4', 'admin'))).body.result.text).toBe('2')
   })
+})
+
+it('shows the policies of a chaincode, with what a channel policy requires', async () => {
+  expect((await api(COUNTER)).body).toMatchObject({
+    endorsement: '/Channel/Application/Endorsement',
+    channelPolicy: "OutOf(2, OR('Org1MSP.peer'), OR('Org2MSP.peer'))",
+    collections: [{ name: 'prices', policy: "OR('Org1MSP.member')", endorsement: "OR('Org1MSP.peer')" }],
+  })
+  expect((await api(`${COUNTER}2`)).status).toBe(404)
 })
 
 describe('raw state', () => {

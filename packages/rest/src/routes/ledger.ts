@@ -1,19 +1,22 @@
-import type { InspectedLedger } from '@heddle/core/inspect'
+import type { InspectedLedger, TransactionSummary } from '@heddle/core/inspect'
 import type { FastifyInstance } from 'fastify'
 import type { CallerOf } from '../caller.ts'
 import { found, RestError } from '../errors.ts'
-import { MAX_PAGE_BLOCKS } from '../limits.ts'
+import { MAX_PAGE_BLOCKS, MAX_PAGE_TRANSACTIONS } from '../limits.ts'
 import {
   BLOCK_SUMMARY,
   BLOCK_VIEW,
+  CHAINCODE,
   CHAINCODE_VIEW,
   CHANNEL,
   CHANNEL_VIEW,
   count,
+  DEFINITION_VIEW,
   list,
   route,
   strict,
   TRANSACTION,
+  TRANSACTION_PAGE,
   TRANSACTION_VIEW,
   text,
 } from '../schemas.ts'
@@ -28,6 +31,12 @@ export interface ChannelView {
   /** MSP IDs. */
   readonly organizations: readonly string[]
   readonly ordererOrganizations: readonly string[]
+}
+
+/** A page of transactions, newest first. */
+export interface TransactionPageView {
+  readonly transactions: readonly TransactionSummary[]
+  readonly bookmark: string | undefined
 }
 
 interface InChannel {
@@ -55,6 +64,18 @@ export function ledgerRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     '/channels/:channel/chaincodes',
     route('listChaincodes', 'List the chaincodes', CHANNEL, list(CHAINCODE_VIEW)),
     async (request) => callerOf(request).inspect(request.params.channel, 'qscc/GetBlockByNumber').chaincodes(),
+  )
+
+  app.get<{ Params: InChannel & { chaincode: string } }>(
+    '/channels/:channel/chaincodes/:chaincode',
+    route('getChaincode', 'Get the definition of a chaincode, with its policies and collections', CHAINCODE, DEFINITION_VIEW),
+    async (request) => {
+      const { channel, chaincode } = request.params
+      return found(
+        await callerOf(request).inspect(channel, 'qscc/GetBlockByNumber').chaincode(chaincode),
+        `chaincode ${chaincode}`,
+      )
+    },
   )
 
   app.get<{ Params: InChannel; Querystring: { before?: number; limit: number } }>(
@@ -109,6 +130,23 @@ export function ledgerRoutes(app: FastifyInstance, callerOf: CallerOf): void {
         .inspect(channel, 'qscc/GetBlockByNumber')
         .transaction({ blockNumber, txNumber }, (chaincode, name) => caller.mayReadCollection(channel, chaincode, name))
       return found(view, `transaction ${txNumber} of block ${blockNumber}`)
+    },
+  )
+
+  app.get<{ Params: InChannel; Querystring: { bookmark?: string; limit: number } }>(
+    '/channels/:channel/transactions',
+    route('listTransactions', 'List transactions, newest first', CHANNEL, TRANSACTION_PAGE, {
+      querystring: strict({
+        bookmark: text('From the previous page.', { pattern: '^[0-9]{1,15}-[0-9]{1,15}$' }),
+        limit: count('The most transactions to list.', { minimum: 1, maximum: MAX_PAGE_TRANSACTIONS, default: 20 }),
+      }),
+    }),
+    async (request): Promise<TransactionPageView> => {
+      const at = request.query.bookmark?.split('-').map(Number)
+      const { transactions, next } = await callerOf(request)
+        .inspect(request.params.channel, 'qscc/GetBlockByNumber')
+        .transactions(at && { blockNumber: at[0]!, txNumber: at[1]! }, request.query.limit)
+      return { transactions, bookmark: next && `${next.blockNumber}-${next.txNumber}` }
     },
   )
 

@@ -4,7 +4,7 @@ import type { FastifyInstance } from 'fastify'
 import type { Caller, CallerOf } from '../caller.ts'
 import { type ContractMetadata, contractMetadata } from '../contract-metadata.ts'
 import { MAX_DOCUMENTED_CHAINCODES, MAX_DOCUMENTED_FUNCTIONS } from '../limits.ts'
-import { callBody } from '../schemas.ts'
+import { callBody, object } from '../schemas.ts'
 
 interface Operation {
   readonly parameters: readonly { readonly in: string }[]
@@ -55,35 +55,49 @@ async function contractsOf(caller: Caller) {
   )
 }
 
-/** Adds a path for each function, as a copy of the general one with typed arguments. */
+/** Adds a path for each function, as a copy of the general one with typed arguments and transient keys. */
 function addContract(document: Document, prefix: string, channel: string, chaincode: string, metadata: ContractMetadata): void {
   // The schemas of different chaincodes may have the same names. An `$id` would change the base of their references.
   const scope = `${channel}.${chaincode}.`
-  const scoped = (schema: unknown): unknown =>
+  const scoped = (schema: unknown): Record<string, unknown> =>
     JSON.parse(JSON.stringify(schema), (key, value) => {
       if (typeof value !== 'string') return value
       if (key === '$id') return undefined
-      return key === '$ref' ? `#/components/schemas/${scope}${value.split('/').at(-1)}` : value
+      if (key !== '$ref') return value
+      // A reference within an inline schema, such as a recursive one, would dangle in this document.
+      const target = value.split('/').at(-1)!
+      return Object.hasOwn(metadata.schemas, target) ? `#/components/schemas/${scope}${target}` : undefined
     })
   for (const [name, schema] of Object.entries(metadata.schemas)) document.components.schemas[scope + name] = scoped(schema)
-  for (const { name, isQuery, parameters } of metadata.functions) {
+  for (const { name, description, isQuery, parameters, transient } of metadata.functions) {
     const verb = isQuery ? 'evaluate' : 'submit'
     const general = document.paths[`${prefix}/channels/{channel}/chaincodes/{chaincode}/${verb}/{function}`]!.post
-    const prefixItems = parameters.map((each) => ({ title: each.name, ...(scoped(each.schema) as object) }))
+    const prefixItems = parameters.map((each) => ({ title: each.name, ...scoped(each.schema) }))
     // The metadata of a JavaScript contract lists no parameters, whatever the function takes.
     const args =
       prefixItems.length === 0
         ? undefined
         : { type: 'array', prefixItems, minItems: prefixItems.length, maxItems: prefixItems.length }
+    const keys = Object.fromEntries(transient.map((each) => [each.name, asJsonText(scoped(each.schema))]))
+    const required = [...new Set(transient.filter((each) => each.required).map((each) => each.name))]
+    const schema = { ...callBody(args, object(keys, required)), required: required.length > 0 ? ['transient'] : [] }
     const post = {
       ...general,
       // Channel and chaincode names cannot contain a slash, so the ID is unique.
       operationId: `${channel}/${chaincode}/${name}`,
       summary: name,
+      description,
       tags: [`${chaincode} on ${channel}`],
       parameters: general.parameters.filter((each) => each.in !== 'path'),
-      requestBody: { content: { 'application/json': { schema: callBody(args) } } },
+      requestBody: { required: required.length > 0, content: { 'application/json': { schema } } },
     }
     document.paths[`${prefix}/channels/${channel}/chaincodes/${chaincode}/${verb}/${encodeURIComponent(name)}`] = { post }
   }
+}
+
+/** The gateway passes a string as it is, so the caller has to write the JSON text of any value that may be a string. */
+function asJsonText(schema: Record<string, unknown>): Record<string, unknown> {
+  if (typeof schema.type === 'string' && schema.type !== 'string') return schema
+  const description = 'JSON text. A string includes its quotes.'
+  return { type: 'string', description, contentMediaType: 'application/json', contentSchema: schema }
 }

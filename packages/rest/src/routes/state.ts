@@ -44,6 +44,10 @@ interface StateRoute<Query> {
 
 const COLLECTION = { collection: text("Read the peer's private values of this collection instead of the public state.") }
 const KEY = { key: text('In a composite key, U+0000 (`%00`) precedes the object type and follows each part.') }
+const PARTS = text(
+  'Words that each begin a part of a composite key, in any order. A page examines at most 10,000 keys, so an empty one may have a bookmark.',
+  { maxLength: 1024 },
+)
 const PAGING = {
   limit: count('The number of results.', { minimum: 1, maximum: 1000, default: 100 }),
   bookmark: text('From the previous page.'),
@@ -71,10 +75,10 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     return { ledger, namespace: privateNamespace(chaincode, collection) }
   }
 
-  app.get<StateRoute<Paging & { prefix?: string }>>(
+  app.get<StateRoute<Paging & { prefix?: string; parts?: string }>>(
     `${PATH}/state`,
     route('listState', 'List keys and values in key order', CHAINCODE, STATE_PAGE, {
-      querystring: strict({ prefix: text('The start of the keys.'), ...PAGING, ...COLLECTION }),
+      querystring: strict({ prefix: text('The start of the keys.'), parts: PARTS, ...PAGING, ...COLLECTION }),
     }),
     async (request) => {
       const { ledger, namespace } = await open(request)
