@@ -50,16 +50,24 @@ export function seeText(page: Page, text: string | RegExp): Promise<void> {
   return page.getByText(text).filter({ visible: true }).first().waitFor()
 }
 
-/**
- * Checks that the page fits the window's width, and that axe finds nothing serious. If HEDDLE_SCREENSHOTS names a folder, it also saves a
- * picture of the page there.
- */
-export async function checkPage(page: Page, name: string): Promise<void> {
+/** Checks that the page fits the window's width. If HEDDLE_SCREENSHOTS names a folder, it also saves a picture of the page there. */
+export async function checkLayout(page: Page, name: string): Promise<void> {
+  // The layout has transitions when the window is resized.
+  await page.evaluate('document.getAnimations().forEach((each) => each instanceof CSSTransition && each.finish())')
   const folder = process.env.HEDDLE_SCREENSHOTS
   if (folder !== undefined) {
     mkdirSync(folder, { recursive: true })
     await page.screenshot({ path: join(folder, `${name}.png`), fullPage: true, animations: 'disabled' })
   }
+  expect(
+    await page.evaluate('document.documentElement.scrollWidth - innerWidth'),
+    `${name} is wider than the window`,
+  ).toBeLessThanOrEqual(0)
+}
+
+/** Checks the layout, and that axe finds nothing serious. */
+export async function checkPage(page: Page, name: string): Promise<void> {
+  await checkLayout(page, name)
   // The debugging protocol runs it, which the content security policy does not restrict.
   await page.evaluate(`globalThis.axe ?? (0, eval)(${JSON.stringify(axe.source)}), undefined`)
   const { violations } = (await page.evaluate(`axe.run({ preload: false, resultTypes: ['violations'] })`)) as axe.AxeResults
@@ -67,8 +75,4 @@ export async function checkPage(page: Page, name: string): Promise<void> {
   expect(
     serious.flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => `${name}: ${id}: ${html} ${failureSummary}`)),
   ).toEqual([])
-  expect(
-    await page.evaluate('document.documentElement.scrollWidth - innerWidth'),
-    `${name} is wider than the window`,
-  ).toBeLessThanOrEqual(0)
 }

@@ -5,14 +5,66 @@ import raft from '@heddle/consensus-raft'
 import { type CallArguments, createNetwork, defineChaincode, type Network } from '@heddle/core'
 import { openOfflineLedger } from '@heddle/core/inspect'
 import { explorer, serveExplorer } from '@heddle/explorer'
-import type { HttpServer } from '@heddle/rest'
+import type { HttpServer, TransactionPageView } from '@heddle/rest'
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../source-tree.ts'
-import { checkPage, openWindow, seeText, type WindowOptions } from './browser.fixture.ts'
+import { checkLayout, checkPage, openWindow, seeText, type WindowOptions } from './browser.fixture.ts'
 
 const SCRIPT = '"><img src=x onerror="globalThis.planted=1"><script>globalThis.planted=1</script>'
 const TOKEN = 'a-token-for-the-test'
+
+const PHONE = { width: 375, height: 720 }
+
+const OFFER = {
+  name: 'offer',
+  description: 'Offers a lot to a buyer.',
+  parameters: [
+    {
+      name: 'args',
+      schema: {
+        type: 'object',
+        required: ['id', 'kilos', 'grade'],
+        properties: {
+          id: { type: 'string', description: 'The number on the bags.' },
+          kilos: { type: 'integer' },
+          organic: { type: 'boolean' },
+          grade: { type: 'string', enum: ['AA', 'AB'] },
+          marks: { type: 'array' },
+          note: { type: 'string' },
+        },
+      },
+    },
+  ],
+  'x-transient': [
+    { name: 'price', required: true, schema: { type: 'object' } },
+    { name: 'salt', required: false, schema: { type: 'string' } },
+  ],
+}
+const HOSTILE = {
+  name: 'hostile',
+  description: SCRIPT,
+  parameters: [
+    {
+      name: 'args',
+      schema: {
+        type: 'object',
+        required: 7,
+        properties: { [SCRIPT]: null, ['W'.repeat(200)]: { enum: [{}, {}, '', null], description: {} } },
+      },
+    },
+  ],
+  'x-transient': new Array(500).fill({ name: 'same', schema: 'text' }),
+}
+
+const lots = defineChaincode({
+  'org.hyperledger.fabric:GetMetadata': () => JSON.stringify({ contracts: { lots: { transactions: [OFFER, HOSTILE] } } }),
+  offer: (stub, args = '') => [args, ...['price', 'salt'].map((key) => Buffer.from(stub.getTransient().get(key)!))].join(' '),
+  async fill(stub) {
+    for (let i = 0; i < 10_000; i++) await stub.putState(stub.createCompositeKey('bag', [`n${i}`]), 'x')
+    await stub.putState(stub.createCompositeKey('lot', ['Kenya', 'Nyeri Hill']), 'x')
+  },
+})
 
 const assets = defineChaincode({
   async create(stub, id = '', color = '', owner = '') {
@@ -26,6 +78,7 @@ const assets = defineChaincode({
     return asset.owner
   },
   quote: (stub, id = '') => stub.putPrivateData('prices', id, stub.getTransient().get('price')!),
+  bid: (stub) => stub.putPrivateData('prices', stub.createCompositeKey('bid', ['asset1', 'Quentin']), '1'),
   async [SCRIPT](stub) {
     await stub.putState(SCRIPT, SCRIPT)
     await stub.putState(
@@ -40,6 +93,18 @@ const assets = defineChaincode({
 
 const link = (page: Page, name: string | RegExp) => page.getByRole('link', { name }).first()
 const section = (page: Page, name: string) => page.getByRole('region', { name })
+
+/** Checks a page on a desktop and on a phone, where no table may scroll sideways. */
+async function checkWidths(page: Page, name: string): Promise<void> {
+  const desktop = page.viewportSize()!
+  await checkPage(page, name)
+  await page.setViewportSize(PHONE)
+  await checkLayout(page, `${name}-narrow`)
+  expect(await page.evaluate(`[...document.querySelectorAll('.rows')].some((each) => each.scrollWidth > each.clientWidth)`)).toBe(
+    false,
+  )
+  await page.setViewportSize(desktop)
+}
 
 async function search(page: Page, text: string): Promise<void> {
   await page.getByRole('heading', { level: 1 }).click()
@@ -64,6 +129,7 @@ describe('the explorer of a development network', () => {
       ordering: raft,
       chaincodes: {
         assets: { chaincode: assets, collections, endorsement: "AND('Org1MSP.peer', OR('Org2MSP.peer', 'Org3MSP.peer'))" },
+        lots: { chaincode: lots },
       },
       peerServices: {
         open: { ...explorer({ port: 0 }), peers: ['peer0.org2'] },
@@ -114,10 +180,10 @@ describe('the explorer of a development network', () => {
   it('follows a conflict to its winner', async () => {
     const page = await open('/conflicts')
     await link(page, 'asset1').waitFor()
-    await checkPage(page, 'conflicts')
+    await checkWidths(page, 'conflicts')
     await link(page, /^block \d+, transaction 0/).click()
     await seeText(page, ids.loser)
-    await checkPage(page, 'conflict')
+    await checkWidths(page, 'conflict')
     await section(page, 'Why it failed').getByRole('link', { name: ids.winner }).click()
     await page.getByText('VALID', { exact: true }).waitFor()
     expect(await section(page, 'Writes').locator('del, ins').allTextContents()).toEqual([
@@ -126,7 +192,7 @@ describe('the explorer of a development network', () => {
     ])
     await link(page, /^block \d+$/).click()
     await section(page, 'Header').waitFor()
-    await checkPage(page, 'block')
+    await checkWidths(page, 'block')
   })
 
   it('marks the missing endorsements of a policy failure, in the dark scheme too', async () => {
@@ -134,7 +200,7 @@ describe('the explorer of a development network', () => {
     await seeText(page, 'missing')
     const leaves = await section(page, 'Why it failed').locator('li:not(:has(li))').allInnerTexts()
     expect(leaves).toEqual(['Org1MSP.peer endorsed', 'Org2MSP.peer missing', 'Org3MSP.peer missing'])
-    await checkPage(page, 'policy-failure-dark')
+    await checkWidths(page, 'policy-failure-dark')
     await link(page, 'Overview').click()
     await seeText(page, 'leader')
     await checkPage(page, 'overview-dark')
@@ -143,7 +209,7 @@ describe('the explorer of a development network', () => {
   it('finds a block, a hash, a transaction and a composite key with the keyboard', async () => {
     const page = await open('/blocks')
     await link(page, 'Block 0').waitFor()
-    await checkPage(page, 'blocks')
+    await checkWidths(page, 'blocks')
     const hash = Buffer.from((await network.peer('peer0.org1').block('main', 3))!.hash()).toString('hex')
     for (const [text, path] of [
       ['2', '/blocks/2'],
@@ -156,7 +222,7 @@ describe('the explorer of a development network', () => {
     }
     await search(page, 'asset')
     await link(page, 'asset3').waitFor()
-    await checkPage(page, 'search')
+    await checkWidths(page, 'search')
     await search(page, 'nothing')
     await seeText(page, 'No block, transaction or key matches')
   })
@@ -164,7 +230,7 @@ describe('the explorer of a development network', () => {
   it('lists and queries the state, and shows the history of a key live', async () => {
     const page = await open('/state')
     await link(page, 'color~id blue › asset3').waitFor()
-    await checkPage(page, 'state')
+    await checkWidths(page, 'state')
     await page.getByRole('tab', { name: 'Rich query' }).click()
     await page.getByLabel("Query in CouchDB's syntax").fill('{ "selector": { "owner": "Ada" } }')
     await page.getByRole('button', { name: 'Run' }).click()
@@ -174,7 +240,7 @@ describe('the explorer of a development network', () => {
     await section(page, 'History').getByText('+   "owner": "Ada"').waitFor()
     await contract().submit('transfer', 'asset1', 'Max')
     await section(page, 'History').getByText('+   "owner": "Max"').waitFor()
-    await checkPage(page, 'key')
+    await checkWidths(page, 'key')
   })
 
   it('shows private values to the administrators of members only', async () => {
@@ -199,15 +265,78 @@ describe('the explorer of a development network', () => {
     }
     await page.getByRole('button', { name: 'Submit' }).click()
     await section(page, 'Outcome').getByText('Tom').waitFor()
-    await checkPage(page, 'call')
+    await checkWidths(page, 'call')
     await section(page, 'Outcome').getByRole('link').click()
     await page.getByRole('row', { name: /^Creator Org2MSP/ }).waitFor()
+  })
+
+  it('builds the form from the metadata, even if that is hostile', async () => {
+    const page = await open('/call?as=Org3/admin')
+    expect(await page.getByLabel('User', { exact: true }).inputValue()).toBe('Org3/client')
+    await page.getByLabel('Chaincode').selectOption('lots')
+    await page.getByRole('combobox', { name: 'Function' }).fill('offer')
+    const values = { id: '7', kilos: '9007199254740993', marks: '["a"', price: '{"cents":5}', salt: 'a"b' }
+    for (const [name, value] of Object.entries(values)) await page.getByRole('textbox', { name }).fill(value)
+    await page.getByLabel('organic').selectOption('false')
+    await page.getByLabel('grade').selectOption('AB')
+    expect(await page.locator('textarea:invalid').inputValue()).toBe(values.marks)
+    await page.getByLabel('marks').fill('["a"]')
+    await page.getByRole('button', { name: 'Evaluate' }).click()
+    expect(await section(page, 'Outcome').locator('pre').textContent()).toBe(
+      '{"id":"7","kilos":9007199254740993,"organic":false,"grade":"AB","marks":["a"]} {"cents":5} "a\\"b"',
+    )
+    await checkWidths(page, 'call-typed')
+    await page.getByRole('combobox', { name: 'Function' }).fill('hostile')
+    await page.getByLabel(SCRIPT).focus()
+    expect(await page.getByLabel('same').count()).toBe(100)
+    await page.setViewportSize(PHONE)
+    await checkLayout(page, 'call-hostile-narrow')
+  })
+
+  it('shows the policies and collections of a chaincode, and the transaction that defined them', async () => {
+    const page = await open('/chaincodes')
+    await link(page, 'assets').waitFor()
+    await checkWidths(page, 'chaincodes')
+    await link(page, 'assets').click()
+    await seeText(page, "AND('Org1MSP.peer', OR('Org2MSP.peer', 'Org3MSP.peer'))")
+    await section(page, 'Collections').getByText("OR('Org1MSP.member', 'Org2MSP.member')").waitFor()
+    await checkWidths(page, 'chaincode')
+    await link(page, 'Transactions').click()
+    await seeText(page, 'MVCC_READ_CONFLICT')
+    await checkWidths(page, 'transactions')
+    await page.getByRole('row', { name: 'CommitChaincodeDefinition' }).last().getByRole('link').click()
+    for (const name of ['Call', 'Writes']) await section(page, name).getByText('"initRequired": false').waitFor()
+    await checkWidths(page, 'lifecycle')
+  })
+
+  it('finds a private composite key by its last part, only for the administrators of members', async () => {
+    await contract().submit('bid')
+    const page = await open('/search?q=Quent')
+    await section(page, 'Current value').getByText('asset1 › Quentin').waitFor()
+    for (const user of ['Org3/admin', 'Org1/client']) {
+      await page.goto(`${server.url}/channels/main/search?q=Quent&as=${user}`)
+      await seeText(page, 'No block, transaction or key matches')
+    }
+  })
+
+  it('continues a search that has reached its limit', async () => {
+    await network.gateway('Org1').contract('lots').submit('fill')
+    const page = await open('/search?q=Hill+Kenya')
+    await seeText(page, 'matches Hill Kenya so far')
+    await checkWidths(page, 'search-unfinished')
+    await link(page, /Continue the search in lots$/).click()
+    await link(page, 'Kenya › Nyeri Hill').waitFor()
+    await link(page, 'First page').click()
+    await seeText(page, '10000 values examined')
+    await checkWidths(page, 'state-parts')
+    await link(page, 'Next page').click()
+    await link(page, 'Kenya › Nyeri Hill').waitFor()
   })
 
   it('does not run a planted script, and copes with huge values on a narrow screen', async () => {
     const submitted = await contract().submitAsync(SCRIPT, SCRIPT)
     const { blockNumber } = await submitted.getStatus()
-    const page = await open(`/blocks/${blockNumber}`, { viewport: { width: 390, height: 800 } })
+    const page = await open(`/blocks/${blockNumber}`, { viewport: PHONE })
     await link(page, submitted.getTransactionId().slice(0, 12)).click()
     await seeText(page, '3.8 MiB; only the start is shown')
     await checkPage(page, 'hostile-narrow')
@@ -251,7 +380,7 @@ describe('the explorer of a development network', () => {
       await page.keyboard.press('Enter')
       if (token === TOKEN) continue
       await seeText(page, 'The token is unknown')
-      await checkPage(page, 'sign-in')
+      await checkWidths(page, 'sign-in')
     }
     await seeText(page, /client.* of Org2MSP/)
   })
@@ -274,8 +403,18 @@ it('opens every transaction of a ledger that Fabric wrote', async () => {
     await visit(block, tx, code)
   }
   await visit(1, 0, 'VALID')
-  await checkPage(page, 'fabric-lifecycle')
+  await section(page, 'Call').getByText('"sequence": 1').waitFor()
+  await checkWidths(page, 'fabric-lifecycle')
   await visit(12, 0, 'VALID')
   expect(await section(page, 'Config changes').textContent()).toMatch(/ConsensusType.*\d+ unchanged lines.*\+ .*"state"/s)
-  await checkPage(page, 'fabric-config')
+  await checkWidths(page, 'fabric-config')
+
+  await link(page, 'Transactions').click()
+  await link(page, 'Older').click()
+  await link(page, 'Latest').waitFor()
+  const { transactions } = (await (
+    await fetch(`${server.url}/api/channels/ch1/transactions?limit=26`)
+  ).json()) as TransactionPageView
+  const { blockNumber, txNumber } = transactions[25]!
+  await page.locator(`tbody tr:first-child a[href$="/blocks/${blockNumber}/transactions/${txNumber}"]`).waitFor()
 })

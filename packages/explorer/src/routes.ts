@@ -13,7 +13,7 @@ export interface Session {
   readonly identity: IdentityView | undefined
   readonly mayReadState: boolean
   /** The users that a request may choose to act as, as `ORGANIZATION/NAME`. Empty unless this is a development network. */
-  readonly users: readonly { readonly id: string; readonly role: string }[]
+  readonly users: readonly { readonly id: string; readonly role: string; readonly mspId: string }[]
   /** Something that the user must know about the ledger. */
   readonly warning: string | undefined
 }

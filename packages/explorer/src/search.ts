@@ -1,3 +1,5 @@
+import { setImmediate } from 'node:timers/promises'
+import { type ChaincodeView, type KeyView, privateNamespace } from '@heddle/core/inspect'
 import { listState } from '@heddle/core/plugin/service'
 import type { Caller } from '@heddle/rest'
 
@@ -5,16 +7,27 @@ import type { Caller } from '@heddle/rest'
 export type Match =
   | { readonly kind: 'block'; readonly number: number }
   | { readonly kind: 'transaction'; readonly transactionId: string }
-  | { readonly kind: 'key'; readonly chaincode: string; readonly key: string }
+  | ({ readonly kind: 'key' } & KeyView)
 
-const MAX_KEYS_PER_CHAINCODE = 10
-const MAX_CHAINCODES = 50
+/** The public state of a chaincode, or one of its collections. */
+type KeySpace = Pick<KeyView, 'chaincode' | 'collection'>
+
+export interface SearchResult {
+  readonly matches: readonly Match[]
+  /** Where more composite keys may match, with the bookmark from which the state's route continues. */
+  readonly unfinished: readonly (KeySpace & { readonly bookmark: string | undefined })[]
+}
+
+const MAX_KEYS_PER_LOOKUP = 10
+const MAX_KEY_SPACES = 100
+/** No further scan starts once this many keys have been examined. */
+const MAX_EXAMINED_KEYS = 10_000
 
 /**
- * Looks a text up as a block number, a block hash, a transaction ID, the start of a key, and the leading parts of a composite key, separated
- * by spaces. Keys are searched only for a caller that may read the state.
+ * Looks a text up as a block number, a block hash, a transaction ID, the start of a key, and parts of a composite key, separated by spaces.
+ * Keys are searched only where the caller may read them.
  */
-export async function search(caller: Caller, channel: string, text: string): Promise<readonly Match[]> {
+export async function search(caller: Caller, channel: string, text: string): Promise<SearchResult> {
   const inspector = caller.inspect(channel, 'qscc/GetBlockByNumber')
   const { ledger } = inspector
   const matches: Match[] = []
@@ -28,11 +41,32 @@ export async function search(caller: Caller, channel: string, text: string): Pro
   if (block !== undefined) matches.push({ kind: 'block', number: block.number })
   const transactionId = hash ?? text
   if ((await ledger.transaction(transactionId)) !== undefined) matches.push({ kind: 'transaction', transactionId })
-  if (!caller.mayReadState()) return matches
-  for (const { name: chaincode } of (await inspector.chaincodes()).slice(0, MAX_CHAINCODES))
-    for (const prefix of [text, `\0${text.split(/\s+/).join('\0')}`]) {
-      const { entries } = await listState(ledger.state, chaincode, { prefix, limit: MAX_KEYS_PER_CHAINCODE })
-      matches.push(...entries.map(({ key }) => ({ kind: 'key', chaincode, key }) as const))
-    }
-  return matches
+  const unfinished: SearchResult['unfinished'][number][] = []
+  let examined = 0
+  for (const space of caller.mayReadState() ? keySpaces(await inspector.chaincodes(), caller) : []) {
+    const { chaincode, collection } = space
+    if (collection !== undefined && !(await caller.mayReadCollection(channel, chaincode, collection))) continue
+    const namespace = collection === undefined ? chaincode : privateNamespace(chaincode, collection)
+    const list = (by: { prefix?: string; parts?: string }) =>
+      listState(ledger.state, namespace, { ...by, limit: MAX_KEYS_PER_LOOKUP })
+    const scan = examined < MAX_EXAMINED_KEYS ? await list({ parts: text }) : undefined
+    examined += scan?.statistics?.examined ?? 0
+    if (scan === undefined || scan.bookmark !== undefined) unfinished.push({ ...space, bookmark: scan?.bookmark })
+    // Leading parts need no scan, so they are found in a state of any size.
+    const pages = [await list({ prefix: text }), await list({ prefix: `\0${text.split(/\s+/).join('\0')}` }), scan]
+    for (const key of new Set(pages.flatMap((page) => page?.entries ?? []).map(({ key }) => key)))
+      matches.push({ kind: 'key', ...space, key })
+    await setImmediate()
+  }
+  return { matches, unfinished }
+}
+
+function keySpaces(chaincodes: readonly ChaincodeView[], { identity }: Caller): readonly KeySpace[] {
+  const implicit = identity === undefined ? [] : [`_implicit_org_${identity.mspId}`]
+  return [
+    ...chaincodes.map(({ name }) => ({ chaincode: name })),
+    ...chaincodes.flatMap(({ name, collections }) =>
+      [...implicit, ...collections].map((collection) => ({ chaincode: name, collection })),
+    ),
+  ].slice(0, MAX_KEY_SPACES)
 }

@@ -22,7 +22,10 @@ import { explorerRoutes, type Session } from './routes.ts'
 export type ExplorerSource =
   /** One peer. Without `tokens` or `anonymous`, visitors can read the blocks and the public state, and nothing else. */
   | { readonly peer: PeerHost }
-  /** The peers of a development network. Visitors can act as any of its users, and are served by a peer of that user's organization. */
+  /**
+   * The peers of a development network. Visitors can act as any of its users, and are served by a peer of that user's organization. They
+   * start as the administrator of the first peer's organization, unless the URL has `?as=ORGANIZATION/NAME`.
+   */
   | { readonly development: readonly PeerHost[] }
   /** A ledger folder, opened with `openOfflineLedger`. */
   | { readonly ledger: OfflineLedger }
@@ -64,7 +67,9 @@ export async function serveExplorer(source: ExplorerSource, options: ExplorerOpt
         ? ((await authenticatorOf(source.peer, options, base)) ?? viewer(source.peer))
         : viewer(source.ledger)
   const users = (): Session['users'] =>
-    'development' in source ? peers[0]!.users().map((user) => ({ id: `${user.organization}/${user.name}`, role: user.role })) : []
+    'development' in source
+      ? peers[0]!.users().map((user) => ({ id: `${user.organization}/${user.name}`, role: user.role, mspId: user.mspId }))
+      : []
   const warning = 'ledger' in source ? source.ledger.damage : undefined
   const activity = new ActivityMeter(peers)
   const api = async (app: FastifyInstance): Promise<void> => {

@@ -34,6 +34,16 @@ export function setCredential(name: Credential, value: string | null): void {
   void queries.resetQueries()
 }
 
+/** Takes the user from `?as=`, and removes it from the address so that a reload keeps a later choice. */
+export function adoptLinkedUser(): void {
+  const url = new URL(location.href)
+  const user = url.searchParams.get('as')
+  if (user === null) return
+  setCredential('user', encodeURI(user))
+  url.searchParams.delete('as')
+  history.replaceState(null, '', url)
+}
+
 /**
  * @param body makes it a POST request
  * @throws ApiError
@@ -78,6 +88,15 @@ export function useSession() {
 export function withQuery(path: string, query: Readonly<Record<string, string | number | null | undefined>>): string {
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== '')
   return given.length === 0 ? path : `${path}?${new URLSearchParams(given.map(([name, value]) => [name, `${value}`]))}`
+}
+
+/** Returns the value of JSON text, or undefined if it is not valid. */
+export function parsed(json: string | undefined): unknown {
+  try {
+    return json === undefined ? undefined : JSON.parse(json)
+  } catch {
+    return undefined
+  }
 }
 
 /** Names from the ledger may contain anything, including half of a surrogate pair. */

@@ -3,8 +3,9 @@ import { Button, Center, Paper, PasswordInput, Stack, Text, Title } from '@manti
 import { Redirect, Route, Switch } from 'wouter'
 import { ApiError, credential, setCredential, useApi, useSession } from './api.ts'
 import { Empty, Loaded, Page } from './components/page.tsx'
-import { BlockPage, BlocksPage } from './pages/blocks.tsx'
+import { BlockPage, BlocksPage, TransactionsPage } from './pages/blocks.tsx'
 import { CallPage } from './pages/call.tsx'
+import { ChaincodePage, ChaincodesPage } from './pages/chaincodes.tsx'
 import { ConflictsPage } from './pages/conflicts.tsx'
 import { KeyPage } from './pages/key.tsx'
 import { OverviewPage } from './pages/overview.tsx'
@@ -19,8 +20,11 @@ const PAGES = [
   ['/blocks', BlocksPage],
   ['/blocks/:block', BlockPage],
   ['/blocks/:block/transactions/:index', TransactionPage],
+  ['/transactions', TransactionsPage],
   ['/transactions/:id', TransactionPage],
   ['/conflicts', ConflictsPage],
+  ['/chaincodes', ChaincodesPage],
+  ['/chaincodes/:chaincode', ChaincodePage],
   ['/state', StatePage],
   ['/chaincodes/:chaincode/state', StatePage],
   ['/chaincodes/:chaincode/state/value', KeyPage],

@@ -4,11 +4,12 @@ import { createTheme, MantineProvider } from '@mantine/core'
 import { QueryClientProvider } from '@tanstack/react-query'
 import { StrictMode } from 'react'
 import { createRoot } from 'react-dom/client'
-import { queries } from './api.ts'
+import { adoptLinkedUser, queries } from './api.ts'
 import { App } from './app.tsx'
 
 const theme = createTheme({ primaryColor: 'indigo', primaryShade: 8, defaultRadius: 'md' })
 
+adoptLinkedUser()
 createRoot(document.getElementById('root')!).render(
   <StrictMode>
     <MantineProvider theme={theme} defaultColorScheme="auto">

@@ -60,7 +60,7 @@ export function Shell({ children }: { readonly children: ReactNode }) {
           </Text>
         </Group>
       </AppShell.Header>
-      <AppShell.Navbar p="sm">
+      <AppShell.Navbar p="sm" style={{ overflowY: 'auto' }}>
         <Navigation onNavigate={close} />
       </AppShell.Navbar>
       <AppShell.Main id="content">
@@ -116,9 +116,11 @@ function Navigation({ onNavigate }: { readonly onNavigate: () => void }) {
   const { colorScheme, setColorScheme } = useMantineColorScheme()
   const sections = [
     { label: 'Overview', path: '', pattern: /^$/ },
-    { label: 'Blocks', path: '/blocks', pattern: /^\/(blocks|transactions)/ },
+    { label: 'Blocks', path: '/blocks', pattern: /^\/blocks(\/[^/]*)?$/ },
+    { label: 'Transactions', path: '/transactions', pattern: /^(\/blocks\/.*)?\/transactions/ },
     { label: 'Conflicts', path: '/conflicts', pattern: /^\/conflicts/ },
-    { label: 'World state', path: '/state', pattern: /^\/(state|chaincodes)/ },
+    { label: 'Chaincodes', path: '/chaincodes', pattern: /^\/chaincodes(\/[^/]*)?$/ },
+    { label: 'World state', path: '/state', pattern: /^(\/chaincodes\/.*)?\/state/ },
     ...(users.length === 0 ? [] : [{ label: 'Call a contract', path: '/call', pattern: /^\/call/ }]),
   ]
   return (
@@ -149,7 +151,7 @@ function Navigation({ onNavigate }: { readonly onNavigate: () => void }) {
       {users.length > 0 ? (
         <NativeSelect
           label="View as"
-          value={credential('user') ?? users.find(({ role }) => role === 'admin')?.id}
+          value={credential('user') ?? users.find(({ role, mspId }) => role === 'admin' && mspId === identity?.mspId)?.id}
           data={users.map(({ id }) => id)}
           onChange={({ currentTarget }) => setCredential('user', currentTarget.value)}
         />

@@ -80,11 +80,11 @@ export function Empty({ children }: { readonly children: ReactNode }) {
 export function Facts({ facts }: { readonly facts: Readonly<Record<string, ReactNode>> }) {
   const given = Object.entries(facts).filter(([, value]) => value !== undefined && value !== '' && value !== false)
   return (
-    <Table withRowBorders={false} verticalSpacing={4} horizontalSpacing={0} layout="fixed">
+    <Table className="facts" withRowBorders={false} verticalSpacing={4} horizontalSpacing={0} layout="fixed">
       <Table.Tbody>
         {given.map(([label, value]) => (
           <Table.Tr key={label}>
-            <Table.Th scope="row" w={{ base: 88, sm: 120 }} c="dimmed" fw={400} style={{ verticalAlign: 'top' }}>
+            <Table.Th scope="row" w={{ base: 96, sm: 120 }} c="dimmed" fw={400} style={{ verticalAlign: 'top' }}>
               {label}
             </Table.Th>
             <Table.Td>{value}</Table.Td>
@@ -106,7 +106,7 @@ export function Rows<T>({ rows, columns, empty }: RowsProps<T>) {
   if (rows.length === 0) return <Empty>{empty}</Empty>
   const cells = Object.entries(columns)
   return (
-    <Table.ScrollContainer minWidth={cells.length * 115} type="native" tabIndex={0}>
+    <Table.ScrollContainer className="rows" minWidth={cells.length * 115} type="native" tabIndex={0}>
       <Table highlightOnHover>
         <Table.Thead>
           <Table.Tr>
@@ -119,7 +119,9 @@ export function Rows<T>({ rows, columns, empty }: RowsProps<T>) {
           {rows.map((row, index) => (
             <Table.Tr key={index}>
               {cells.map(([heading, cell]) => (
-                <Table.Td key={heading}>{cell(row)}</Table.Td>
+                <Table.Td key={heading} data-label={heading}>
+                  <div>{cell(row)}</div>
+                </Table.Td>
               ))}
             </Table.Tr>
           ))}

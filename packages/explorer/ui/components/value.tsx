@@ -89,7 +89,8 @@ export function Note({ children }: { readonly children: React.ReactNode }) {
   )
 }
 
-function SizeNote({ value: { size, text, truncated } }: { readonly value: ValueView }) {
+function SizeNote({ value: { size, text, truncated, decoded } }: { readonly value: ValueView }) {
+  if (decoded !== undefined) return <Note>Decoded from {bytesText(size)}</Note>
   const isCut = truncated || (text === undefined && size > MAX_HEX_BYTES)
   return (
     (isCut || text === undefined) && (
@@ -98,7 +99,8 @@ function SizeNote({ value: { size, text, truncated } }: { readonly value: ValueV
   )
 }
 
-function readable({ text, base64 = '' }: ValueView): string {
+function readable({ text, base64 = '', decoded }: ValueView): string {
+  if (decoded !== undefined) return JSON.stringify(decoded, undefined, 2)
   if (text !== undefined) return isJson(text) ? indented(text) : text
   const hex = Array.from(atob(base64).slice(0, MAX_HEX_BYTES), (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0')).join(
     ' ',

@@ -1,12 +1,12 @@
-import type { BlockSummary, BlockView } from '@heddle/core/inspect'
-import type { ChannelView } from '@heddle/rest'
+import type { BlockSummary, BlockView, TransactionSummary } from '@heddle/core/inspect'
+import type { ChannelView, TransactionPageView } from '@heddle/rest'
 import { Badge, Button, Group, Pagination, Paper } from '@mantine/core'
 import { Link, useParams, useSearchParams } from 'wouter'
 import { useApi, usePaths, withQuery } from '../api.ts'
 import { bytesText, Data, Identity, Status, Time, To } from '../components/fields.tsx'
 import { Facts, Loaded, Page, Rows, Section } from '../components/page.tsx'
 
-const PAGE_BLOCKS = 25
+const PAGE_ROWS = 25
 /** The size of the server's pages. */
 const PAGE_TRANSACTIONS = 100
 
@@ -15,7 +15,7 @@ export function BlocksPage() {
   const before = useSearchParams()[0].get('before')
   const path = `${root}/blocks`
   const { firstBlock = 0 } = useApi<ChannelView>(root).data ?? {}
-  const blocks = useApi<BlockSummary[]>(withQuery(path, { before, limit: PAGE_BLOCKS }))
+  const blocks = useApi<BlockSummary[]>(withQuery(path, { before, limit: PAGE_ROWS }))
   const oldest = blocks.data?.at(-1)?.number ?? 0
   const steps = (
     <Group gap="xs">
@@ -91,25 +91,7 @@ export function BlockPage() {
               />
             </Section>
             <Section title={`Transactions (${view.transactions})`}>
-              <Rows
-                rows={view.page}
-                empty="There are no transactions on this page."
-                columns={{
-                  Transaction: (each) => (
-                    <To href={paths.position(each)}>
-                      <Data length={12}>{each.transactionId || '(no ID)'}</Data>
-                    </To>
-                  ),
-                  Status: ({ status }) => <Status status={status} />,
-                  Call: (each) => (
-                    <Data length={60}>
-                      {each.chaincode === '' ? each.type || '(undecodable)' : `${each.chaincode} › ${each.function}`}
-                    </Data>
-                  ),
-                  Creator: ({ creator }) => <Identity identity={creator} />,
-                  Time: ({ timestamp }) => <Time time={timestamp} />,
-                }}
-              />
+              <TransactionRows transactions={view.page} />
               <Pagination
                 mt="sm"
                 hideWithOnePage
@@ -123,6 +105,49 @@ export function BlockPage() {
         )}
       </Loaded>
     </Page>
+  )
+}
+
+export function TransactionsPage() {
+  const path = `${usePaths().root}/transactions`
+  const bookmark = useSearchParams()[0].get('bookmark')
+  const page = useApi<TransactionPageView>(withQuery(path, { bookmark, limit: PAGE_ROWS }), { isImmutable: bookmark !== null })
+  const next = page.data?.bookmark
+  const steps = (
+    <Group gap="xs">
+      <Step label="Latest" href={bookmark !== null && path} />
+      <Step label="Older" href={next && withQuery(path, { bookmark: next })} />
+    </Group>
+  )
+  return (
+    <Page title="Transactions" aside={steps}>
+      <Paper withBorder p="md">
+        <Loaded query={page}>{({ transactions }) => <TransactionRows transactions={transactions} />}</Loaded>
+      </Paper>
+    </Page>
+  )
+}
+
+function TransactionRows({ transactions }: { readonly transactions: readonly TransactionSummary[] }) {
+  const paths = usePaths()
+  return (
+    <Rows
+      rows={transactions}
+      empty="There are no transactions on this page."
+      columns={{
+        Transaction: (each) => (
+          <To href={paths.position(each)}>
+            <Data length={12}>{each.transactionId || '(no ID)'}</Data>
+          </To>
+        ),
+        Status: ({ status }) => <Status status={status} />,
+        Call: (each) => (
+          <Data length={60}>{each.chaincode === '' ? each.type || '(undecodable)' : `${each.chaincode} › ${each.function}`}</Data>
+        ),
+        Creator: ({ creator }) => <Identity identity={creator} />,
+        Time: ({ timestamp }) => <Time time={timestamp} />,
+      }}
+    />
   )
 }
 

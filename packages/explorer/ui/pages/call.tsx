@@ -1,11 +1,24 @@
 import type { ChaincodeView } from '@heddle/core/inspect'
 import type { ContractFunction, ResultView } from '@heddle/rest'
-import { Autocomplete, Button, Group, NativeSelect, Paper, SimpleGrid, Stack, Textarea, TextInput } from '@mantine/core'
+import {
+  Autocomplete,
+  Button,
+  Fieldset,
+  Group,
+  NativeSelect,
+  Paper,
+  SimpleGrid,
+  Stack,
+  Text,
+  Textarea,
+  TextInput,
+} from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import { type FormEvent, useState } from 'react'
 import { ApiError, request, useApi, usePaths, useSession } from '../api.ts'
 import { Data, Status, To } from '../components/fields.tsx'
 import { Empty, ErrorMessage, Facts, Loaded, Page, Section } from '../components/page.tsx'
+import { type Field, MAX_FIELDS, propertiesOf, readFields, SchemaField } from '../components/schema-field.tsx'
 import { Value } from '../components/value.tsx'
 
 interface Outcome {
@@ -35,19 +48,30 @@ export function CallPage() {
 
 function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
   const paths = usePaths()
-  const { users } = useSession().data!
+  const { users, identity } = useSession().data!
   const [chaincode, setChaincode] = useState(chaincodes[0]!)
   const [name, setName] = useState('')
   const [added, setAdded] = useState(0)
   const functions = useApi<ContractFunction[]>(`${paths.chaincode(chaincode)}/functions`, { every: 5_000 }).data ?? []
-  const parameters = functions.find((each) => each.name === name)?.parameters.map((each) => each.name) ?? []
-  const labels = [...parameters, ...Array.from({ length: added }, (_, index) => `Argument ${parameters.length + index + 1}`)]
+  const chosen = functions.find((each) => each.name === name)
+  const declared = chosen?.parameters.slice(0, MAX_FIELDS) ?? []
+  const parameters = [
+    ...declared.map((each) => ({ label: each.name, fields: propertiesOf(each.schema) })),
+    ...Array.from({ length: added }, (_, index) => ({ label: `Argument ${declared.length + index + 1}`, fields: undefined })),
+  ]
+  const transientKeys = chosen?.transient.slice(0, MAX_FIELDS) ?? []
   const call = useMutation({
     mutationFn: (form: FormData) => {
       const lines = String(form.get('transient')).split('\n').filter(Boolean)
-      const transient = Object.fromEntries(lines.map((line) => [line.split('=', 1)[0], line.replace(/^[^=]*=?/, '')]))
+      const transient = Object.fromEntries([
+        ...lines.map((line) => [line.split('=', 1)[0], line.replace(/^[^=]*=?/, '')]),
+        ...readFields(form, 'transient-key', transientKeys),
+      ])
+      const args = parameters.map(({ fields }, index) =>
+        fields ? objectText(readFields(form, `argument-${index}`, fields)) : form.get(`argument-${index}`),
+      )
       const path = `${paths.chaincode(chaincode)}/${form.get('verb')}/${encodeURIComponent(name)}`
-      return request<Outcome>(path, { args: form.getAll('argument'), transient }, String(form.get('user')))
+      return request<Outcome>(path, { args, transient }, String(form.get('user')))
     },
   })
   // Not a form action, which would clear the fields.
@@ -60,14 +84,14 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
     (call.error instanceof ApiError && call.error.problem.blockNumber ? call.error.problem.transactionId : undefined)
   return (
     <>
-      <Paper component="form" onSubmit={send} withBorder p="md">
+      <Paper component="form" onSubmit={send} withBorder p="md" style={{ overflowWrap: 'anywhere' }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, md: 3 }}>
             <NativeSelect
               name="user"
               label="User"
               data={users.map(({ id }) => id)}
-              defaultValue={users.find(({ role }) => role === 'client')?.id}
+              defaultValue={users.find(({ role, mspId }) => role === 'client' && mspId === identity?.mspId)?.id}
             />
             <NativeSelect
               label="Chaincode"
@@ -78,15 +102,30 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
             <Autocomplete
               label="Function"
               data={[...new Set(functions.map((each) => each.name))]}
+              limit={MAX_FIELDS}
               value={name}
               onChange={setName}
               required
               withAsterisk={false}
             />
           </SimpleGrid>
-          {labels.map((label) => (
-            <TextInput key={label} name="argument" label={label} />
-          ))}
+          {chosen?.description && (
+            <Text size="sm" lineClamp={10}>
+              {chosen.description}
+            </Text>
+          )}
+          {parameters.map(({ label, fields }, index) =>
+            fields ? (
+              <Fields
+                key={`${index} ${chaincode} ${name}`}
+                legend={parameters.length === 1 ? 'Arguments' : label}
+                group={`argument-${index}`}
+                fields={fields}
+              />
+            ) : (
+              <TextInput key={`${index} ${label}`} name={`argument-${index}`} label={label} />
+            ),
+          )}
           <Group gap="xs">
             <Button variant="default" size="xs" onClick={() => setAdded(added + 1)}>
               Add an argument
@@ -95,9 +134,12 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
               Remove the last
             </Button>
           </Group>
+          {transientKeys.length > 0 && (
+            <Fields key={`${chaincode} ${name}`} legend="Transient data" group="transient-key" fields={transientKeys} />
+          )}
           <Textarea
             name="transient"
-            label="Transient data"
+            label={transientKeys.length > 0 ? 'Other transient data' : 'Transient data'}
             description="One NAME=VALUE per line. It is not written to the ledger."
             rows={2}
           />
@@ -130,4 +172,29 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
       </div>
     </>
   )
+}
+
+function Fields({
+  legend,
+  group,
+  fields,
+}: {
+  readonly legend: string
+  readonly group: string
+  readonly fields: readonly Field[]
+}) {
+  return (
+    <Fieldset legend={legend} p="sm" miw={0}>
+      <Stack gap="xs">
+        {fields.map((field, index) => (
+          <SchemaField key={`${index} ${field.name}`} group={group} field={field} />
+        ))}
+      </Stack>
+    </Fieldset>
+  )
+}
+
+/** Joins JSON texts without parsing them, which would round large numbers. */
+function objectText(members: readonly [string, string][]): string {
+  return `{${members.map(([name, json]) => `${JSON.stringify(name)}:${json}`).join()}}`
 }

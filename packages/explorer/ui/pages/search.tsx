@@ -1,6 +1,6 @@
-import { Paper } from '@mantine/core'
+import { Paper, Text } from '@mantine/core'
 import { Redirect, useSearchParams } from 'wouter'
-import type { Match } from '../../src/search.ts'
+import type { Match, SearchResult } from '../../src/search.ts'
 import { useApi, usePaths, withQuery } from '../api.ts'
 import { Data, Key, To } from '../components/fields.tsx'
 import { Loaded, Page, Rows } from '../components/page.tsx'
@@ -8,7 +8,7 @@ import { Loaded, Page, Rows } from '../components/page.tsx'
 export function SearchPage() {
   const paths = usePaths()
   const q = useSearchParams()[0].get('q') ?? ''
-  const matches = useApi<Match[]>(withQuery(`${paths.root}/search`, { q }))
+  const matches = useApi<SearchResult>(withQuery(`${paths.root}/search`, { q }), { every: 10_000 })
   const pathOf = (match: Match): string =>
     match.kind === 'block'
       ? paths.block(match.number)
@@ -18,8 +18,8 @@ export function SearchPage() {
   return (
     <Page title="Search">
       <Loaded query={matches}>
-        {(found) =>
-          found.length === 1 ? (
+        {({ matches: found, unfinished }) =>
+          found.length === 1 && (found[0]!.kind !== 'key' || unfinished.length === 0) ? (
             <Redirect to={pathOf(found[0]!)} replace />
           ) : (
             <Paper withBorder p="md">
@@ -27,7 +27,8 @@ export function SearchPage() {
                 rows={found}
                 empty={
                   <>
-                    No block, transaction or key matches <Data>{q}</Data>. For a composite key, separate its parts with spaces.
+                    No block, transaction or key matches <Data>{q}</Data>
+                    {unfinished.length > 0 && ' so far'}. For a composite key, separate its parts with spaces.
                   </>
                 }
                 columns={{
@@ -40,6 +41,13 @@ export function SearchPage() {
                     ),
                 }}
               />
+              {unfinished.map(({ chaincode, collection, bookmark }, index) => (
+                <Text key={index} size="sm" mt="xs">
+                  <To href={withQuery(`${paths.chaincode(chaincode)}/state`, { collection, parts: q, bookmark })}>
+                    Continue the search in <Data>{[chaincode, collection].filter(Boolean).join(' › ')}</Data>
+                  </To>
+                </Text>
+              ))}
             </Paper>
           )
         }

@@ -3,7 +3,7 @@ import type { StatePageView } from '@heddle/rest'
 import { Button, Group, NativeSelect, Paper, Stack, Tabs, Textarea, TextInput } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { Redirect, useLocation, useParams, useSearchParams } from 'wouter'
-import { useApi, usePaths, useSession, withQuery } from '../api.ts'
+import { parsed, useApi, usePaths, useSession, withQuery } from '../api.ts'
 import { KeyText, To, Version } from '../components/fields.tsx'
 import { Empty, Loaded, Page, Rows } from '../components/page.tsx'
 import { Note, ValuePreview } from '../components/value.tsx'
@@ -44,7 +44,7 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
   const paths = usePaths()
   const [, navigate] = useLocation()
   const { identity } = useSession().data!
-  const { collection, prefix, query, bookmark } = Object.fromEntries(useSearchParams()[0])
+  const { collection, prefix, parts, query, bookmark } = Object.fromEntries(useSearchParams()[0])
   const path = `${paths.chaincode(chaincode)}/state`
   const show = (selection: Record<string, string | undefined>) => navigate(withQuery(path, { collection, ...selection }))
   const named = all.find(({ name }) => name === chaincode)?.collections ?? []
@@ -52,17 +52,18 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
   const body = parsed(query)
   const paging = { collection, bookmark, limit: PAGE_ENTRIES }
   const page = useApi<StatePageView>(
-    query === undefined ? withQuery(path, { ...paging, prefix }) : withQuery(`${path}/query`, paging),
+    query === undefined ? withQuery(path, { ...paging, prefix, parts }) : withQuery(`${path}/query`, paging),
     {
       body,
       enabled: query === undefined || body !== undefined,
-      // Without an index, a query scans every value.
-      every: query === undefined ? undefined : 10_000,
+      // Without an index, a query scans every value, and so does a search by parts.
+      every: (query ?? parts) === undefined ? undefined : 10_000,
     },
   )
   const filter = (form: FormData) => {
-    const parts = String(form.get('prefix'))
-    show({ prefix: form.get('kind') === 'composite' ? `\0${parts.trim().split(/\s+/).join('\0')}` : parts })
+    const [kind, text] = [form.get('kind'), String(form.get('text'))]
+    if (kind === 'parts') show({ parts: text })
+    else show({ prefix: kind === 'composite' ? `\0${text.trim().split(/\s+/).join('\0')}` : text })
   }
   const isComposite = prefix?.startsWith('\0') === true
   return (
@@ -83,7 +84,7 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
               onChange={({ currentTarget }) => show({ collection: currentTarget.value })}
             />
           </Group>
-          <Tabs key={`${prefix} ${query}`} defaultValue={query === undefined ? 'keys' : 'query'}>
+          <Tabs key={`${prefix} ${parts} ${query}`} defaultValue={query === undefined ? 'keys' : 'query'}>
             <Tabs.List mb="sm">
               <Tabs.Tab value="keys">By key</Tabs.Tab>
               <Tabs.Tab value="query">Rich query</Tabs.Tab>
@@ -94,16 +95,17 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
                   <NativeSelect
                     name="kind"
                     label="Kind"
-                    defaultValue={isComposite ? 'composite' : 'any'}
+                    defaultValue={parts ? 'parts' : isComposite ? 'composite' : 'any'}
                     data={[
                       { value: 'any', label: 'Keys that start with' },
-                      { value: 'composite', label: 'Composite keys with the parts' },
+                      { value: 'composite', label: 'Composite keys that start with' },
+                      { value: 'parts', label: 'Composite keys with the parts' },
                     ]}
                   />
                   <TextInput
-                    name="prefix"
-                    label="Prefix"
-                    defaultValue={prefix?.replaceAll('\0', ' ').trimStart()}
+                    name="text"
+                    label="Text"
+                    defaultValue={parts ?? prefix?.replaceAll('\0', ' ').trimStart()}
                     flex="1 1 10rem"
                   />
                   <Button type="submit">Filter</Button>
@@ -135,7 +137,11 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
               <>
                 <Rows
                   rows={entries}
-                  empty="There are no matching keys."
+                  empty={
+                    next
+                      ? 'No key matches so far. The next page continues the search.'
+                      : `There are no ${bookmark ? 'more ' : ''}matching keys.`
+                  }
                   columns={{
                     Key: ({ key }) => (
                       <To href={paths.key({ chaincode, collection, key })}>
@@ -147,8 +153,8 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
                   }}
                 />
                 <Group gap="xs" mt="sm">
-                  <Step label="First page" href={bookmark && withQuery(path, { collection, prefix, query })} />
-                  <Step label="Next page" href={next && withQuery(path, { collection, prefix, query, bookmark: next })} />
+                  <Step label="First page" href={bookmark && withQuery(path, { collection, prefix, parts, query })} />
+                  <Step label="Next page" href={next && withQuery(path, { collection, prefix, parts, query, bookmark: next })} />
                   {statistics && (
                     <Note>{`${statistics.examined} values examined, ${statistics.index ? `index ${statistics.index}` : 'no index'}`}</Note>
                   )}
@@ -160,12 +166,4 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
       )}
     </>
   )
-}
-
-function parsed(json: string | undefined): unknown {
-  try {
-    return json === undefined ? undefined : JSON.parse(json)
-  } catch {
-    return undefined
-  }
 }
