@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
-import type { Page } from 'playwright-core'
+import type { Locator, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { LetterList, PhaseResult } from '../../examples/letter-of-credit/src/web/protocol.ts'
 import { root } from '../source-tree.ts'
@@ -162,6 +162,27 @@ describe('the letter of credit in the browser', () => {
     await checkPage(page, 'letter-refusal-dark')
     const [explorer] = await Promise.all([page.context().waitForEvent('page'), link(page, 'Open in the explorer').click()])
     await explorer.getByRole('region', { name: 'Why it failed' }).getByText('ExporterBankMSP.peer missing').first().waitFor()
+  })
+
+  it('opens the explorer as the current role, so that only the banks see the terms', async () => {
+    expect(await act('importer-bank', 'apply', { ...APPLICATION, id: 'LC-2050' })).toBe('VALID')
+    const page = await openWindow(`${url}/exporter-bank/letter?id=LC-2050`)
+    const follow = async (anchor: Locator, user: string): Promise<Page> => {
+      const [explorer] = await Promise.all([page.context().waitForEvent('page'), anchor.click()])
+      expect(await explorer.getByLabel('View as').inputValue()).toBe(user)
+      return explorer
+    }
+    const change = page.getByTitle('Show the transaction in the explorer')
+    await follow(link(page, 'Explorer'), 'ExporterBank/admin')
+    await seeText(await follow(change, 'ExporterBank/admin'), APPLICATION.goods)
+    await page.getByLabel('Role').selectOption('carrier')
+    const carrier = await follow(change, 'Carrier/admin')
+    // A link that is opened in a further tab names no user.
+    for (const explorer of [carrier, await openWindow(carrier.url())]) {
+      await seeText(explorer, 'The value is private')
+      expect(await explorer.content()).not.toContain(APPLICATION.goods)
+      expect(await explorer.getByLabel('View as').inputValue()).toBe('Carrier/admin')
+    }
   })
 
   it('shows hostile text as text, up to a refusal of the documents', async () => {

@@ -16,7 +16,7 @@ import {
   useMantineColorScheme,
 } from '@mantine/core'
 import type { ReactNode } from 'react'
-import { Link, Redirect, Route, Switch, useLocation, useSearch } from 'wouter'
+import { Link, Redirect, Route, Switch, useLocation, useRouter, useSearch } from 'wouter'
 import { ROLES, type Role } from '../src/web/protocol.ts'
 import { useActor, useLiveUpdates } from './api.ts'
 import { Heading } from './components.tsx'
@@ -94,6 +94,7 @@ export function Workspace({ role }: { readonly role: Role }) {
 }
 
 function Frame({ roleSelect, children }: { readonly roleSelect?: ReactNode; readonly children: ReactNode }) {
+  const rolePath = useRouter().base
   const { setColorScheme } = useMantineColorScheme()
   const other = useComputedColorScheme() === 'dark' ? 'light' : 'dark'
   return (
@@ -109,7 +110,7 @@ function Frame({ roleSelect, children }: { readonly roleSelect?: ReactNode; read
                 </Text>
               </Group>
             </Anchor>
-            <Anchor href="/explorer" target="_blank" size="sm">
+            <Anchor href={`${rolePath}/explorer`} target="_blank" size="sm">
               Explorer
             </Anchor>
             {roleSelect}

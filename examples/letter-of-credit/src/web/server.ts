@@ -43,12 +43,20 @@ export async function serveWeb(network: Network, options: WebOptions): Promise<W
   await openAccounts(partyOf(ROLES['importer-bank'].mspId), accounts)
   await waitForBlock(network.channel(channel).height - 1)
 
-  const explorer = await serveExplorer({ development: network.peers.map(({ host }) => host) })
-  const ledger: Ledger = { waitForBlock, linkTo: (id) => `${explorer.url}/channels/${channel}/transactions/${id}` }
+  // A visitor without a role acts for the first peer's organization. The carrier goes first because it has no private data.
+  const peers = network.peers.map(({ host }) => host)
+  const carrier = peers.filter(({ mspId }) => mspId === ROLES.carrier.mspId)
+  const explorer = await serveExplorer({ development: [...new Set([...carrier, ...peers])] })
+  const overview = `${explorer.url}/channels/${channel}`
   const addRoutes = async (app: FastifyInstance): Promise<void> => {
-    for (const [role, { mspId }] of Object.entries(ROLES))
+    for (const [role, { mspId }] of Object.entries(ROLES)) {
+      const admin = peers[0]!.users().find((user) => user.mspId === mspId && user.role === 'admin')!
+      const asRole = `?as=${admin.organization}/${admin.name}`
+      const ledger: Ledger = { waitForBlock, linkTo: (id) => `${overview}/transactions/${id}${asRole}` }
       await app.register(async (api) => addRoleRoutes(api, partyOf(mspId), ledger), { prefix: `/api/${role}` })
-    app.get('/explorer', (_request, reply) => reply.redirect(`${explorer.url}/channels/${channel}`))
+      app.get(`/${role}/explorer`, (_request, reply) => reply.redirect(overview + asRole))
+    }
+    app.get('/explorer', (_request, reply) => reply.redirect(overview))
     await app.register(files, { root: `${PAGES}assets`, prefix: '/assets/', immutable: true, maxAge: '1y' })
     // Every page has an address of its own, and the same document.
     for (const path of ['/', ...Object.keys(ROLES).flatMap((role) => [`/${role}`, `/${role}/*`])])
