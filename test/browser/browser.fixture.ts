@@ -57,6 +57,8 @@ export async function checkLayout(page: Page, name: string): Promise<void> {
   const folder = process.env.HEDDLE_SCREENSHOTS
   if (folder !== undefined) {
     mkdirSync(folder, { recursive: true })
+    // The fixed header would otherwise cover the middle of the picture.
+    await page.evaluate('scrollTo(0, 0)')
     await page.screenshot({ path: join(folder, `${name}.png`), fullPage: true, animations: 'disabled' })
   }
   expect(

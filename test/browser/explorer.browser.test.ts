@@ -337,7 +337,7 @@ describe('the explorer of a development network', () => {
     const submitted = await contract().submitAsync(SCRIPT, SCRIPT)
     const { blockNumber } = await submitted.getStatus()
     const page = await open(`/blocks/${blockNumber}`, { viewport: PHONE })
-    await link(page, submitted.getTransactionId().slice(0, 12)).click()
+    await link(page, submitted.getTransactionId().slice(0, 9)).click()
     await seeText(page, '3.8 MiB; only the start is shown')
     await checkPage(page, 'hostile-narrow')
     for (const key of [SCRIPT, 'javascript:']) {

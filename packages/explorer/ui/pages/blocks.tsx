@@ -137,7 +137,7 @@ function TransactionRows({ transactions }: { readonly transactions: readonly Tra
       columns={{
         Transaction: (each) => (
           <To href={paths.position(each)}>
-            <Data length={12}>{each.transactionId || '(no ID)'}</Data>
+            <Data length={9}>{each.transactionId || '(no ID)'}</Data>
           </To>
         ),
         Status: ({ status }) => <Status status={status} />,

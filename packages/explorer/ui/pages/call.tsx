@@ -84,7 +84,7 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
     (call.error instanceof ApiError && call.error.problem.blockNumber ? call.error.problem.transactionId : undefined)
   return (
     <>
-      <Paper component="form" onSubmit={send} withBorder p="md" style={{ overflowWrap: 'anywhere' }}>
+      <Paper component="form" onSubmit={send} withBorder p="md" style={{ wordBreak: 'break-word' }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, md: 3 }}>
             <NativeSelect
