@@ -18,8 +18,8 @@ describe('docs/guides/test-chaincode.md', () => {
   const page = read('docs/guides/test-chaincode.md')
   const snippets = [...page.matchAll(/^```(\S*) ?(\S*)\n(.*?)^```$/gms)]
     .map(([, , file, code]) => ({ file: file!, code: code! }))
-    // docs-snippets.slow.test.ts runs this one.
-    .filter(({ file }) => file !== 'rent.test.ts')
+    // docs-snippets.slow.test.ts runs the first. The second is an error message.
+    .filter(({ file }) => file !== 'rent.test.ts' && file !== 'output')
 
   it('has snippets from every test runner', () => {
     expect([...new Set(snippets.map(({ file }) => file.split('/')[2]))]).toEqual(['vitest', 'node-test', 'jest'])

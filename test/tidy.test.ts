@@ -7,7 +7,7 @@ import { filesBelow, root, type SourceFile, sourcesBelow, withoutComments } from
 const packages = sourcesBelow('packages')
 const examples = sourcesBelow('examples')
 const everything = [...packages, ...examples, ...sourcesBelow('test'), ...sourcesBelow('bench'), ...sourcesBelow('scripts')]
-const shipped = packages.filter((file) => !file.isTest && file.path.includes('/src/'))
+const shipped = packages.filter((file) => !file.isTest && file.path.split('/')[2] === 'src')
 const core = shipped.filter((file) => file.path.startsWith('packages/core/src/'))
 
 /** The folders of core, innermost first. A file imports only from its own folder and from those before it, types included. */

@@ -9,6 +9,8 @@ export interface ContractFunction {
   readonly description: string | undefined
   /** Whether it is marked as a query. Otherwise it is meant to be submitted. */
   readonly isQuery: boolean
+  /** Present if each argument is JSON text, even a string, as the contract says with `x-encoding`. */
+  readonly isJson?: true
   /** `schema` is a JSON Schema, which may refer to `#/components/schemas/NAME`. */
   readonly parameters: readonly { readonly name: string; readonly schema: unknown }[]
   /** The transient keys that it declares in the extension `x-transient`. Each value is JSON text that matches `schema`. */
@@ -31,7 +33,7 @@ const MAX_NAME_CHARS = 256
 interface Document {
   readonly contracts: Record<
     string,
-    { default?: boolean; contractInstance?: { default?: boolean }; transactions?: readonly Transaction[] }
+    { default?: boolean; 'x-encoding'?: unknown; contractInstance?: { default?: boolean }; transactions?: readonly Transaction[] }
   >
   readonly components?: { readonly schemas?: Record<string, unknown> }
 }
@@ -76,6 +78,7 @@ function parseMetadata({ contracts, components }: Document): ContractMetadata {
       name: (isDefault ? String(name) : `${contract.slice(0, MAX_NAME_CHARS)}:${name}`).toWellFormed(),
       description: typeof description === 'string' ? description : undefined,
       isQuery: tags.some((each) => /^evaluate/i.test(each)),
+      ...(marks['x-encoding'] === 'json' && { isJson: true as const }),
       parameters: parameters.map(({ name, schema }) => ({ name: String(name), schema: schemaOf(schema) })),
       transient: transient.map(({ name, required, schema }) => ({
         name: String(name),

@@ -172,6 +172,7 @@ export const FUNCTION_VIEW = object({
   name: STRING,
   description: STRING,
   isQuery: BOOLEAN,
+  isJson: BOOLEAN,
   parameters: list(object({ name: STRING, schema: {} })),
   transient: list(object({ name: STRING, required: BOOLEAN, schema: {} })),
 })

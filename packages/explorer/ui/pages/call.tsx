@@ -55,9 +55,13 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
   const functions = useApi<ContractFunction[]>(`${paths.chaincode(chaincode)}/functions`, { every: 5_000 }).data ?? []
   const chosen = functions.find((each) => each.name === name)
   const declared = chosen?.parameters.slice(0, MAX_FIELDS) ?? []
-  const parameters = [
-    ...declared.map((each) => ({ label: each.name, fields: propertiesOf(each.schema) })),
-    ...Array.from({ length: added }, (_, index) => ({ label: `Argument ${declared.length + index + 1}`, fields: undefined })),
+  const parameters: { label: string; fields?: readonly Field[] | undefined; json?: Field | undefined }[] = [
+    ...declared.map((each) => ({
+      label: each.name,
+      fields: propertiesOf(each.schema),
+      json: chosen?.isJson && { ...each, required: true },
+    })),
+    ...Array.from({ length: added }, (_, index) => ({ label: `Argument ${declared.length + index + 1}` })),
   ]
   const transientKeys = chosen?.transient.slice(0, MAX_FIELDS) ?? []
   const call = useMutation({
@@ -67,9 +71,11 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
         ...lines.map((line) => [line.split('=', 1)[0], line.replace(/^[^=]*=?/, '')]),
         ...readFields(form, 'transient-key', transientKeys),
       ])
-      const args = parameters.map(({ fields }, index) =>
-        fields ? objectText(readFields(form, `argument-${index}`, fields)) : form.get(`argument-${index}`),
-      )
+      const args = parameters.map(({ fields, json }, index) => {
+        const group = `argument-${index}`
+        if (fields) return objectText(readFields(form, group, fields))
+        return json ? readFields(form, group, [json])[0]![1] : form.get(group)
+      })
       const path = `${paths.chaincode(chaincode)}/${form.get('verb')}/${encodeURIComponent(name)}`
       return request<Outcome>(path, { args, transient }, String(form.get('user')))
     },
@@ -114,7 +120,7 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
               {chosen.description}
             </Text>
           )}
-          {parameters.map(({ label, fields }, index) =>
+          {parameters.map(({ label, fields, json }, index) =>
             fields ? (
               <Fields
                 key={`${index} ${chaincode} ${name}`}
@@ -122,6 +128,8 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
                 group={`argument-${index}`}
                 fields={fields}
               />
+            ) : json ? (
+              <SchemaField key={`${index} ${chaincode} ${name}`} group={`argument-${index}`} field={json} />
             ) : (
               <TextInput key={`${index} ${label}`} name={`argument-${index}`} label={label} />
             ),

@@ -69,10 +69,13 @@ function addContract(document: Document, prefix: string, channel: string, chainc
       return Object.hasOwn(metadata.schemas, target) ? `#/components/schemas/${scope}${target}` : undefined
     })
   for (const [name, schema] of Object.entries(metadata.schemas)) document.components.schemas[scope + name] = scoped(schema)
-  for (const { name, description, isQuery, parameters, transient } of metadata.functions) {
+  for (const { name, description, isQuery, isJson, parameters, transient } of metadata.functions) {
     const verb = isQuery ? 'evaluate' : 'submit'
     const general = document.paths[`${prefix}/channels/{channel}/chaincodes/{chaincode}/${verb}/{function}`]!.post
-    const prefixItems = parameters.map((each) => ({ title: each.name, ...scoped(each.schema) }))
+    const prefixItems = parameters.map((each) => ({
+      title: each.name,
+      ...(isJson ? asJsonText(scoped(each.schema)) : scoped(each.schema)),
+    }))
     // The metadata of a JavaScript contract lists no parameters, whatever the function takes.
     const args =
       prefixItems.length === 0
