@@ -58,6 +58,8 @@ export default defineConfig({
         replacement: source('$1/src/index.ts'),
       },
       { find: /^@heddle\/fabric\/(chaincode|processes)$/, replacement: source('fabric/src/$1/plugin.ts') },
+      { find: /^@heddle\/fabric\/client$/, replacement: source('fabric/src/client/index.ts') },
+      { find: /^@heddle\/fabric\/grpc-client$/, replacement: source('fabric/src/grpc-client.ts') },
       { find: /^@heddle\/testkit\/simulator$/, replacement: source('testkit/src/simulator.ts') },
       { find: /^@heddle\/testkit$/, replacement: source('testkit/src/index.ts') },
     ],

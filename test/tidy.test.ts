@@ -208,6 +208,7 @@ describe('one style', () => {
       'core/client/context.ts',
       'core/node/peer/snapshots/ledger-snapshot.ts',
       'core/pki/ca/certificate-authority.ts',
+      'fabric/client/grpc-channel.ts',
       'statedb-couchdb/client.ts',
       'transport-tcp/tcp-transport.ts',
     ])

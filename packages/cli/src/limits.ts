@@ -10,7 +10,7 @@ export const STATUS_TIMEOUT_MS = 8_000
 export const EVALUATE_TIMEOUT_MS = 3_600_000
 /** How long a node may take to deliver one block that it has. */
 export const BLOCK_TIMEOUT_MS = 120_000
-/** The largest block that a command reads from an orderer. */
+/** The largest block that a command reads from a node. */
 export const MAX_BLOCK_BYTES = 1024 * 1024 * 1024
 /** The peer builds a package before it responds, and applies its own timeouts to that. */
 export const INSTALL_TIMEOUT_MS = 3_600_000
@@ -29,9 +29,6 @@ export const WATCH_DEBOUNCE_MS = 150
  * parent Node forwards the signal again.
  */
 export const SIGNAL_DEBOUNCE_MS = 500
-
-/** How long a node has to answer at its listen address before the CLI uses its advertised address. */
-export const LOCAL_PROBE_TIMEOUT_MS = 2000
 
 /** The largest block file that is read, which is Fabric's largest message. */
 export const MAX_BLOCK_FILE_BYTES = 100 * 1024 * 1024

@@ -4,11 +4,10 @@ import { addAbortSignal, Readable } from 'node:stream'
 import tls from 'node:tls'
 import { formatAddress } from '@heddle/core/host'
 import { BroadcastResponse } from '@heddle/core/model'
-import { GrpcClientStream } from '@heddle/fabric/grpc-client'
+import { GrpcClientStream, nodeIdentityCheck, type UserTls } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import { printable } from '../output.ts'
-import { nodeIdentityCheck, type UserTls } from './endpoint.ts'
 
 const GRPC_OK = 0
 /** Fabric's orderers close the connection of a client that pings more often. */

@@ -1,10 +1,16 @@
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
-import * as grpc from '@grpc/grpc-js'
-import { loadConfigFile, type NetworkConfig, type Signer, serializeIdentity, validationCodeName } from '@heddle/core'
-import { formatAddress, memberPath, organizationPath, readMspFolder, readTlsRoot } from '@heddle/core/host'
+import type * as grpc from '@grpc/grpc-js'
+import { loadConfigFile, type NetworkConfig, type Signer, validationCodeName } from '@heddle/core'
 import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/core/model'
+import {
+  ConnectError,
+  certificateIn,
+  GrpcChannel,
+  isRefusal,
+  mspFolderOf,
+  peerOf,
+  signerIn,
+  tlsRootIn,
+} from '@heddle/fabric/grpc-client'
 import {
   CommitError,
   CommitStatusError,
@@ -14,12 +20,10 @@ import {
   hash,
   type Proposal,
   type SubmitError,
-  signers,
 } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
-import { EVALUATE_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
-import { nodeIdentityCheck, reachableAddress, userTls } from './endpoint.ts'
-import { channelOf, type LocalOrganization, organizationOf, unknownChoice } from './selection.ts'
+import { EVALUATE_TIMEOUT_MS, MAX_BLOCK_BYTES, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
+import { channelOf, type LocalOrganization, organizationOf } from './selection.ts'
 
 const PROCESS_PROPOSAL = '/protos.Endorser/ProcessProposal'
 /** A chaincode's response is an error from this status on. */
@@ -89,57 +93,23 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
     throw new CommandError('COMMAND_NO_PEER', message, { organization: selected.name })
   }
   if (options.channel !== undefined) channelOf(config, options.channel)
-  const { folder } = config
-  const peer = options.peer ?? organization.peers.find((name) => config.services.some((each) => each.name === name))
-  const owner = config.organizations.find(({ peers }) => peers.includes(peer ?? ''))
-  if (options.peer !== undefined && owner === undefined)
-    throw unknownChoice(
-      'peer',
-      options.peer,
-      config.organizations.flatMap((each) => each.peers),
-    )
-  const service = config.services.find(({ name }) => name === peer)
-  if (folder === undefined || peer === undefined || owner === undefined || service === undefined) {
-    const problem =
-      options.peer === undefined ? `no peer of ${organization.name} serves clients` : `${options.peer} serves no clients`
-    throw new CommandError(
-      'COMMAND_NO_SERVICE',
-      `${problem}: give one an address under 'services', and the network a folder under 'storage'`,
-      { organization: organization.name },
-    )
-  }
-  const user = options.as ?? organization.clients[0] ?? 'admin'
-  const [{ certificate, key }, authority] = await Promise.all([
-    userOf(folder, 'peer', organization.name, user),
-    tlsRootOf(folder, 'peer', owner.name, peer),
-  ])
-  const tls = service.mutualTls ? await userTls(folder, 'peer', organization.name, user) : {}
-  if (service.mutualTls && tls.cert === undefined) {
-    const message = `${peer} requires mutual TLS, but ${user} has no tls/client.crt and tls/client.key beside its msp folder; copy them from the machine that has the CA`
-    throw new CommandError('COMMAND_NO_IDENTITY', message, { peer, user })
-  }
-  const address = await reachableAddress(service, { ...tls, servername: peer, ca: authority })
-  const verify = { checkServerIdentity: nodeIdentityCheck(peer, service.address.host) }
-  const client = new grpc.Client(formatAddress(address), grpc.credentials.createSsl(authority, tls.key, tls.cert, verify), {
-    'grpc.ssl_target_name_override': peer,
-    'grpc.max_receive_message_length': -1,
-    'grpc.enable_channelz': 0,
-  })
-  const signer = signers.newPrivateKeySigner(key)
+  const { endpoint, readUser } = await peerOf(config, organization, { peer: options.peer, user: options.as }).catch(
+    asCommandError,
+  )
+  const user = await readUser().catch(asCommandError)
+  const peer = endpoint.name
+  const connection = new GrpcChannel(endpoint, MAX_BLOCK_BYTES)
+  const signer = async (message: Uint8Array) => user.sign(message)
   const gateway = connect({
-    client,
-    identity: { mspId: organization.mspId, credentials: certificate },
+    client: connection.client,
+    identity: { mspId: user.mspId, credentials: SerializedIdentity.decode(user.identity).idBytes },
     signer,
-    hash: hash.sha256,
-    ...(tls.cert === undefined ? {} : { tlsClientCertificateHash: hash.sha256(new X509Certificate(tls.cert).raw) }),
+    // The signer hashes the message itself.
+    hash: hash.none,
+    ...(connection.tlsCertHash && { tlsClientCertificateHash: connection.tlsCertHash }),
   })
   const call: NetworkClient['call'] = (path, message, timeoutMs) =>
-    new Promise((resolve, reject) => {
-      const plain = (bytes: Uint8Array): Buffer => Buffer.from(bytes)
-      client.makeUnaryRequest(path, plain, plain, message, { deadline: Date.now() + timeoutMs }, (error, answer) =>
-        error === null ? resolve(answer!) : reject(callError(error)),
-      )
-    })
+    connection.unary(path, message, timeoutMs).catch((error) => Promise.reject(callError(error)))
   const send = async (proposal: Proposal, timeoutMs = NODE_REQUEST_TIMEOUT_MS) => {
     const signature = await signer(proposal.getDigest())
     const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
@@ -167,8 +137,8 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
     },
     mspId: organization.mspId,
     peer,
-    creator: SerializedIdentity.encode({ mspid: organization.mspId, idBytes: certificate }),
-    sign: (message) => signer(hash.sha256(message)),
+    creator: user.identity,
+    sign: signer,
     call,
     askPeer: (...request) => propose('', ...request),
     readPeer: async (...request) => resultOf(await propose(...request)),
@@ -176,7 +146,7 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
       options.peer === undefined ? proposal.evaluate() : resultOf(await send(proposal, EVALUATE_TIMEOUT_MS)),
     [Symbol.dispose]: () => {
       gateway.close()
-      client.close()
+      connection.close()
     },
   }
 }
@@ -186,16 +156,8 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
  *
  * @throws CommandError COMMAND_NO_SERVICE
  */
-export async function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organization: string, node: string): Promise<Buffer> {
-  const root = await readTlsRoot(folder, kind, organization)
-  if (root !== undefined) return Buffer.from(root)
-  throw new CommandError(
-    'COMMAND_NO_SERVICE',
-    `${folder} has no TLS root certificate for ${node}; start or prepare the network first`,
-    {
-      node,
-    },
-  )
+export function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organization: string, node: string): Promise<Buffer> {
+  return tlsRootIn(folder, kind, organization, node).catch(asCommandError)
 }
 
 /**
@@ -204,26 +166,7 @@ export async function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organi
  * @throws CommandError COMMAND_NO_IDENTITY
  */
 export async function signerOf(folder: string, { kind, name, mspId }: LocalOrganization, user: string): Promise<Signer> {
-  const { certificate, key } = await userOf(folder, kind, name, user)
-  const sign = signers.newPrivateKeySigner(key)
-  return { mspId, identity: serializeIdentity(mspId, certificate.toString()), sign: (bytes) => sign(hash.sha256(bytes)) }
-}
-
-/**
- * Reads a user's certificate and key.
- *
- * @throws CommandError COMMAND_NO_IDENTITY
- */
-async function userOf(
-  folder: string,
-  kind: 'peer' | 'orderer',
-  organization: string,
-  user: string,
-): Promise<{ readonly certificate: Buffer; readonly key: KeyObject }> {
-  const msp = join(memberPath(organizationPath(folder, kind, organization), organization, 'user', user), 'msp')
-  const { certificate, privateKey } = await readIdentity(msp, user)
-  if (privateKey === undefined) throw noIdentity(join(msp, 'keystore'), user)
-  return { certificate, key: createPrivateKey({ key: Buffer.from(privateKey), format: 'der', type: 'pkcs8' }) }
+  return signerIn(mspFolderOf(folder, kind, name, 'user', user), mspId, user).catch(asCommandError)
 }
 
 /**
@@ -237,24 +180,18 @@ export async function certificateOf(
   organization: string,
   node: string,
 ): Promise<Buffer> {
-  const path = memberPath(organizationPath(folder, kind, organization), organization, kind, node)
-  return (await readIdentity(join(path, 'msp'), node)).certificate
+  const { certificate } = await certificateIn(mspFolderOf(folder, kind, organization, kind, node), node).catch(asCommandError)
+  return Buffer.from(certificate)
 }
 
-/** A keystore may hold several keys, as after a reenrollment. This returns the one that matches the certificate. */
-async function readIdentity(msp: string, member: string) {
-  const { certificate, privateKey } = existsSync(msp) ? await readMspFolder(msp, '') : {}
-  if (certificate === undefined) throw noIdentity(join(msp, 'signcerts'), member)
-  return { certificate: Buffer.from(certificate), privateKey }
-}
-
-function noIdentity(folder: string, user: string): CommandError {
-  return new CommandError('COMMAND_NO_IDENTITY', `${folder} is missing or empty: there is no user ${user}`, { folder, user })
+function asCommandError(cause: unknown): never {
+  if (!(cause instanceof ConnectError)) throw cause
+  // The message of a bad argument starts with the name of the option.
+  const message = cause.code === 'CONNECT_BAD_ARGUMENT' ? `--${cause.message}` : cause.message
+  throw new CommandError(cause.code.replace('CONNECT', 'COMMAND') as CommandError['code'], message, cause.data, { cause })
 }
 
 const UNAVAILABLE = 14
-/** UNKNOWN, DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE leave open whether an orderer accepted the envelope. */
-const UNCERTAIN: readonly number[] = [2, 4, 13, UNAVAILABLE]
 
 function callError(cause: grpc.ServiceError): CommandError {
   const code = cause.code === UNAVAILABLE ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED'
@@ -274,7 +211,7 @@ export async function withCommandErrors<T>(work: () => Promise<T>): Promise<T> {
       throw new CommandError('COMMAND_NOT_VALID', message, { transactionId, status }, { cause: error })
     }
     if (!(error instanceof GatewayError)) throw error
-    if (error instanceof CommitStatusError || (isSubmitError(error) && UNCERTAIN.includes(error.code))) {
+    if (error instanceof CommitStatusError || (isSubmitError(error) && !isRefusal(error.code))) {
       const { transactionId, message } = error
       throw new CommandError(
         'COMMAND_OUTCOME_UNKNOWN',

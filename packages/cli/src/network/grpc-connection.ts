@@ -3,6 +3,7 @@ import { HeddleError, systemClock, systemRandom } from '@heddle/core'
 import type { BroadcastEndpoint, ChannelConnection, ConsenterNodes, LifecycleCalls } from '@heddle/core/host'
 import { ConfigHistory, LifecycleClient, QuorumBroadcaster, readChannelConfig } from '@heddle/core/host'
 import { bftQuorum } from '@heddle/core/plugin/ordering-tools'
+import { type UserTls, userTls } from '@heddle/fabric/grpc-client'
 import { consentersOf } from '../channel/channel-members.ts'
 import { CommandError } from '../errors.ts'
 import { INSTALL_TIMEOUT_MS } from '../limits.ts'
@@ -12,7 +13,6 @@ import type { Chain } from './chain.ts'
 import { blockAt, currentConfig } from './chain.ts'
 import type { NetworkClient } from './client.ts'
 import { withCommandErrors } from './client.ts'
-import { administratorTls } from './endpoint.ts'
 import type { ServedOrderer } from './orderer-services.ts'
 import { servedOrderers } from './orderer-services.ts'
 import { peerChain } from './peer-chain.ts'
@@ -129,4 +129,17 @@ function endpointOf(network: NetworkConfig, { node, mspId, service }: ServedOrde
     throw new CommandError(code, `${node} responded with ${status}: ${printable(info)}`, { node, status })
   }
   return { node, mspId, alive: true, broadcast }
+}
+
+/** Returns the certificate of the first administrator in the data folder that has one. An orderer accepts that of any member. */
+async function administratorTls({ folder, organizations, orderers }: NetworkConfig): Promise<UserTls> {
+  for (const [kind, all] of [
+    ['peer', organizations],
+    ['orderer', orderers],
+  ] as const)
+    for (const { name } of all) {
+      const found = await userTls(folder!, kind, name, 'admin')
+      if (found.cert !== undefined) return found
+    }
+  return {}
 }

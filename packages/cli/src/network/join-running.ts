@@ -1,10 +1,10 @@
 import { request as httpsRequest } from 'node:https'
 import type { NetworkConfig } from '@heddle/core'
 import type { Listener } from '@heddle/core/host'
+import { nodeIdentityCheck, reachableAddress, userTls } from '@heddle/fabric/grpc-client'
 import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import type { Output } from '../output.ts'
 import { type ClientOptions, connectTo, tlsRootOf } from './client.ts'
-import { nodeIdentityCheck, reachableAddress, userTls } from './endpoint.ts'
 
 /** The result of joining a node to a channel. `refused` is the reason if it failed. */
 export interface JoinOutcome {

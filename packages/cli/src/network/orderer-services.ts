@@ -2,11 +2,11 @@
 
 import type { ChannelConfig, NetworkConfig } from '@heddle/core'
 import { parseAddress } from '@heddle/core/host'
+import { reachableAddress, type UserTls } from '@heddle/fabric/grpc-client'
 import { mspOf } from '../channel/channel-members.ts'
 import { CommandError } from '../errors.ts'
 import type { OrdererService } from './broadcast-call.ts'
 import { tlsRootOf } from './client.ts'
-import { reachableAddress, type UserTls } from './endpoint.ts'
 
 /** An orderer that serves clients. */
 export interface ServedOrderer {

@@ -1,9 +1,8 @@
 // How the options of a command select an organization and a channel from network.yaml.
 
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import type { NetworkConfig } from '@heddle/core'
-import { type OrganizationKind, organizationPath } from '@heddle/core/host'
+import type { OrganizationKind } from '@heddle/core/host'
+import { findOrganization, hasUsers } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
 
 /** An organization in network.yaml, with its nodes of one kind. One that runs peers and orderers appears twice. */
@@ -30,14 +29,11 @@ export function organizationsOf({ organizations, orderers }: NetworkConfig): rea
  */
 export function organizationOf(network: NetworkConfig, wanted: string | undefined, node = ''): LocalOrganization {
   const all = organizationsOf(network)
-  const hasUsers = ({ kind, name }: LocalOrganization) =>
-    existsSync(join(organizationPath(network.folder ?? '', kind, name), 'users'))
   if (wanted === undefined) {
-    const usable = all.filter(hasUsers)
+    const usable = all.filter(({ kind, name }) => hasUsers(network, kind, name))
     return usable.find(({ nodes }) => nodes.includes(node)) ?? usable[0] ?? all[0]!
   }
-  // In Fabric's test network, Org1 has the name org1.example.com and the MSP ID Org1MSP.
-  const found = all.find(({ name }) => name === wanted) ?? all.find(({ mspId }) => mspId === wanted || mspId === `${wanted}MSP`)
+  const found = findOrganization(all, wanted)
   if (found !== undefined) return found
   throw unknownChoice(
     'organization',

@@ -134,7 +134,8 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
   }
 
   private call(options: EventOptions): EventsCall {
-    return { channel: this.name, identity: this.context.identity.identity, ...position(options) }
+    const sign = (request: Uint8Array) => this.context.signRequest(request)
+    return { channel: this.name, identity: this.context.identity.identity, sign, ...position(options) }
   }
 
   private stream<T>(

@@ -7,7 +7,8 @@ import { withCallerStack } from './caller-stack.ts'
 import type { CommitOutcome, Conflict } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { CommitError, CommitStatusError } from './errors.ts'
-import { checkBytes } from './options.ts'
+import { withLowS } from './low-s.ts'
+import { checkBytes, checkSignature } from './options.ts'
 
 /** The commit status of a transaction. */
 export interface CommitStatus {
@@ -28,6 +29,7 @@ export class Commit {
   private readonly channel: string
   private readonly transactionId: string
   private readonly signal: AbortSignal | undefined
+  private signature: Uint8Array | undefined
 
   /** @internal */
   constructor(context: GatewayContext, channel: string, transactionId: string, signal?: AbortSignal) {
@@ -46,9 +48,21 @@ export class Commit {
     return SignedCommitStatusRequest.encode({ request: this.request() })
   }
 
-  /** Returns the SHA-256 digest of the status request, which a remote peer would require to be signed. */
+  /** Returns the SHA-256 digest of the status request, which must be signed for a peer that is reached over gRPC. */
   getDigest(): Uint8Array {
     return sha256(this.request())
+  }
+
+  /**
+   * Returns a copy with a signature over the digest, in DER for ECDSA.
+   *
+   * @throws GatewayError GATEWAY_BAD_ARGUMENT
+   */
+  withSignature(signature: Uint8Array): Commit {
+    checkSignature(signature)
+    const signed = new Commit(this.context, this.channel, this.transactionId, this.signal)
+    signed.signature = withLowS(signature)
+    return signed
   }
 
   /**
@@ -64,10 +78,11 @@ export class Commit {
     const { context, channel, transactionId } = this
     context.checkOpen()
     const cancellation = new Cancellation()
+    const sign = async (request: Uint8Array) => this.signature ?? context.signRequest(request)
     const outcome = await within<CommitOutcome>(
       context.deadlines.commitStatus,
       this.signal,
-      () => context.connection.commitStatus({ channel, transactionId, identity: context.identity.identity }, cancellation),
+      () => context.connection.commitStatus({ channel, transactionId, identity: context.identity.identity, sign }, cancellation),
       (cause) => {
         // Let the peer discard the pending request.
         cancellation.cancel(cause)

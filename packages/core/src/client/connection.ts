@@ -76,6 +76,8 @@ export interface StatusCall {
   readonly transactionId: string
   /** The caller's SerializedIdentity. The caller must be a reader of the channel. */
   readonly identity: Uint8Array
+  /** Signs the request, for a connection that does not authenticate the caller in another way. */
+  readonly sign?: (request: Uint8Array) => Promise<Uint8Array>
 }
 
 /** The position at which an event stream starts. */
@@ -91,6 +93,8 @@ export interface EventsCall extends EventPosition {
   readonly channel: string
   /** The caller's SerializedIdentity. The caller must be a reader of the channel. */
   readonly identity: Uint8Array
+  /** Signs the request, for a connection that does not authenticate the caller in another way. */
+  readonly sign?: (request: Uint8Array) => Promise<Uint8Array>
 }
 
 /** A block, with the private write sets that the peer has for it and that the caller may read. */
@@ -106,6 +110,10 @@ export interface BlockWithWriteSets {
  */
 export interface GatewayConnection {
   readonly channels: readonly string[]
+  /** Whether `channels` may be incomplete, so that only the peer can refuse a name. */
+  readonly hasUnlistedChannels?: boolean
+  /** Called when a gateway over this connection is closed. */
+  gatewayClosed?(): void
   evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse>
   endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction>
   submit(call: SubmitCall, signal: AbortSignal | undefined): Promise<void>

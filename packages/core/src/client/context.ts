@@ -5,6 +5,7 @@ import type { Awaitable } from '../ports/lifecycle.ts'
 import type { Random } from '../ports/random.ts'
 import type { GatewayConnection } from './connection.ts'
 import { GatewayError } from './errors.ts'
+import { withLowS } from './low-s.ts'
 import type { ClientIdentity, StepTimeouts } from './options.ts'
 import type { StepSemaphores } from './semaphore.ts'
 
@@ -96,6 +97,15 @@ export class GatewayContext {
     if (signature instanceof Uint8Array) return signature
     const signed = this.awaitSignature(signature)
     return within(this.deadlines[step], signal, () => signed, timeoutError)
+  }
+
+  /**
+   * Signs a request for a commit status or for events.
+   *
+   * @throws GatewayError GATEWAY_NO_SIGNER, GATEWAY_SIGNER_FAILED
+   */
+  async signRequest(request: Uint8Array): Promise<Uint8Array> {
+    return withLowS(await this.sign(request, 'commitStatus', undefined, () => this.signerFailed('it timed out')))
   }
 
   /**

@@ -4,7 +4,7 @@ import type { Conflict } from './connection.ts'
 
 /** The error of one node that rejected or failed a request, as listed in `data.details` of the errors below. */
 export interface ErrorDetail {
-  /** The name of the node. */
+  /** The name of the node. A Fabric gateway gives its address instead. */
   readonly node: string
   readonly mspId: string
   /** The code of the node's own error, if it had one. */
@@ -112,6 +112,11 @@ export class EndorseError extends errorFamily('EndorseError', {
   ENDORSE_UNKNOWN_ORGANIZATION: {
     duty: 'fix-input',
     meaning: 'A requested endorsing organization is not a member of the channel. Organizations are identified by MSP ID.',
+  },
+  ENDORSE_WRONG_TRANSACTION: {
+    duty: 'tell-operator',
+    meaning:
+      "The gateway's peer returned a transaction other than the proposed one, so the client did not sign it. Use another peer.",
   },
   ENDORSE_UNAVAILABLE: {
     duty: 'retry',

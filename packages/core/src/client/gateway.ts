@@ -38,7 +38,7 @@ export class Gateway<out N extends NetworkNames = NetworkNames> {
     let client = this.channels.get(name)
     if (client === undefined) {
       const known = this.context.connection.channels
-      if (!known.includes(name))
+      if (!known.includes(name) && this.context.connection.hasUnlistedChannels !== true)
         throw new GatewayError('GATEWAY_UNKNOWN_CHANNEL', `unknown channel '${name}'; available channels: ${known.join(', ')}`, {
           channels: known,
         })
@@ -63,7 +63,7 @@ export class Gateway<out N extends NetworkNames = NetworkNames> {
     if (name === undefined)
       throw new GatewayError(
         'GATEWAY_UNKNOWN_CHANNEL',
-        `specify the channel with gateway.channel(NAME).contract(...); available channels: ${known.join(', ')}`,
+        `specify the channel with gateway.channel(NAME).contract(...); available channels: ${known.join(', ') || 'none known'}`,
         { channels: known },
       )
     return this.channel(name).contract(chaincode as string, contractName)
@@ -104,6 +104,7 @@ export class Gateway<out N extends NetworkNames = NetworkNames> {
   /** Ends this gateway's event streams. Further calls throw GATEWAY_CLOSED. */
   close(): void {
     this.context.closed.abort()
+    this.context.connection.gatewayClosed?.()
   }
 
   [Symbol.dispose](): void {

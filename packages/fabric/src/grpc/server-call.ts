@@ -6,7 +6,7 @@ import { timeoutOf } from './deadline.ts'
 import { FrameReader, frame, prefixFor } from './frame-reader.ts'
 import { HALF_CLOSE_LINGER_MS, MIN_COUNTED_BYTES, type ServerLimits, STREAM_WINDOW_BYTES } from './limits.ts'
 import type { Method, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
-import { encodeMessage, GrpcStatus, Status } from './status.ts'
+import { EXACT_ERROR, encodeMessage, GrpcStatus, Status } from './status.ts'
 
 /** What a call needs from its server and connection. */
 export interface CallContext {
@@ -32,6 +32,7 @@ const { NGHTTP2_NO_ERROR, NGHTTP2_CANCEL } = constants
 export class ServerCall implements StreamCall {
   private readonly stream: ServerHttp2Stream
   private readonly path: string
+  private readonly wantsExactError: boolean
   private readonly context: CallContext
   private reader: FrameReader
   private readonly method: Method
@@ -63,6 +64,7 @@ export class ServerCall implements StreamCall {
   constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, method: Method, context: CallContext, closed: () => void) {
     this.stream = stream
     this.path = headers[':path'] ?? ''
+    this.wantsExactError = EXACT_ERROR in headers
     this.method = method
     this.context = context
     this.closed = closed
@@ -149,10 +151,11 @@ export class ServerCall implements StreamCall {
     this.wake()
   }
 
-  private finish({ status, message, details }: FinalStatus): void {
+  private finish({ status, message, details, exactError }: FinalStatus): void {
     const trailers: Record<string, string> = { 'grpc-status': String(status) }
     if (message !== '') trailers['grpc-message'] = encodeMessage(message)
     if (details !== undefined) trailers['grpc-status-details-bin'] = Buffer.from(details).toString('base64')
+    if (exactError !== undefined && this.wantsExactError) trailers[EXACT_ERROR] = Buffer.from(exactError).toString('base64')
     if (this.responded) {
       this.stream.on('wantTrailers', () => this.sendTrailers(trailers))
       this.stream.end()
@@ -379,7 +382,7 @@ export function overLimitStatus(
   return new GrpcStatus(Status.UNKNOWN, `too many requests for ${service}, exceeding concurrency limit (${concurrency})`)
 }
 
-type FinalStatus = Pick<GrpcStatus, 'status' | 'message' | 'details'>
+type FinalStatus = Pick<GrpcStatus, 'status' | 'message' | 'details' | 'exactError'>
 
 const OK = Object.freeze({ status: Status.OK, message: '', details: undefined })
 const OK_TRAILERS: Record<string, string> = { 'grpc-status': '0' }

@@ -19,11 +19,19 @@ export const Status = Object.freeze({
   UNAUTHENTICATED: 16,
 })
 
+/**
+ * The trailer with Heddle's own form of an error. It is sent only if the request has a header of this name, because some of Fabric's clients
+ * accept no more than 8 KiB of trailers.
+ */
+export const EXACT_ERROR = 'heddle-error-bin'
+
 /** An error that ends a call with a status other than OK. Any other error ends it with INTERNAL, and its message is not sent. */
 export class GrpcStatus extends Error {
   readonly status: number
   /** A serialized google.rpc.Status for the `grpc-status-details-bin` trailer. */
   readonly details: Uint8Array | undefined
+  /** Heddle's own form of the error, for the {@link EXACT_ERROR} trailer. */
+  exactError?: Uint8Array
 
   constructor(status: number, message: string, details?: Uint8Array) {
     super(message)
@@ -47,4 +55,4 @@ export function encodeMessage(message: string): string {
 }
 
 /** Maximum number of characters of a status message that are sent to the client. */
-const MAX_MESSAGE_LENGTH = 2000
+export const MAX_MESSAGE_LENGTH = 2000

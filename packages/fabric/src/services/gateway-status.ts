@@ -11,16 +11,17 @@ import {
   SubmitError,
 } from '@heddle/core'
 import { ErrorDetail as DetailMessage, Status as FabricStatus, RpcStatus } from '@heddle/core/model'
-import { GrpcStatus, Status } from '../grpc/status.ts'
+import { GrpcStatus, MAX_MESSAGE_LENGTH, Status } from '../grpc/status.ts'
 import { broadcastStatus } from './broadcast.ts'
 import { fabricMessage, isOverload, isRejection, isSimulationFailure, lacksChaincode } from './endorser-phrases.ts'
+import { MAX_DETAILS_BYTES } from './limits.ts'
 import type { ProposalFacts } from './proposal-facts.ts'
 
 /** Returns the `host:port` of a node. */
 export type AddressOf = (node: string) => string
 
 /** The type URL of the detail message in a google.protobuf.Any. */
-const DETAIL_TYPE = 'type.googleapis.com/gateway.ErrorDetail'
+export const DETAIL_TYPE = 'type.googleapis.com/gateway.ErrorDetail'
 
 const SEE_DETAILS = 'see attached details for more info'
 const NO_OWN_ENDORSERS = "no endorsers found in the gateway's organization; retry specifying"
@@ -160,9 +161,11 @@ function endorserFailures({ data }: HeddleError, proposal: ProposalFacts): reado
 
 /** Returns a status whose `grpc-status-details-bin` trailer has the error of each node. */
 function withDetails(code: number, message: string, details: readonly ErrorDetail[], addressOf: AddressOf): GrpcStatus {
+  const cut = (text: string) => Buffer.from(text).toString('utf8', 0, Math.floor(MAX_DETAILS_BYTES / details.length))
   const encoded = details.map(({ node, mspId, message }) => ({
     typeUrl: DETAIL_TYPE,
-    value: DetailMessage.encode({ address: addressOf(node), mspId, message }),
+    value: DetailMessage.encode({ address: addressOf(node), mspId, message: cut(message) }),
   }))
-  return new GrpcStatus(code, message, details.length === 0 ? undefined : RpcStatus.encode({ code, message, details: encoded }))
+  const status = { code, message: message.slice(0, MAX_MESSAGE_LENGTH), details: encoded }
+  return new GrpcStatus(code, message, details.length === 0 ? undefined : RpcStatus.encode(status))
 }

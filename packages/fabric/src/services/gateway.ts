@@ -18,6 +18,7 @@ import {
 import type { Call, Methods, StreamCall, UnaryMethod } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
+import { withExactError } from './exact-error.ts'
 import { type AddressOf, endorseStatus, evaluateStatus, readStatus, submitStatus } from './gateway-status.ts'
 import { ENDORSE_TIMEOUT_MS, MAX_NAMED_ORGANIZATIONS, SUBMIT_TIMEOUT_MS } from './limits.ts'
 import { identifySigner, ProposalFacts } from './proposal-facts.ts'
@@ -39,7 +40,7 @@ export function gatewayService(peer: PeerApi, addressOf: AddressOf, concurrency:
     '/gateway.Gateway/Endorse': unary((request, call) => service.endorse(request, call)),
     '/gateway.Gateway/Submit': unary((request, call) => service.submit(request, call)),
     '/gateway.Gateway/CommitStatus': unary((request, call) =>
-      service.commitStatus(request, call).catch((error) => Promise.reject(readStatus(error))),
+      service.commitStatus(request, call).catch((error) => Promise.reject(withExactError(readStatus(error), error))),
     ),
     '/gateway.Gateway/ChaincodeEvents': {
       kind: 'stream',
@@ -55,7 +56,7 @@ export function gatewayService(peer: PeerApi, addressOf: AddressOf, concurrency:
             call.inTurn(request.length, () => {
               service.events(request, call).then(
                 () => call.end(),
-                (error) => call.end(readStatus(error)),
+                (error) => call.end(withExactError(readStatus(error), error)),
               )
             })
           },
@@ -86,7 +87,7 @@ class GatewayHandler {
     if (call.isAnonymous) await identifySigner(call, this.peer, signed)
     const result = await withTimeout(call, ENDORSE_TIMEOUT_MS, 'evaluate timeout expired', (signal) =>
       this.peer.gateway.evaluate(proposalCall(signed, facts, named), signal),
-    ).catch((error) => Promise.reject(evaluateStatus(error, facts, named.length > 0, this.addressOf)))
+    ).catch((error) => Promise.reject(withExactError(evaluateStatus(error, facts, named.length > 0, this.addressOf), error)))
     return EvaluateResponse.encode({ result })
   }
 
@@ -102,7 +103,7 @@ class GatewayHandler {
       ENDORSE_TIMEOUT_MS,
       'endorsement timeout expired while collecting endorsements',
       (signal) => this.peer.gateway.endorse(proposalCall(signed, facts, named), signal),
-    ).catch((error) => Promise.reject(endorseStatus(error, facts, named, this.addressOf)))
+    ).catch((error) => Promise.reject(withExactError(endorseStatus(error, facts, named, this.addressOf), error)))
     return EndorseResponse.encode({ preparedTransaction: { payload: prepared.payload } })
   }
 
@@ -118,7 +119,7 @@ class GatewayHandler {
     // An envelope does not identify the connection, because every member can copy one from a block.
     await withTimeout(call, SUBMIT_TIMEOUT_MS, 'submit timeout expired while broadcasting to ordering service', (signal) =>
       this.peer.gateway.submit({ channel: channelId, transactionId, payload, signature }, signal),
-    ).catch((error) => Promise.reject(submitStatus(error, channelId, this.addressOf)))
+    ).catch((error) => Promise.reject(withExactError(submitStatus(error, channelId, this.addressOf), error)))
     return SubmitResponse.encode({})
   }
 

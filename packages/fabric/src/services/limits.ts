@@ -50,3 +50,8 @@ export const MAX_DISCOVERY_RESPONSE_BYTES = 16 * 1024 * 1024
 
 /** Concurrent calls of each snapshot method. Only administrators use them. */
 export const SNAPSHOT_CONCURRENCY = 64
+
+/** The largest error that is sent in Heddle's own form. All trailers of a call must fit into 64 KiB. */
+export const MAX_EXACT_ERROR_BYTES = 16 * 1024
+/** The size that the messages in the details of one status share. Longer ones are cut, or the stream would be reset without a status. */
+export const MAX_DETAILS_BYTES = 24 * 1024

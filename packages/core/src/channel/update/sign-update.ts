@@ -44,7 +44,7 @@ export async function signedEnvelope(
   type: number,
   channelId: string,
   data: Uint8Array,
-  signer: Signer,
+  signer: Pick<Signer, 'identity' | 'sign'>,
   { timestamp, nonce, tlsCertHash = new Uint8Array(0) }: HeaderSeed,
 ): Promise<Uint8Array> {
   const payload = Payload.encode({

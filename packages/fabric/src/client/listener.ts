@@ -1,10 +1,10 @@
-// How the CLI reaches a node's listener: at which address, and with which TLS certificates.
+// How a client reaches a node's listener: at which address, and with which TLS certificates.
 
 import { once } from 'node:events'
 import { checkServerIdentity, connect, type PeerCertificate } from 'node:tls'
-import { type Address, type NetworkConfig, systemClock, systemRandom } from '@heddle/core'
+import { type Address, systemClock, systemRandom } from '@heddle/core'
 import { formatAddress, isWildcardAddress, type Listener, type OrganizationKind, openClientTls } from '@heddle/core/host'
-import { LOCAL_PROBE_TIMEOUT_MS } from '../limits.ts'
+import { LOCAL_PROBE_TIMEOUT_MS } from './limits.ts'
 
 /** A user's TLS client certificate and key, as options of `tls.connect`. Empty if the user has none. */
 export interface UserTls {
@@ -16,19 +16,6 @@ export interface UserTls {
 export async function userTls(folder: string, kind: OrganizationKind, organization: string, user: string): Promise<UserTls> {
   const found = await openClientTls(folder, kind, organization, user, { clock: systemClock, random: systemRandom() })
   return found === undefined ? {} : { cert: Buffer.from(found.certificate), key: Buffer.from(found.key) }
-}
-
-/** Returns the certificate of the first administrator in the data folder that has one. An orderer accepts that of any member. */
-export async function administratorTls({ folder, organizations, orderers }: NetworkConfig): Promise<UserTls> {
-  for (const [kind, all] of [
-    ['peer', organizations],
-    ['orderer', orderers],
-  ] as const)
-    for (const { name } of all) {
-      const found = await userTls(folder!, kind, name, 'admin')
-      if (found.cert !== undefined) return found
-    }
-  return {}
 }
 
 /**

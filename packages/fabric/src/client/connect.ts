@@ -1,0 +1,140 @@
+import { existsSync, statSync } from 'node:fs'
+import { isIP } from 'node:net'
+import { dirname, join } from 'node:path'
+import { checkServerIdentity, type PeerCertificate } from 'node:tls'
+import { fileURLToPath } from 'node:url'
+import {
+  type ClientIdentity,
+  connect as connectOver,
+  type Gateway,
+  type GatewayOptions,
+  loadConfigFile,
+  type Network,
+  type NetworkConfig,
+} from '@heddle/core'
+import { checkNames, DEFAULT_TIMEOUTS, type OrganizationConfig, parseAddress, readConfigFile } from '@heddle/core/host'
+import { ConnectError } from '../errors.ts'
+import { type ConnectionProfile, readProfile } from './connection-profile.ts'
+import { type Credentials, clientIdentity, identityOf, type Pem, readPem } from './credentials.ts'
+import { GrpcChannel, type GrpcEndpoint } from './grpc-channel.ts'
+import { GrpcGateway } from './grpc-gateway.ts'
+import type { UserTls } from './listener.ts'
+import { findOrganization, hasUsers, peerOf, unknownName } from './network-files.ts'
+
+/** The gateway service of a Heddle or Fabric peer. */
+export interface PeerEndpoint {
+  /** `HOST:PORT` */
+  readonly address: string
+  /** The roots of the peer's TLS certificate, and the name in it if that is not the host. `false` selects plain text. */
+  readonly tls: false | { readonly roots: Pem | readonly Pem[]; readonly serverName?: string | undefined }
+}
+
+/** What {@link connect} reaches. A path or file URL names the folder of `heddle dev`, its client.json, a network.yaml or a profile. */
+export type ConnectTarget = Network | string | URL | ConnectionProfile | PeerEndpoint
+
+/** The options of {@link connect}. */
+export interface ConnectOptions extends GatewayOptions {
+  /** The name or MSP ID of the client's organization. Default: that of `identity`, the profile's client, or the network's first. */
+  readonly organization?: string
+  /** A user whose key the network or its data folder has. Default: the organization's first client, or else its administrator. */
+  readonly user?: string
+  /** Replaces `user`. A connection profile and an endpoint require it. */
+  readonly identity?: Credentials | ClientIdentity
+  /** The peer to call, among those in the file or profile. Default: the organization's first. */
+  readonly peer?: string
+  /** The client's certificate for mutual TLS. Default: the user's in the data folder, if there is one. */
+  readonly clientTls?: { readonly certificate: Pem; readonly privateKey: Pem }
+}
+
+const OPTIONS = ['organization', 'user', 'identity', 'peer', 'clientTls', 'channel', 'timeouts', 'clock', 'random']
+
+interface Remote {
+  readonly endpoint: GrpcEndpoint
+  readonly identity: ClientIdentity
+  readonly channels: readonly string[]
+  readonly hasUnlistedChannels: boolean
+}
+
+/**
+ * Returns a gateway to a network in this process, or to a Heddle or Fabric peer over gRPC. It connects on the first call, so a peer that is
+ * down fails that call and not this one. Close the gateway to release its connection.
+ *
+ * @throws ConnectError; ConfigError or CaError for a malformed file or MSP folder; GatewayError GATEWAY_BAD_ARGUMENT for an unknown option
+ */
+export async function connect(target: ConnectTarget, options: ConnectOptions = {}): Promise<Gateway> {
+  checkNames('connect', options, OPTIONS)
+  const { organization, user, identity, peer, clientTls, ...common } = options
+  if (user !== undefined && (typeof user !== 'string' || identity !== undefined))
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'user: expected a name, and no option identity beside it')
+  let remote: Remote
+  if (typeof target === 'string' || target instanceof URL)
+    remote = await fromPath(target instanceof URL ? fileURLToPath(target) : target, options)
+  else if (typeof target !== 'object' || target === null)
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'target: expected a network, a path, a connection profile or an endpoint')
+  else if ('gateway' in target) {
+    const { name, mspId } = organizationOf(target.config, options)
+    const client = identity === undefined ? name : await identityOf(identity, mspId)
+    return target.gateway(client, { ...common, ...(user !== undefined && { as: user }) })
+  } else remote = await fromEndpoint('address' in target ? { endpoint: target } : readProfile(target, '.', options), options)
+  const timeouts = { ...DEFAULT_TIMEOUTS, ...common.timeouts }
+  const connection = new GrpcGateway(new GrpcChannel(remote.endpoint), remote.channels, remote.hasUnlistedChannels, timeouts)
+  return connectOver(connection, remote.identity, common)
+}
+
+async function fromPath(path: string, options: ConnectOptions): Promise<Remote> {
+  const candidates = [path, join(path, 'client.json'), join(path, 'network.yaml')]
+  const file = candidates.find((each) => existsSync(each) && !statSync(each).isDirectory())
+  if (file === undefined) {
+    const message = `${path} is neither a file nor a folder with client.json or network.yaml; is \`heddle dev\` running?`
+    throw new ConnectError('CONNECT_NO_SERVICE', message, { path })
+  }
+  const content: object = (await readConfigFile(file)).definition
+  // In network.yaml, peers are listed below their organization.
+  if ('peers' in content) return fromEndpoint(readProfile(content as ConnectionProfile, dirname(file), options), options)
+  const config = await loadConfigFile(file)
+  const organization = organizationOf(config, options)
+  const { endpoint, readUser } = await peerOf(config, organization, { ...options, tls: await clientTlsOf(options) })
+  const identity = await identityOf(options.identity ?? clientIdentity(await readUser()), organization.mspId)
+  return { endpoint, identity, channels: config.channels.map(({ name }) => name), hasUnlistedChannels: false }
+}
+
+async function fromEndpoint(
+  { endpoint: { address, tls }, mspId, channels = [] }: { endpoint: PeerEndpoint; mspId?: string; channels?: readonly string[] },
+  options: ConnectOptions,
+): Promise<Remote> {
+  if (typeof address !== 'string' || !/^[^\s/]+:\d{1,5}$/.test(address))
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', `address ${address}: expected HOST:PORT`)
+  const secure = tls === false ? undefined : { ...(await serverTlsOf(address, tls)), ...(await clientTlsOf(options)) }
+  const identity = await identityOf(options.identity, mspId)
+  return { endpoint: { name: address, address, tls: secure }, identity, channels, hasUnlistedChannels: true }
+}
+
+async function serverTlsOf(address: string, tls: Exclude<PeerEndpoint['tls'], false> | undefined) {
+  const roots = await Promise.all([tls?.roots ?? []].flat().map((each) => readPem(`TLS root of ${address}`, each)))
+  if (roots.length === 0)
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', `${address} has no TLS roots: set tls.roots, or tlsCACerts in a profile`)
+  const name = tls?.serverName || parseAddress(address).host
+  return {
+    roots: Buffer.from(roots.join('\n')),
+    // gRPC always sends a server name, and TLS does not allow an IP address as one.
+    serverName: isIP(name) === 0 ? name : 'peer.invalid',
+    verify: { checkServerIdentity: (_: string, certificate: PeerCertificate) => checkServerIdentity(name, certificate) },
+  }
+}
+
+function organizationOf(config: NetworkConfig, { identity, organization = identity?.mspId }: ConnectOptions): OrganizationConfig {
+  const all = config.organizations
+  const found =
+    organization === undefined
+      ? (all.find(({ name }) => hasUsers(config, 'peer', name)) ?? all[0])
+      : findOrganization(all, organization)
+  const names = all.map(({ name }) => name)
+  if (found === undefined) throw unknownName('organization', organization, names)
+  return found
+}
+
+async function clientTlsOf({ clientTls }: ConnectOptions): Promise<UserTls | undefined> {
+  if (!clientTls) return undefined
+  const cert = await readPem('clientTls.certificate', clientTls.certificate)
+  return { cert, key: await readPem('clientTls.privateKey', clientTls.privateKey) }
+}

@@ -1,0 +1,69 @@
+import { resolve } from 'node:path'
+import { checkShape, pathText } from '@heddle/core/host'
+import { ConnectError } from '../errors.ts'
+import { findOrganization, unknownName } from './network-files.ts'
+
+/** The fields of a Fabric connection profile that `connect` reads. It ignores all others. */
+export interface ConnectionProfile {
+  readonly client?: { readonly organization?: string }
+  readonly channels?: Readonly<Record<string, unknown>>
+  readonly organizations: Readonly<Record<string, { readonly mspid: string; readonly peers?: readonly string[] }>>
+  readonly peers: {
+    readonly [name: string]: {
+      /** `grpcs://HOST:PORT`, or `grpc://HOST:PORT` for plain text. */
+      readonly url: string
+      readonly tlsCACerts?: { readonly pem?: string | readonly string[]; readonly path?: string }
+      readonly grpcOptions?: { readonly 'ssl-target-name-override'?: string; readonly hostnameOverride?: string }
+    }
+  }
+}
+
+type Schema = Parameters<typeof checkShape>[0]
+const TEXT: Schema = { type: 'string' }
+const fields = (properties: Record<string, Schema>, ...required: string[]): Schema => ({ type: 'object', properties, required })
+const mapOf = (additionalProperties: Schema): Schema => ({ type: 'object', additionalProperties })
+const ORGANIZATION = fields({ mspid: TEXT, peers: { type: 'array', items: TEXT } }, 'mspid')
+const GRPC_OPTIONS = fields({ 'ssl-target-name-override': TEXT, hostnameOverride: TEXT })
+const PEER = fields({ url: TEXT, tlsCACerts: fields({ path: TEXT }), grpcOptions: GRPC_OPTIONS }, 'url')
+const PROFILE = fields(
+  { client: fields({ organization: TEXT }), organizations: mapOf(ORGANIZATION), peers: mapOf(PEER) },
+  'organizations',
+  'peers',
+)
+
+/**
+ * Selects an organization and a peer from a profile.
+ *
+ * @param folder the base of relative paths
+ * @throws ConnectError CONNECT_BAD_ARGUMENT
+ */
+export function readProfile(
+  profile: ConnectionProfile,
+  folder: string,
+  options: { readonly organization?: string; readonly peer?: string; readonly identity?: { readonly mspId?: string } },
+) {
+  const [problem] = checkShape(PROFILE, profile)
+  if (problem !== undefined)
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', `connection profile: ${pathText(problem.path)} ${problem.message}`)
+  const all = Object.entries(profile.organizations).map(([name, { mspid, peers = [] }]) => ({ name, mspId: mspid, peers }))
+  // The peer sees transient data, so the client's organization is never guessed among several.
+  const wanted =
+    options.organization ??
+    options.identity?.mspId ??
+    profile.client?.organization ??
+    (all.length === 1 ? all[0]!.name : undefined)
+  const organization = wanted === undefined ? undefined : findOrganization(all, wanted)
+  if (organization === undefined) throw unknownName('organization', wanted, Object.keys(profile.organizations))
+  const peers = Object.keys(profile.peers)
+  const peer = options.peer ?? organization.peers.find((name) => peers.includes(name))
+  if (peer === undefined || !peers.includes(peer)) throw unknownName('peer', peer, peers)
+  const { url, tlsCACerts, grpcOptions } = profile.peers[peer]!
+  const { pem, path } = tlsCACerts ?? {}
+  const roots = pem ?? (path && resolve(folder, path)) ?? []
+  const serverName = grpcOptions?.['ssl-target-name-override'] ?? grpcOptions?.hostnameOverride
+  return {
+    endpoint: { address: url.replace(/^grpcs?:\/\/|\/$/g, ''), tls: !url.startsWith('grpc://') && { roots, serverName } },
+    mspId: organization.mspId,
+    channels: Object.keys(profile.channels ?? {}),
+  }
+}

@@ -1,0 +1,48 @@
+import { EndorseError } from '@heddle/core'
+import type { PreparedTransaction, ProposalCall } from '@heddle/core/host'
+import {
+  ChaincodeAction,
+  ChaincodeActionPayload,
+  ChaincodeProposalPayload,
+  decoded,
+  EndorseResponse,
+  encodeTransactionPayload,
+  Header,
+  Payload,
+  Proposal,
+  ProposalResponsePayload,
+  proposalHash,
+  SerializedIdentity,
+  Transaction,
+  withoutTransient,
+} from '@heddle/core/model'
+
+/**
+ * Returns the transaction in a gateway.EndorseResponse. A client that signed whatever the peer returns would lend it its key, for other
+ * transactions and for config updates. So this assembles the transaction again, from the client's own proposal and the peer's endorsements,
+ * and requires the same bytes. Validation checks the endorsers' signatures.
+ *
+ * @throws EndorseError ENDORSE_WRONG_TRANSACTION
+ */
+export function preparedTransaction({ proposalBytes, transactionId }: ProposalCall, answer: Uint8Array): PreparedTransaction {
+  const prepared = decoded(() => matching(Proposal.decode(proposalBytes), answer))
+  if (prepared !== undefined) return prepared
+  const message = `the peer prepared a transaction that differs from proposal ${transactionId}`
+  throw new EndorseError('ENDORSE_WRONG_TRANSACTION', message, { transactionId, details: [] })
+}
+
+function matching(proposal: Proposal, answer: Uint8Array): PreparedTransaction | undefined {
+  const payload = EndorseResponse.decode(answer).preparedTransaction?.payload ?? new Uint8Array(0)
+  const [first] = Transaction.decode(Payload.decode(payload).data).actions
+  const action = first && ChaincodeActionPayload.decode(first.payload).action
+  if (action === undefined) return undefined
+  const { channelHeader, signatureHeader } = Header.decode(proposal.header)
+  const own = { header: proposal.header, signatureHeader, input: ChaincodeProposalPayload.decode(proposal.payload).input }
+  if (Buffer.compare(payload, encodeTransactionPayload(own, action.proposalResponsePayload, action.endorsements)) !== 0)
+    return undefined
+  const endorsed = ProposalResponsePayload.decode(action.proposalResponsePayload)
+  const hash = proposalHash(channelHeader, signatureHeader, withoutTransient(proposal.payload))
+  const { response } = ChaincodeAction.decode(endorsed.extension)
+  if (Buffer.compare(endorsed.proposalHash, hash) !== 0 || response === undefined) return undefined
+  return { payload, response, endorsers: action.endorsements.map(({ endorser }) => SerializedIdentity.decode(endorser).mspid) }
+}

@@ -1,0 +1,123 @@
+// Turns a failed call into the error that a network in the process throws. The phrases are those of Fabric's internal/pkg/gateway.
+import type { ServiceError } from '@grpc/grpc-js'
+import {
+  CommitStatusError,
+  EndorseError,
+  type ErrorDetail,
+  EvaluateError,
+  EventsError,
+  GatewayError,
+  HeddleError,
+  SubmitError,
+} from '@heddle/core'
+import { ErrorDetail as DetailMessage, decoded, errorCatalog, RpcStatus } from '@heddle/core/model'
+import { messageOf } from '@heddle/core/plugin/utilities'
+import { EXACT_ERROR, Status } from '../grpc/status.ts'
+import { readExactError } from '../services/exact-error.ts'
+import { DETAIL_TYPE } from '../services/gateway-status.ts'
+
+interface Failure {
+  /** The gRPC status. */
+  readonly status: number
+  readonly message: string
+  readonly details: readonly ErrorDetail[]
+}
+
+// The patterns are anchored, because a chaincode's own message may contain any phrase.
+const CHAINCODE_RESPONSE = /^chaincode response (-?\d+), /
+const UNKNOWN_CHANNEL = /^failed to get config for channel/
+/** The details with which an endorser refuses a proposal for good. */
+const REFUSED_PROPOSAL =
+  /^(rpc error: code = Unknown desc = )?(chaincode response |error validating proposal|duplicate transaction|request unauthorized|failed evaluating policy|make sure the chaincode|error in simulation: (?!failed to execute transaction \w+: could not launch|failed to distribute))/
+const NOT_FORWARDED = /^(no orderer nodes available|too many requests for)/
+const REFUSALS: readonly number[] = [
+  Status.INVALID_ARGUMENT,
+  Status.NOT_FOUND,
+  Status.PERMISSION_DENIED,
+  Status.FAILED_PRECONDITION,
+  Status.ABORTED,
+  Status.UNIMPLEMENTED,
+  Status.UNAUTHENTICATED,
+]
+
+/** Returns whether a gRPC status says that a request was refused. After any other, an orderer may have accepted a transaction. */
+export function isRefusal(status: number): boolean {
+  return REFUSALS.includes(status)
+}
+
+function refusesProposal({ status, details }: Failure): boolean {
+  return details.length === 0 ? isRefusal(status) : details.some(({ message }) => REFUSED_PROPOSAL.test(message))
+}
+
+/** For a read, ABORTED reports a failure of the ledger. */
+const refusesRead = ({ status }: Failure): boolean => isRefusal(status) && status !== Status.ABORTED
+
+function evaluateCode(failure: Failure): EvaluateError['code'] {
+  if (failure.status === Status.DEADLINE_EXCEEDED) return 'EVALUATE_TIMEOUT'
+  return refusesProposal(failure) ? 'EVALUATE_REFUSED' : 'EVALUATE_UNAVAILABLE'
+}
+
+function endorseCode(failure: Failure): EndorseError['code'] {
+  const { status, message, details } = failure
+  if (status === Status.DEADLINE_EXCEEDED) return 'ENDORSE_TIMEOUT'
+  if (details.some((each) => each.message.startsWith('ProposalResponsePayloads do not match'))) return 'ENDORSERS_DISAGREE'
+  if (message.startsWith('requires endorsement from')) return 'ENDORSE_TRANSIENT_PROTECTED'
+  if (message.startsWith('failed to select a set of endorsers')) return 'ENDORSE_UNAVAILABLE'
+  if (message.startsWith('no combination of peers'))
+    return message.includes('No metadata was found') ? 'ENDORSE_REFUSED' : 'ENDORSE_POLICY_UNSATISFIABLE'
+  return refusesProposal(failure) ? 'ENDORSE_REFUSED' : 'ENDORSE_UNAVAILABLE'
+}
+
+function submitCode({ status, message }: Failure): SubmitError['code'] {
+  if (isRefusal(status)) return 'SUBMIT_REFUSED'
+  return NOT_FORWARDED.test(message) ? 'SUBMIT_UNAVAILABLE' : 'OUTCOME_UNKNOWN'
+}
+
+function statusCode(failure: Failure): CommitStatusError['code'] {
+  if (failure.status === Status.DEADLINE_EXCEEDED) return 'COMMIT_STATUS_TIMEOUT'
+  return refusesRead(failure) ? 'COMMIT_STATUS_REFUSED' : 'COMMIT_STATUS_UNAVAILABLE'
+}
+
+const STEPS = {
+  evaluate: [EvaluateError, evaluateCode],
+  endorse: [EndorseError, endorseCode],
+  submit: [SubmitError, submitCode],
+  commitStatus: [CommitStatusError, statusCode],
+  events: [EventsError, (failure: Failure) => (refusesRead(failure) ? 'EVENTS_REFUSED' : 'EVENTS_UNAVAILABLE')],
+} as const
+
+/**
+ * Returns the error of a step. A peer can choose only among the codes of that step, and a malformed response counts as none.
+ *
+ * @param cause gRPC's error, or whatever signing the request or decoding the response threw
+ */
+export function stepError(step: keyof typeof STEPS, cause: unknown, peer: string, transactionId?: string): HeddleError {
+  const [Family, codeOf] = STEPS[step]
+  // A signer's failure has the duty `retry`, which is wrong once the transaction has been submitted.
+  const isOwn = cause instanceof Family || (cause instanceof GatewayError && !(step === 'commitStatus' && cause.duty === 'retry'))
+  if (isOwn) return cause
+  const { code: status, details: message = messageOf(cause), metadata } = cause as Partial<ServiceError>
+  const trailer = (name: string) => metadata?.get(name)[0] as Buffer | undefined
+  const details = decoded(() => detailsIn(trailer('grpc-status-details-bin'))) ?? []
+  const exact = readExactError(trailer(EXACT_ERROR))
+  if (exact?.code === 'GATEWAY_UNKNOWN_CHANNEL' || UNKNOWN_CHANNEL.test(message))
+    return new GatewayError('GATEWAY_UNKNOWN_CHANNEL', `${peer}: ${exact?.message ?? message}`, { channels: [] }, { cause })
+  const isExact = exact !== undefined && errorCatalog.get(exact.code)?.family === Family.family.at(-1)
+  const code = isExact ? exact.code : codeOf({ status: Number(status), message, details })
+  const response = details.find((each) => CHAINCODE_RESPONSE.test(each.message))
+  const reason = response ?? details.at(-1) ?? { node: peer, message }
+  const data = {
+    details,
+    ...(response && { status: Number(CHAINCODE_RESPONSE.exec(response.message)![1]) }),
+    ...exact?.data,
+    ...(transactionId && { transactionId }),
+  }
+  return new Family(code as never, exact?.message ?? `${reason.node}: ${reason.message}`, data, { cause })
+}
+
+function detailsIn(trailer: Uint8Array = new Uint8Array(0)): ErrorDetail[] {
+  return RpcStatus.decode(trailer)
+    .details.filter(({ typeUrl }) => typeUrl === DETAIL_TYPE)
+    .map(({ value }) => DetailMessage.decode(value))
+    .map(({ address, mspId, message }) => ({ node: address, mspId, message }))
+}

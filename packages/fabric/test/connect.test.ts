@@ -1,0 +1,356 @@
+import { createPrivateKey } from 'node:crypto'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { inspect } from 'node:util'
+import * as grpc from '@grpc/grpc-js'
+import {
+  type ChaincodeStub,
+  CommitError,
+  createNetwork,
+  defineChaincode,
+  EndorseError,
+  EvaluateError,
+  type Gateway,
+  inMemoryCheckpointer,
+  type Network,
+} from '@heddle/core'
+import { ChaincodeActionPayload, EndorseResponse, Payload, PreparedTransaction, Transaction } from '@heddle/core/model'
+import { type FabricServices, serveConfigured, serveFabric } from '@heddle/fabric'
+import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/fabric/client'
+import { signers } from '@hyperledger/fabric-gateway'
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+
+const probe = defineChaincode({
+  async put(stub, key = '', value = '') {
+    await stub.getState(key)
+    await stub.putState(key, value)
+    stub.setEvent('put', Buffer.from(value))
+    return value
+  },
+  get: (stub, key = '') => stub.getState(key),
+  differ: (stub) => stub.putState('key', stub.getMspID()),
+  quote: (stub, collection = '') => stub.putPrivateData(collection, 'key', stub.getTransient().get('price')!),
+})
+
+const refusing = (stub: ChaincodeStub) => ({ status: 409, message: stub.getFunctionAndParameters().fcn })
+
+let folder: string
+let network: Network
+let secure: FabricServices
+let plain: FabricServices
+let upstream: grpc.Client
+/** It drops Heddle's own header, so the client sees only what Fabric would send. Tests make it hostile with `tamper`. */
+const proxy = new grpc.Server()
+let proxied: ConnectTarget
+let tamper: Record<string, (response: Buffer) => Uint8Array> = {}
+const opened: Gateway[] = []
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'heddle-connect-'))
+  const collections = [
+    { name: 'shared', policy: "OR('Org1MSP.member','Org2MSP.member')" },
+    { name: 'own', policy: "OR('Org1MSP.member')" },
+  ]
+  const common = { organizations: ['Org1', 'Org2'], storage: { folder } }
+  const services = (address: (peer: string) => string) => ({
+    'peer0.org1': { address: address('peer0.org1'), mutualTls: true },
+    'peer0.org2': address('peer0.org2'),
+  })
+  network = await createNetwork({
+    ...common,
+    base: import.meta.url,
+    services: services(() => '127.0.0.1:0'),
+    chaincodes: { probe: { chaincode: probe, collections }, refusing: { chaincode: refusing } },
+    log: { level: 'silent' },
+  })
+  secure = await serveConfigured(network)
+  await writeFile(join(folder, 'client.json'), JSON.stringify({ ...common, services: services((peer) => secure.address(peer)!) }))
+  plain = await serveFabric(network)
+  upstream = new grpc.Client(plain.address('peer0.org1')!, grpc.credentials.createInsecure())
+  const same = (bytes: Uint8Array) => Buffer.from(bytes)
+  const methods = ['Evaluate', 'Endorse', 'Submit', 'CommitStatus', 'ChaincodeEvents', 'Deliver', 'DeliverWithPrivateData']
+  for (const method of methods) {
+    const path = `/${method.startsWith('Deliver') ? 'protos.Deliver' : 'gateway.Gateway'}/${method}`
+    const forward = (call: grpc.ServerWritableStream<Buffer, Uint8Array>) => {
+      const responses = upstream.makeServerStreamRequest(path, same, same, call.request)
+      call.on('cancelled', () => responses.cancel())
+      responses
+        .forEach((each) => void call.write(tamper[method]?.(each) ?? each))
+        .then(
+          () => call.end(),
+          (error) => call.emit('error', error),
+        )
+    }
+    proxy.register(path, forward, same, same, 'serverStream')
+  }
+  const port = await new Promise((resolve) =>
+    proxy.bindAsync('127.0.0.1:0', grpc.ServerCredentials.createInsecure(), (_, port) => resolve(port)),
+  )
+  proxied = { address: `127.0.0.1:${port}`, tls: false }
+})
+afterEach(() => {
+  tamper = {}
+  for (const gateway of opened.splice(0)) gateway.close()
+})
+afterAll(async () => {
+  proxy.forceShutdown()
+  upstream.close()
+  await Promise.all([secure.stop(), plain.stop()])
+  await network.stop()
+  await rm(folder, { recursive: true })
+})
+
+const user = (organization = 'Org1') => network.organization(organization).identity('client')
+const text = (bytes: Uint8Array | undefined) => Buffer.from(bytes!).toString()
+const failure = (work: Promise<unknown>) =>
+  work.then(
+    () => expect.unreachable('the call succeeded'),
+    (error: EndorseError) => error,
+  )
+async function first<T>(stream: AsyncIterable<T>): Promise<T | undefined> {
+  for await (const item of stream) return item
+  return undefined
+}
+async function open(target: ConnectTarget, options: ConnectOptions = { identity: user() }) {
+  const gateway = await connect(target, {
+    channel: 'main',
+    timeouts: { evaluate: 300_000, endorse: 300_000, submit: 300_000 },
+    ...options,
+  })
+  opened.push(gateway)
+  return { gateway, channel: gateway.channel('main'), contract: gateway.contract('probe') }
+}
+
+describe.each([
+  ['in the process', () => network],
+  ['over gRPC with mutual TLS', () => folder],
+  ["with only Fabric's statuses", () => proxied],
+])('a gateway %s', (name, target) => {
+  it('submits and evaluates', async () => {
+    const { contract } = await open(target())
+    expect(text(await contract.submit('put', 'a', name))).toBe(name)
+    expect(text(await contract.evaluate('get', 'a'))).toBe(name)
+    expect((await contract.newProposal('put', 'a', 'b').endorse()).getEndorsers().toSorted()).toEqual(['Org1MSP', 'Org2MSP'])
+  })
+
+  it("reports the chaincode's status and message unchanged", async () => {
+    const contract = (await open(target())).gateway.contract('refusing')
+    for (const message of ['{"ö":"100%"}\nProposalResponsePayloads do not match', 'x'.repeat(10 * 1024)])
+      for (const [call, Family, code] of [
+        ['evaluate', EvaluateError, 'EVALUATE_REFUSED'],
+        ['submit', EndorseError, 'ENDORSE_REFUSED'],
+      ] as const) {
+        const error = await failure(contract[call](message))
+        expect(error).toBeInstanceOf(Family)
+        expect(error).toMatchObject({ code, data: { status: 409, transactionId: expect.any(String) } })
+        expect(error.data.details![0]).toMatchObject({ mspId: 'Org1MSP', message: `chaincode response 409, ${message}` })
+      }
+  })
+
+  it('gives each failure its code', async () => {
+    const { gateway, contract } = await open(target())
+    const { certificate, privateKey } = user('Org2')
+    const foreign = await open(target(), { identity: { mspId: 'Org1MSP', certificate, privateKey } })
+    const endorsed = await contract.newProposal('put', 'b', 'c').endorse()
+    const commit = await endorsed.submit()
+    const cases: [string, () => Promise<unknown>][] = [
+      ['GATEWAY_UNKNOWN_CHANNEL', async () => gateway.channel('none').contract('probe').evaluate('get', 'a')],
+      ['EVALUATE_REFUSED', () => gateway.contract('none').evaluate('get')],
+      ['EVALUATE_REFUSED', () => foreign.contract.evaluate('get', 'a')],
+      ['EVALUATE_REFUSED', () => gateway.contract('refusing').evaluate('€'.repeat(50_000))],
+      ['EVALUATE_TIMEOUT', () => contract.evaluate('get', 'a', { signal: AbortSignal.abort() })],
+      ['ENDORSE_REFUSED', () => gateway.contract('none').submit('get')],
+      ['ENDORSE_REFUSED', () => foreign.contract.submit('get', 'a')],
+      ['ENDORSERS_DISAGREE', () => contract.submit('differ')],
+      ['ENDORSE_TRANSIENT_PROTECTED', () => contract.submit('quote', 'own', { transient: { price: '1' } })],
+      ['SUBMIT_REFUSED', () => endorsed.withSignature(Uint8Array.of(1)).submit()],
+      ['COMMIT_STATUS_REFUSED', () => foreign.gateway.newCommit(commit.getBytes()).getStatus()],
+      ['EVENTS_REFUSED', () => first(foreign.channel.chaincodeEvents('probe'))],
+      ['EVENTS_REFUSED', () => first(foreign.channel.blockEvents())],
+    ]
+    for (const [code, call] of cases) expect.soft((await failure(call())).code, String(call)).toBe(code)
+    const invalid = await failure(contract.submit('put', 'c', 'd', { endorsingOrganizations: ['Org1MSP'] }))
+    expect(invalid).toBeInstanceOf(CommitError)
+    expect(invalid.data.status).toBe('ENDORSEMENT_POLICY_FAILURE')
+  })
+
+  it('streams events and blocks, and resumes from a checkpoint', async () => {
+    const { channel, contract } = await open(target())
+    const { blockNumber: startBlock, transactionId } = await (await contract.submitAsync('put', 'e', 'one')).getStatus()
+    await contract.submit('put', 'e', 'two')
+    await contract.submit('quote', 'shared', { transient: { price: '42' } })
+    const checkpoint = inMemoryCheckpointer()
+    const event = await first(channel.chaincodeEvents('probe', { startBlock, checkpoint }))
+    expect(event).toMatchObject({ blockNumber: startBlock, transactionId, chaincodeName: 'probe', eventName: 'put' })
+    await checkpoint.checkpointChaincodeEvent(event!)
+    expect(text((await first(channel.chaincodeEvents('probe', { startBlock, checkpoint })))!.payload)).toBe('two')
+    expect((await first(channel.blockEvents({ startBlock })))!.envelope(0).txId).toBe(transactionId)
+    const { privateData } = (await first(channel.blockAndPrivateDataEvents({ startBlock: startBlock + 2 })))!
+    expect(privateData.map(({ collection, value }) => [collection, text(value)])).toEqual([['shared', '42']])
+  })
+
+  it('signs offline', async () => {
+    const { mspId, certificate, privateKey } = user()
+    const { contract } = await open(target(), { identity: { mspId, certificate } })
+    const sign = signers.newPrivateKeySigner(createPrivateKey(privateKey))
+    const proposal = contract.newProposal('put', 'f', 'g')
+    await expect(proposal.endorse()).rejects.toMatchObject({ code: 'GATEWAY_NO_SIGNER' })
+    const transaction = await proposal.withSignature(await sign(proposal.getDigest())).endorse()
+    const commit = await transaction.withSignature(await sign(transaction.getDigest())).submit()
+    expect((await commit.withSignature(await sign(commit.getDigest())).getStatus()).status).toBe('VALID')
+  })
+
+  it('ends its streams and refuses calls once it is closed', async () => {
+    const { gateway, channel, contract } = await open(target())
+    const waiting = [first(channel.chaincodeEvents('probe')), first(channel.blockEvents())]
+    await contract.evaluate('get', 'a')
+    gateway.close()
+    expect(await Promise.all(waiting)).toEqual([undefined, undefined])
+    await expect(contract.submit('get', 'a')).rejects.toMatchObject({ code: 'GATEWAY_CLOSED' })
+  })
+})
+
+it("gets the same code and details from Heddle's peer as in the process, where Fabric's statuses say less", async () => {
+  const errorsOf = async (target: ConnectTarget) => {
+    const { gateway, contract } = await open(target)
+    const calls = [gateway.contract('none').evaluate('get'), contract.submit('get', 'a', { endorsingOrganizations: ['NoMSP'] })]
+    return (await Promise.all(calls.map(failure))).map(({ code, message, data }) => [code, message, data.details ?? []])
+  }
+  expect(await errorsOf(folder)).toEqual(await errorsOf(network))
+})
+
+describe('with a hostile or failing peer', () => {
+  const parts = (bytes: Uint8Array) => {
+    const payload = Payload.decode(bytes)
+    const action = Transaction.decode(payload.data).actions[0]!
+    return { header: payload.header!, actionHeader: action.header, ...ChaincodeActionPayload.decode(action.payload) }
+  }
+
+  it.each(['nothing', 'header', 'actionHeader', 'chaincodeProposalPayload', 'action'] as const)(
+    'signs only its own transaction: %s is replaced',
+    async (part) => {
+      const sign = vi.fn((message: Uint8Array) => user().signer!.sign(message))
+      const { contract } = await open(proxied, {
+        identity: { mspId: 'Org1MSP', certificate: user().certificate, signer: { sign } },
+      })
+      const other = parts(
+        PreparedTransaction.decode((await contract.newProposal('put', 'h', 'other').endorse()).getBytes()).envelope!.payload,
+      )
+      tamper.Endorse = (response) => {
+        const mixed = {
+          ...parts(EndorseResponse.decode(response).preparedTransaction!.payload),
+          ...(part !== 'nothing' && { [part]: other[part] }),
+        }
+        const data = Transaction.encode({
+          actions: [{ header: mixed.actionHeader, payload: ChaincodeActionPayload.encode(mixed) }],
+        })
+        return EndorseResponse.encode({ preparedTransaction: { payload: Payload.encode({ header: mixed.header, data }) } })
+      }
+      sign.mockClear()
+      const outcome = await contract.submit('put', 'h', 'own').then(text, ({ code }) => code)
+      expect([outcome, sign.mock.calls.length]).toEqual(part === 'nothing' ? ['own', 3] : ['ENDORSE_WRONG_TRANSACTION', 1])
+    },
+  )
+
+  it.each(['Submit', 'CommitStatus'])('never advises a retry when %s fails after the transaction was ordered', async (method) => {
+    const { contract } = await open(proxied)
+    for (const status of [
+      'CANCELLED',
+      'UNKNOWN',
+      'DEADLINE_EXCEEDED',
+      'RESOURCE_EXHAUSTED',
+      'INTERNAL',
+      'UNAVAILABLE',
+    ] as const) {
+      const metadata = new grpc.Metadata()
+      metadata.set('heddle-error-bin', Buffer.from('{"code":"ENDORSE_TIMEOUT"}'))
+      metadata.set('grpc-status-details-bin', Buffer.of(255))
+      tamper[method] = () => {
+        throw Object.assign(new Error('lost'), { code: grpc.status[status], metadata })
+      }
+      expect((await failure(contract.submit('get', 'a'))).duty, status).toBe('ask-status')
+    }
+  })
+
+  it.each([
+    ['Endorse', 'ENDORSE_WRONG_TRANSACTION'],
+    ['CommitStatus', 'COMMIT_STATUS_UNAVAILABLE'],
+  ])('reports a malformed response to %s', async (method, code) => {
+    tamper[method] = () => Uint8Array.of(255)
+    await expect((await open(proxied)).contract.submit('get', 'a')).rejects.toMatchObject({ code })
+  })
+
+  it('fails its streams when the peer stops, and reconnects', async () => {
+    const address = plain.address('peer0.org2')!
+    const { channel, contract } = await open({ address, tls: false })
+    const waiting = [failure(first(channel.chaincodeEvents('none'))), failure(first(channel.blockEvents({ startBlock: 1e6 })))]
+    await contract.evaluate('get', 'a')
+    await plain.stop(['peer0.org2'])
+    expect((await Promise.all(waiting)).map(({ code }) => code)).toEqual(['EVENTS_UNAVAILABLE', 'EVENTS_UNAVAILABLE'])
+    await expect(contract.evaluate('get', 'a')).rejects.toMatchObject({ code: 'EVALUATE_UNAVAILABLE' })
+    await using _ = await serveFabric(network, {
+      endpoint: (node) => (node === 'peer0.org2' ? { port: Number(address.split(':')[1]) } : undefined),
+    })
+    await expect.poll(() => contract.evaluate('get', 'none').then(text)).toBe('')
+  })
+})
+
+describe('targets', () => {
+  const root = (organization: string) => `organizations/peerOrganizations/${organization}/tlsca/tlsca.${organization}-cert.pem`
+  const admin = (path: string) => join(folder, 'organizations/peerOrganizations/org1/users/Admin@org1', path)
+  const profile = (tlsCACerts: object) => ({
+    organizations: { Org2: { mspid: 'Org2MSP' }, Org1: { mspid: 'Org1MSP', peers: ['peer'] } },
+    peers: {
+      peer: { url: `grpcs://${secure.address('peer0.org1')}`, tlsCACerts, grpcOptions: { hostnameOverride: 'peer0.org1' } },
+    },
+  })
+
+  it('selects the organization and user', async () => {
+    for (const target of [network, folder, join(folder, 'client.json')]) {
+      expect(text((await open(target, {})).gateway.identity.identity)).toBe(text(user().identity))
+      const { gateway, contract } = await open(target, { organization: 'Org2MSP', user: 'admin' })
+      expect(text(gateway.identity.identity)).toBe(text(network.organization('Org2').identity('admin').identity))
+      await contract.evaluate('get', 'a')
+    }
+  })
+
+  it('takes a profile or an endpoint, and verifies the peer', async () => {
+    await open(folder, { user: 'admin' })
+    const clientTls = { certificate: admin('tls/client.crt'), privateKey: await readFile(admin('tls/client.key')) }
+    const options = { identity: { mspId: 'Org1MSP', mspFolder: admin('msp') }, clientTls }
+    const pem = await readFile(join(folder, root('org1')), 'utf8')
+    const address = secure.address('peer0.org1')!
+    await writeFile(join(folder, 'profile.json'), JSON.stringify(profile({ path: root('org1') })))
+    for (const target of [join(folder, 'profile.json'), profile({ pem }), { address, tls: { roots: [pem] } }]) {
+      const { gateway, channel } = await open(target, options)
+      expect((await first(channel.blockEvents({ startBlock: 0 })))!.number).toBe(0)
+      expect(inspect(gateway, { depth: null })).not.toMatch(/PRIVATE KEY|2d 2d 2d 2d 2d/)
+    }
+    for (const tls of [{ roots: join(folder, root('org2')) }, { roots: pem, serverName: 'other.example' }])
+      await expect((await open({ address, tls }, options)).contract.evaluate('get', 'a')).rejects.toMatchObject({
+        code: 'EVALUATE_UNAVAILABLE',
+      })
+  })
+
+  it('refuses bad input', async () => {
+    const { mspId, certificate, privateKey } = user()
+    const cases: [unknown, object, RegExp][] = [
+      [null, {}, /^CONNECT_BAD_ARGUMENT target/],
+      [{}, {}, /^CONNECT_BAD_ARGUMENT .* lacks 'organizations'/],
+      [join(folder, 'none'), {}, /^CONNECT_NO_SERVICE .*heddle dev/],
+      [folder, { org: 'Org2' }, /^GATEWAY_BAD_ARGUMENT/],
+      [folder, { organization: 'Org3' }, /^CONNECT_BAD_ARGUMENT .*Org1, Org2/],
+      [folder, { user: 'nobody' }, /^CONNECT_NO_IDENTITY .*no user nobody/],
+      [profile({}), {}, /^CONNECT_BAD_ARGUMENT organization is missing/],
+      [{ address: 'localhost:1' }, {}, /^CONNECT_BAD_ARGUMENT .*no TLS roots/],
+      [proxied, {}, /^CONNECT_NO_IDENTITY/],
+      [proxied, { identity: { mspId, certificate: certificate + privateKey } }, /^CONNECT_NO_IDENTITY .*publish/],
+      [proxied, { identity: { mspId, certificate, privateKey: user('Org2').privateKey } }, /^CONNECT_NO_IDENTITY .*another/],
+    ]
+    for (const [target, options, expected] of cases) {
+      const { code, message } = await failure(connect(target as ConnectTarget, options))
+      expect.soft(`${code} ${message}`).toMatch(expected)
+    }
+  })
+})
