@@ -1,11 +1,13 @@
 import { isUtf8 } from 'node:buffer'
 import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
+import { basename } from 'node:path'
 import { loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/core'
 import { DataFolder, writeFileAtomic } from '@heddle/core/host'
 import { configDocument } from '@heddle/core/inspect'
 import { parseDocument } from 'yaml'
 import { exactYaml } from '../channel/config-diff.ts'
 import type { Inspected } from '../channel/edited-config.ts'
+import { CLIENT_CONFIG_FILE, DEV_NETWORK } from '../dev/client-config.ts'
 import { CommandError } from '../errors.ts'
 import { blockAt, currentConfig } from '../network/chain.ts'
 import { withCommandErrors } from '../network/client.ts'
@@ -87,6 +89,12 @@ export async function create(name: string, options: CreateOptions, output: Outpu
   }
   if (before.channels.some((each) => each.name === name))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `${file} already has a channel ${name}`, { channel: name })
+  if (before.name === DEV_NETWORK && basename(file) === CLIENT_CONFIG_FILE) {
+    const flags = [...before.channels, { name }].map((each) => `--channel ${each.name}`).join(' ')
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `\`heddle dev\` creates its own channels; start it again with ${flags}`, {
+      channel: name,
+    })
+  }
   const bytes = await readFile(file)
   // Comments may use any encoding. Latin-1 preserves every byte.
   const encoding = isUtf8(bytes) ? 'utf8' : 'latin1'

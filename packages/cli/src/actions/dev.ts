@@ -3,11 +3,12 @@ import { join, resolve } from 'node:path'
 import process from 'node:process'
 import type { ChaincodeDefinition } from '@heddle/core'
 import { printChanges } from '../chaincode/definition.ts'
-import { devArguments } from '../dev/arguments.ts'
+import { devHosts, serverChaincodes } from '../dev/arguments.ts'
 import { findDevConfig } from '../dev/client-config.ts'
-import { Deployment } from '../dev/deployment.ts'
+import { collectionsFile, Deployment } from '../dev/deployment.ts'
 import { type DevNetwork, startDevNetwork } from '../dev/dev-network.ts'
 import { inspectEnvironment, inspectPorts } from '../dev/inspect-ports.ts'
+import { devMspIds } from '../dev/msp-ids.ts'
 import { readProject } from '../dev/project.ts'
 import { watchProject } from '../dev/watch.ts'
 import { CommandError } from '../errors.ts'
@@ -19,8 +20,12 @@ import { progressLine } from '../progress.ts'
 export interface DevOptions {
   /** The chaincode names, in the order of the folders. */
   readonly name?: readonly string[]
-  readonly channel: string
-  readonly organizations: string
+  readonly channel?: readonly string[]
+  readonly organizations?: string
+  readonly mspId?: readonly string[]
+  readonly listen?: string
+  readonly advertise?: string
+  readonly chaincode: boolean
   readonly endorsement?: string
   readonly collectionsConfig?: string
   readonly chaincodeServer?: readonly string[]
@@ -49,25 +54,31 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   })
   output.log('starting the network')
   const servers = options.chaincodeServer ?? []
+  if (!options.chaincode && (given.length + servers.length > 0 || options.inspect !== undefined))
+    throw new CommandError('COMMAND_BAD_ARGUMENT', '--no-chaincode cannot be used with a folder, --chaincode-server or --inspect')
   // No folder is needed if chaincode servers are given.
-  const folders = given.length === 0 && servers.length === 0 ? ['.'] : given
+  const folders = options.chaincode && given.length === 0 && servers.length === 0 ? ['.'] : given
   const projects = await Promise.all(folders.map(readProject))
   const names = projects.map(({ name }, i) => options.name?.[i] ?? name)
-  const { organizations, chaincodes } = devArguments(options, servers, names)
+  const chaincodes = serverChaincodes(options, servers, names)
+  const { endorsement, collectionsConfig } = options
+  const files = collectionsConfig === undefined ? projects.flatMap((each) => collectionsFile(each) ?? []) : [collectionsConfig]
+  const mspIds = devMspIds(options, files)
+  const channels = [...new Set(options.channel ?? ['mychannel'])]
+  const hosts = devHosts(options)
   if (options.inspect !== undefined && projects[0] !== undefined && projects[0].type !== 'node')
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
       '--inspect is for Node.js; run other chaincode in a debugger with --chaincode-server',
     )
-  const inspect = options.inspect === undefined ? undefined : await inspectPorts(options.inspect, organizations)
-  const { channel, endorsement, collectionsConfig } = options
+  const inspect = options.inspect === undefined ? undefined : await inspectPorts(options.inspect, mspIds)
   const folder = resolve(options.folder)
   // Each organization has one debugger port, which goes to the first chaincode.
   const debugged = inspect && { name: names[0] ?? '', ports: inspect, releaseFile: join(folder, 'inspect') }
   const developed = projects.map((project, i) => {
     const name = names[i]!
     const deployment = new Deployment(project, {
-      channel,
+      channels,
       name,
       endorsement,
       collectionsConfig,
@@ -94,8 +105,9 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     folder,
     keep: options.keep === true,
     fork: fork?.snapshot,
-    channel,
-    organizations,
+    channels,
+    mspIds,
+    hosts,
     anyPorts: options.anyPorts === true,
     env: {
       CORE_CHAINCODE_LOGGING_LEVEL: process.env.CORE_CHAINCODE_LOGGING_LEVEL ?? 'info',
@@ -119,12 +131,17 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const { identities, endpoints, config } = network
   const all = [...names, ...Object.keys(chaincodes)]
   const version = versions.get(names[0] ?? '') ?? null
+  if (hosts.remote !== undefined)
+    output.log(
+      `the peers and the orderer listen on ${hosts.listen}; the CAs, the explorer and debuggers stay on loopback
+` + `the profiles connection-org*-remote.json reach them at ${hosts.remote}`,
+    )
   if (options.json === true)
     output.json({
-      ...{ event: 'ready', milliseconds, channel, chaincode: all[0], chaincodes: all, version },
+      ...{ event: 'ready', milliseconds, channel: channels[0], channels, chaincode: all[0] ?? null, chaincodes: all, version },
       ...{ identities, config, endpoints, explorer: explorer?.url ?? null, inspect: inspect ?? null },
     })
-  else output.print(description(network, { channel, names: all, milliseconds, inspect, explorer: explorer?.url }))
+  else output.print(description(network, { channels, names: all, milliseconds, inspect, explorer: explorer?.url }))
   const redeploy = ({ name, deployment }: (typeof developed)[number]): void => {
     deployment.next(network.network).then(
       (done) => {
@@ -152,13 +169,13 @@ async function startExplorer({ network }: DevNetwork, anyPort: boolean) {
 function description(
   { endpoints, identities, config }: DevNetwork,
   {
-    channel,
+    channels,
     names,
     milliseconds,
     inspect,
     explorer,
   }: {
-    readonly channel: string
+    readonly channels: readonly string[]
     readonly names: readonly string[]
     readonly milliseconds: number
     readonly inspect: Readonly<Record<string, number>> | undefined
@@ -173,11 +190,13 @@ function description(
       : `debuggers   ${Object.entries(inspect)
           .map(([mspId, port]) => `127.0.0.1:${port} (${mspId})`)
           .join(', ')}\n`
-  return `ready in ${milliseconds} ms: chaincode ${names.join(', ')} on channel ${channel}
+  const deployed = names.length === 0 ? 'no chaincode' : `chaincode ${names.join(', ')}`
+  const command = names.length === 0 ? 'channel list' : `query ${names[0]} FUNCTION [ARGUMENT...]`
+  return `ready in ${milliseconds} ms: ${deployed} on channel ${channels.join(', ')}
 
 ${nodes.join('')}
 ${explorer === undefined ? '' : `explorer    ${explorer}\n`}identities  ${identities}
-try         heddle query ${names[0]} FUNCTION [ARGUMENT...]${config === findDevConfig(process.cwd()) && !existsSync('network.yaml') ? '' : ` -c ${config}`}
+try         heddle ${command}${config === findDevConfig(process.cwd()) && !existsSync('network.yaml') ? '' : ` -c ${config}`}
 ${debuggers}stop        Ctrl-C
 `
 }

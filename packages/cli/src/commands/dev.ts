@@ -14,8 +14,13 @@ export function devCommand(program: Command, output: Output): void {
       'chaincode projects in JavaScript, TypeScript, Go or Java (default: the current folder; none with --chaincode-server)',
     )
     .option('--name <name>', 'chaincode name (default: the package or folder name); repeat once per folder', collect)
-    .option('--channel <name>', 'channel name', 'mychannel')
-    .option('--organizations <count>', 'number of organizations, each with one peer', '2')
+    .option('--channel <name>', 'channel name (default: mychannel); repeat for several, each with every chaincode', collect)
+    .option('--organizations <count>', 'number of organizations, each with one peer (default: 2, or one for each MSP ID)')
+    .option(
+      '--msp-id <id>',
+      'MSP ID; repeat once per organization (default: those in the collections and the policy, or Org1MSP, ...)',
+      collect,
+    )
     .option(
       '--endorsement <policy>',
       "endorsement policy, such as OR('Org1MSP.peer','Org2MSP.peer') (default: a majority of the organizations)",
@@ -28,6 +33,15 @@ export function devCommand(program: Command, output: Output): void {
     .option('--fork <snapshot-or-ledger>', 'start with the public chaincode state of a Heddle or Fabric network')
     .option('--keep', 'keep the ledgers and identities of the previous run')
     .option('--any-ports', 'use free ports instead of those of the test network (7050, 7051, 9051, ...)')
+    .option(
+      '--listen <ip>',
+      'address of the peers and the orderer, such as 0.0.0.0 for clients in containers (default: 127.0.0.1)',
+    )
+    .option(
+      '--advertise <host>',
+      'host at which those clients reach them (default: that address; host.docker.internal for 0.0.0.0)',
+    )
+    .option('--no-chaincode', 'start only the network')
     .option('--no-explorer', 'do not serve the explorer')
     .option('--no-watch', 'do not redeploy when files change')
     .option('--json', 'print one JSON object per line')
@@ -38,6 +52,7 @@ export function devCommand(program: Command, output: Output): void {
         'heddle dev asset-transfer-basic/chaincode-go --name basic',
         'heddle dev token auction',
         'heddle dev --name basic --fork /backup/snapshot-100000',
+        'heddle dev --msp-id BankMSP --msp-id ShopMSP --channel orders --channel payments',
         'heddle dev --inspect',
         'heddle dev --chaincode-server basic=127.0.0.1:9999',
       ),

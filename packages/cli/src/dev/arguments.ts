@@ -1,26 +1,25 @@
+import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import type { ChaincodeDefinition } from '@heddle/core'
+import { isWildcardAddress } from '@heddle/core/host'
 import { CommandError } from '../errors.ts'
+import { HOST } from './test-network.ts'
 
 /**
- * Validates the number of organizations and the chaincode servers given to `heddle dev`.
+ * Validates the chaincode names and servers given to `heddle dev`, and returns the definitions of the servers.
  *
  * @param names the chaincodes that the command runs itself
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export function devArguments(
+export function serverChaincodes(
   options: {
-    readonly organizations: string
     readonly endorsement?: string
     readonly collectionsConfig?: string
     readonly name?: readonly string[]
   },
   servers: readonly string[],
   names: readonly string[],
-): { organizations: number; chaincodes: Record<string, ChaincodeDefinition> } {
-  const organizations = Number(options.organizations)
-  if (!Number.isInteger(organizations) || organizations < 1 || organizations > 16)
-    throw new CommandError('COMMAND_BAD_ARGUMENT', `--organizations ${options.organizations}: expected a number from 1 to 16`)
+): Record<string, ChaincodeDefinition> {
   const chaincodes: Record<string, ChaincodeDefinition> = {}
   for (const each of servers) {
     const [, name, address] = /^([\w-]+)=(\S+:\d{1,5})$/.exec(each) ?? []
@@ -37,5 +36,28 @@ export function devArguments(
   const duplicate = [...names, ...Object.keys(chaincodes)].find((name, i, all) => all.indexOf(name) < i)
   if (duplicate !== undefined)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `two chaincodes are named ${duplicate}; pass --name once for each folder`)
-  return { organizations, chaincodes }
+  return chaincodes
+}
+
+/** The hosts of the peers and the orderer. */
+export interface DevHosts {
+  readonly listen: string
+  /** For clients on this machine. */
+  readonly local: string
+  /** For clients in containers or on other machines, if there are any. */
+  readonly remote: string | undefined
+}
+
+/** @throws CommandError COMMAND_BAD_ARGUMENT */
+export function devHosts({ listen, advertise }: { readonly listen?: string; readonly advertise?: string }): DevHosts {
+  if (advertise !== undefined && (isWildcardAddress(advertise) || !(isIP(advertise) || /^[\w.-]{1,253}$/.test(advertise))))
+    throw new CommandError(
+      'COMMAND_BAD_ARGUMENT',
+      `--advertise ${advertise}: expected a host that clients can reach, without a port`,
+    )
+  if (listen === undefined) return { listen: HOST, local: HOST, remote: advertise }
+  if (!isIP(listen)) throw new CommandError('COMMAND_BAD_ARGUMENT', `--listen ${listen}: expected an IP address without a port`)
+  return isWildcardAddress(listen)
+    ? { listen, local: HOST, remote: advertise ?? 'host.docker.internal' }
+    : { listen, local: listen, remote: advertise ?? listen }
 }

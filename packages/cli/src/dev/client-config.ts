@@ -7,6 +7,9 @@ export const DEV_FOLDER = '.heddle/dev'
 /** The file in that folder which describes the network to client commands. It exists while the network runs. */
 export const CLIENT_CONFIG_FILE = 'client.json'
 
+/** The name of the network in that file. */
+export const DEV_NETWORK = 'dev'
+
 /** Returns the client configuration of a `heddle dev` that was started in this folder or in one of its ancestors. */
 export function findDevConfig(folder: string): string | undefined {
   const path = join(folder, DEV_FOLDER, CLIENT_CONFIG_FILE)

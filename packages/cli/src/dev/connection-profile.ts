@@ -5,15 +5,17 @@ import type { TestOrganization } from './test-network.ts'
 /** The inputs of a connection profile: an organization, its actual ports, and its TLS root certificate (PEM). */
 export interface ProfileInputs {
   readonly organization: TestOrganization
-  readonly peerPort: number
-  readonly caPort: number
+  /** `HOST:PORT` */
+  readonly peerAddress: string
+  /** Undefined for a client that cannot reach the CA. */
+  readonly caPort?: number
   readonly tlsRoot: string
 }
 
 /** Writes `connection-org1.json` and `.yaml` to an organization's folder, with the same content as in Fabric's test network. */
-export async function writeConnectionProfile(folder: string, inputs: ProfileInputs): Promise<void> {
+export async function writeConnectionProfile(folder: string, inputs: ProfileInputs, suffix = ''): Promise<void> {
   const profile = profileOf(inputs)
-  const path = join(folder, `connection-${inputs.organization.ca.folder}`)
+  const path = join(folder, `connection-${inputs.organization.ca.folder}${suffix}`)
   await mkdir(folder, { recursive: true, mode: 0o700 })
   await Promise.all([
     writeFile(`${path}.json`, `${JSON.stringify(profile, null, 4)}\n`),
@@ -23,7 +25,7 @@ export async function writeConnectionProfile(folder: string, inputs: ProfileInpu
 
 type Value = string | boolean | readonly string[] | { readonly [key: string]: Value }
 
-function profileOf({ organization: { mspId, node, domain, ca }, peerPort, caPort, tlsRoot }: ProfileInputs): {
+function profileOf({ organization: { mspId, node, domain, ca }, peerAddress, caPort, tlsRoot }: ProfileInputs): {
   readonly [key: string]: Value
 } {
   const name = mspId.replace(/MSP$/, '')
@@ -32,22 +34,24 @@ function profileOf({ organization: { mspId, node, domain, ca }, peerPort, caPort
     name: `test-network-${name.toLowerCase()}`,
     version: '1.0.0',
     client: { organization: name, connection: { timeout: { peer: { endorser: '300' } } } },
-    organizations: { [name]: { mspid: mspId, peers: [node], certificateAuthorities: [authority] } },
+    organizations: { [name]: { mspid: mspId, peers: [node], ...(caPort && { certificateAuthorities: [authority] }) } },
     peers: {
       [node]: {
-        url: `grpcs://localhost:${peerPort}`,
+        url: `grpcs://${peerAddress}`,
         tlsCACerts: { pem: tlsRoot },
         grpcOptions: { 'ssl-target-name-override': node, hostnameOverride: node },
       },
     },
-    certificateAuthorities: {
-      [authority]: {
-        url: `https://localhost:${caPort}`,
-        caName: ca.name,
-        tlsCACerts: { pem: [tlsRoot] },
-        httpOptions: { verify: false },
+    ...(caPort && {
+      certificateAuthorities: {
+        [authority]: {
+          url: `https://localhost:${caPort}`,
+          caName: ca.name,
+          tlsCACerts: { pem: [tlsRoot] },
+          httpOptions: { verify: false },
+        },
       },
-    },
+    }),
   }
 }
 

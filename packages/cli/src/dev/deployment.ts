@@ -7,8 +7,8 @@ import type { InspectSetup } from './inspect-preload.ts'
 import type { ChaincodeProject } from './project.ts'
 
 export interface DeploymentOptions {
-  readonly channel: string
-  /** The chaincode name on the channel. */
+  readonly channels: readonly string[]
+  /** The chaincode name on the channels. */
   readonly name: string
   /** A signature policy, or undefined for the current one, which at first is a majority. */
   readonly endorsement: string | undefined
@@ -17,7 +17,13 @@ export interface DeploymentOptions {
   readonly inspect: InspectSetup | undefined
 }
 
-/** Deploys a chaincode project to a channel repeatedly, each time with a new version and the next sequence. */
+/** Returns the path of the given collections file, or else of the project's own if it has one. */
+export function collectionsFile({ folder }: ChaincodeProject, given?: string): string | undefined {
+  const path = resolve(given ?? join(folder, 'collections_config.json'))
+  return given !== undefined || existsSync(path) ? path : undefined
+}
+
+/** Deploys a chaincode project to its channels repeatedly, each time with a new version and the next sequence. */
 export class Deployment {
   private readonly project: ChaincodeProject
   private readonly options: DeploymentOptions
@@ -32,14 +38,13 @@ export class Deployment {
   /** Returns the definition of the next build. */
   nextDefinition() {
     const { endorsement, collectionsConfig } = this.options
-    const collections = resolve(collectionsConfig ?? join(this.project.folder, 'collections_config.json'))
-    const hasCollections = collectionsConfig !== undefined || existsSync(collections)
+    const collections = collectionsFile(this.project, collectionsConfig)
     return {
       project: this.project.folder,
       // Each build needs a unique version, because peers identify code by name and version, even across restarts.
       version: `dev-${Date.now().toString(36)}-${++this.builds}`,
       ...(endorsement === undefined ? {} : { endorsement }),
-      ...(hasCollections ? { collections } : {}),
+      ...(collections === undefined ? {} : { collections }),
     }
   }
 
@@ -54,11 +59,12 @@ export class Deployment {
   ): Promise<{ readonly version: string; readonly milliseconds: number; readonly changes?: readonly SettingChange[] }> {
     return this.mutex.run(async () => {
       const started = performance.now()
-      const { channel, name, inspect } = this.options
+      const { channels, name, inspect } = this.options
       const definition = this.nextDefinition()
       if (inspect !== undefined) await releasePorts(inspect)
-      const deployed = await network.channel(channel).deploy(name, definition)
-      const changes = deployed.changes.filter(({ setting }) => setting !== 'version')
+      const deployed = []
+      for (const channel of channels) deployed.push(await network.channel(channel).deploy(name, definition))
+      const changes = deployed[0]!.changes.filter(({ setting }) => setting !== 'version')
       return { version: definition.version, milliseconds: performance.now() - started, ...(changes.length > 0 && { changes }) }
     })
   }

@@ -3,12 +3,13 @@ import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import solo from '@heddle/consensus-solo'
 import { type ChaincodeDefinition, createNetwork, type Network } from '@heddle/core'
-import { DataFolder } from '@heddle/core/host'
+import { DataFolder, formatAddress, parseAddress } from '@heddle/core/host'
 import { type FabricServices, type ServerTls, ServiceError, serveFabric, TlsFolder } from '@heddle/fabric'
 import processes from '@heddle/fabric/processes'
 import { CommandError } from '../errors.ts'
+import type { DevHosts } from './arguments.ts'
 import { developmentAuthorities } from './certificate-authorities.ts'
-import { CLIENT_CONFIG_FILE } from './client-config.ts'
+import { CLIENT_CONFIG_FILE, DEV_NETWORK } from './client-config.ts'
 import { writeConnectionProfile } from './connection-profile.ts'
 import { removeLastNetwork } from './last-network.ts'
 import {
@@ -18,7 +19,7 @@ import {
   PORT_HINT,
   REGISTRAR_USER,
   type TestOrganization,
-  testOrganizations,
+  testOrganization,
   USER,
 } from './test-network.ts'
 import { writeTutorialFiles } from './tutorial-files.ts'
@@ -28,11 +29,12 @@ export interface DevNetworkOptions {
   readonly folder: string
   /** Whether ledgers are kept between runs. */
   readonly keep: boolean
-  /** The folder of a snapshot whose public chaincode state a new channel starts with. */
+  /** The folder of a snapshot whose public chaincode state the first channel starts with, if it is new. */
   readonly fork?: string | undefined
-  readonly channel: string
-  /** The number of organizations, each with one peer. */
-  readonly organizations: number
+  readonly channels: readonly string[]
+  /** The MSP IDs of the organizations, each with one peer. */
+  readonly mspIds: readonly string[]
+  readonly hosts: DevHosts
   /** Whether to use free ports instead of those of Fabric's test network. */
   readonly anyPorts: boolean
   /** Additional environment variables for builds and chaincode. */
@@ -71,8 +73,8 @@ export interface DevNetwork extends AsyncDisposable {
  * @throws CommandError COMMAND_PORT_TAKEN; any error of `onStarted`
  */
 export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNetwork> {
-  const { folder, keep, channel, anyPorts } = options
-  const peers = testOrganizations(options.organizations)
+  const { folder, keep, channels, hosts, anyPorts } = options
+  const peers = options.mspIds.map((mspId, i) => testOrganization(i + 1, mspId))
   const all = [...peers, ORDERERS]
   // Identities without their ledgers would only be misleading.
   if (!keep) await removeLastNetwork(folder)
@@ -84,15 +86,17 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   const { domain, mspId, group, subjects } = ORDERERS
   const orderers = { organization: domain, mspId, group, subjects, nodes: ['orderer'], ca: ca(ORDERERS) }
   // A channel that is kept has its own batch sizes.
-  const isNewChannel = !existsSync(join(folder, 'channels', `${channel}.block`))
+  const isNew = (channel: string) => !existsSync(join(folder, 'channels', `${channel}.block`))
+  const settings = (channel: string, i: number) =>
+    isNew(channel) ? { batch: BATCH, fork: i === 0 ? options.fork : undefined } : {}
   const network = await createNetwork({
-    name: 'dev',
+    name: DEV_NETWORK,
     base: import.meta.url,
     organizations,
     orderers,
     ordering: { use: solo },
     certificateAuthority: { use: developmentAuthorities(all, anyPorts) },
-    channels: { [channel]: isNewChannel ? { batch: BATCH, fork: options.fork } : {} },
+    channels: Object.fromEntries(channels.map((channel, i) => [channel, settings(channel, i)])),
     chaincodes: options.chaincodes,
     processChaincode: processes({ development: true, env: options.env }),
     storage: { folder },
@@ -112,18 +116,28 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   // A failure is reported when the promise is awaited below.
   startHook?.catch(() => {})
   try {
-    const certificates = await nodeCertificates(folder, all)
+    const certificates = await nodeCertificates(folder, all, hosts)
     services = await serveFabric(network, {
       endpoint: (node) => {
         const port = all.find((each) => each.node === node)?.port ?? 0
-        return { host: HOST, port: anyPorts ? 0 : port, tls: certificates.get(node)! }
+        const advertised = { host: hosts.remote ?? hosts.local, port: 0 }
+        return { host: hosts.listen, port: anyPorts ? 0 : port, advertised, tls: certificates.get(node)! }
       },
     })
     const identities = new DataFolder(folder).organizations
-    const endpoints = await publish(network, services, identities, all)
+    const endpoints = await publish(network, services, identities, all, hosts)
     await startHook
-    const addresses = Object.fromEntries(all.map(({ node }) => [node, services!.address(node)]))
-    const forClients = { organizations, orderers, channels: { [channel]: {} }, services: addresses, storage: { folder: '.' } }
+    const addresses = Object.fromEntries(
+      endpoints.filter(({ role }) => role !== 'ca').map(({ node, address }) => [node, address]),
+    )
+    const forClients = {
+      name: DEV_NETWORK,
+      organizations,
+      orderers,
+      channels: Object.fromEntries(channels.map((channel) => [channel, {}])),
+      services: addresses,
+      storage: { folder: '.' },
+    }
     await writeFile(
       config,
       JSON.stringify(forClients, (key, value) => (key === 'ca' || key === 'subjects' ? undefined : value), 2),
@@ -144,14 +158,15 @@ async function publish(
   services: FabricServices,
   identities: string,
   all: readonly TestOrganization[],
+  { local, remote }: DevHosts,
 ): Promise<DevEndpoint[]> {
-  const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1))
   const nodes: DevEndpoint[] = []
   const authorities: DevEndpoint[] = []
   for (const organization of all) {
     const { node, role, domain, mspId, ca } = organization
     const organizationFolder = join(identities, `${role}Organizations`, domain)
-    const address = services.address(node)!
+    const { port } = parseAddress(services.address(node)!)
+    const address = formatAddress({ host: local, port })
     nodes.push({ node, role, mspId, address, tlsAuthority: join(organizationFolder, `${role}s`, node, 'tls', 'ca.crt') })
     const name = `ca.${domain}`
     const served = network.authorities.find((each) => each.name === name)!
@@ -168,22 +183,26 @@ async function publish(
       writeFile(join(organizationFolder, 'ca', `${name}-cert.pem`), certificate),
       writeTutorialFiles(organizationFolder, organization, served.address.port),
     ])
-    if (role === 'peer')
-      await writeConnectionProfile(organizationFolder, {
-        organization,
-        peerPort: portOf(address),
-        caPort: served.address.port,
-        tlsRoot: served.tlsRoot,
-      })
+    if (role === 'orderer') continue
+    const profile = (host: string) => ({ organization, peerAddress: formatAddress({ host, port }), tlsRoot: served.tlsRoot })
+    await writeConnectionProfile(organizationFolder, {
+      ...profile(local === HOST ? 'localhost' : local),
+      caPort: served.address.port,
+    })
+    if (remote !== undefined) await writeConnectionProfile(organizationFolder, profile(remote), '-remote')
   }
   return [...nodes, ...authorities]
 }
 
-async function nodeCertificates(folder: string, all: readonly TestOrganization[]): Promise<ReadonlyMap<string, ServerTls>> {
+async function nodeCertificates(
+  folder: string,
+  all: readonly TestOrganization[],
+  { local, remote = local }: DevHosts,
+): Promise<ReadonlyMap<string, ServerTls>> {
   const certificates = new Map<string, ServerTls>()
   for (const { role, domain, node } of all) {
     const tls = await TlsFolder.open(folder, role, domain)
-    certificates.set(node, await tls.certificateOf(node, [node, 'localhost', HOST]))
+    certificates.set(node, await tls.certificateOf(node, [...new Set([node, 'localhost', HOST, local, remote])]))
   }
   return certificates
 }

@@ -14,11 +14,11 @@ const [ATTEMPTS, RETRY_DELAY_MS] = [40, 50]
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT, COMMAND_PORT_TAKEN
  */
-export async function inspectPorts(given: string | true, organizations: number): Promise<InspectSetup['ports']> {
+export async function inspectPorts(given: string | true, mspIds: readonly string[]): Promise<InspectSetup['ports']> {
   const first = given === true ? DEFAULT_PORT : Number(given)
-  if (!Number.isInteger(first) || first < 1 || first + organizations > 65536)
+  if (!Number.isInteger(first) || first < 1 || first + mspIds.length > 65536)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--inspect ${given}: expected a port number`)
-  const ports = Object.fromEntries(Array.from({ length: organizations }, (_, i) => [`Org${i + 1}MSP`, first + i]))
+  const ports = Object.fromEntries(mspIds.map((mspId, i) => [mspId, first + i]))
   for (const port of Object.values(ports))
     if (!(await isFree(port)))
       throw new CommandError('COMMAND_PORT_TAKEN', `port ${port} is in use; choose another with --inspect PORT`, { port })

@@ -1,6 +1,6 @@
 import type { OrganizationDefinition } from '@heddle/core'
 
-/** The network listens only on the loopback interface. */
+/** The default listen address. The CAs never listen on another, because their secrets are public. */
 export const HOST = '127.0.0.1'
 
 /** Appended when a port is in use, most often by another `heddle dev`. */
@@ -72,18 +72,14 @@ export const ORDERERS: TestOrganization = {
   },
 }
 
-/** Returns the first `count` results of {@link testOrganization}. */
-export const testOrganizations = (count: number): TestOrganization[] =>
-  Array.from({ length: count }, (_, i) => testOrganization(i + 1))
-
 /** Returns Org1, Org2, ..., with peers on 7051, 9051, 11051, ... and CAs on 7054, 8054, 11054, 13054, ... */
-export function testOrganization(number: number): TestOrganization {
+export function testOrganization(number: number, mspId: string): TestOrganization {
   const domain = `org${number}.example.com`
   const port = 5051 + 2000 * number
   return {
     domain,
-    mspId: `Org${number}MSP`,
-    group: `Org${number}MSP`,
+    mspId,
+    group: mspId,
     role: 'peer',
     node: `peer0.${domain}`,
     port,
