@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import type { ChaincodeDefinition } from '@heddle/core'
+import { DataFolder } from '@heddle/core/host'
 import { printChanges } from '../chaincode/definition.ts'
 import { devHosts, serverChaincodes } from '../dev/arguments.ts'
 import { findDevConfig } from '../dev/client-config.ts'
@@ -63,8 +64,8 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const chaincodes = serverChaincodes(options, servers, names)
   const { endorsement, collectionsConfig } = options
   const files = collectionsConfig === undefined ? projects.flatMap((each) => collectionsFile(each) ?? []) : [collectionsConfig]
-  const mspIds = devMspIds(options, files)
   const channels = [...new Set(options.channel ?? ['mychannel'])]
+  const mspIds = devMspIds(options, files, options.keep && new DataFolder(options.folder).genesis(channels[0]!))
   const hosts = devHosts(options)
   if (options.inspect !== undefined && projects[0] !== undefined && projects[0].type !== 'node')
     throw new CommandError(
