@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { checkShape, pathText } from '@heddle/core/host'
+import { checkShape, pathText, type Schema } from '@heddle/core/host'
 import { ConnectError } from '../errors.ts'
 import { findOrganization, unknownName } from './network-files.ts'
 
@@ -18,7 +18,6 @@ export interface ConnectionProfile {
   }
 }
 
-type Schema = Parameters<typeof checkShape>[0]
 const TEXT: Schema = { type: 'string' }
 const fields = (properties: Record<string, Schema>, ...required: string[]): Schema => ({ type: 'object', properties, required })
 const mapOf = (additionalProperties: Schema): Schema => ({ type: 'object', additionalProperties })

@@ -105,7 +105,8 @@ export function stepError(step: keyof typeof STEPS, cause: unknown, peer: string
   const isExact = exact !== undefined && errorCatalog.get(exact.code)?.family === Family.family.at(-1)
   const code = isExact ? exact.code : codeOf({ status: Number(status), message, details })
   const response = details.find((each) => CHAINCODE_RESPONSE.test(each.message))
-  const reason = response ?? details.at(-1) ?? { node: peer, message }
+  const refusal = response ?? details.find((each) => REFUSED_PROPOSAL.test(each.message))
+  const reason = refusal ?? details.at(-1) ?? { node: peer, message }
   const data = {
     details,
     ...(response && { status: Number(CHAINCODE_RESPONSE.exec(response.message)![1]) }),
