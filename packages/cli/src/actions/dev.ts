@@ -109,6 +109,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     channels,
     mspIds,
     hosts,
+    onTrace: output.log,
     anyPorts: options.anyPorts === true,
     env: {
       CORE_CHAINCODE_LOGGING_LEVEL: process.env.CORE_CHAINCODE_LOGGING_LEVEL ?? 'info',

@@ -22,6 +22,7 @@ import {
   testOrganization,
   USER,
 } from './test-network.ts'
+import { reportingTraces } from './traces.ts'
 import { writeTutorialFiles } from './tutorial-files.ts'
 
 export interface DevNetworkOptions {
@@ -43,6 +44,8 @@ export interface DevNetworkOptions {
   readonly runtime: 'sandbox' | undefined
   /** The chaincodes to deploy at startup. */
   readonly chaincodes: Readonly<Record<string, ChaincodeDefinition>>
+  /** Receives the text of each failed call's trace. */
+  readonly onTrace: (text: string) => void
   /** Runs as soon as the nodes and the channel exist, while their services are still starting. */
   readonly onStarted?: (network: Network) => Promise<void>
 }
@@ -102,6 +105,8 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
     storage: { folder },
     ...(keep ? {} : { stateDb: 'memory' }),
     ...(options.runtime === undefined ? {} : { chaincodeRuntime: options.runtime }),
+    debug: { traces: true },
+    overrides: reportingTraces(options.onTrace),
     // The sandbox logs the stack traces of chaincode at the level `info`.
     log: { level: 'error', subsystems: { sandbox: 'info' } },
   })

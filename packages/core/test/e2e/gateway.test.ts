@@ -19,6 +19,8 @@ import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
 let network: Network
 beforeAll(async () => {
   network = await createNetwork({
+    // These tests count the invocations of the chaincode.
+    debug: { determinism: false },
     organizations: ['Org1', 'Org2', 'Org3'],
     base: import.meta.url,
     chaincodes: {

@@ -38,6 +38,8 @@ const chaincode = defineChaincode({
 let network: Network
 beforeAll(async () => {
   network = await createNetwork({
+    // These tests count the invocations of the chaincode.
+    debug: { determinism: false },
     organizations: [{ name: 'Org1', peers: 2 }, 'Org2', 'Org3', { name: 'Org4', peers: 0 }],
     chaincodes: {
       both: { chaincode, endorsement: "AND('Org1MSP.peer','Org2MSP.peer')" },

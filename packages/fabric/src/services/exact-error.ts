@@ -1,6 +1,8 @@
 // Fabric's statuses cannot express every error, so Heddle's gateway also sends its own form to Heddle's client.
+
 import { HeddleError, type StepErrorData } from '@heddle/core'
 import { checkShape } from '@heddle/core/host'
+import { decodeTrace } from '@heddle/core/model'
 import { GrpcStatus } from '../grpc/status.ts'
 import { MAX_EXACT_ERROR_BYTES } from './limits.ts'
 
@@ -33,7 +35,11 @@ export function withExactError(status: unknown, error: unknown): unknown {
   if (!(status instanceof GrpcStatus && error instanceof HeddleError)) return status
   const { code, message } = error
   const data = Object.fromEntries(Object.keys(DATA).map((name) => [name, error.data[name]]))
-  const whole = Buffer.from(JSON.stringify({ code, message, data }))
+  const encode = () => Buffer.from(JSON.stringify({ code, message, data: { ...data, trace } }))
+  let { trace } = error.data as StepErrorData
+  while (trace?.calls.length && message.length < MAX_EXACT_ERROR_BYTES && encode().length > MAX_EXACT_ERROR_BYTES)
+    trace = { ...trace, calls: trace.calls.slice(1), omitted: trace.omitted + 1 }
+  const whole = encode()
   status.exactError = whole.length <= MAX_EXACT_ERROR_BYTES ? whole : Buffer.from(JSON.stringify({ code }))
   return status
 }
@@ -42,7 +48,9 @@ export function withExactError(status: unknown, error: unknown): unknown {
 export function readExactError(trailer: Buffer | undefined): ExactError | undefined {
   try {
     const error = JSON.parse(String(trailer))
-    return checkShape(SCHEMA, error).length === 0 ? error : undefined
+    if (checkShape(SCHEMA, error).length > 0) return undefined
+    if (error.data?.trace !== undefined) error.data.trace = decodeTrace(Buffer.from(JSON.stringify(error.data.trace)))
+    return error
   } catch {
     return undefined
   }

@@ -45,7 +45,8 @@ export class DebuggedChaincode implements ChaincodeInstance {
   }
 
   async close(): Promise<void> {
-    for (const instance of new Set([this.inner, ...(await Promise.all(this.copies.values()))])) await instance.close()
+    await this.inner.close()
+    for (const copy of await Promise.all(this.copies.values())) if (copy !== this.inner) await copy.close()
   }
 
   /** Each function has its own copy of the code. Like a peer that has restarted, the copy lacks what other functions left in memory. */
