@@ -26,6 +26,7 @@ const ALL_CAPABILITIES = {
   richQuery: true,
   checksums: true,
   verifies: true,
+  externalKeys: true,
   isolated: true,
   faultModel: 'crash',
   nodes: { min: 1 },
@@ -36,7 +37,9 @@ function rulesOf(provides: string): Map<string, string[]> {
   const suites = new Map<string, string[]>()
   let rules: string[] = []
   const add = (title: string): void =>
-    void rules.push(`- ${title.replace(/not tested: no (\w+)( hook)? was given/, 'needs the `$1`$2')}`)
+    void rules.push(
+      `- ${title.replace(/not tested: no (\w+)( hook)? was given/, 'needs the `$1`$2').replace(' (not tested: the store is in a server)', '')}`,
+    )
   conformance({ name: 'any', provides, capabilities: ALL_CAPABILITIES, create: () => expect.unreachable() } as never, {
     describe(name, body) {
       rules = []

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Grace } from './faults/grace.ts'
 import type { TcpProxy } from './faults/tcp-proxy.ts'
-import { progress, within } from './wait.ts'
 
 /** Injects faults into the external system behind a plugin. A rule that needs a missing hook is reported as not tested. */
 export interface BackendHooks {
@@ -15,9 +15,6 @@ export interface BackendHooks {
   trim?(log: string): Promise<void> | void
 }
 
-const MIN_GRACE_MS = 150
-/** Leaves time for the call to reconnect first. */
-const GRACE_FACTOR = 5
 const RETRY_DELAY_MS = 20
 /** Ends the retries of a test that has already timed out. */
 const MAX_RETRIES = 3000
@@ -45,21 +42,6 @@ export async function retrying<T>(call: () => Promise<T> | T): Promise<T> {
       await sleep(RETRY_DELAY_MS)
     }
   }
-}
-
-/** Waits until a promise settles, or for several times as long as that many undisturbed calls take. It never rejects. */
-export type Grace = (pending: Promise<unknown>, calls?: number) => Promise<void>
-
-/**
- * Times an undisturbed call. A correct plugin may block until a fault ends, which cannot be told from being slow, so a fault lasts until
- * the plugin reacts or its grace is over. The grace grows with the server's distance and the machine's load, and its end fails no rule.
- */
-export async function graceOf(call: () => unknown): Promise<Grace> {
-  const start = performance.now()
-  await call()
-  const callMs = performance.now() - start
-  return (pending, calls = 1) =>
-    within(MIN_GRACE_MS + GRACE_FACTOR * calls * callMs, pending, 'the plugin').then(progress, progress)
 }
 
 /** Returns the hooks of a backend as a plain object, with the proxy's `disconnect` unless it has its own. */

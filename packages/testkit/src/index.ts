@@ -23,8 +23,10 @@ export {
   type DisseminationSuite,
   disseminationConformance,
 } from './dissemination-conformance/suite.ts'
+export { type EnvironmentSuite, environmentConformance } from './environment-conformance/suite.ts'
 export { type HeldConnection, type Sender, TcpProxy } from './faults/tcp-proxy.ts'
 export { freePorts } from './free-ports.ts'
+export { type HistorySubject, type HistorySuite, historyConformance } from './history-conformance/suite.ts'
 export type { IdentitySubject, RefusedIdentity, TestMember, TestOrganization } from './identity-conformance/subject.ts'
 export { type IdentitySuite, identityConformance } from './identity-conformance/suite.ts'
 export { type MemoryLogFaults, MemoryLogs } from './ordered-log-conformance/memory-log.ts'

@@ -1,21 +1,44 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import ca from '@heddle/ca'
 import solo from '@heddle/consensus-solo'
+import { systemRandom } from '@heddle/core'
+import { orderingFromLeader, orderingFromLog } from '@heddle/core/plugin/ordering'
 import type { PluginKind } from '@heddle/core/plugin/utilities'
-import { InlineSignaturePool, memoryDisk, seededRandom } from '@heddle/core/testing'
+import { InlineSignaturePool, MemoryHistory, manualClock, memoryDisk, seededRandom, systemClock } from '@heddle/core/testing'
+import processes from '@heddle/fabric/processes'
 import tcp from '@heddle/transport-tcp'
 import { beforeEach, describe, expect, it } from 'vitest'
+import paxos from '../../../examples/replicated-ordering/src/index.ts'
+import type { Message, State } from '../../../examples/replicated-ordering/src/messages.ts'
+import { Paxos } from '../../../examples/replicated-ordering/src/paxos.ts'
+import fileLog from '../../cli/templates/ordering.ts'
 import service from '../../cli/templates/service.ts'
 import { opensslCrypto } from '../../core/src/adapters/crypto/openssl-crypto.ts'
+import { prometheusMetrics } from '../../core/src/adapters/environment/metrics.ts'
+import { pinoLogger } from '../../core/src/adapters/environment/pino-logger.ts'
+import { LevelHistory } from '../../core/src/adapters/history/level-history.ts'
 import { PrivateFileStore } from '../../core/src/adapters/private-data/private-file-store.ts'
 import { PLUGIN_KINDS } from '../../core/src/compose/plugins/plugin-kinds.ts'
 import * as environmentPorts from '../../core/src/ports/descriptors/environment.ts'
 import * as identityPorts from '../../core/src/ports/descriptors/identity.ts'
 import * as servicePorts from '../../core/src/ports/descriptors/services.ts'
 import * as storePorts from '../../core/src/ports/descriptors/stores.ts'
-import { conformance, diskConformance, privateDataConformance, signaturePoolConformance } from '../src/index.ts'
+import {
+  type ConformanceOptions,
+  conformance,
+  diskConformance,
+  environmentConformance,
+  historyConformance,
+  privateDataConformance,
+  signaturePoolConformance,
+  type TestApi,
+} from '../src/index.ts'
 import { folderContains } from './collect.fixture.ts'
-import { membersOf, recorded } from './port-coverage.fixture.ts'
-import { type AnyPlugin, builtIn } from './remote-plugins.fixture.ts'
+import { TESTED, UNTESTABLE } from './documented-rules.fixture.ts'
+import { claimsOf, reachable, recorded, surfaceOf } from './port-coverage.fixture.ts'
+import { type AnyPlugin, builtIn, changed } from './remote-plugins.fixture.ts'
 
 const used = new Set<string>()
 let isPortSuite = false
@@ -25,80 +48,148 @@ beforeEach(({ task }) => {
 })
 const onUse = (member: string): void => void (isPortSuite && used.add(member))
 
-function test(plugin: AnyPlugin<PluginKind>, module?: string): void {
+const titles: string[] = []
+
+/** Returns a runner for the rules whose titles match. It notes the titles of all. */
+function only(wanted: RegExp): TestApi {
+  const noting =
+    (register: TestApi['it']): TestApi['it'] =>
+    (title, ...rest) => {
+      titles.push(title)
+      if (wanted.test(title)) register(title, ...rest)
+    }
+  return { describe, it: Object.assign(noting(it), { skip: noting(it.skip) }) }
+}
+const api = only(/./)
+const withoutNetwork: TestApi['describe'] = (name, body) => name.startsWith('network: ') || describe(name, body)
+
+function test(plugin: AnyPlugin<PluginKind>, options: ConformanceOptions = {}): void {
   const create: typeof plugin.create = async (...args) =>
-    recorded(PLUGIN_KINDS[plugin.provides].product, await plugin.create(...args), onUse)
-  conformance({ ...plugin, create }, { describe, it, ...(module && { module }) })
+    recorded(PLUGIN_KINDS[plugin.provides].product.name, await plugin.create(...args), onUse)
+  conformance({ ...plugin, create }, { ...api, ...options })
 }
 
 for (const [kind, use] of [
   ['stateDb', 'level'],
   ['blockStore', 'files'],
-  ['identity', 'x509'],
   ['chaincodeRuntime', 'inline'],
   ['dissemination', 'deliver'],
 ] as const)
-  test(await builtIn(kind, use), use)
-for (const plugin of [ca, tcp, service]) test(plugin)
-conformance(solo, { describe, it })
-diskConformance(
-  { describe, it },
-  {
-    name: 'memory',
-    create: async () => ({ disk: recorded(environmentPorts.DISK, memoryDisk(), onUse), dispose: async () => {} }),
+  test(await builtIn(kind, use), { module: use })
+for (const plugin of [ca, tcp, solo]) test(plugin)
+test(service, { contents: (each) => each.status!() })
+// This runtime cannot load the module that the other rules use.
+test(processes, { ...only(/package/), describe: withoutNetwork })
+
+const keys = new Map<string, ReturnType<typeof opensslCrypto.generateKeyPair>>()
+const withKeys = changed(await builtIn('identity', 'x509'), () => ({
+  generateKey() {
+    const key = opensslCrypto.generateKeyPair()
+    keys.set(key.publicKey.raw.join(), key)
+    return key.publicKey.raw
   },
+  signWith: async ({ publicKey }, message) => opensslCrypto.sign(keys.get(publicKey.join())!, message),
+  signWithSync: ({ publicKey }, message) => opensslCrypto.sign(keys.get(publicKey.join())!, message),
+}))
+test({ ...withKeys, capabilities: { verifies: true, externalKeys: true } })
+
+// The host calls a log and a protocol directly, so they are recorded behind it. Both get the optional methods that they lack.
+const recordedLog: typeof fileLog.create = async (...args) => {
+  const provider = { ...(await fileLog.create(...args)).logProvider!, startsAfterBlock: () => 0 }
+  return orderingFromLog({ provider: recorded('OrderedLogProvider', provider, onUse) })
+}
+const recordedPaxos = () =>
+  orderingFromLeader<Message, State>({
+    join: (host) => recorded('LeaderProtocol', Object.assign(new Paxos(host), { status: () => ({}), stop() {} }), onUse),
+  })
+test({ ...fileLog, name: 'file-log', create: recordedLog }, { describe: withoutNetwork })
+test(
+  { ...paxos, name: 'paxos', create: recordedPaxos },
+  { ...only(/catches up|status|stranger/), describe: withoutNetwork, without: ['log'] },
 )
 
-signaturePoolConformance(
-  { describe, it },
-  {
-    name: 'inline',
-    create: () => ({
-      pool: recorded(identityPorts.SIGNATURE_POOL, new InlineSignaturePool(), onUse),
-      crypto: opensslCrypto,
-      dispose: async () => {},
-    }),
+environmentConformance(api, {
+  name: 'system',
+  clock: () => ({ clock: recorded('Clock', systemClock, onUse) }),
+  random: () => ({ random: recorded('Random', systemRandom(), onUse), isSeeded: false }),
+  async logger() {
+    const lines: Record<string, unknown>[] = []
+    const logger = await pinoLogger({ destination: { write: (line) => lines.push(JSON.parse(line)) } })
+    return { logger: recorded('Logger', logger, onUse), lines: () => lines }
   },
-)
-privateDataConformance(
-  { describe, it },
-  {
-    name: 'files',
-    async create() {
-      const disk = memoryDisk()
-      const store = recorded(storePorts.PRIVATE_DATA_STORE, new PrivateFileStore(disk, 'private', seededRandom('salt')), onUse)
-      return { store, contains: (bytes) => folderContains(disk, 'private', bytes), dispose: () => store.close() }
-    },
+  async metrics() {
+    const metrics = await prometheusMetrics()
+    return { metrics: recorded('Metrics', metrics, onUse), text: metrics.text }
   },
-)
+})
+environmentConformance(api, {
+  name: 'repeatable',
+  clock() {
+    const clock = manualClock()
+    return { clock, advance: (duration) => clock.advance(duration) }
+  },
+  random: () => ({ random: seededRandom('seed'), isSeeded: true }),
+})
+historyConformance(api, { name: 'memory', without: ['durable'], create: () => ({ store: new MemoryHistory() }) })
+historyConformance(api, {
+  name: 'LevelDB',
+  async create() {
+    const folder = await mkdtemp(join(tmpdir(), 'heddle-history-'))
+    const reopen = async () => recorded('HistoryStore', await LevelHistory.open(folder), onUse)
+    return { store: await reopen(), reopen, dispose: () => rm(folder, { recursive: true }) }
+  },
+})
+diskConformance(api, {
+  name: 'memory',
+  create: async () => ({ disk: recorded('Disk', memoryDisk(), onUse), dispose: async () => {} }),
+})
 
-/** The ports and members that no rule above uses, each with the reason. */
+signaturePoolConformance(api, {
+  name: 'inline',
+  create: () => ({
+    pool: recorded('SignaturePool', new InlineSignaturePool(), onUse),
+    crypto: opensslCrypto,
+    dispose: async () => {},
+  }),
+})
+privateDataConformance(api, {
+  name: 'files',
+  async create() {
+    const disk = memoryDisk()
+    const store = recorded('PrivateDataStore', new PrivateFileStore(disk, 'private', seededRandom('salt')), onUse)
+    return { store, contains: (bytes) => folderContains(disk, 'private', bytes), dispose: () => store.close() }
+  },
+})
+
+const described = [environmentPorts, identityPorts, servicePorts, storePorts].flatMap((each) =>
+  Object.values(each).map(({ name }) => name),
+)
+// Core provides the first, the second only holds other ports, and the third is tested as a part of RemoteTransport.
+const ports = reachable([
+  ...described.filter((name) => !['ChannelHost', 'Environment', 'Transport'].includes(name)),
+  'LeaderProtocol',
+])
+
+/** What no rule above uses, each with the reason. */
 const EXEMPT: Readonly<Record<string, string>> = {
-  Consenter: 'the host calls it in the ordering suite and in the simulator',
-  OrderingService: 'the host calls it in the ordering suite and in the simulator',
-  ChannelHost: 'core provides it',
-  Environment: 'it only holds other ports',
-  Clock: 'no suite yet',
-  Random: 'no suite yet',
-  Logger: 'no suite yet',
-  Metrics: 'no suite yet',
-  HistoryStore: 'no suite yet',
-  'IdentityProvider.generateKey': 'no rule yet; the system test hsm covers our plugin',
-  'IdentityProvider.signWith': 'no rule yet; the system test hsm covers our plugin',
-  'IdentityProvider.signWithSync': 'no rule yet; the system test hsm covers our plugin',
-  'ChaincodeRuntime.build': 'no rule yet; it needs a toolchain',
   'IdentityProvider.name': 'any text is valid',
   'ChaincodeRuntime.name': 'any text is valid',
-  'BlockStore.damage': 'an optional hint, which may always be undefined',
-  'ChaincodeInstance.usesSignal': 'an optional hint, which may always be undefined',
-  'Membership.closedMsps': 'an optional hint, which may always be undefined',
+  'ChaincodeInstance.usesSignal': 'a hint that only saves the host work',
 }
 
 // This depends on all tests above.
-it('every member of every port is used by a rule, or exempt', () => {
-  const ports = [environmentPorts, identityPorts, servicePorts, storePorts].flatMap((module) => Object.values(module))
-  const unused = ports
-    .flatMap((port) => (port.name in EXEMPT ? port.name : membersOf(port)))
-    .filter((member) => !used.has(member))
-  expect([...new Set(unused)].sort()).toEqual(Object.keys(EXEMPT).sort())
+it('every member, parameter and optional field of every port is used by a rule, or exempt', () => {
+  const unused = new Set(ports.flatMap(surfaceOf).filter((id) => !used.has(id)))
+  expect([...unused].sort()).toEqual(Object.keys(EXEMPT).sort())
+})
+
+it('every documented rule of every port names the rule that tests it, or says why none can', () => {
+  const keys = Object.keys({ ...TESTED, ...UNTESTABLE })
+  const keyOf = (claim: string): string | undefined =>
+    keys.find((key) => {
+      const [member, words] = key.split(': ')
+      return claim.startsWith(`${member}: `) && claim.includes(words!)
+    })
+  expect([...new Set(ports.flatMap(claimsOf))].map((claim) => keyOf(claim) ?? claim).sort()).toEqual(keys.sort())
+  expect(Object.values(TESTED).filter((start) => !titles.some((title) => title.startsWith(start)))).toEqual([])
 })

@@ -14,8 +14,8 @@ import { openStoredCas } from '@heddle/core/host'
 import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { gossip } from '@heddle/gossip'
 import { type Pkcs11Options, pkcs11 } from '@heddle/pkcs11'
-import { freePorts } from '@heddle/testkit'
-import { afterEach, beforeAll, beforeEach, it } from 'vitest'
+import { conformance, freePorts } from '@heddle/testkit'
+import { afterEach, beforeAll, beforeEach, describe, it } from 'vitest'
 import { foundAndCommit } from '../../founding/founding.ts'
 import { isFull } from '../support/settings.ts'
 import { createTokens, importKey, LIBRARY, PIN } from './soft-hsm.ts'
@@ -215,3 +215,5 @@ it('wrong options get specific errors', async () => {
   for (const [options, code] of cases) await assert.rejects(start(definition({ identity: hsm(options) })), { code })
   await write(await start(definition()))
 })
+
+conformance(hsm(), { describe, it })

@@ -1,4 +1,5 @@
 // A mutator that works on lines. It relies on the formatter's spaces around operators, which the type syntax does not have.
+import { stripTypeScriptTypes } from 'node:module'
 
 /** A source with one line changed. */
 export interface Mutant {
@@ -25,7 +26,19 @@ const OPERATORS: readonly (readonly [RegExp, string])[] = [
   [/(?<=^\s+)(?:await )?\w[\w.?]*(?:\(.*\)| = .*[^{(])$/g, ';'],
 ]
 
-/** Returns one mutant for each match of each operator. */
+/** The first line of a function or a method. */
+const DECLARATION = /^(export )?(async )?function |^ +private [\w* ]+\(|^ +(async \*?|protected )?\w+\(.*\)(: .*)? \{$/
+
+function parses({ source }: Mutant): boolean {
+  try {
+    stripTypeScriptTypes(source)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** Returns one mutant for each match of each operator, unless it is a syntax error. */
 export function mutantsOf(source: string): Mutant[] {
   const lines = source.split('\n')
   return lines.flatMap((line, i) => {
@@ -33,10 +46,10 @@ export function mutantsOf(source: string): Mutant[] {
     return OPERATORS.flatMap(([pattern, replacement]) =>
       [...line.matchAll(pattern)].map(({ index, 0: found, 1: group = '' }) => {
         const mutated = line.slice(0, index) + replacement.replace('$1', group) + line.slice(index + found.length)
-        const scope = lines.slice(0, i + 1).findLast((each) => /^ +(?!if|for)\w[\w* ]*\(.*\{$/.test(each))
-        const change = `${/(\w+)\(/.exec(scope ?? '')?.[1]}: ${mutated.trim() === ';' ? `without ${line.trim()}` : mutated.trim()}`
+        const scope = lines.slice(0, i + 1).findLast((each) => DECLARATION.test(each))
+        const change = `${/(\w+)[(<]/.exec(scope ?? '')?.[1] ?? 'top'}: ${mutated.trim() === ';' ? `without ${line.trim()}` : mutated.trim()}`
         return { change, source: lines.with(i, mutated).join('\n') }
       }),
-    )
+    ).filter(parses)
   })
 }

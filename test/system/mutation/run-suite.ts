@@ -1,14 +1,34 @@
-// Runs the conformance suite on the plugin in a file, with the source replaced. It exits at the first rule that fails.
-import { registerHooks } from 'node:module'
-import { conformance } from '@heddle/testkit'
+// Loads a reference implementation, with the source of one file replaced, and runs each rule that the parent asks for.
+import { registerHooks, stripTypeScriptTypes } from 'node:module'
+import { REFERENCES, urlOf } from './references.ts'
 
-const [url, source] = process.argv.slice(2) as [string, string]
-registerHooks({ load: (each, context, next) => (each === url ? { ...next(each, context), source } : next(each, context)) })
+const [name, file, source] = process.argv.slice(2) as [string, string?, string?]
+let isPending = file !== undefined
+if (file !== undefined) {
+  const url = urlOf(file.replace(/\/src\/(.*)\.ts$/, '/dist/$1.js')).href
+  const built = stripTypeScriptTypes(source!).replaceAll(/\.ts'$/gm, ".js'")
+  registerHooks({
+    load(each, context, next) {
+      if (each !== url) return next(each, context)
+      isPending = false
+      return { format: 'module', source: built, shortCircuit: true }
+    },
+  })
+}
 
-const rules: ((context: object) => unknown)[] = []
-const it = Object.assign((_title: string, body: () => unknown) => void rules.push(body), { skip() {} })
-conformance((await import(url)).default, { describe: (_name, body) => body(), it, timeoutMs: 10_000 })
-console.log('loaded')
-for (const body of rules) await body({ skip() {} })
-console.log('survived')
-process.exit()
+const { suites = /./, register } = REFERENCES[name]!
+const rules = new Map<string, (context: object) => unknown>()
+let current = ''
+await register({
+  describe(suite, body) {
+    current = suite
+    if (suites.test(suite)) body()
+  },
+  it: Object.assign((title: string, body: () => unknown) => void rules.set(`${current}: ${title}`, body), { skip() {} }),
+})
+if (isPending) throw new Error(`${name} does not load ${file}`)
+process.on('message', async (title: string) => {
+  const [outcome] = await Promise.allSettled([rules.get(title)!({ skip() {} })])
+  process.send!(outcome.status === 'fulfilled' ? 'passed' : String(outcome.reason))
+})
+process.send!([...rules.keys()])

@@ -1,4 +1,5 @@
 // The rules that need a proxy, against planted bugs in plugins on a real server.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Height, StateError } from '@heddle/core/plugin/state-db'
 import { TcpProxy } from '@heddle/testkit'
 import { beforeAll } from 'vitest'
@@ -31,6 +32,12 @@ testFaults(
       'reports only the failure of its second attempt',
       CUT_APPEND,
       postgresLog('retries once, and then claims retry'),
+      /despite the duty retry/,
+    ],
+    [
+      'backs off before its second attempt',
+      CUT_APPEND,
+      postgresLog('backs off, and then claims retry'),
       /despite the duty retry/,
     ],
     ['acknowledges a failed append', CUT_APPEND, postgresLog('ignores a failure'), /was acknowledged, but/],
@@ -95,6 +102,23 @@ testFaults(
       CUT_READ,
       postgresState((db) => ({ get: (...args) => Promise.resolve(db.get(...args)).catch(() => undefined) })),
       /get\(/,
+    ],
+    [
+      'reports a key as absent after three attempts with a backoff',
+      CUT_READ,
+      postgresState((db) => ({
+        async get(...args) {
+          for (const delay of [200, 350, 500]) {
+            try {
+              return await db.get(...args)
+            } catch {
+              await sleep(delay)
+            }
+          }
+          return undefined
+        },
+      })),
+      /an outage at point 0: .*get\(/s,
     ],
     [
       'ends a range after a failed page',

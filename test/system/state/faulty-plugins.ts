@@ -18,7 +18,13 @@ function connect({ url }: Options): pg.Pool {
   return new pg.Pool({ connectionString: url }).on('error', () => {}).on('connect', (client) => client.on('error', () => {}))
 }
 
-type LogBug = 'claims retry' | 'retries once, and then claims retry' | 'ignores a failure' | 'has no lock' | 'stops reading'
+type LogBug =
+  | 'claims retry'
+  | 'retries once, and then claims retry'
+  | 'ignores a failure'
+  | 'has no lock'
+  | 'stops reading'
+  | 'backs off, and then claims retry'
 
 /** Returns an ordering plugin whose log is a table. */
 export const postgresLog = (bug?: LogBug) =>
@@ -49,6 +55,8 @@ export const postgresLog = (bug?: LogBug) =>
         async append(records) {
           const appending = insert(records, bug === 'claims retry' ? 'LOG_UNAVAILABLE' : 'LOG_OUTCOME_UNKNOWN')
           if (bug === 'retries once, and then claims retry') return appending.catch(() => insert(records, 'LOG_UNAVAILABLE'))
+          if (bug === 'backs off, and then claims retry')
+            return appending.catch(() => sleep(500).then(() => insert(records, 'LOG_UNAVAILABLE')))
           count += records.length
           return bug === 'ignores a failure' ? appending.catch(() => position(`${count}`)) : appending
         },

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { Block } from '@heddle/core/model'
 import type { BlockStore, TransactionLocation } from '@heddle/core/plugin/block-store'
-import { type BackendHooks, duringOutage, graceOf, retrying } from '../backend.ts'
+import { type BackendHooks, duringOutage, retrying } from '../backend.ts'
+import { graceOf } from '../faults/grace.ts'
 import { cutAtEachPoint } from '../faults/points.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules } from '../test-api.ts'
@@ -92,7 +93,7 @@ export const modelRules: Rules<BlockStoreSubject> = {
     'proxy',
     async ({ store, proxy }) => {
       const chain = longChain(2, 1)
-      const grace = await graceOf(() => store.appendAll(chain))
+      const grace = await graceOf(proxy, () => store.appendAll(chain))
       const call = () => compare(store, chain, 2)
       await cutAtEachPoint(proxy!, grace, { call, check: () => retrying(call) })
     },
@@ -103,7 +104,7 @@ export const modelRules: Rules<BlockStoreSubject> = {
     async (subject) => {
       const { store } = subject
       const chain = randomChain(4)
-      const grace = await graceOf(() => store.appendAll(chain))
+      const grace = await graceOf(subject.proxy, () => store.appendAll(chain))
       const { txId } = chain[0]!.envelope(0)
       await duringOutage(
         subject,

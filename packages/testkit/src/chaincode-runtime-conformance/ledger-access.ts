@@ -25,6 +25,16 @@ export const ledgerTests: Record<string, (harness: Harness) => Promise<void>> = 
     assert.equal(ledger.state.has('a1'), false)
   }),
 
+  'passes on a value of exactly maxValueBytes, and gives a called chaincode the error of a write': async (harness) => {
+    const specimen = await harness.load()
+    const ledger = new FakeLedger()
+    await harness.invoke(specimen, ['put', 'key', 'value'], ledger, { maxValueBytes: 5 })
+    assert.equal(text(ledger.state.get('key')), 'value')
+    ledger.putState = () => assert.fail('the caller has forbidden writes')
+    const { payload } = await harness.invoke(specimen, ['tryPut'], ledger, { isCalled: true })
+    assert.equal(text(payload), 'caught')
+  },
+
   'copies a value when it is written': async (harness) => {
     const ledger = new FakeLedger()
     await harness.invoke(await harness.load(), ['putBytes'], ledger)

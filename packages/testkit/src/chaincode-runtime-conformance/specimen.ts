@@ -152,6 +152,7 @@ const handlers: Readonly<Record<string, Handler>> = {
   get: async (stub, [key]) => stub.getState(key!),
   many: async (stub, keys) => json((await stub.getMultipleStates(keys)).map(text)),
   put: async (stub, [key, value]) => stub.putState(key!, value!),
+  tryPut: (stub) => stub.putState('key', 'value').catch(() => 'caught'),
   putWithoutWaiting: (stub, [key, value]) => {
     void stub.putState(key!, value!)
     return 'done'

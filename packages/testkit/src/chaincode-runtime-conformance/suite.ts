@@ -1,4 +1,5 @@
 import { registerSuite, ruleTimeout, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { buildTests } from './builds.ts'
 import { containmentTests } from './containment.ts'
 import { type ChaincodeRuntimeSubject, Harness } from './harness.ts'
 import { ledgerTests } from './ledger-access.ts'
@@ -23,7 +24,7 @@ const ONLY_ISOLATED = /^isolated: /
  * concurrency, loading and stopping.
  */
 export function chaincodeRuntimeConformance(api: TestApi, suite: ChaincodeRuntimeSuite): void {
-  const tests = { ...responseTests, ...ledgerTests, ...containmentTests }
+  const tests = { ...responseTests, ...ledgerTests, ...containmentTests, ...buildTests }
   const skips = [...(suite.skips ?? [])]
   if (!suite.isolated) {
     for (const test of Object.keys(tests).filter((name) => ONLY_ISOLATED.test(name)))
@@ -35,7 +36,13 @@ export function chaincodeRuntimeConformance(api: TestApi, suite: ChaincodeRuntim
   // The harness's own timeout comes first, because its message says what it waited for.
   registerSuite(
     api,
-    { name, rules: tests, create, dispose: (harness) => harness.dispose() },
+    {
+      name,
+      rules: tests,
+      create,
+      dispose: (harness) => harness.dispose(),
+      features: ({ runtime }) => ({ build: runtime.build }),
+    },
     { ...suite, skips, timeoutMs: 2 * timeoutMs },
   )
 }

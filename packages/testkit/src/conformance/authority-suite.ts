@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { systemRandom } from '@heddle/core'
+import { serializeIdentity, systemRandom } from '@heddle/core'
 import {
   type AuthorityServer,
   CertificateAuthority,
@@ -8,9 +8,13 @@ import {
   newKeyFor,
   presentedCertificate,
   type RegistryEntry,
+  type RenewalRequest,
+  signerOfKey,
 } from '@heddle/core/plugin/certificate-authority'
 import { systemClock } from '@heddle/core/plugin/utilities'
+import { pemBlock } from '@heddle/core/testing'
 import { needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
+import { turn } from '../wait.ts'
 import { type Fixture, subjectOn, type Target } from './fixture.ts'
 
 interface Member extends EnrolledMember {
@@ -37,7 +41,7 @@ async function serve(fixture: Fixture, plugin: Target<'certificateAuthority'>['p
   const [root, tls] = [newRoot('ca.org1'), newRoot('tlsca.org1')]
   const member = enroll(root, 'peer0')
   const revoked = { ...enroll(root, 'peer1'), revokedAt: Date.now() }
-  const state = { registry: [member, revoked].map(registryEntry) }
+  const state = { registry: [member, revoked].map(registryEntry), published: '', trusted: [tls.certificate] }
   let server: AuthorityServer
   const start = async (): Promise<void> => {
     server = await service.serve({
@@ -50,20 +54,30 @@ async function serve(fixture: Fixture, plugin: Target<'certificateAuthority'>['p
       tls: tls.record(),
       known: [member, revoked].map(({ privateKey: _, ...known }) => known),
       registry: async () => state.registry,
+      publish: async (list) => {
+        state.published = list
+      },
       environment,
     })
   }
   await start()
   const stop = (): Promise<void> => server.stop()
   fixture.defer(stop)
-  const renew = async ({ name, certificate, privateKey }: Member, purpose: 'member' | 'tls' = 'member'): Promise<Member> => {
+  const renew = async (
+    { name, certificate, privateKey }: Member,
+    given: Partial<RenewalRequest> = {},
+    signal?: AbortSignal,
+  ): Promise<Member> => {
     const key = newKeyFor(name)
-    const client = service.connect({ ...server.address, name: 'ca.org1', trusted: [tls.certificate] }, environment)
-    const renewed = await client.reenroll({ certificate, privateKey, request: key.request, purpose, hosts: ['peer0.example'] })
+    const client = service.connect({ ...server.address, name: 'ca.org1', trusted: state.trusted }, environment)
+    const renewed = await client.reenroll(
+      { certificate, privateKey, request: key.request, purpose: 'member', hosts: ['peer0.example'], ...given },
+      signal,
+    )
     return { name, role: 'peer', certificate: renewed, privateKey: key.privateKey }
   }
   const issued = service.issued && (() => service.issued!(environment.disk, root.certificate))
-  return { issued, root, tls, member, revoked, state, start, stop, renew }
+  return { issued, root, tls, member, revoked, state, start, stop, renew, failed: () => server.failed }
 }
 
 function assertIssued({ certificate, privateKey }: Member, issuer: CertificateAuthority): X509Certificate {
@@ -82,7 +96,7 @@ const rules: Rules<Awaited<ReturnType<typeof serve>>> = {
   },
 
   'issues a TLS certificate from the TLS CA, for the requested hosts': async ({ tls, member, renew }) => {
-    assert.ok(assertIssued(await renew(member, 'tls'), tls).checkHost('peer0.example'), 'the host name is missing')
+    assert.ok(assertIssued(await renew(member, { purpose: 'tls' }), tls).checkHost('peer0.example'), 'the host name is missing')
   },
 
   'issued lists a renewed certificate, so that a revocation covers it': needs('issued', async ({ member, renew, issued }) => {
@@ -103,10 +117,65 @@ const rules: Rules<Awaited<ReturnType<typeof serve>>> = {
     await assert.rejects(renew(member), isFinal, 'a revoked member was not rejected for good')
   },
 
+  'follows the registry as members are added, replaced and revoked, and publishes no wrong revocation list': async (subject) => {
+    const { root, state, renew } = subject
+    const revoke = (member: Member): Member => ({ ...member, revokedAt: Date.now() })
+    const [first, second, other, brief] = [enroll(root, 'new'), enroll(root, 'new'), enroll(root, 'other'), enroll(root, 'brief')]
+    const initial = state.registry
+    for (const members of [[first], [first, second, other, revoke(brief)], [revoke(first), second, other, revoke(brief)]]) {
+      state.registry = [...initial, ...members.map(registryEntry)]
+      for (const each of [subject.member, ...members]) {
+        if (each.revokedAt === undefined) assertIssued(await renew(each), root)
+        else await assert.rejects(renew(each), isFinal, `${each.name} is revoked, but was not rejected for good`)
+        // The host already has its own revocations, so the service need not publish them. What it publishes must be complete.
+        if (state.published === '' || each.revokedAt !== undefined) continue
+        const list = Buffer.from(pemBlock(Buffer.from(state.published)).bytes).toString('hex')
+        assert.ok(list.includes(registryEntry(subject.revoked).serialNumber), 'the published list lacks a revocation')
+        assert.ok(!list.includes(registryEntry(each).serialNumber), 'the published list has a valid certificate')
+      }
+    }
+  },
+
+  "a revoked member's TLS certificate gets it no other certificate, also after a restart": async (subject) => {
+    const { member, revoked, state, renew } = subject
+    const tls = await renew(member, { purpose: 'tls' })
+    state.registry = [{ ...member, revokedAt: Date.now() }, revoked].map(registryEntry)
+    for (const purpose of ['tls', 'member'] as const) {
+      for (const each of [tls, member])
+        await assert.rejects(renew(each, { purpose }), isFinal, 'a revoked member got a certificate')
+      await subject.stop()
+      await subject.start()
+    }
+  },
+
+  'renews with the key or a signer for it, and never with another key or for another name': async ({
+    root,
+    member,
+    revoked,
+    renew,
+  }) => {
+    const identity = serializeIdentity('Org1MSP', member.certificate)
+    const signedBy = ({ privateKey }: Member) => ({
+      privateKey: '',
+      signer: { mspId: 'Org1MSP', identity, sign: signerOfKey(privateKey) },
+    })
+    assertIssued(await renew(member, signedBy(member)), root)
+    await assert.rejects(renew(member, signedBy(revoked)), isFinal, 'a request with another key was not rejected for good')
+    const renamed = await renew({ ...member, name: 'admin' }).catch(() => member)
+    assert.equal(presentedCertificate(renamed.certificate).commonName, member.name)
+  },
+
+  'the client gives up when its signal aborts, and refuses a server that it does not trust': async ({ member, state, renew }) => {
+    await assert.rejects(renew(member, {}, AbortSignal.abort()), 'the signal was ignored')
+    state.trusted = [newRoot('tlsca.org1').certificate]
+    await assert.rejects(renew(member), 'the client accepted an unknown server')
+  },
+
   'fails with the duty retry while it is stopped, and accepts its certificates after a restart': async (subject) => {
     const renewed = await subject.renew(subject.member)
     await subject.stop()
     await assert.rejects(subject.renew(renewed), { duty: 'retry' })
+    assert.equal(await Promise.race([subject.failed().then(() => 'resolved'), turn()]), undefined, 'failed must never resolve')
     await subject.start()
     assertIssued(await subject.renew(renewed), subject.root)
   },

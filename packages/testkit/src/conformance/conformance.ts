@@ -1,3 +1,4 @@
+import type { Service } from '@heddle/core/plugin/service'
 import type { Plugin, PluginKind } from '@heddle/core/plugin/utilities'
 import { type Feature, registerSuite, reportNotTested, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { type Backend, Fixture, type PluginOptions, subjectOn, type Target } from './fixture.ts'
@@ -18,6 +19,8 @@ export interface ConformanceOptions extends Partial<TestApi>, SuiteOptions {
    * JSON, and is killed while it writes.
    */
   readonly module?: string | URL
+  /** For a service, returns or resolves with what it has stored on a peer, as plain data that depends only on the blocks. */
+  readonly contents?: (service: Service, peer: string) => unknown
 }
 
 /**
@@ -41,6 +44,7 @@ export function conformance(
     open: async () => new Fixture({ ...chosen, ...options.options }, await options.backend?.()),
     nodes: is(plugin, 'ordering') ? (options.nodes ?? defaultNodes(plugin)) : 1,
     module: options.module?.toString(),
+    contents: options.contents,
     suite: {
       ...options,
       name: plugin.name,
@@ -68,16 +72,23 @@ function defaultNodes({ capabilities: { faultModel, nodes } }: Plugin<'ordering'
 }
 
 /** Returns the features that are known to be missing before any test runs. */
-function missingFeatures(plugin: Plugin<PluginKind, never>, { backend, module, strict }: ConformanceOptions): Feature[] {
+function missingFeatures(
+  plugin: Plugin<PluginKind, never>,
+  { backend, module, contents, strict }: ConformanceOptions,
+): Feature[] {
   const missing: Feature[] = []
   if (!strict && backend === undefined) missing.push('proxy', 'crash', 'disconnect', 'trim')
   if (!strict && module === undefined) missing.push('module')
+  if (!strict && contents === undefined) missing.push('contents')
   if (is(plugin, 'stateDb')) {
     missing.push(...(['snapshot', 'durable', 'richQuery', 'checksums'] as const).filter((name) => !plugin.capabilities[name]))
     if (plugin.capabilities.remote) missing.push('embedded')
   }
   if (is(plugin, 'blockStore') && !plugin.capabilities.durable) missing.push('durable', 'restart')
   if (is(plugin, 'blockStore') && !plugin.capabilities.checksums) missing.push('checksums')
+  // Several orderers cannot share a log on the disk of one.
+  if (is(plugin, 'ordering') && plugin.capabilities.nodes.max !== 1) missing.push('embedded')
+  if (is(plugin, 'identity') && !plugin.capabilities.externalKeys) missing.push('externalKeys')
   return missing
 }
 

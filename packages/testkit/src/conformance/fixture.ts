@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { loadPlugin } from '@heddle/core'
+import type { Service } from '@heddle/core/plugin/service'
 import type { Environment, Plugin, PluginContext, PluginKind, PluginKinds } from '@heddle/core/plugin/utilities'
 import {
   createSignaturePool,
@@ -40,6 +41,8 @@ export interface Target<K extends PluginKind = PluginKind> {
   readonly nodes: number
   /** The URL of the plugin's module. */
   readonly module: string | undefined
+  /** Reads what a service has stored. */
+  readonly contents: ((service: Service, peer: string) => unknown) | undefined
   readonly suite: SuiteOptions & { readonly name: string }
 }
 

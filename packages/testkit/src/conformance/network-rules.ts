@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
-import { duringOutage, graceOf } from '../backend.ts'
+import { duringOutage } from '../backend.ts'
+import { graceOf } from '../faults/grace.ts'
 import { needs, type Rules } from '../test-api.ts'
 import { CHANNEL, type TestNetwork } from './test-network.ts'
 
@@ -54,7 +55,10 @@ export const networkRules: Rules<TestNetwork> = {
   }),
 
   'the network resumes by itself after an outage of the backend': needs('disconnect', async (test) => {
-    await duringOutage(test.fixture.hooks, await graceOf(() => test.write()), () => test.write())
+    const { hooks } = test.fixture
+    const write = () => test.write()
+    // The host is expected to wait for the end of the outage.
+    await duringOutage(hooks, await graceOf(hooks.proxy, write, () => {}), write)
     await test.write()
     await test.verify()
   }),

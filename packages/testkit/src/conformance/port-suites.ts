@@ -15,6 +15,7 @@ import { NotTested, type Rules, registerSuite, type TestApi } from '../test-api.
 import { certificateAuthority } from './authority-suite.ts'
 import { crashRules } from './crash-rules.ts'
 import { checked, type Fixture, subjectOn, type Target } from './fixture.ts'
+import { logDiskRules } from './log-disk-rules.ts'
 import { blockProviderRules, stateProviderRules } from './provider-rules.ts'
 import { service } from './service-suite.ts'
 import { openStores, PEERS, type Store, type StoreKind } from './stores.ts'
@@ -106,7 +107,16 @@ function ordering(api: TestApi, { plugin, open, nodes, suite }: Target<'ordering
       }
       return { provider: await connect(0), reopen, ...(nodes > 1 && { another: () => connect(1) }) }
     })
-  if (!suite.without?.includes('log')) orderedLogConformance(api, { ...suite, create })
+  if (!suite.without?.includes('log')) {
+    orderedLogConformance(api, { ...suite, create })
+    const features = () => ({ durable: true, embedded: true })
+    const name = `ordered log on the node's disk: ${suite.name}`
+    registerSuite(
+      api,
+      { name, rules: logDiskRules(plugin), create: open, dispose: (fixture) => fixture.dispose(), features },
+      suite,
+    )
+  }
   // `genesisMetadata` must get the defaults of the options schema too.
   const prepare = () =>
     subjectOn(open, async ({ options }) => ({ options: (await loadPlugin('ordering', { use: plugin, options })).options }))
@@ -145,13 +155,32 @@ function dissemination(api: TestApi, { plugin, open, suite }: Target<'disseminat
   })
 }
 
+/** Adds the rule of Lifecycle to the suite of a port whose own subjects are always started. */
+function withLifecycle<K extends 'ordering' | 'chaincodeRuntime'>(
+  role: 'peer' | 'orderer',
+  register: (api: TestApi, target: Target<K>) => void,
+): typeof register {
+  return (api, target) => {
+    const { plugin, open, suite } = target
+    const rules: Rules<Fixture> = {
+      'stop is idempotent and safe before start': async (fixture) => {
+        const product = await fixture.create(plugin, fixture.contexts(role, [`${role}0`])[0]!)
+        await product.stop()
+        await product.stop()
+      },
+    }
+    register(api, target)
+    registerSuite(api, { name: `Lifecycle: ${suite.name}`, rules, create: open, dispose: (fixture) => fixture.dispose() }, suite)
+  }
+}
+
 /** For each kind of plugin, the function that registers the suite of its port. */
 export const PORT_SUITES: { readonly [K in PluginKind]: (api: TestApi, target: Target<K>) => void } = {
-  ordering,
+  ordering: withLifecycle('orderer', ordering),
   stateDb,
   blockStore,
   identity,
-  chaincodeRuntime,
+  chaincodeRuntime: withLifecycle('peer', chaincodeRuntime),
   dissemination,
   transport,
   certificateAuthority,

@@ -1,11 +1,14 @@
 // The rules for the members of a store's provider, and for those of a store that concern its files.
 
 import assert from 'node:assert/strict'
+import type { BlockStore } from '@heddle/core/plugin/block-store'
 import type { StateDB } from '@heddle/core/plugin/state-db'
-import type { Plugin } from '@heddle/core/plugin/utilities'
-import { readImage } from '../faults/crash-images.ts'
+import { DiskError, type DiskFile, type Plugin } from '@heddle/core/plugin/utilities'
+import { fileDisk } from '@heddle/core/testing'
+import { betweenSteps, type Image, readImage, restoreImage } from '../faults/crash-images.ts'
 import { explained } from '../faults/points.ts'
 import { assertRecovered } from '../faults/store-rules.ts'
+import { intercepted } from '../intercepted.ts'
 import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
 import type { Fixture } from './fixture.ts'
@@ -15,8 +18,9 @@ import { openStores, PEERS, type Store, type StoreKind, workloadOf } from './sto
 const CHANNELS = ['trade', 'trade-a', 'trade.a']
 
 async function providerOf<K extends StoreKind>(fixture: Fixture, plugin: Plugin<K, never>) {
-  const provider = await fixture.create(plugin, fixture.contexts('peer', PEERS)[0]!)
-  fixture.defer(() => provider.close())
+  const context = fixture.contexts('peer', PEERS)[0]!
+  const provider = await fixture.create(plugin, context)
+  const close = fixture.defer(() => provider.close())
   const workload = workloadOf(plugin.provides)
   /** Asserts the position of a store, makes some writes, closes it, and returns its new position. */
   const advance = async (opening: Promise<Store>, expected: number, writes: number, message: string): Promise<number> => {
@@ -29,7 +33,7 @@ async function providerOf<K extends StoreKind>(fixture: Fixture, plugin: Plugin<
     await close()
     return position
   }
-  return { provider, advance }
+  return { context, provider, advance, close }
 }
 
 const separationRules = (plugin: Plugin<StoreKind, never>): Rules<Fixture> => ({
@@ -70,6 +74,35 @@ export const stateProviderRules = (plugin: Plugin<'stateDb', never>): Rules<Fixt
       await advance(provider.open('trade'), 1, 1, 'open must return the promoted store')
     },
   ),
+
+  'a crash at any step of a promotion leaves one of the two stores, or an empty one': needs(
+    ['durable', 'embedded', 'openStaging'],
+    async (fixture) => {
+      const { context, provider, advance, close } = await providerOf(fixture, plugin)
+      if (provider.openStaging === undefined) throw NotTested.without('openStaging')
+      await advance(provider.open('trade'), 0, 3, 'a new store must be empty')
+      await advance(provider.openStaging('trade'), 0, 2, 'a staging store must be empty')
+      const folder = context.environment.disk.realPath('')!
+      const images = [readImage(folder)!]
+      const record = (): void => void images.push(readImage(folder, images.at(-1)) ?? images[0]!)
+      await betweenSteps(record, () => provider.promoteStaging!('trade'))
+      await close()
+      for (const image of new Set<Image>(images)) {
+        restoreImage(folder, image)
+        const [[db], closeAgain] = await openStores(fixture, plugin, context)
+        assert.notEqual(await workloadOf('stateDb').verify(db), 1, 'the store has lost a part of its state')
+        await closeAgain()
+      }
+    },
+  ),
+
+  'opening an open store does nothing': async (fixture) => {
+    const [[db]] = await openStores<StateDB>(fixture, plugin, fixture.contexts('peer', PEERS)[0]!)
+    const workload = workloadOf('stateDb')
+    const position = await workload.write(db, 0)
+    await db.open()
+    assert.equal(await workload.verify(db), position)
+  },
 
   "erase keeps the current values, and removes the earlier ones from the node's folder": needs('erase', async (fixture) => {
     const context = fixture.contexts('peer', PEERS)[0]!
@@ -114,6 +147,36 @@ function deletes(plugin: Plugin<'blockStore', never>, method: 'remove' | 'trunca
 
 export const blockProviderRules = (plugin: Plugin<'blockStore', never>): Rules<Fixture> => ({
   ...separationRules(plugin),
+
+  'a block whose sync fails is not visible, and all appends then fail with LEDGER_WRITE_FAILED': needs(
+    ['durable', 'embedded'],
+    async (fixture) => {
+      let [isFailing, hasFailed] = [false, false]
+      const failing = (file: DiskFile): DiskFile =>
+        intercepted(file, (name, call) => {
+          if (name !== 'datasync' || !isFailing) return call()
+          hasFailed = true
+          return Promise.reject(new DiskError('DISK_FAILED', 'the conformance suite fails this sync'))
+        })
+      const disk = intercepted(fileDisk(fixture.folder()), (name, call) =>
+        name === 'open' ? (call() as Promise<DiskFile>).then(failing) : call(),
+      )
+      const [[store]] = await openStores<BlockStore>(fixture, plugin, fixture.contexts('peer', PEERS, { disk })[0]!)
+      const workload = workloadOf('blockStore')
+      const height = await workload.write(store, 0)
+      assert.equal(store.damage, undefined)
+      isFailing = true
+      const writing = workload.write(store, height)
+      await Promise.allSettled([writing])
+      isFailing = false
+      if (!hasFailed) throw new NotTested('the store syncs no file of environment.disk')
+      await assert.rejects(writing, { code: 'LEDGER_WRITE_FAILED' })
+      await assert.rejects(workload.write(store, height), { code: 'LEDGER_WRITE_FAILED' })
+      assert.equal(store.height, height)
+      assert.equal(await store.get(height).catch(() => undefined), undefined)
+    },
+  ),
+
   'remove deletes the blocks of one channel, with their index': deletes(plugin, 'remove', 0),
   'truncate deletes the last blocks of one channel, with their index': deletes(plugin, 'truncate', 2),
 })

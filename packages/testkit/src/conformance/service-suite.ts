@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import type { Service } from '@heddle/core/plugin/service'
+import type { Service, ServiceEvent } from '@heddle/core/plugin/service'
 import type { Plugin } from '@heddle/core/plugin/utilities'
-import { NotTested, type Rules, registerSuite, type TestApi } from '../test-api.ts'
+import { NotTested, needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import type { Fixture, Target } from './fixture.ts'
 import { CHANNEL, TestNetwork } from './test-network.ts'
 
@@ -9,12 +9,12 @@ import { CHANNEL, TestNetwork } from './test-network.ts'
 async function observe(
   fixture: Fixture,
   plugin: Plugin<'service', never>,
-  change: (service: Service, fail: (error: unknown) => void) => Partial<Service>,
+  change: (service: Service, fail: (error: unknown) => void, peer: string) => Partial<Service>,
 ): Promise<TestNetwork> {
   const failure = Promise.withResolvers<never>()
   const create: typeof plugin.create = async (...args) => {
     const service = await plugin.create(...args)
-    const changes = change(service, failure.reject)
+    const changes = change(service, failure.reject, args[0].node)
     const get = (_: Service, key: keyof Service): unknown => changes[key] ?? service[key]?.bind?.(service)
     return new Proxy({} as Service, { get })
   }
@@ -28,6 +28,63 @@ async function observe(
   }
   return Promise.race([run(), failure.promise])
 }
+
+/** One run of a service on a peer, with its contents around each block. */
+interface Run {
+  readonly service: Service
+  readonly steps: { readonly event: ServiceEvent; readonly before: unknown; readonly after: unknown }[]
+  read(): Promise<unknown>
+}
+
+/** Runs a network, and records the runs of the service on one peer. */
+async function record(fixture: Fixture, { plugin, contents }: Target<'service'>): Promise<[TestNetwork, Run[]]> {
+  const runs: Run[] = []
+  const test = await observe(fixture, plugin, (service, _fail, peer) => {
+    const run: Run = { service, steps: [], read: async () => structuredClone(await contents!(service, peer)) }
+    if (peer === 'peer0.org1') runs.push(run)
+    return {
+      async onCommit(event, signal) {
+        const before = await run.read()
+        await service.onCommit?.(event, signal)
+        run.steps[event.block.number] = { event, before, after: await run.read() }
+      },
+    }
+  })
+  return [test, runs]
+}
+
+const contentRules = (target: Target<'service'>): Rules<Fixture> => ({
+  'its contents follow the blocks, also when one is repeated or delivery resumes at an earlier one': needs(
+    'contents',
+    async (fixture) => {
+      const [, [run]] = await record(fixture, target)
+      const { service, steps, read } = run!
+      const { signal } = new AbortController()
+      const last = steps.at(-1)!
+      assert.notDeepEqual(last.after, steps[0]!.before, 'the blocks did not change the contents')
+      await service.onCommit!(last.event, signal)
+      assert.deepEqual(await read(), last.after, 'a repeated block changed the contents')
+      for (let next = steps.length - 1; next >= 0; next--) {
+        const wanted = await service.onResume?.({ channel: CHANNEL, ledger: last.event.ledger, next }, signal)
+        for (const { event, after } of steps.slice(Math.min(wanted ?? next, next))) {
+          await service.onCommit!(event, signal)
+          // Without onResume a service cannot know that later blocks may have been reverted.
+          if (event === last.event || (service.onResume !== undefined && event.block.number >= next))
+            assert.deepEqual(await read(), after, `the contents at block ${event.block.number} differ after resuming at ${next}`)
+        }
+      }
+    },
+  ),
+
+  'keeps or rebuilds its contents when the peer restarts': needs('contents', async (fixture) => {
+    const [test, runs] = await record(fixture, target)
+    const { steps } = runs[0]!
+    await test.restartNodes()
+    await test.write(1)
+    await test.verify()
+    assert.deepEqual(runs.at(-1)!.steps[steps.length]!.before, steps.at(-1)!.after)
+  }),
+})
 
 const rules = (plugin: Plugin<'service', never>): Rules<Fixture> => ({
   'stop is idempotent and safe before start': async (fixture) => {
@@ -59,7 +116,18 @@ const rules = (plugin: Plugin<'service', never>): Rules<Fixture> => ({
 })
 
 /** Registers the conformance tests of a service plugin. */
-export function service(api: TestApi, { plugin, open, suite }: Target<'service'>): void {
+export function service(api: TestApi, target: Target<'service'>): void {
+  const { plugin, open, contents, suite } = target
   const name = `Service: ${suite.name}`
-  registerSuite(api, { name, rules: rules(plugin), create: open, dispose: (fixture) => fixture.dispose() }, suite)
+  registerSuite(
+    api,
+    {
+      name,
+      rules: { ...rules(plugin), ...contentRules(target) },
+      features: () => ({ contents }),
+      create: open,
+      dispose: (fixture) => fixture.dispose(),
+    },
+    suite,
+  )
 }

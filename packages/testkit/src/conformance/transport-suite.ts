@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
 import { CertificateAuthority, HeddleError, mspConfig, serializeIdentity, systemRandom } from '@heddle/core'
-import type { RemoteTransport } from '@heddle/core/plugin/transport'
+import type { RemoteTransport, TransportOptions } from '@heddle/core/plugin/transport'
 import { MspAdmission, systemClock, X509IdentityProvider } from '@heddle/core/testing'
+import { retrying } from '../backend.ts'
 import { freePorts } from '../free-ports.ts'
 import { type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import { transportConformance } from '../transport-conformance/suite.ts'
 import { type Fixture, subjectOn, type Target } from './fixture.ts'
 
 const MSP_ID = 'Org1MSP'
-const NODES = ['a', 'b']
+const NODES = ['a', 'b', 'c']
 const ROUTE = { to: 'b', service: 'echo', channel: 'c' }
 const EMPTY = new Uint8Array(0)
 
@@ -26,7 +27,7 @@ async function connect(fixture: Fixture, plugin: Target<'transport'>['plugin']) 
   const ports = await freePorts(NODES.length)
   const addressOf = (node: string) => ({ host: '127.0.0.1', port: ports[NODES.indexOf(node)]! })
 
-  async function start(self: string, issuer = authority) {
+  async function start(self: string, issuer = authority, edit = (options: TransportOptions) => options) {
     const { certificate, privateKey } = issuer.issue({ enrollmentId: self, role: 'peer' })
     const admission = new MspAdmission({
       clock: systemClock,
@@ -35,15 +36,17 @@ async function connect(fixture: Fixture, plugin: Target<'transport'>['plugin']) 
     })
     admission.setChannel(ROUTE.channel, membership())
     const identity = serializeIdentity(MSP_ID, certificate)
-    const transport: RemoteTransport = provider.open({
-      ...context.environment,
-      self,
-      identity,
-      credentials: { certificates: certificate, privateKey: privateKey! },
-      listen: addressOf(self),
-      addressesOf: (node) => (NODES.includes(node) ? [addressOf(node)] : []),
-      admission,
-    })
+    const transport: RemoteTransport = provider.open(
+      edit({
+        ...context.environment,
+        self,
+        identity,
+        credentials: { certificates: certificate, privateKey: privateKey! },
+        listen: addressOf(self),
+        addressesOf: (node) => (NODES.includes(node) ? [addressOf(node)] : []),
+        admission,
+      }),
+    )
     fixture.defer(() => transport.stop())
     await transport.start()
     return { transport, identity, certificate, admission }
@@ -54,7 +57,7 @@ async function connect(fixture: Fixture, plugin: Target<'transport'>['plugin']) 
     authority.revoke(certificate)
     b.admission.setChannel(ROUTE.channel, membership())
   }
-  return { b: b.transport, start, authority, newAuthority, revoke }
+  return { b: b.transport, start, authority, newAuthority, revoke, addressOf }
 }
 
 type Subject = Awaited<ReturnType<typeof connect>>
@@ -75,6 +78,38 @@ const admissionRules: Rules<Subject> = {
     const { transport } = await subject.start('a', subject.newAuthority())
     await assert.rejects(transport.request(ROUTE, EMPTY), HeddleError)
     assert.deepEqual(callers, [])
+  },
+
+  'sends nothing to a listener that is not the node that it dialed': async (subject) => {
+    const callers = serve(subject)
+    const { transport } = await subject.start('a', undefined, (options) => ({
+      ...options,
+      addressesOf: () => [subject.addressOf('b')],
+    }))
+    await assert.rejects(transport.request({ ...ROUTE, to: 'c' }, EMPTY), HeddleError)
+    const impostor = await subject.start('c', subject.newAuthority())
+    const deceived = serve({ ...subject, b: impostor.transport })
+    await assert.rejects(subject.b.request({ ...ROUTE, to: 'c' }, EMPTY), HeddleError)
+    assert.deepEqual([...callers, ...deceived], [])
+  },
+
+  'a client without a listener asks for the addresses at each attempt, and tries all of them': async (subject) => {
+    serve(subject)
+    const nodes = ['c']
+    const addressesOf = () => nodes.map(subject.addressOf)
+    const { transport } = await subject.start('a', undefined, ({ listen: _, ...options }) => ({ ...options, addressesOf }))
+    await assert.rejects(transport.request(ROUTE, EMPTY), { duty: 'retry' })
+    nodes.push('b')
+    await retrying(() => transport.request(ROUTE, EMPTY))
+  },
+
+  'reaches a node again after it has restarted': async (subject) => {
+    serve(subject)
+    const { transport } = await subject.start('a')
+    await transport.request(ROUTE, EMPTY)
+    await subject.b.stop()
+    serve({ ...subject, b: (await subject.start('b')).transport })
+    await retrying(() => transport.request(ROUTE, EMPTY))
   },
 
   'refuses a connected caller once its certificate is revoked': async (subject) => {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { chmodSync, statSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import type { Disk } from '@heddle/core/plugin/utilities'
 import { registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
@@ -33,6 +34,19 @@ const tests: Record<string, (subject: DiskSubject) => Promise<void>> = {
     assert.equal(await disk.exists('a/c'), false)
     await file.close()
     await (await disk.open('a/b/file')).close()
+  },
+
+  'the secret option keeps the contents of a file, and leaves only its owner access': async ({ disk }) => {
+    const file = await disk.open('key', { create: true })
+    await file.append([bytes('key')])
+    await file.datasync()
+    await file.close()
+    const path = process.platform === 'win32' ? undefined : disk.realPath('key')
+    if (path !== undefined) chmodSync(path, 0o644)
+    const secret = await disk.open('key', { secret: true })
+    assert.equal(string(await secret.read(0, 3)), 'key')
+    await secret.close()
+    if (path !== undefined) assert.equal(statSync(path).mode & 0o077, 0)
   },
 
   'appends contiguously and returns each offset': async ({ disk }) => {

@@ -1,6 +1,7 @@
-import { assertTransient, type Grace } from '../backend.ts'
+import { assertTransient } from '../backend.ts'
 import { NotTested } from '../test-api.ts'
 import { progress, turn } from '../wait.ts'
+import type { Grace } from './grace.ts'
 import type { HeldConnection, TcpProxy } from './tcp-proxy.ts'
 
 /** Ends the test of an operation that never runs out of points. */

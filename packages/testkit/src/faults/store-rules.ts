@@ -1,10 +1,11 @@
 // The rules on interrupted writes, which are the same for state databases and block stores.
 
 import assert from 'node:assert/strict'
-import { type BackendHooks, boundHooks, graceOf, retrying } from '../backend.ts'
+import { type BackendHooks, boundHooks, retrying } from '../backend.ts'
 import { observed } from '../intercepted.ts'
 import { needs, type Rule } from '../test-api.ts'
 import { progress } from '../wait.ts'
+import { graceOf } from './grace.ts'
 import { atEachPoint, cutAtEachPoint, holdAtEachPoint } from './points.ts'
 
 /** A fixed series of writes, and the model of a store after each. The position of a store is the number of steps that it holds. */
@@ -76,7 +77,7 @@ export function interruptedWrite<S>(workload: Workload<S>): Rule<StoreSubject<S>
 }
 
 /** Follows a store through failed writes in the way that a node does. */
-async function nodeOn<S>(workload: Workload<S>, store: S) {
+async function nodeOn<S>(workload: Workload<S>, store: S, proxy: BackendHooks['proxy']) {
   let position = await workload.write(store, 0)
   const write = async (): Promise<void> => {
     position = await workload.write(store, position)
@@ -87,7 +88,7 @@ async function nodeOn<S>(workload: Workload<S>, store: S) {
     position = found
   }
   return {
-    grace: await graceOf(write),
+    grace: await graceOf(proxy, write),
     write,
     readPosition,
     /** Repeats the write that failed, or makes the next one if that has been applied. */
@@ -106,7 +107,7 @@ async function nodeOn<S>(workload: Workload<S>, store: S) {
 /** Returns the rule that cuts the connection at each point of a write. */
 export function cutWrite<S>(workload: Workload<S>): Rule<StoreSubject<S>> {
   return needs('proxy', async ({ store, proxy }) => {
-    const node = await nodeOn(workload, store)
+    const node = await nodeOn(workload, store, proxy)
     await cutAtEachPoint(proxy!, node.grace, {
       call: node.write,
       async check() {
@@ -122,7 +123,7 @@ export function cutWrite<S>(workload: Workload<S>): Rule<StoreSubject<S>> {
 /** Returns the rule that delivers each request of a write after the store has given up on it, and has gone on to later calls. */
 export function lateWrite<S>(workload: Workload<S>, overtakenBy: 'a read' | 'writes'): Rule<StoreSubject<S>> {
   return needs('proxy', async ({ store, proxy }) => {
-    const node = await nodeOn(workload, store)
+    const node = await nodeOn(workload, store, proxy)
     const calls = overtakenBy === 'a read' ? [node.readPosition] : [node.readPosition, node.resume, node.resume]
     await holdAtEachPoint(proxy!, 'a late request', {
       call: node.write,

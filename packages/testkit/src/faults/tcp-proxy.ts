@@ -39,6 +39,9 @@ export class TcpProxy {
   private readonly sockets = new Set<Socket>()
   private trap: Trap | undefined
   private isDown = false
+  private refused = 0
+  private segments = 0
+  private readonly unanswered = new Set<Socket>()
 
   /**
    * Starts a proxy for the server at a URL of any scheme, such as `tcp://127.0.0.1:6379`.
@@ -54,7 +57,7 @@ export class TcpProxy {
     }
     if (target.port === undefined) throw new TypeError(`the URL of the server at ${url.hostname} has no port`)
     const proxy = new TcpProxy()
-    proxy.listener.on('connection', (client) => (proxy.isDown ? client.destroy() : proxy.join(client, connect(target))))
+    proxy.listener.on('connection', (client) => (proxy.isDown ? proxy.refuse(client) : proxy.join(client, connect(target))))
     await once(proxy.listener.listen(0, '127.0.0.1'), 'listening')
     url.host = `127.0.0.1:${(proxy.listener.address() as AddressInfo).port}`
     proxy.url = url.href
@@ -75,6 +78,14 @@ export class TcpProxy {
     return held
   }
 
+  /**
+   * The numbers of connections refused and of segments received so far, and of connections that wait for the response to a request that
+   * they sent after the last hold began.
+   */
+  get activity(): { readonly refused: number; readonly segments: number; readonly unanswered: number } {
+    return { refused: this.refused, segments: this.segments, unanswered: this.unanswered.size }
+  }
+
   /** Cuts all connections and refuses new ones until `reconnect`. */
   disconnect(): void {
     this.isDown = true
@@ -90,20 +101,30 @@ export class TcpProxy {
     this.listener.close()
   }
 
+  private refuse(client: Socket): void {
+    this.refused++
+    client.destroy()
+  }
+
   private join(client: Socket, server: Socket): void {
     for (const socket of [client, server]) {
       this.sockets.add(socket)
       socket.on('error', () => {}).on('close', () => this.sockets.delete(socket))
     }
+    client.on('close', () => this.unanswered.delete(client))
     const closed = new Promise<void>((resolve) => server.on('close', () => resolve()))
     const forward = async (sender: Sender, from: Socket, to: Socket): Promise<void> => {
       for await (const data of from as AsyncIterable<Buffer>) {
         if (!to.writable) continue
+        this.segments++
+        if (sender === 'client' && !client.destroyed) this.unanswered.add(client)
+        else this.unanswered.delete(client)
         this.onData?.(data, sender)
         const { trap } = this
         const offset = trap && offsetOfPoint(trap, client, sender, data.length)
         if (offset !== undefined) {
           this.trap = undefined
+          this.unanswered.clear()
           const { promise: isReleased, resolve } = Promise.withResolvers<boolean>()
           to.write(data.subarray(0, offset))
           const cutClient = (): void => void client.destroy()

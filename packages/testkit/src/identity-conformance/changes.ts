@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict'
-import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
+import { createECDH, createPrivateKey, createPublicKey, hash, type KeyObject, sign, verify } from 'node:crypto'
 import { FabricMSPConfig, MSPConfig } from '@heddle/core/model'
-import { duringOutage, graceOf, retrying } from '../backend.ts'
+import type { KeyReference } from '@heddle/core/plugin/identity'
+import { duringOutage, retrying } from '../backend.ts'
 import { N } from '../crypto-conformance/curve.ts'
+import { graceOf } from '../faults/grace.ts'
 import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
 import type { IdentitySubject, TestMember } from './subject.ts'
+
+/** The DER of a SubjectPublicKeyInfo up to its point (RFC 5480). */
+const P256_SPKI_PREFIX = Buffer.from('3059301306072a8648ce3d020106082a8648ce3d030107034200', 'hex')
 
 const parse = (mspConfig: Uint8Array): FabricMSPConfig => FabricMSPConfig.decode(MSPConfig.decode(mspConfig).config)
 
@@ -92,6 +97,40 @@ export const changeRules: Rules<IdentitySubject> = {
     }
   },
 
+  'signs with the generated key that a reference names, in DER with low S, and with no other': needs(
+    'externalKeys',
+    async ({ provider }) => {
+      const random = new RandomData('external keys')
+      const keys: KeyReference[] = []
+      // An owner gets another key when its certificate is renewed.
+      for (const owner of ['peer0.org1', 'ca.org1', 'peer0.org1']) {
+        const publicKey = await provider.generateKey!(owner)
+        if (publicKey !== undefined) keys.push({ owner, id: hash('sha256', publicKey), publicKey })
+      }
+      if (keys.length === 0) throw NotTested.without('externalKeys')
+      assert.equal(new Set(keys.map(({ id }) => id)).size, keys.length, 'a key was generated twice')
+      for (const method of provider.signWithSync ? (['signWith', 'signWithSync'] as const) : (['signWith'] as const)) {
+        const check = async (i: number): Promise<void> => {
+          const reference = keys[i % keys.length]!
+          // One message has the length of a digest, and must still be hashed.
+          const data = random.bytes(i === 1 ? 1 << 20 : i)
+          const result = provider[method]!(reference, data)
+          assert.ok(method === 'signWith' || result instanceof Uint8Array, 'signWithSync did not return bytes')
+          const key = Buffer.concat([P256_SPKI_PREFIX, reference.publicKey])
+          assert.ok(
+            verify('sha256', data, { key, format: 'der', type: 'spki' }, await result),
+            `OpenSSL rejects the signature of ${method}`,
+          )
+          assert.ok(isLowS(await result), `the signature of ${method} has a high S`)
+        }
+        await Promise.all(Array.from({ length: 40 }, (_, i) => check(i)))
+        const publicKey = createECDH('prime256v1').generateKeys()
+        const unknown = { ...keys[0]!, id: hash('sha256', publicKey), publicKey }
+        await assert.rejects(async () => provider[method]!(unknown, random.bytes(8)), `${method} signed for an unknown key`)
+      }
+    },
+  ),
+
   'during an outage signing and verifying fail with a temporary error, and never with a wrong verdict': needs(
     'disconnect',
     async (subject) => {
@@ -101,7 +140,9 @@ export const changeRules: Rules<IdentitySubject> = {
       const item = { key: subject.provider.keyOf(identity)!, data, signature: await signer.sign(data) }
       const check = async (): Promise<void> =>
         assert.deepEqual([...(await subject.provider.verifyAll([item, { ...item, data: Uint8Array.of(2) }]))], [true, false])
-      await duringOutage(subject, await graceOf(() => signer.sign(Uint8Array.of(3))), check, () => signer.sign(data))
+      await duringOutage(subject, await graceOf(subject.proxy, () => signer.sign(Uint8Array.of(3))), check, () =>
+        signer.sign(data),
+      )
       await retrying(() => signer.sign(data))
       await retrying(check)
     },

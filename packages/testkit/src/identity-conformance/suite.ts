@@ -5,6 +5,7 @@ import { boundHooks } from '../backend.ts'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { changeRules } from './changes.ts'
 import type { IdentitySubject, TestMember } from './subject.ts'
+import { x509Rules } from './x509-rules.ts'
 
 /** The options of {@link identityConformance}. */
 export interface IdentitySuite extends SuiteOptions {
@@ -50,6 +51,7 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
   'a membership lists its MSP IDs': (subject) => {
     assert.deepEqual([...fullMembership(subject).mspIds].sort(), subject.organizations.map(({ mspId }) => mspId).sort())
     assert.deepEqual([...subject.provider.createMembership([]).mspIds], [])
+    assert.equal(fullMembership(subject).closedMsps?.size ?? 0, 0, 'an MSP with members is reported as closed')
   },
 
   'resolves every member with its MSP ID, bytes and public key': (subject) => {
@@ -179,6 +181,11 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
       { principalClassification: 77, principal: new Uint8Array(0) },
       { principalClassification: -1, principal: identity.bytes },
       role('', 'member'),
+      // A shift by these numbers wraps around.
+      ...[-32, 5, 32].map((number) => ({
+        principalClassification: MSPPrincipalClassification.ROLE,
+        principal: MSPRole.encode({ mspIdentifier: identity.mspId, role: number }),
+      })),
     ]
     for (const principal of unreadable) assert.equal(membership.satisfies(identity, principal), false)
   },
@@ -190,6 +197,7 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
     const { identity } = second!.members[0]!
     assert.equal(before.identity(identity).mspId, second!.mspId)
     assert.throws(() => after.identity(identity), hasCode('IDENTITY_UNKNOWN_MSP'))
+    assert.equal(after.satisfies(before.identity(identity), role(second!.mspId, 'member')), false, 'a removed MSP has a member')
     assert.equal(before.identity(identity).mspId, second!.mspId)
   },
 
@@ -289,10 +297,10 @@ export function identityConformance(api: TestApi, suite: IdentitySuite): void {
     api,
     {
       name: `IdentityProvider: ${suite.name}`,
-      rules: { ...tests, ...changeRules },
+      rules: { ...tests, ...x509Rules, ...changeRules },
       create: () => suite.create(),
       dispose: (subject) => subject.dispose(),
-      features: boundHooks,
+      features: (subject) => ({ ...boundHooks(subject), externalKeys: subject.provider.generateKey }),
     },
     { ...suite, skips },
   )

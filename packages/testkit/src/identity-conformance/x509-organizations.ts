@@ -9,7 +9,7 @@ const ISSUED_AT = Date.now() - 2 * DAY_MS
 
 type EnrollmentRole = 'client' | 'peer' | 'admin' | 'orderer'
 
-const authority = (name: string): CertificateAuthority =>
+export const authority = (name: string): CertificateAuthority =>
   CertificateAuthority.createRoot({ commonName: name }, { clock: { now: () => ISSUED_AT }, random: seededRandom(name) })
 
 function member(

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
-import type { LogRecord, OrderedLog, Position } from '@heddle/core/plugin/ordering'
-import { assertTransient, duringOutage, graceOf, retrying } from '../backend.ts'
+import { LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/core/plugin/ordering'
+import { assertTransient, duringOutage, retrying } from '../backend.ts'
+import { graceOf } from '../faults/grace.ts'
 import { cutAtEachPoint, holdAtEachPoint } from '../faults/points.ts'
 import { needs, type Rules } from '../test-api.ts'
 import { turn } from '../wait.ts'
@@ -8,6 +9,8 @@ import { bytes, distinct, type OrderedLogSubject, open, START, take, text, upTo 
 
 /** The last of these appends starts a million turns of the event loop after the first, which takes seconds. */
 const MAX_STAGGERED_APPENDS = 20
+/** Nothing shows when the server has handled the part of a request that it was sent, but it handles this many later ones meanwhile. */
+const OVERTAKES = 5
 
 /** Makes appends, and remembers what each has promised. */
 class Appends {
@@ -19,9 +22,9 @@ class Appends {
   }
 
   /** Appends several records, which are long enough for the middle of a request to lie between them. */
-  readonly next = (): Promise<Position> => {
+  readonly next = (signal?: AbortSignal): Promise<Position> => {
     const texts = [...'abc'].map((letter) => `${this.made.length}${letter}`.padEnd(200, '.'))
-    const appending = (async () => this.log.append(texts.map(bytes)))()
+    const appending = (async () => this.log.append(texts.map(bytes), signal))()
     this.made.push({ texts, outcome: Promise.allSettled([appending]) })
     return appending
   }
@@ -57,11 +60,23 @@ class Appends {
 
 /** The rules for a log whose backend fails. */
 export const faultRules: Rules<OrderedLogSubject> = {
+  'an append that is aborted is stored if it succeeds, and not if it claims the duty retry': async ({ provider }) => {
+    const appends = new Appends(await open(provider))
+    for (const turns of [0, 1, 4, 16]) {
+      const abort = new AbortController()
+      const settled = Promise.allSettled([appends.next(abort.signal)])
+      for (let i = 0; i < turns; i++) await turn()
+      abort.abort(new LogError('LOG_OUTCOME_UNKNOWN', 'the append was aborted'))
+      await settled
+    }
+    await appends.verify()
+  },
+
   'an append whose connection is cut at any point is stored if it succeeds, and not if it claims the duty retry': needs(
     'proxy',
     async ({ provider, proxy }) => {
       const appends = new Appends(await open(provider))
-      const grace = await graceOf(appends.next)
+      const grace = await graceOf(proxy, appends.next)
       const check = async (): Promise<void> => void (await appends.resume())
       await cutAtEachPoint(proxy!, grace, { call: appends.next, check })
       await holdAtEachPoint(proxy!, 'a late request', {
@@ -88,21 +103,18 @@ export const faultRules: Rules<OrderedLogSubject> = {
         const position = await other.append([bytes('overtaking')])
         seen.push(...(await take(other, seen.at(-1)?.position ?? START, upTo(position))))
       }
-      const grace = await graceOf(overtake)
+      const grace = await graceOf(subject.proxy, overtake)
       await holdAtEachPoint(subject.proxy!, 'a delay', {
         call: appends.next,
         async fault(held) {
-          let isHeld = true
-          // Nothing shows when the server has handled the part that it was sent, so the other writer goes on for the whole grace.
           const overtaking = (async () => {
-            while (isHeld) await overtake()
+            for (let i = 0; i < OVERTAKES; i++) await retrying(overtake)
           })()
-          await grace(overtaking)
-          isHeld = false
+          await grace(overtaking, OVERTAKES)
           held.release()
           await overtaking
         },
-        check: async (outcome) => assert.equal(outcome.status, 'fulfilled', 'a delay alone made an append fail'),
+        check: () => retrying(overtake),
       })
       await overtake()
       const all = await take(other, START, upTo(seen.at(-1)!.position))
@@ -116,7 +128,7 @@ export const faultRules: Rules<OrderedLogSubject> = {
     async ({ provider, proxy }) => {
       const log = await open(provider)
       const appends = new Appends(log)
-      const grace = await graceOf(appends.next)
+      const grace = await graceOf(proxy, appends.next)
       const all = await appends.verify()
       const call = async (): Promise<void> =>
         assert.deepEqual(await take(log, all[0]!.position, upTo(all.at(-1)!.position)), all.slice(1))
@@ -130,7 +142,7 @@ export const faultRules: Rules<OrderedLogSubject> = {
     async (subject) => {
       const log = await open(subject.provider)
       const appends = new Appends(log)
-      const grace = await graceOf(appends.next)
+      const grace = await graceOf(subject.proxy, appends.next)
       const outage = (pending: Promise<unknown>[]) => duringOutage(subject, grace, ...pending.map((each) => () => each))
 
       // A reader has seen the record.
@@ -180,7 +192,7 @@ export const faultRules: Rules<OrderedLogSubject> = {
     'disconnect',
     async (subject) => {
       const log = await open(subject.provider)
-      const grace = await graceOf(() => log.append([bytes('timed')]))
+      const grace = await graceOf(subject.proxy, () => log.append([bytes('timed')]))
       const first = await log.append([bytes('a')])
       const hasLast = (records: readonly LogRecord[]): boolean => distinct(records).includes('last')
       const live = Promise.allSettled([take(log, first, hasLast)])

@@ -26,7 +26,7 @@ export const START = new Uint8Array(0)
 export const bytes = (text: string): Uint8Array => Buffer.from(text)
 export const text = (data: Uint8Array): string => Buffer.from(data).toString()
 
-const channelInfo: LogChannel = { genesisHash: new Uint8Array(32), members: ['conformance'], largestRecord: 1024 * 1024 }
+export const channelInfo: LogChannel = { genesisHash: new Uint8Array(32), members: ['conformance'], largestRecord: 1024 * 1024 }
 
 export async function open(provider: OrderedLogProvider, channel = LOG_NAME): Promise<OrderedLog> {
   await provider.start()
@@ -40,8 +40,8 @@ export async function take(
   log: OrderedLog,
   after: Position,
   enough: (records: readonly LogRecord[]) => boolean,
+  abort = new AbortController(),
 ): Promise<LogRecord[]> {
-  const abort = new AbortController()
   try {
     return await read(log, after, enough, abort.signal)
   } finally {

@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { compareBytes, type LogRecord, type Position } from '@heddle/core/plugin/ordering'
-import { boundHooks, graceOf } from '../backend.ts'
+import { boundHooks } from '../backend.ts'
+import { graceOf } from '../faults/grace.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { turn } from '../wait.ts'
 import { faultRules } from './faults.ts'
-import { bytes, distinct, LOG_NAME, type OrderedLogSubject, open, START, take, text, upTo } from './subject.ts'
+import { bytes, channelInfo, distinct, LOG_NAME, type OrderedLogSubject, open, START, take, text, upTo } from './subject.ts'
 
 export type { OrderedLogSubject }
 
@@ -48,6 +51,29 @@ const tests: Rules<Subject> = {
     await log.append([bytes('a')])
     await log.append([bytes('b')])
     assert.deepEqual(distinct(await reading), ['a', 'b'])
+  },
+
+  'a reader does not add a listener to its signal for each wait': async ({ provider }) => {
+    const log = await open(provider)
+    const abort = new AbortController()
+    const reader = log.read(START, abort.signal)[Symbol.asyncIterator]()
+    const waits = 8
+    try {
+      for (let i = 0; i < waits; i++) await Promise.all([reader.next(), turn().then(() => log.append([bytes(`${i}`)]))])
+      assert.ok(getEventListeners(abort.signal, 'abort').length < waits - 1, 'the listeners leak')
+    } finally {
+      abort.abort()
+      await reader.return?.()
+    }
+  },
+
+  'a working log is ready, and stop is idempotent and safe before start': async ({ provider }) => {
+    const log = await open(provider)
+    await take(log, START, upTo(await log.append([bytes('a')])))
+    assert.equal(log.notReadyReason, undefined)
+    await (await provider.open('unused', channelInfo)).stop()
+    await log.stop()
+    await log.stop()
   },
 
   'an aborted reader finishes without an error': async ({ provider }) => {
@@ -126,7 +152,7 @@ const tests: Rules<Subject> = {
     assert.deepEqual(distinct(await take(again, START, upTo(last))), ['a', 'b', 'c'])
   }),
 
-  'an idle reader finishes when it is aborted, and does not block appends': async ({ provider }) => {
+  'an idle reader finishes when it is aborted, and does not block appends': async ({ provider, proxy }) => {
     const log = await open(provider)
     const abort = new AbortController()
     const caughtUp = Promise.withResolvers<void>()
@@ -136,11 +162,11 @@ const tests: Rules<Subject> = {
         await turn()
       }
     })()
-    const grace = await graceOf(() => Promise.race([reading, Promise.all([log.append([bytes('a')]), caughtUp.promise])]))
+    const grace = await graceOf(proxy, () => Promise.race([reading, Promise.all([log.append([bytes('a')]), caughtUp.promise])]))
     // Nothing shows when the reader has started its blocking call to the backend.
-    await grace(reading)
+    await Promise.race([reading, sleep(grace.responseMs)])
     await log.append([bytes('b')])
-    await grace(reading)
+    await Promise.race([reading, sleep(grace.responseMs)])
     abort.abort()
     await reading
   },

@@ -61,6 +61,8 @@ export function genesisNodes(names: readonly string[]): GenesisNode[] {
 /** An orderer that can stop, crash and restart. */
 export class ClusterNode {
   readonly name: string
+  /** The service that the plugin under test has created last. */
+  service: OrderingService | undefined
   private readonly cluster: Cluster
   private readonly disk = new CrashDisk()
   /** Receives the next submission on its way from the host to the plugin. */
@@ -75,6 +77,10 @@ export class ClusterNode {
   get host(): OrderingHost {
     if (this.running === undefined) throw new Error(`${this.name} is down`)
     return this.running.host
+  }
+
+  get consenter(): Consenter {
+    return this.running!.consenter
   }
 
   async start(): Promise<void> {
@@ -150,11 +156,11 @@ export class ClusterNode {
   }
 
   /** Runs the checks that precede a migration to the plugin under test. */
-  async preflight(): Promise<void> {
+  async preflight(signal: AbortSignal = new AbortController().signal): Promise<void> {
     const { consenter, host } = this.running!
     const config = channelConfigFrom(CHANNEL, this.cluster.handedOver(host.config.config, 'subject'), keyedHashProvider).ordering
     consenter.validateMetadata(undefined, config)
-    await consenter.preflight?.({ channel: CHANNEL, config, members: this.cluster.names }, new AbortController().signal)
+    await consenter.preflight?.({ channel: CHANNEL, config, members: this.cluster.names }, signal)
   }
 
   submit(envelope: Uint8Array, signal?: AbortSignal): Promise<Ordered> {
@@ -182,7 +188,11 @@ export class ClusterNode {
       this.onSubmission = undefined
       return new Promise((resolve) => onSubmission(() => resolve((async () => call())())))
     }
-    return intercepted(consenter, (name, call) => (name === 'join' ? intercepted(call() as OrderingService, gate) : call()))
+    return intercepted(consenter, (name, call) => {
+      if (name !== 'join') return call()
+      this.service = call() as OrderingService
+      return intercepted(this.service, gate)
+    })
   }
 }
 

@@ -4,6 +4,7 @@ import { OrderError, type OrderingCapabilities } from '@heddle/core/plugin/order
 import type { Plugin } from '@heddle/core/plugin/utilities'
 import { registerSuite, type Skip, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { Cluster, type ClusterNode, type ClusterOptions, genesisNodes } from './cluster.ts'
+import { failoverTests, memberTests } from './member-tests.ts'
 import { migrationTests, multiNodeMigrationTests } from './migration-tests.ts'
 import { textsOf } from './plain-envelope.ts'
 
@@ -355,6 +356,11 @@ export function orderingConformance(api: TestApi, suite: OrderingSuite): void {
   const nodes = suite.nodes ?? DEFAULT_NODES[plugin.capabilities.faultModel]
   const names = Array.from({ length: nodes }, (_, i) => `orderer${i}`)
   const alone: readonly Skip[] = nodes > 1 ? [] : Object.keys(multiNodeTests).map((test) => ({ test, reason: ONE_NODE }))
+  const { faultModel } = plugin.capabilities
+  const isTolerant = faultModel !== 'none' && nodes >= DEFAULT_NODES[faultModel]
+  const fragile = isTolerant
+    ? []
+    : Object.keys(failoverTests).map((test) => ({ test, reason: 'the cluster tolerates no failure' }))
   const disposals = new WeakMap<Subject, (() => Promise<void>)[]>()
   registerSuite<Subject>(
     api,
@@ -382,9 +388,11 @@ export function orderingConformance(api: TestApi, suite: OrderingSuite): void {
       dispose: async (subject) => {
         for (const clean of (disposals.get(subject) ?? []).reverse()) await clean()
       },
-      rules: { ...commonTests, ...migrationTests, ...multiNodeTests },
+      rules: { ...commonTests, ...memberTests, ...migrationTests, ...multiNodeTests, ...failoverTests },
+      // The rule looks for the method itself.
+      features: () => ({ forget: true }),
     },
-    { ...suite, skips: [...alone, ...(suite.skips ?? [])] },
+    { ...suite, skips: [...alone, ...fragile, ...(suite.skips ?? [])] },
   )
 }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { HeddleError } from '@heddle/core'
 import type { KeyedValue, StateDB } from '@heddle/core/plugin/state-db'
 import { dutyOf } from '../backend.ts'
+import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
 import { drain, type StateDbSubject } from './subject.ts'
 
@@ -127,6 +128,39 @@ export const badQueryRules: Rules<StateDbSubject> = {
     assert.deepEqual([pages.map(({ length }) => length), pages.flat().sort()], [[2, 2, 1, 0], keys])
     assert.equal(bookmarks[4], bookmarks[3], 'an empty page must keep the bookmark')
   }),
+
+  'a query finds the current values, whether an index is added, repeated, redefined or dropped': needs(
+    'richQuery',
+    async ({ db }) => {
+      const random = new RandomData('indexes')
+      const model = new Map<string, number>()
+      for (const [i, fields] of [[], ['a'], ['a'], ['b'], ['a'], [], ['a']].entries()) {
+        await db.setIndexes?.(
+          'cc',
+          fields.map((field) => ({ name: 'index', designDocument: 'design', fields: [field] })),
+        )
+        const version = { blockNumber: i + 1, txNumber: 0 }
+        const writes = [...'abcdefghijklmnop']
+          .filter(() => random.below(2) === 0)
+          .map((key) => {
+            const a = random.below(3)
+            model.set(key, a)
+            return {
+              namespace: 'cc',
+              key,
+              value: a === 0 ? undefined : Buffer.from(`{"a":${a},"b":1}`),
+              metadata: undefined,
+              version,
+            }
+          })
+        await db.commit(writes, version)
+        const found = await drain(db.query!('cc', where('{"a":1}'))).catch((error) => {
+          throw i === 0 && dutyOf(error) === 'fix-input' ? new NotTested("the query language is not CouchDB's") : error
+        })
+        assert.deepEqual(found.map(({ key }) => key).sort(), [...model.keys()].filter((key) => model.get(key) === 1).sort())
+      }
+    },
+  ),
 
   'commits and builds indexes whatever the values and the field names': async ({ db }) => {
     await fill(db)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Height, StateDB, StateReader, StateWrite, VersionedValue } from '@heddle/core/plugin/state-db'
-import { assertTransient, duringOutage, graceOf, retrying } from '../backend.ts'
+import { assertTransient, duringOutage, retrying } from '../backend.ts'
+import { graceOf } from '../faults/grace.ts'
 import { cutAtEachPoint } from '../faults/points.ts'
 import { byUtf8, fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules } from '../test-api.ts'
@@ -241,7 +242,7 @@ export const modelRules: Rules<StateDbSubject> = {
     async (subject) => {
       const { db } = subject
       const model = await filled(db, 5)
-      const grace = await graceOf(() => db.commit(...model.next()))
+      const grace = await graceOf(subject.proxy, () => db.commit(...model.next()))
       const present = (await drain(db.range('cc', '', '')))[0]!.key
       await duringOutage(
         subject,
@@ -262,7 +263,7 @@ export const modelRules: Rules<StateDbSubject> = {
       const model = new Model()
       const keys = [...'abcde']
       const writes = keys.map((key) => ({ namespace: 'cc', key, value: model.random.bytes(100), metadata: undefined }))
-      const grace = await graceOf(() => db.commit(...model.next(writes)))
+      const grace = await graceOf(proxy, () => db.commit(...model.next(writes)))
       const call = async (): Promise<void> => {
         await model.compareGet(db, 1, 'cc', 'a')
         await model.compareMany(db, 1, 'cc', keys)
@@ -276,7 +277,7 @@ export const modelRules: Rules<StateDbSubject> = {
   'a commit during an outage is applied completely or not at all, and can be repeated': needs('disconnect', async (subject) => {
     const { db } = subject
     const model = await filled(db, 1)
-    const grace = await graceOf(() => db.commit(...model.next()))
+    const grace = await graceOf(subject.proxy, () => db.commit(...model.next()))
     const batch = model.next()
     const [outcome] = await duringOutage(subject, grace, () => db.commit(...batch))
     await retrying(() => db.savePoint())

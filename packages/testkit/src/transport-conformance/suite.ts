@@ -1,18 +1,12 @@
 import assert from 'node:assert/strict'
 import { OrderError } from '@heddle/core/plugin/ordering-service'
-import type { RemoteNode, Transport } from '@heddle/core/plugin/transport'
+import type { RemoteNode } from '@heddle/core/plugin/transport'
 import { HeddleError } from '@heddle/core/plugin/utilities'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { enduranceRules } from './endurance.ts'
+import type { TransportSubject } from './subject.ts'
 
-/** Two ends of a transport under test. */
-export interface TransportSubject {
-  /** Two started nodes named `a` and `b` that can reach each other. */
-  readonly a: Transport
-  readonly b: Transport
-  /** The SerializedIdentity of `a`, as `b` must see it. Default: the bytes of its name. */
-  readonly identity?: Uint8Array
-  dispose(): Promise<void>
-}
+export type { TransportSubject }
 
 /** The options of {@link transportConformance}. */
 export interface TransportSuite extends SuiteOptions {
@@ -357,6 +351,10 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     assert.throws(() => a.send(route, large), hasCode('TRANSPORT_TOO_LARGE'))
     await assert.rejects(a.request(route, large), hasCode('TRANSPORT_TOO_LARGE'))
     await assert.rejects(drain(a.stream(route, large)), hasCode('TRANSPORT_TOO_LARGE'))
+    b.onStream('echo', 'c', async function* () {
+      yield large
+    })
+    await assert.rejects(drain(a.stream(route, bytes(''))), hasCode('TRANSPORT_TOO_LARGE'))
   },
 }
 
@@ -367,7 +365,12 @@ export function transportConformance(api: TestApi, suite: TransportSuite): void 
   )
   registerSuite(
     api,
-    { name: `Transport: ${suite.name}`, rules: bound, create: () => suite.create(), dispose: (subject) => subject.dispose() },
+    {
+      name: `Transport: ${suite.name}`,
+      rules: { ...bound, ...enduranceRules },
+      create: () => suite.create(),
+      dispose: (subject) => subject.dispose(),
+    },
     suite,
   )
 }

@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict'
+import type { HistoryStore } from '@heddle/core/plugin/pipeline'
+import type { Height } from '@heddle/core/plugin/state-db'
+import { RandomData } from '../random-data.ts'
+import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { progress } from '../wait.ts'
+
+/** An empty history store under test. The suite closes it. */
+export interface HistorySubject {
+  readonly store: HistoryStore
+  /** Opens the store again after it was closed. Only durable stores provide it. */
+  reopen?(): Promise<HistoryStore>
+  dispose?(): Promise<void>
+}
+
+/** The options of {@link historyConformance}. */
+export interface HistorySuite extends SuiteOptions {
+  readonly name: string
+  create(): Promise<HistorySubject> | HistorySubject
+}
+
+/** Pairs that a store could confuse if it joined them or matched by prefix. */
+const KEYS = ['a', 'ab'].flatMap((namespace) => ['b', 'bb', 'b\0', '\0b\0', 'B', '\u{10000}'].map((key) => ({ namespace, key })))
+/** Numbers that sort differently as text or in little-endian order. */
+const NUMBERS = [0, 1, 9, 10, 255, 256, 65_536]
+
+/** Commits random blocks, and compares the store that `next` returns after each with a model. */
+async function matchModel(store: HistoryStore, next: (store: HistoryStore) => Promise<HistoryStore>): Promise<void> {
+  const random = new RandomData('history')
+  const model = KEYS.map((each) => ({ ...each, heights: [] as Height[] }))
+  try {
+    assert.equal(await store.savePoint(), undefined)
+    for (const blockNumber of NUMBERS) {
+      const writes = NUMBERS.flatMap((txNumber) =>
+        model.filter(() => blockNumber !== 9 && random.below(4) === 0).map((each) => ({ ...each, txNumber })),
+      )
+      for (const { heights, txNumber } of writes) heights.unshift({ blockNumber, txNumber })
+      await store.commit(
+        blockNumber,
+        writes.map(({ heights: _, ...write }) => write),
+      )
+      store = await next(store)
+      assert.equal(await store.savePoint(), blockNumber)
+      for (const { namespace, key, heights } of model) {
+        const read = async (count: number, before?: Height) =>
+          (await store.writes(namespace, key, count, before)).map((each) => ({ ...each }))
+        assert.deepEqual(await read(100), heights)
+        for (const [i, height] of heights.entries()) {
+          assert.deepEqual(await read(2, height), heights.slice(i + 1, i + 3))
+          assert.deepEqual(await read(1, { ...height, txNumber: height.txNumber + 1 }), [height])
+        }
+        progress()
+      }
+    }
+  } finally {
+    await store.close()
+  }
+}
+
+const rules: Rules<HistorySubject> = {
+  'the save point and each page of writes match a model': ({ store }) => matchModel(store, async () => store),
+
+  'the history matches the model after each restart': needs('durable', (subject) =>
+    matchModel(subject.store, (store) => store.close().then(() => subject.reopen!())),
+  ),
+}
+
+/** Registers the conformance tests of the HistoryStore port. */
+export function historyConformance(api: TestApi, suite: HistorySuite): void {
+  registerSuite(
+    api,
+    {
+      name: `HistoryStore: ${suite.name}`,
+      rules,
+      create: () => suite.create(),
+      dispose: (subject) => subject.dispose?.(),
+      features: ({ reopen }) => ({ durable: reopen }),
+    },
+    suite,
+  )
+}

@@ -1,0 +1,148 @@
+import assert from 'node:assert/strict'
+import { OrderError } from '@heddle/core/plugin/ordering-service'
+import { RandomData } from '../random-data.ts'
+import { NotTested, needs, type Rules } from '../test-api.ts'
+import { progress } from '../wait.ts'
+import { CHANNEL, type Cluster, type ClusterNode, genesisNodes } from './cluster.ts'
+import { textsOf } from './plain-envelope.ts'
+
+type Subject = { cluster(): Promise<Cluster> }
+
+const RETRY_INTERVAL_MS = 20
+
+/** Submits envelopes, and remembers what each outcome has promised. */
+class Submissions {
+  private readonly cluster: Cluster
+  private readonly outcomes = new Map<string, Promise<number | OrderError>>()
+  private count = 0
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster
+  }
+
+  /** Resolves with the block number or the error. */
+  async attempt(node: ClusterNode): Promise<number | OrderError> {
+    const text = `tx${this.count++}`
+    const outcome = this.cluster.envelope(text).then((envelope) => node.submit(envelope))
+    this.outcomes.set(
+      text,
+      outcome.then(
+        ({ blockNumber }) => blockNumber,
+        (error) => error,
+      ),
+    )
+    return this.outcomes.get(text)!
+  }
+
+  /** Submits new envelopes until one is ordered. */
+  async order(node: ClusterNode): Promise<void> {
+    while (typeof (await this.attempt(node)) !== 'number') {
+      assert.equal(node.host.status().halted, undefined)
+      await new Promise((resolve) => setTimeout(resolve, RETRY_INTERVAL_MS))
+    }
+    progress()
+  }
+
+  /** Asserts that all nodes order again, and have one chain that is as each outcome has said. */
+  async verify(): Promise<void> {
+    const { nodes } = this.cluster
+    for (const node of nodes) await this.order(node)
+    await Promise.all(this.outcomes.values())
+    const last = await this.cluster.settled()
+    const [blocks, ...others] = await Promise.all(nodes.map((node) => node.blocks(last)))
+    for (const other of others) assert.deepEqual(other.at(-1)!.hash(), blocks!.at(-1)!.hash(), 'the chain has forked')
+    for (const [text, pending] of this.outcomes) {
+      const outcome = await pending
+      if (typeof outcome === 'number')
+        assert.ok(textsOf([blocks![outcome]!]).includes(text), `${text} is not in the acknowledged block`)
+      else {
+        assert.ok(outcome instanceof OrderError && outcome.duty !== 'fix-input', `${text} was rejected with ${outcome}`)
+        assert.ok(outcome.duty !== 'retry' || !textsOf(blocks!).includes(text), `${text} was ordered despite the duty retry`)
+      }
+    }
+  }
+}
+
+/** Repeats a fault with each node as the victim, so that it also hits the leader. */
+async function withEachVictim(
+  cluster: Cluster,
+  fault: (victim: ClusterNode, others: ClusterNode[], made: Submissions) => Promise<void>,
+): Promise<void> {
+  const made = new Submissions(cluster)
+  await made.verify()
+  for (const [i, victim] of cluster.nodes.entries()) {
+    await fault(victim, [...cluster.nodes.slice(i + 1), ...cluster.nodes.slice(0, i)], made)
+    await made.verify()
+  }
+}
+
+/** The rules for a cluster that tolerates the failure of any one node. */
+export const failoverTests: Rules<Subject> = {
+  'the others keep ordering while any one node is cut off, and that node does not fork': async ({ cluster }) => {
+    const running = await cluster()
+    await withEachVictim(running, async (victim, others, made) => {
+      for (const { name } of others) running.hub.cut(victim.name, name)
+      void made.attempt(victim)
+      for (const node of others) await made.order(node)
+      running.hub.heal()
+    })
+  },
+
+  'what one quorum has acknowledged survives a power failure after which another quorum starts': async ({ cluster }) => {
+    await withEachVictim(await cluster(), async (victim, others, made) => {
+      const absent = others.at(-1)!
+      await absent.crash()
+      await made.order(victim)
+      await Promise.all([victim, ...others].map((node) => node.crash()))
+      await Promise.all(others.map((node) => node.start()))
+      await made.order(absent)
+      await victim.start()
+    })
+  },
+}
+
+/** The rules for the members that ordinary traffic does not reach. */
+export const memberTests: Rules<Subject> = {
+  'a node that orders is a consenter, and is ready': async ({ cluster }) => {
+    const running = await cluster()
+    await new Submissions(running).verify()
+    const node = running.nodes.at(-1)!
+    for (const { identity } of genesisNodes(running.names))
+      assert.equal(node.consenter.isConsenter(node.host.config.ordering, identity), true)
+    // The reason may lag, as until the next heartbeat.
+    while (node.service!.notReadyReason !== undefined) await node.submit(await running.envelope('again'))
+  },
+
+  'receive does not throw, and ordering goes on, whatever a stranger sends': async ({ cluster }) => {
+    const running = await cluster()
+    const random = new RandomData('messages')
+    const { name, identity } = genesisNodes(['stranger'])[0]!
+    for (const { service } of running.nodes)
+      for (let size = 0; size < 50; size++) service!.receive(name, random.bytes(size), identity)
+    await new Submissions(running).verify()
+  },
+
+  'preflight settles when its signal aborts': async ({ cluster }) => {
+    const abort = new AbortController()
+    const settled = Promise.allSettled([(await cluster()).node(0).preflight(abort.signal)])
+    abort.abort()
+    await settled
+  },
+
+  'forget leaves other channels alone': needs('forget', async ({ cluster }) => {
+    const running = await cluster()
+    if (running.node(0).consenter.forget === undefined) throw NotTested.without('forget')
+    const made = new Submissions(running)
+    await made.verify()
+    for (const { consenter } of running.nodes) await consenter.forget!(CHANNEL.slice(0, -1))
+    await running.stop()
+    await running.start()
+    await made.verify()
+  }),
+
+  'stopping a service again does nothing': async ({ cluster }) => {
+    const running = await cluster()
+    await running.stop()
+    for (const { service } of running.nodes) await service!.stop()
+  },
+}

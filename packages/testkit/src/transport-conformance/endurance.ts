@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
+import { buffer } from 'node:stream/consumers'
+import type { Rules } from '../test-api.ts'
+import { progress } from '../wait.ts'
+import type { TransportSubject } from './subject.ts'
+
+const route = { to: 'b', service: 'echo', channel: 'c' }
+const EMPTY = new Uint8Array(0)
+
+/** The rules for what a call, a burst or a stop leaves behind. */
+export const enduranceRules: Rules<TransportSubject> = {
+  'thousands of calls, successful or not, use up no capacity and leave no listener on their signal': async ({ a, b }) => {
+    b.onRequest('echo', 'c', async (_from, message) => (message.length === 0 ? message : assert.fail('refused')))
+    b.onStream('echo', 'c', async function* () {
+      yield EMPTY
+    })
+    const { signal } = new AbortController()
+    for (let i = 0; i < 500; i++) {
+      const calls = () => [
+        a.request(route, EMPTY, signal, () => {}),
+        assert.rejects(a.request(route, Uint8Array.of(1), signal), { code: 'TRANSPORT_HANDLER_FAILED' }),
+        buffer(a.stream(route, EMPTY, signal, () => {})),
+      ]
+      await Promise.all([...calls(), ...calls(), ...calls()])
+      progress()
+    }
+    assert.ok(getEventListeners(signal, 'abort').length <= 1, 'the listeners leak')
+  },
+
+  'delivers one burst after another, with each urgent message once and the others in order': async ({ a, b }) => {
+    const sent = [...Array(20).keys()]
+    const isOrdinary = (i: number): boolean => i % 3 !== 0
+    for (let burst = 0; burst < 3; burst++) {
+      const got: number[] = []
+      await new Promise<void>((resolve) => {
+        b.onMessage('echo', 'c', (_from, [i]) => got.push(i!) === sent.length && resolve())
+        for (const i of sent) a.send({ ...route, urgent: !isOrdinary(i) }, Uint8Array.of(i))
+      })
+      b.withdraw('echo', 'c')
+      assert.deepEqual(new Set(got), new Set(sent))
+      assert.deepEqual(got.filter(isOrdinary), sent.filter(isOrdinary))
+    }
+  },
+
+  "finishes the handler's iterator when the reader stops": async ({ a, b }) => {
+    const finished = Promise.withResolvers<void>()
+    b.onStream('echo', 'c', async function* () {
+      try {
+        for (;;) yield new Uint8Array(10_000)
+      } finally {
+        finished.resolve()
+      }
+    })
+    for await (const _ of a.stream(route, EMPTY)) break
+    await finished.promise
+  },
+
+  'a node that stops fails its own calls, aborts their handlers, and sends nothing more': async ({ a, b }) => {
+    const [started, aborted] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    b.onRequest('echo', 'c', (_from, _message, signal) => {
+      signal.addEventListener('abort', () => aborted.resolve())
+      started.resolve()
+      return new Promise(() => {})
+    })
+    const failed = assert.rejects(a.request(route, EMPTY), { code: 'TRANSPORT_CLOSED' })
+    await Promise.all([started.promise.then(() => a.stop()), failed, aborted.promise])
+    const sender = new Promise((resolve) => b.onMessage('echo', 'c', ({ name }) => resolve(name)))
+    a.send(route, EMPTY)
+    b.send(route, EMPTY)
+    assert.equal(await sender, 'b')
+  },
+}

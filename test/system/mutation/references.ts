@@ -1,0 +1,71 @@
+// The implementations that are mutated. This module imports them late, so that a source can be replaced first.
+import type { ConformanceOptions, TestApi } from '@heddle/testkit'
+
+interface Reference {
+  readonly files: readonly string[]
+  /** The number of mutants to try. Default: all. */
+  readonly sample?: number
+  /** The suites that may kill a mutant. Default: all. A survivor runs each of them. */
+  readonly suites?: RegExp
+  register(api: TestApi): Promise<void>
+}
+
+export const urlOf = (file: string): URL => new URL(`../../../${file}`, import.meta.url)
+
+const PORT_ONLY = /^(?!network)/
+
+function plugin(file: string, options: ConformanceOptions = {}, exported = 'default'): Reference['register'] {
+  return async (api) => {
+    const { conformance } = await import('@heddle/testkit')
+    conformance((await import(urlOf(file).href))[exported], { ...api, ...options })
+  }
+}
+
+function template(name: string, options?: ConformanceOptions): Reference {
+  const file = `packages/cli/templates/${name}.ts`
+  return { files: [file], register: plugin(file, options) }
+}
+
+export const REFERENCES: Readonly<Record<string, Reference>> = {
+  'state-db': template('state-db'),
+  'block-store': template('block-store'),
+  'chaincode-runtime': template('chaincode-runtime'),
+  dissemination: template('dissemination'),
+  'ordered-log': { ...template('ordering'), sample: 36, suites: /^ordered log/ },
+  'leader-protocol': {
+    files: ['examples/replicated-ordering/src/paxos.ts'],
+    sample: 24,
+    suites: /^ordering/,
+    register: plugin('examples/replicated-ordering/dist/index.js'),
+  },
+  identity: {
+    files: ['x509-membership', 'principals'].map((name) => `packages/core/src/adapters/identity/${name}.ts`),
+    sample: 36,
+    suites: PORT_ONLY,
+    register: plugin('packages/core/dist/adapters/identity/x509-identity-provider.js', {}, 'x509Identity'),
+  },
+  transport: {
+    files: ['packages/core/src/adapters/environment/in-process-transport.ts'],
+    sample: 36,
+    async register(api) {
+      const { transportConformance } = await import('@heddle/testkit')
+      const { InProcessHub } = await import('@heddle/core/testing')
+      const maxMessageBytes = 64 << 10
+      const create = async () => {
+        const hub = new InProcessHub({ maxMessageBytes })
+        const node = (name: string) => hub.connect({ name, identity: Buffer.from(name) })
+        const [a, b] = [node('a'), node('b')]
+        await Promise.all([a.start(), b.start()])
+        return { a, b, dispose: () => a.stop().then(() => b.stop()) }
+      }
+      transportConformance(api, { name: 'in process', tooLarge: maxMessageBytes + 1, create })
+    },
+  },
+  'certificate-authority': {
+    files: ['packages/ca/src/client.ts', 'packages/ca/src/host-registry.ts'],
+    sample: 30,
+    suites: PORT_ONLY,
+    register: plugin('packages/cli/templates/certificate-authority.ts'),
+  },
+  service: { ...template('service', { contents: (service) => service.status!() }), suites: PORT_ONLY },
+}
