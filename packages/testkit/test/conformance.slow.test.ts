@@ -79,7 +79,7 @@ for (const [kind, use] of [
 for (const plugin of [ca, tcp, solo]) test(plugin)
 test(service, { contents: (each) => each.status!() })
 // This runtime cannot load the module that the other rules use.
-test(processes, { ...only(/package/), describe: withoutNetwork })
+test(processes, { ...only(/package|idempotent/), describe: withoutNetwork })
 
 const keys = new Map<string, ReturnType<typeof opensslCrypto.generateKeyPair>>()
 const withKeys = changed(await builtIn('identity', 'x509'), () => ({
@@ -105,7 +105,7 @@ const recordedPaxos = () =>
 test({ ...fileLog, name: 'file-log', create: recordedLog }, { describe: withoutNetwork })
 test(
   { ...paxos, name: 'paxos', create: recordedPaxos },
-  { ...only(/catches up|status|stranger/), describe: withoutNetwork, without: ['log'] },
+  { ...only(/catches up|status|stranger|idempotent/), describe: withoutNetwork, without: ['log'] },
 )
 
 environmentConformance(api, {
@@ -175,6 +175,8 @@ const EXEMPT: Readonly<Record<string, string>> = {
   'IdentityProvider.name': 'any text is valid',
   'ChaincodeRuntime.name': 'any text is valid',
   'ChaincodeInstance.usesSignal': 'a hint that only saves the host work',
+  'PeerChannelHost.remotePeers': 'it exists only in a network of several processes, and a plugin may ignore it',
+  'ChannelHost.recovery': 'no rule restores a node; the system test operator covers our plugins',
 }
 
 // This depends on all tests above.

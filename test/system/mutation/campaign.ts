@@ -8,7 +8,7 @@ import { REFERENCES, urlOf } from './references.ts'
 
 /** A mutant hangs if a rule outlasts this time and then `CONTROL_RUNS` runs on the original, which a busy machine slows down as well. */
 const HANG_MS = 5000
-const CONTROL_RUNS = 5
+const CONTROL_RUNS = 3
 /** Keeps the deadlines of the suites, which take no account of load, from killing a mutant. */
 const NO_DEADLINE = { HEDDLE_CONFORMANCE_TIMEOUT_MS: '3600000' }
 
@@ -23,37 +23,60 @@ export function sampleOf(name: string): FileMutant[] {
     .slice(0, sample)
 }
 
-const start = (...args: string[]): Child =>
-  Child.node('the suite', new URL('./run-suite.ts', import.meta.url), args, { ipc: 'json', env: NO_DEADLINE })
+/** A process that runs the rules of one reference. It is replaced after a crash or a hang. */
+class Runner {
+  private readonly name: string
+  private child: Child | undefined
 
-/** Resolves with `passed`, or with why the rule failed or the process ended. */
-const run = (child: Child, rule: string): Promise<string> =>
-  child.request<string>(rule, undefined, Number.POSITIVE_INFINITY).catch(String)
-
-async function breaks(rule: string, mutant: Child, original: Child): Promise<boolean> {
-  // A failure must repeat, because load can also make a plugin's own timeouts expire.
-  for (let attempt = 0; attempt < 2; attempt++) {
-    let outcome: string | undefined
-    await Promise.race([run(mutant, rule).then((result) => (outcome = result)), sleep(HANG_MS, undefined, { ref: false })])
-    for (let i = 0; i < CONTROL_RUNS && outcome === undefined; i++) assert.equal(await run(original, rule), 'passed')
-    if (outcome === 'passed') return false
-    if (outcome === undefined) break
+  constructor(name: string) {
+    this.name = name
   }
-  return true
+
+  /** Resolves with the titles of the rules. */
+  async load(mutant: Partial<FileMutant>): Promise<string[]> {
+    // What the previous mutant has left running may still end the process.
+    const titles = await this.child?.request<string[]>(mutant).catch(() => this.child!.kill())
+    if (titles !== undefined) return titles
+    this.child = Child.node('the suite', new URL('./run-suite.ts', import.meta.url), [this.name], {
+      ipc: 'json',
+      env: NO_DEADLINE,
+    })
+    return this.child.request(mutant)
+  }
+
+  /** Resolves with `passed`, or with why the rule failed or the process ended. */
+  run(rule: string): Promise<string> {
+    return this.child!.request<string>(rule, undefined, Number.POSITIVE_INFINITY).catch(String)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.child?.kill()
+  }
 }
 
 /** Yields each mutant's change, with the rule that kills it, if any. */
 export async function* verdicts(name: string, mutants: readonly FileMutant[]): AsyncIterable<[string, string | undefined]> {
-  await using original = start(name)
-  let rules = await original.waitForMessage<string[]>()
-  for (const rule of rules) assert.equal(await run(original, rule), 'passed')
-  for (const { file, source, change } of mutants) {
-    await using mutant = start(name, file, source)
-    await mutant.waitForMessage()
+  await using original = new Runner(name)
+  await using runner = new Runner(name)
+
+  async function breaks(rule: string, mutant: FileMutant, isRepeat = false): Promise<boolean> {
+    let outcome: string | undefined
+    await Promise.race([runner.run(rule).then((result) => (outcome = result)), sleep(HANG_MS, undefined, { ref: false })])
+    for (let i = 0; i < CONTROL_RUNS && outcome === undefined; i++) assert.equal(await original.run(rule), 'passed')
+    if (outcome === 'passed') return false
+    if (outcome === undefined) return runner[Symbol.asyncDispose]().then(() => true)
+    // A failure must repeat, because load can also make a plugin's own timeouts expire.
+    return isRepeat || runner.load(mutant).then(() => breaks(rule, mutant, true))
+  }
+
+  let rules = await original.load({})
+  for (const rule of rules) assert.equal(await original.run(rule), 'passed')
+  for (const mutant of mutants) {
+    await runner.load(mutant)
     let killer: string | undefined
-    for (const rule of rules) if (killer === undefined && (await breaks(rule, mutant, original))) killer = rule
+    for (const rule of rules) if (killer === undefined && (await breaks(rule, mutant))) killer = rule
     // A rule that has killed one mutant is likely to kill the next.
     if (killer !== undefined) rules = [...new Set([killer, ...rules])]
-    yield [change, killer]
+    yield [mutant.change, killer]
   }
 }

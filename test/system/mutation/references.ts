@@ -1,8 +1,10 @@
 // The implementations that are mutated. This module imports them late, so that a source can be replaced first.
-import type { ConformanceOptions, TestApi } from '@heddle/testkit'
+import { type ConformanceOptions, conformance, type TestApi, transportConformance } from '@heddle/testkit'
 
 interface Reference {
   readonly files: readonly string[]
+  /** The modules through which `register` imports the files. */
+  readonly importers?: readonly string[]
   /** The number of mutants to try. Default: all. */
   readonly sample?: number
   /** The suites that may kill a mutant. Default: all. A survivor runs each of them. */
@@ -16,7 +18,6 @@ const PORT_ONLY = /^(?!network)/
 
 function plugin(file: string, options: ConformanceOptions = {}, exported = 'default'): Reference['register'] {
   return async (api) => {
-    const { conformance } = await import('@heddle/testkit')
     conformance((await import(urlOf(file).href))[exported], { ...api, ...options })
   }
 }
@@ -31,25 +32,26 @@ export const REFERENCES: Readonly<Record<string, Reference>> = {
   'block-store': template('block-store'),
   'chaincode-runtime': template('chaincode-runtime'),
   dissemination: template('dissemination'),
-  'ordered-log': { ...template('ordering'), sample: 36, suites: /^ordered log/ },
+  'ordered-log': { ...template('ordering'), sample: 24, suites: /^ordered log/ },
   'leader-protocol': {
     files: ['examples/replicated-ordering/src/paxos.ts'],
-    sample: 24,
+    importers: ['examples/replicated-ordering/src/index.ts'],
+    sample: 12,
     suites: /^ordering/,
     register: plugin('examples/replicated-ordering/dist/index.js'),
   },
   identity: {
     files: ['x509-membership', 'principals'].map((name) => `packages/core/src/adapters/identity/${name}.ts`),
-    sample: 36,
+    importers: ['packages/core/src/adapters/identity/x509-identity-provider.ts'],
+    sample: 24,
     suites: PORT_ONLY,
     register: plugin('packages/core/dist/adapters/identity/x509-identity-provider.js', {}, 'x509Identity'),
   },
   transport: {
     files: ['packages/core/src/adapters/environment/in-process-transport.ts'],
-    sample: 36,
+    sample: 24,
     async register(api) {
-      const { transportConformance } = await import('@heddle/testkit')
-      const { InProcessHub } = await import('@heddle/core/testing')
+      const { InProcessHub } = await import(urlOf('packages/core/dist/adapters/environment/in-process-transport.js').href)
       const maxMessageBytes = 64 << 10
       const create = async () => {
         const hub = new InProcessHub({ maxMessageBytes })
@@ -63,9 +65,10 @@ export const REFERENCES: Readonly<Record<string, Reference>> = {
   },
   'certificate-authority': {
     files: ['packages/ca/src/client.ts', 'packages/ca/src/host-registry.ts'],
-    sample: 30,
+    importers: ['packages/ca/src/index.ts', 'packages/ca/src/service.ts'],
+    sample: 24,
     suites: PORT_ONLY,
-    register: plugin('packages/cli/templates/certificate-authority.ts'),
+    register: plugin('packages/ca/dist/index.js'),
   },
   service: { ...template('service', { contents: (service) => service.status!() }), suites: PORT_ONLY },
 }

@@ -72,6 +72,7 @@ async function survive(fixture: Fixture, plugin: Plugin<'ordering', never>, faul
     const texts = [8, 1500].map((limit) => `${promised.size}-${limit}-${random.text(random.below(limit))}`)
     for (const each of texts) promised.set(each, undefined)
     const [outcome] = await Promise.allSettled([log.append(texts.map(bytes))])
+    assert.ok(outcome.status === 'fulfilled' || dutyOf(outcome.reason), 'a failed append must throw an error with a duty')
     if (outcome.status === 'fulfilled' || dutyOf(outcome.reason) === 'retry')
       for (const each of texts) promised.set(each, outcome.status === 'fulfilled')
   }

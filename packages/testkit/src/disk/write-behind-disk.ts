@@ -22,6 +22,7 @@ export function writeBehindDisk(disk: Disk, options: WriteBehindOptions = {}): D
   return {
     async open(path, openOptions) {
       const known = files.get(path)
+      if (known !== undefined && openOptions?.secret) await (await disk.open(path, { secret: true })).close()
       if (known !== undefined) return known.opened()
       const file = new WriteBehindFile(path, await disk.open(path, openOptions), ignoreSync)
       const other = files.get(path)

@@ -113,6 +113,20 @@ const tests: Record<string, (harness: Harness) => Promise<void>> = {
     assert.deepEqual(peer.received, range(0, 10))
   },
 
+  'fails over and closes all its streams, also on a BFT channel and when a client has seen later blocks': async (harness) => {
+    const chain = longChain(6)
+    await harness.dissemination.start()
+    for (const hint of [{ ordered: chain.length }, { isBft: true }]) {
+      const orderers = [new FakeOrderer('orderer0', chain, [fails(3)]), new FakeOrderer('orderer1', chain)]
+      const peer = new FakePeer(harness.environment, orderers)
+      const verifyHeader = (header: Block) => peer.verifyBlock(header, { headerOnly: true })
+      await harness.dissemination.join(Object.assign(peer, hint, { verifyHeader }))
+      await harness.until(() => peer.height === chain.length, `the whole chain, given ${JSON.stringify(hint)}`)
+      await harness.dissemination.leave(peer.channel)
+      await harness.until(() => orderers.every(({ open }) => open === 0), 'all streams to close')
+    }
+  },
+
   'backs off and retries when all orderers are down': async (harness) => {
     const chain = longChain(5)
     const down = [fails(0), fails(0), fails(0), fails(0)]

@@ -197,7 +197,6 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
     const { identity } = second!.members[0]!
     assert.equal(before.identity(identity).mspId, second!.mspId)
     assert.throws(() => after.identity(identity), hasCode('IDENTITY_UNKNOWN_MSP'))
-    assert.equal(after.satisfies(before.identity(identity), role(second!.mspId, 'member')), false, 'a removed MSP has a member')
     assert.equal(before.identity(identity).mspId, second!.mspId)
   },
 

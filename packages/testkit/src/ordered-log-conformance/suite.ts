@@ -183,7 +183,7 @@ const tests: Rules<Subject> = {
     const summary = ({ position, data }: LogRecord): string => `${Buffer.from(position).toString('hex')}: ${fingerprint(data)}`
     for (const at of [0, 8, 254, random.below(1000), 1098])
       assert.deepEqual(
-        (await take(log, all[at]!.position, upTo(last))).slice(0, 3).map(summary),
+        (await take(log, all[at]!.position, upTo(all[at + 3]?.position ?? last))).slice(0, 3).map(summary),
         all.slice(at + 1, at + 4).map(summary),
       )
   },

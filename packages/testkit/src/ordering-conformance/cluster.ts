@@ -171,9 +171,9 @@ export class ClusterNode {
    * Submits an envelope, and holds it after the host has accepted it under the current config. Resolves with the function that passes it
    * to the plugin at once, and returns the client's outcome.
    */
-  async hold(envelope: Uint8Array): Promise<() => Promise<Ordered>> {
+  async hold(envelope: Uint8Array, signal?: AbortSignal): Promise<() => Promise<Ordered>> {
     const held = new Promise<() => void>((resolve) => (this.onSubmission = resolve))
-    const outcome = this.submit(envelope)
+    const outcome = this.submit(envelope, signal)
     const proceed = await Promise.race([held, outcome.then(() => held)])
     return () => {
       proceed()

@@ -122,6 +122,17 @@ export const memberTests: Rules<Subject> = {
     await new Submissions(running).verify()
   },
 
+  'a config update whose caller aborts neither stalls nor forks the chain': async ({ cluster }) => {
+    const running = await cluster()
+    const node = running.node(0)
+    const abort = new AbortController()
+    const proceed = await node.hold(await running.configUpdate(node, 7), abort.signal)
+    const settled = Promise.allSettled([proceed()])
+    abort.abort()
+    await settled
+    await new Submissions(running).verify()
+  },
+
   'preflight settles when its signal aborts': async ({ cluster }) => {
     const abort = new AbortController()
     const settled = Promise.allSettled([(await cluster()).node(0).preflight(abort.signal)])

@@ -304,6 +304,7 @@ const commonTests: Readonly<Record<string, Test>> = {
 
   'returns its status as plain data': async ({ cluster }) => {
     const running = await cluster()
+    await running.node(0).submit(await running.envelope('one'))
     const status = running.node(0).host.status()
     assert.deepEqual(JSON.parse(JSON.stringify(status.consensus)), status.consensus)
   },

@@ -131,16 +131,20 @@ export const contentRules: Rules<StateDbSubject> = {
       version,
     )
     const keys = entries.flatMap(([key]) => [key, 'absent'])
-    const lengths: (number | undefined)[] = []
-    while (lengths.length < keys.length) {
-      const found = await db.getMany('cc', keys.slice(lengths.length), 1_000_000)
-      assert.ok(found.length > 0, 'getMany must answer the first key')
-      lengths.push(...found.map((each) => each?.value.length))
+    const snapshot = await db.snapshot()
+    for (const reader of [db, snapshot]) {
+      const lengths: (number | undefined)[] = []
+      while (lengths.length < keys.length) {
+        const found = await reader.getMany('cc', keys.slice(lengths.length), 1_000_000)
+        assert.ok(found.length > 0, 'getMany must answer the first key')
+        lengths.push(...found.map((each) => each?.value.length))
+      }
+      assert.deepEqual(
+        lengths,
+        entries.flatMap(([, value]) => [value.length, undefined]),
+      )
     }
-    assert.deepEqual(
-      lengths,
-      entries.flatMap(([, value]) => [value.length, undefined]),
-    )
+    await snapshot.release()
   },
 
   'holds a JSON value of 9 MB, and bytes that are not UTF-8': ({ db }) =>

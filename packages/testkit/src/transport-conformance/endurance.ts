@@ -16,13 +16,13 @@ export const enduranceRules: Rules<TransportSubject> = {
       yield EMPTY
     })
     const { signal } = new AbortController()
-    for (let i = 0; i < 500; i++) {
-      const calls = () => [
+    for (let i = 0; i < 50; i++) {
+      await Promise.all([
+        ...Array.from({ length: 85 }, () => a.request(route, EMPTY)),
         a.request(route, EMPTY, signal, () => {}),
         assert.rejects(a.request(route, Uint8Array.of(1), signal), { code: 'TRANSPORT_HANDLER_FAILED' }),
         buffer(a.stream(route, EMPTY, signal, () => {})),
-      ]
-      await Promise.all([...calls(), ...calls(), ...calls()])
+      ])
       progress()
     }
     assert.ok(getEventListeners(signal, 'abort').length <= 1, 'the listeners leak')

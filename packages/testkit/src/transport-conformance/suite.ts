@@ -110,14 +110,15 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
 
   'runs streams concurrently, and an unread stream blocks no other': async ({ a, b }) => {
     b.onStream('echo', 'c', async function* (_from, message) {
-      for (let i = 0; i < 100; i++) yield Uint8Array.from({ length: 30_000 }, () => message[0]!)
+      for (let i = 0; i < 100; i++) yield new Uint8Array(30_000).fill(message[0]!)
     })
     const idle = a.stream(route, Uint8Array.of(9))[Symbol.asyncIterator]()
     await idle.next()
     const sums = await Promise.all(
       [1, 2, 3].map(async (n) => {
         let sum = 0
-        for await (const item of a.stream(route, Uint8Array.of(n))) sum += item.filter((byte) => byte === n).length
+        for await (const item of a.stream(route, Uint8Array.of(n)))
+          if (Buffer.alloc(item.length, n).equals(item)) sum += item.length
         return sum
       }),
     )
