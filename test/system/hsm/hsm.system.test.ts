@@ -216,4 +216,4 @@ it('wrong options get specific errors', async () => {
   await write(await start(definition()))
 })
 
-conformance(hsm(), { describe, it })
+conformance(pkcs11, { describe, it, options: { ...hsm().options } })

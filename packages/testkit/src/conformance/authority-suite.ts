@@ -121,7 +121,8 @@ const rules: Rules<Awaited<ReturnType<typeof serve>>> = {
     const { root, state, renew } = subject
     const revoke = (member: Member): Member => ({ ...member, revokedAt: Date.now() })
     const [first, second, other, brief] = [enroll(root, 'new'), enroll(root, 'new'), enroll(root, 'other'), enroll(root, 'brief')]
-    const initial = state.registry
+    // A certificate that is not in the organization's folder has no `member`.
+    const initial = [...state.registry, { ...registryEntry(enroll(root, 'remote')), member: undefined }]
     for (const members of [[first], [first, second, other, revoke(brief)], [revoke(first), second, other, revoke(brief)]]) {
       state.registry = [...initial, ...members.map(registryEntry)]
       for (const each of [subject.member, ...members]) {
