@@ -56,12 +56,13 @@ class Runner {
 
 /** Yields each mutant's change, with the rule that kills it, if any. */
 export async function* verdicts(name: string, mutants: readonly FileMutant[]): AsyncIterable<[string, string | undefined]> {
+  const { hangMs = HANG_MS } = REFERENCES[name]!
   await using original = new Runner(name)
   await using runner = new Runner(name)
 
   async function breaks(rule: string, mutant: FileMutant, isRepeat = false): Promise<boolean> {
     let outcome: string | undefined
-    await Promise.race([runner.run(rule).then((result) => (outcome = result)), sleep(HANG_MS, undefined, { ref: false })])
+    await Promise.race([runner.run(rule).then((result) => (outcome = result)), sleep(hangMs, undefined, { ref: false })])
     for (let i = 0; i < CONTROL_RUNS && outcome === undefined; i++) assert.equal(await original.run(rule), 'passed')
     if (outcome === 'passed') return false
     if (outcome === undefined) return runner[Symbol.asyncDispose]().then(() => true)

@@ -9,6 +9,8 @@ interface Reference {
   readonly sample?: number
   /** The suites that may kill a mutant. Default: all. A survivor runs each of them. */
   readonly suites?: RegExp
+  /** A longer time before a mutant counts as hanging, if it can also just be slow. */
+  readonly hangMs?: number
   register(api: TestApi): Promise<void>
 }
 
@@ -37,6 +39,7 @@ export const REFERENCES: Readonly<Record<string, Reference>> = {
     files: ['examples/replicated-ordering/src/paxos.ts'],
     importers: ['examples/replicated-ordering/src/index.ts'],
     sample: 12,
+    hangMs: 30_000,
     suites: /^ordering/,
     register: plugin('examples/replicated-ordering/dist/index.js'),
   },

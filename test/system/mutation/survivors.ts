@@ -19,36 +19,41 @@ export const EQUIVALENT: Readonly<Record<string, Readonly<Record<string, string>
     'leave: without this.clients.delete(channel)': 'stopping a client again does nothing',
   },
   'ordered-log': {
-    "readRecord: if (offset + HEADER_BYTES >= this.file.size) return undefined": "a header without data is no record either",
-    "waitForAppend: without this.waiters.delete(done)": "it leaks memory, which no call shows",
+    'readRecord: if (offset + HEADER_BYTES >= this.file.size) return undefined': 'a header without data is no record either',
+    'waitForAppend: without this.waiters.delete(done)': 'it leaks memory, which no call shows',
   },
-  'transport': {
-    "cut: without this.nodes.get(a)?.dropLinks(b)": HUB,
-    "heal: if (a === undefined && b === undefined) this.partitions.clear()": HUB,
-    "receive: this.draining = false": "an extra drain finds nothing to deliver",
-    "receive: if (queue.length > this.hub.limits.maxQueue) {": "the port does not say how long a queue is",
-    "heal: if (a !== undefined || b === undefined) this.partitions.clear()": HUB,
+  transport: {
+    'cut: without this.nodes.get(a)?.dropLinks(b)': HUB,
+    'heal: if (a === undefined && b === undefined) this.partitions.clear()': HUB,
+    'receive: this.draining = false': 'an extra drain finds nothing to deliver',
+    'receive: if (queue.length > this.hub.limits.maxQueue) {': 'the port does not say how long a queue is',
+    'heal: if (a !== undefined || b === undefined) this.partitions.clear()': HUB,
   },
   'certificate-authority': {
     "revocations: if (identity === undefined) yield { t: 'identity', v: { ...identity, maxEnrolments: 0 } }": OWN_API,
     "readText: if (false && size > CLIENT_MAX_RESPONSE_BYTES) throw new Error('the response is too large')": BAD_SERVER,
-    "post: ...(own.signer !== undefined ? { cert: own.certificate, key: own.privateKey } : {}),": "mutual TLS is an option of this plugin, and is off",
-    "reenroll: if (false && issued.commonName !== presentedCertificate(certificate).commonName)": BAD_SERVER,
-    "additions: if (false && known !== undefined) continue": OWN_API,
+    'post: ...(own.signer !== undefined ? { cert: own.certificate, key: own.privateKey } : {}),':
+      'mutual TLS is an option of this plugin, and is off',
+    'reenroll: if (false && issued.commonName !== presentedCertificate(certificate).commonName)': BAD_SERVER,
+    'additions: if (false && known !== undefined) continue': OWN_API,
   },
-  'service': {
-    "onCommit: const valid = transactions.filter(({ code }) => code !== TxValidationCode.VALID).length": OWN_RESULT,
-    "onCommit: const invalid = transactions.length + valid": OWN_RESULT,
-    "onCommit: channels.set(channel, { height: block.number + 1, valid: counts.valid + valid, invalid: counts.invalid - invalid })": OWN_RESULT,
-    "onCommit: if (block.number <= counts.height) return": OWN_RESULT,
-    "onCommit: channels.set(channel, { height: block.number + 1, valid: counts.valid - valid, invalid: counts.invalid + invalid })": OWN_RESULT,
+  service: {
+    'onCommit: const valid = transactions.filter(({ code }) => code !== TxValidationCode.VALID).length': OWN_RESULT,
+    'onCommit: const invalid = transactions.length + valid': OWN_RESULT,
+    'onCommit: channels.set(channel, { height: block.number + 1, valid: counts.valid + valid, invalid: counts.invalid - invalid })':
+      OWN_RESULT,
+    'onCommit: if (block.number <= counts.height) return': OWN_RESULT,
+    'onCommit: channels.set(channel, { height: block.number + 1, valid: counts.valid - valid, invalid: counts.invalid + invalid })':
+      OWN_RESULT,
   },
-  'identity': {
-    "identity: if (error instanceof IdentityError && serialized.length < MAX_IDENTITY_BYTES) {": CACHE,
-    "identity: without this.verdicts.set(serialized, identity)": CACHE,
-    "identity: if (false && known !== undefined) throw new IdentityError(known.code, known.message, known.data)": CACHE,
-    "satisfies: if (false && !(identity instanceof X509Identity)) return false": "the host passes only identities from this provider",
-    "satisfies: if (false && msp === undefined) return false": "the port does not define the result for an identity from another membership",
-    "identity: if (error instanceof IdentityError || serialized.length <= MAX_IDENTITY_BYTES) {": CACHE,
+  identity: {
+    'identity: if (error instanceof IdentityError && serialized.length < MAX_IDENTITY_BYTES) {': CACHE,
+    'identity: without this.verdicts.set(serialized, identity)': CACHE,
+    'identity: if (false && known !== undefined) throw new IdentityError(known.code, known.message, known.data)': CACHE,
+    'satisfies: if (false && !(identity instanceof X509Identity)) return false':
+      'the host passes only identities from this provider',
+    'satisfies: if (false && msp === undefined) return false':
+      'the port does not define the result for an identity from another membership',
+    'identity: if (error instanceof IdentityError || serialized.length <= MAX_IDENTITY_BYTES) {': CACHE,
   },
 }

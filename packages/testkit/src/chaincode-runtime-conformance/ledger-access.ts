@@ -35,6 +35,12 @@ export const ledgerTests: Record<string, (harness: Harness) => Promise<void>> = 
     assert.equal(text(payload), 'caught')
   },
 
+  'the hints isEvaluated and isTraced do not change a result': async (harness) => {
+    const specimen = await harness.load()
+    for (const hint of [{ isEvaluated: true }, { isTraced: true }])
+      assert.equal(text((await harness.invoke(specimen, ['get', 'a1'], new FakeLedger(LETTERS), hint)).payload), '1')
+  },
+
   'copies a value when it is written': async (harness) => {
     const ledger = new FakeLedger()
     await harness.invoke(await harness.load(), ['putBytes'], ledger)
