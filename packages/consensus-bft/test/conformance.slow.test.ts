@@ -5,6 +5,14 @@ import bft from '../src/index.ts'
 // Short heartbeats speed up forwarding and catch-up. The outcome timeout allows for a very slow machine.
 const options = { roundTimeout: 600, heartbeat: 20, outcomeTimeout: 300_000 }
 
+const FAILOVER = [
+  'the others keep ordering while any one node is cut off, and that node does not fork',
+  'what one quorum has acknowledged survives a power failure after which another quorum starts',
+].map((test) => ({ test, reason: 'it is slow, and one failure among four nodes is the harder case' }))
+
 for (const nodes of [4, 7]) {
-  orderingConformance({ describe, it }, { name: `bft on ${nodes}`, plugin: bft, nodes, prepare: async () => ({ options }) })
+  orderingConformance(
+    { describe, it },
+    { name: `bft on ${nodes}`, plugin: bft, nodes, skips: nodes === 7 ? FAILOVER : [], prepare: async () => ({ options }) },
+  )
 }

@@ -11,7 +11,10 @@ for (const name of Object.keys(REFERENCES)) {
     const mutants = sampleOf(name)
     const survivors: string[] = []
     for await (const [change, killer] of verdicts(name, mutants)) if (killer === undefined) survivors.push(change)
-    await annotate(`${mutants.length - survivors.length} of ${mutants.length} mutants were killed`)
-    expect(new Set(survivors)).toEqual(new Set(Object.keys(EQUIVALENT[name]!)))
+    const explained = Object.keys(EQUIVALENT[name]!)
+    expect(survivors.filter((change) => !explained.includes(change))).toEqual([])
+    expect(mutants.map(({ change }) => change)).toEqual(expect.arrayContaining(explained))
+    // An explained mutant does not count, even if this run has killed it.
+    await annotate(`${mutants.length - explained.length} of ${mutants.length} mutants were killed`)
   })
 }

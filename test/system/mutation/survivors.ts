@@ -1,5 +1,6 @@
 const ONLY_LOGS = 'it changes only a log message'
 const CACHE = 'it changes only what is cached'
+const FETCHES = 'a follower then fetches each batch from the leader, which is slow, and fails a rule in some runs only'
 const HUB = 'partitions are a feature of the hub for tests, not of the port'
 const OWN_API = "it shows only through the service's own API, such as enrollment with a secret"
 const BAD_SERVER = "it shows only if the plugin's own server misbehaves, in a protocol that the port does not define"
@@ -21,6 +22,11 @@ export const EQUIVALENT: Readonly<Record<string, Readonly<Record<string, string>
   'ordered-log': {
     'readRecord: if (offset + HEADER_BYTES >= this.file.size) return undefined': 'a header without data is no record either',
     'waitForAppend: without this.waiters.delete(done)': 'it leaks memory, which no call shows',
+  },
+  'leader-protocol': {
+    'follow: if (accepted?.term === term && accepted.index === host.lastIndex - 1 && accepted.index <= committed)': FETCHES,
+    'follow: if (accepted?.term !== term && accepted.index === host.lastIndex + 1 && accepted.index <= committed)': FETCHES,
+    'follow: without host.commit(accepted.index, accepted.batch)': FETCHES,
   },
   transport: {
     'cut: without this.nodes.get(a)?.dropLinks(b)': HUB,

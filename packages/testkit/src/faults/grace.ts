@@ -8,7 +8,7 @@ import type { TcpProxy } from './tcp-proxy.ts'
  */
 const TICK_MS = 25
 /** How long a plugin may keep a call pending by itself before it counts as waiting for the end of the fault. */
-const PATIENCE_MS = 4000
+const PENDING_MS = 4000
 /** Each of this many refused connections starts that time again. */
 const MAX_RECONNECTIONS = 8
 /** How long the server may leave a request unanswered before it counts as waiting for the held connection, as for a lock. */
@@ -25,7 +25,7 @@ export interface Grace {
 }
 
 function warn(): void {
-  console.warn(`not tested: what a call returns if a fault outlasts it; one was still pending after ${PATIENCE_MS} ms`)
+  console.warn(`not tested: what a call returns if a fault outlasts it; one was still pending after ${PENDING_MS} ms`)
 }
 
 /**
@@ -44,7 +44,7 @@ export async function graceOf(proxy: TcpProxy | undefined, call: () => unknown, 
     const settled = Promise.allSettled([pending])
     const first = activity()
     let [last, pendingMs, unansweredMs] = [first, 0, 0]
-    while (pendingMs < PATIENCE_MS + calls * addedMs) {
+    while (pendingMs < PENDING_MS + calls * addedMs) {
       progress()
       if (unansweredMs >= responseMs || (await Promise.race([settled, sleep(TICK_MS)]))) return
       const now = activity()
