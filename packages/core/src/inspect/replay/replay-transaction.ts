@@ -64,7 +64,10 @@ const NO_SIGNATURE = new Uint8Array(1)
 export async function replayTransaction(transactionId: string, { ledger, transient, code }: ReplaySetup): Promise<ReplayResult> {
   const { at, proposal, committed, config, creator } = await findCall(ledger, transactionId, transient)
   const state = new PastState(ledger, at, committed.rwset)
-  if (isConflict(at.code) && committed.rwset.namespaces.some(({ kv }) => kv.rangeQueriesInfo.some((range) => range.readsMerkleHashes)))
+  if (
+    isConflict(at.code) &&
+    committed.rwset.namespaces.some(({ kv }) => kv.rangeQueriesInfo.some((range) => range.readsMerkleHashes))
+  )
     state.doubts.add('a long range as it was before the conflict: the transaction has only its hashes')
   const instances = new Map<string, ChaincodeInstance>()
   let trace: Trace = { stack: [], calls: [], omitted: 0 }
