@@ -39,8 +39,8 @@ async function cluster(orderers = 3) {
       for (const node of nodes) await node.stop()
       for (const node of nodes) starts.delete(node.name)
     },
-    async wipe({ name }: Orderer): Promise<void> {
-      const files = join(folder, 'nodes', name)
+    async wipe({ name }: Orderer, part = ''): Promise<void> {
+      const files = join(folder, 'nodes', name, part)
       for (const entry of await readdir(files)) await rm(join(files, entry), { recursive: true })
     },
     recover: (nodes: Orderer[], lost: Orderer[] = []) =>
@@ -98,6 +98,37 @@ it('the survivor of a lost majority continues alone after a recovery, and a late
   await Promise.all(orderers.map((node) => node.start()))
   for (const node of orderers) expect(await hostOf(node)).toMatchObject({ hasLostState: false, members: { length: 3 } })
   await put()
+})
+
+it('a member that has lost only its blocks does not vote until it has them again', async () => {
+  const { network, orderers, starts, put, stop, wipe, hostOf } = await cluster()
+  const [a, b, c] = orderers
+  await stop(c)
+  for (let i = 0; i < 3; i++) await put()
+  const { lastIndex } = await hostOf(b)
+  await stop(a, b, ...network.peers)
+  await wipe(b, 'ledgers')
+  await Promise.all([b.start(), c.start()])
+  expect(starts.has(b.name)).toBe(false)
+  for (const node of [a, ...network.peers]) await node.start()
+  expect((await hostOf(b)).lastIndex).toBeGreaterThanOrEqual(lastIndex - 1)
+  await put()
+})
+
+it('excluded members that return halt, and follow the chain after a restart', async () => {
+  const { orderers, starts, put, stop, recover } = await cluster()
+  const [a, b, c] = orderers
+  await stop(a, b, c)
+  await recover([c], [a, b])
+  await c.start()
+  await put()
+  await a.start()
+  await expect.poll(() => JSON.stringify(a.status())).toContain('without this orderer')
+  await stop(a)
+  await a.start()
+  await put()
+  await expect.poll(() => a.status().channels[0]?.height).toBe(c.status().channels[0]!.height)
+  expect(starts.has(a.name)).toBe(false)
 })
 
 it('the only member continues after it has lost its disk', async () => {

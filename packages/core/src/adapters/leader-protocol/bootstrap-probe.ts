@@ -19,6 +19,8 @@ export interface BootstrapProbeDeps {
  */
 export class BootstrapProbe {
   readonly outcome: Promise<BootstrapResult>
+  /** Whether a member has reported that it runs without this node. */
+  isExcluded = false
   private readonly deps: BootstrapProbeDeps
   private readonly decided = Promise.withResolvers<BootstrapResult>()
   private readonly ids = new Map<string, number>()
@@ -38,8 +40,15 @@ export class BootstrapProbe {
   }
 
   handle(from: string, { requester, id, isBootstrapped, knowsRequester, block, excluded }: ProbeResponse): void {
-    const { own } = this.deps
+    const { own, pipeline } = this.deps
     if (requester !== own.id) return
+    if (isBootstrapped && excluded.includes(pipeline.host.node)) {
+      // It keeps probing, so that a later recovery can take it back.
+      this.isExcluded = true
+      this.waitedMs = 0
+      pipeline.follower.follow()
+      return
+    }
     if (isBootstrapped && !knowsRequester) this.decide({ ids: {}, isLost: true, excluded, block })
     // Survivors that disagree on which members are lost could form two majorities.
     if (excluded.join() !== own.excluded.join() || own.excluded.includes(from)) return

@@ -1,3 +1,4 @@
+import { OrderError } from '../../flow/order/errors.ts'
 import type { LeaderDriver, LeaderPipeline, LeaderTiming, Proposal } from '../../flow/order/leader/driver.ts'
 import { violation } from '../../flow/order/leader/violation.ts'
 import { HeddleError, messageOf } from '../../model/errors.ts'
@@ -30,7 +31,6 @@ export class ProtocolDriver implements LeaderDriver {
   readonly timing: LeaderTiming
   readonly isInstant: boolean
   readonly isConsenter: boolean
-  readonly unavailableReason = undefined
   private readonly deps: ProtocolDriverDeps
   private readonly pipeline: LeaderPipeline
   private readonly host: ChannelHost
@@ -69,6 +69,13 @@ export class ProtocolDriver implements LeaderDriver {
     this.sequence = new BatchSequence(pipeline, !isStateless)
   }
 
+  get unavailableReason(): string | undefined {
+    if (this.probe?.isExcluded) return 'a recovery has excluded this orderer'
+    return this.lostBlock === undefined
+      ? undefined
+      : `this orderer has lost the blocks up to ${this.lostBlock}, and is fetching them`
+  }
+
   async start(): Promise<void> {
     const { host, store, pipeline, timing } = this
     const { isStateless } = this.deps
@@ -79,6 +86,7 @@ export class ProtocolDriver implements LeaderDriver {
     if (!this.isConsenter) return pipeline.follower.follow()
     pipeline.setLeader(undefined, 0)
     const { admitted, incarnation: own } = store.stored
+    if (this.lostBlock !== undefined) return this.fetchLostBlocks()
     if (isStateless || admitted !== undefined) return this.startProtocol(admitted)
     const others = [...this.listed.keys()].filter((name) => name !== host.node)
     this.probe = new BootstrapProbe({ pipeline, timing, own, others, send: (to, message) => this.send(to, message) })
@@ -141,6 +149,37 @@ export class ProtocolDriver implements LeaderDriver {
     return this.state === 'stopped'
   }
 
+  /** The saved position's block, if the chain lacks it. Blocks are durable before the position is, so a crash cannot cause that. */
+  private get lostBlock(): number | undefined {
+    const block = this.store.stored.position?.block ?? 0
+    return block > this.host.tip.number ? block : undefined
+  }
+
+  /** The chain is the protocol's log. A member that voted without a part of it could help to decide those blocks differently. */
+  private fetchLostBlocks(): void {
+    const { lostBlock, pipeline, host } = this
+    if (lostBlock === undefined) {
+      this.call('start', () => this.startProtocol(this.store.stored.admitted))
+      return
+    }
+    if (!pipeline.follower.isPulling) void this.fetch(lostBlock)
+    pipeline.timers.set('lost blocks', host.environment.clock.monotonic() + this.timing.heartbeat, () => this.fetchLostBlocks())
+  }
+
+  private fetch(block: number): Promise<void> {
+    return this.pipeline.follower
+      .pull(block)
+      .catch((err: unknown) => this.logger.debug({ err, block }, 'failed to fetch missing blocks'))
+  }
+
+  /** With other excluded members this node could form a second majority. */
+  private haltAsExcluded(by: string): void {
+    const message = `${by} has recovered ${this.host.channel} without this orderer; restart it to follow the chain`
+    const halt = () => this.pipeline.fail(new OrderError('ORDER_MEMBER_EXCLUDED', message, { by }))
+    this.state = 'stopped'
+    this.store.save({ isExcluded: true }, this.sequence.chainDurable).then(halt, halt)
+  }
+
   private async completeBootstrap(admitted: BootstrapResult): Promise<void> {
     this.probe = undefined
     await this.save({ admitted })
@@ -161,8 +200,11 @@ export class ProtocolDriver implements LeaderDriver {
   }
 
   private handle(from: string, message: ProtocolMessage): void {
-    if (this.state !== 'running' || !this.members.includes(from)) return
-    if (message.kind === 'protocol') this.call('receive', () => this.protocol!.receive?.(from, message.data))
+    if (this.state !== 'running') return
+    if (!this.members.includes(from)) {
+      if (message.kind !== 'excluded') this.send(from, { kind: 'excluded' })
+    } else if (message.kind === 'excluded') this.haltAsExcluded(from)
+    else if (message.kind === 'protocol') this.call('receive', () => this.protocol!.receive?.(from, message.data))
     else if (message.kind === 'position-request') this.reportPosition(from)
     else if (message.kind === 'position' && this.askedAt.delete(from)) void this.advanceTo(message.position)
     else if (message.kind === 'forward' || message.kind === 'forward-ack') this.pipeline.receive(from, message)
@@ -243,10 +285,8 @@ export class ProtocolDriver implements LeaderDriver {
   private async advanceTo(position: Position): Promise<void> {
     const { host, sequence } = this
     const { follower } = this.pipeline
-    if (position.index <= sequence.position.index || follower.isPulling) return
-    await follower
-      .pull(position.block)
-      .catch((err: unknown) => this.logger.debug({ err, ...position }, 'failed to fetch missing blocks'))
+    if (position.index <= sequence.position.index) return
+    if (!follower.isPulling) await this.fetch(position.block)
     if (this.isStopped || host.tip.number !== position.block || position.index <= sequence.position.index) return
     this.skipTo(position)
     this.savePosition()

@@ -25,6 +25,8 @@ export type ProtocolMessage =
   | { readonly kind: 'position'; readonly position: Position }
   | { readonly kind: 'probe-request'; readonly id: number }
   | ProbeResponse
+  /** The answer to a member that a recovery has excluded. */
+  | { readonly kind: 'excluded' }
   | PipelineMessage
 
 const VERSION = 1
@@ -39,6 +41,7 @@ const KINDS = [
   'position',
   'probe-request',
   'probe-response',
+  'excluded',
 ] as const
 /** Every message carries this many bytes of the genesis hash, which separates networks that use the same names. */
 const CHAIN_ID_BYTES = 16
@@ -51,7 +54,7 @@ export function encodeMessage(genesisHash: Uint8Array, message: ProtocolMessage)
   else if (message.kind === 'position') writePosition(writer, message.position)
   else if (message.kind === 'probe-request') writer.varint(message.id)
   else if (message.kind === 'probe-response') writeProbeResponse(writer, message)
-  else if (message.kind !== 'position-request') pipelineMessages.write(writer, message)
+  else if (message.kind !== 'position-request' && message.kind !== 'excluded') pipelineMessages.write(writer, message)
   return writer.done()
 }
 
@@ -76,7 +79,7 @@ function read(kind: ProtocolMessage['kind'] | undefined, reader: ByteReader): Pr
   if (kind === 'position') return { kind, position: readPosition(reader) }
   if (kind === 'probe-request') return { kind, id: reader.varint() }
   if (kind === 'probe-response') return readProbeResponse(reader)
-  return kind === 'position-request' ? { kind } : pipelineMessages.read(kind, reader)
+  return kind === 'position-request' || kind === 'excluded' ? { kind } : pipelineMessages.read(kind, reader)
 }
 
 function writeProbeResponse(

@@ -34,6 +34,8 @@ interface Stored {
   readonly incarnation: Incarnation
   readonly admitted?: BootstrapResult
   readonly position?: Position
+  /** Set when the others have recovered without this node. It starts as a new node next time. */
+  readonly isExcluded?: true
   /** The protocol's state, encoded. */
   readonly state?: Uint8Array
 }
@@ -80,7 +82,10 @@ export class ProtocolStore {
    *
    * @throws TypeError, synchronously, if the state is not plain data
    */
-  save(change: Pick<Stored, 'admitted' | 'position'> & { readonly state?: unknown }, chainDurable: Promise<void>): Promise<void> {
+  save(
+    change: Pick<Stored, 'admitted' | 'position' | 'isExcluded'> & { readonly state?: unknown },
+    chainDurable: Promise<void>,
+  ): Promise<void> {
     const { state, ...rest } = change
     this.stored = { ...this.stored, ...rest, ...('state' in change && { state: writePlainData(new ByteWriter(), state).done() }) }
     this.chainDurable = chainDurable
@@ -104,10 +109,11 @@ export class ProtocolStore {
     const { environment, recovery, node } = this.host
     const { disk } = environment
     await claimEpochFolder(ROOT, this.host)
-    // The recovered chain may have another history than the state.
-    if (recovery !== undefined) await disk.remove(this.folder)
-    if (await disk.exists(this.path)) this.stored = await this.read()
+    const found = recovery === undefined && (await disk.exists(this.path)) ? await this.read() : undefined
+    if (found !== undefined && found.isExcluded !== true) this.stored = found
     else {
+      // The recovered chain may have another history than the state.
+      if ((recovery ?? found) !== undefined) await disk.remove(this.folder)
       const excluded = members.filter((name) => name !== node && recovery?.lost?.includes(name))
       this.stored = { incarnation: { id: uniqueNumber(environment), excluded } }
       await this.write(this.stored)

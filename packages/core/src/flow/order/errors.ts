@@ -85,6 +85,11 @@ export class OrderError extends errorFamily('OrderError', {
     meaning:
       'The ordering plugin has broken the rule in `data.rule`, and the channel halted on this node before a block was signed. Report it to the author of the plugin.',
   },
+  ORDER_MEMBER_EXCLUDED: {
+    duty: 'tell-operator',
+    meaning:
+      'The other orderers have recovered the channel without this one. Restart it to follow the chain; if its chain differs, empty its folder first.',
+  },
   ORDER_STATE_CORRUPT: {
     duty: 'tell-operator',
     meaning:

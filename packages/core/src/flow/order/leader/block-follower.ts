@@ -53,11 +53,11 @@ export class BlockFollower {
     requestHeight(member)
   }
 
-  /** Handles another orderer's reported height. */
+  /** Handles another orderer's reported height. Reports during a pull are dropped, because any orderer can send any number of them. */
   handleHeight(height: number): void {
     const { host, interval } = this.deps
     const isExpected = this.isFollowing || host.environment.clock.monotonic() - this.hintedAt < interval()
-    if (!isExpected || height <= host.tip.number + 1) return
+    if (!isExpected || this.isPulling || height <= host.tip.number + 1) return
     void this.pull(height - 1).catch((err: unknown) => {
       host.environment.logger.debug({ err, height }, 'failed to fetch missing blocks')
     })
