@@ -39,6 +39,7 @@ export type { CommitOutcome, EventsCall, PreparedTransaction, ProposalCall, Stat
 export { checkNames, DEFAULT_TIMEOUTS } from './client/options.ts'
 export type { BroadcastEndpoint, ConsenterNodes } from './client/orderers/broadcast-endpoint.ts'
 export { QuorumBroadcaster, type QuorumTarget } from './client/orderers/quorum-broadcaster.ts'
+export { preparedTransaction } from './client/prepared-transaction.ts'
 export { pluginSpecifiers, resolveModule } from './compose/plugins/find-plugin.ts'
 export { type LoadedService, loadPlugins, type NetworkPlugins } from './compose/plugins/network-plugins.ts'
 export { projectType } from './compose/plugins/project-type.ts'

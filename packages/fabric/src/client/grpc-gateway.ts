@@ -13,6 +13,7 @@ import {
   type EventsCall,
   type PreparedTransaction,
   type ProposalCall,
+  preparedTransaction,
   type StatusCall,
   type SubmitCall,
   signedEnvelope,
@@ -23,7 +24,9 @@ import {
   ChaincodeEventsResponse,
   CommitStatusRequest,
   CommitStatusResponse,
+  decoded,
   EndorseRequest,
+  EndorseResponse,
   EvaluateRequest,
   EvaluateResponse,
   embed,
@@ -40,7 +43,6 @@ import {
 } from '@heddle/core/model'
 import type { GrpcChannel } from './grpc-channel.ts'
 import { DEADLINE_MARGIN_MS } from './limits.ts'
-import { preparedTransaction } from './prepared-transaction.ts'
 import { stepError } from './step-errors.ts'
 
 const METHODS = { evaluate: 'Evaluate', endorse: 'Endorse', submit: 'Submit', commitStatus: 'CommitStatus' }
@@ -75,7 +77,12 @@ export class GrpcGateway implements GatewayConnection {
 
   endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
     const request = EndorseRequest.encode({ ...proposed(call), endorsingOrganizations: call.organizations ?? [] })
-    return this.unary('endorse', call.transactionId, request, signal, (response) => preparedTransaction(call, response))
+    return this.unary('endorse', call.transactionId, request, signal, (response) =>
+      preparedTransaction(
+        call,
+        decoded(() => EndorseResponse.decode(response))?.preparedTransaction?.payload ?? new Uint8Array(0),
+      ),
+    )
   }
 
   submit({ channel, transactionId, payload, signature }: SubmitCall, signal: AbortSignal | undefined): Promise<void> {

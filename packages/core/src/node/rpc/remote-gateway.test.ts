@@ -220,8 +220,11 @@ it.each(['evaluate', 'endorse'] as const)(
     }
     const secret = new Map([['price', identity]])
     await expect(propose(secret)).rejects.toMatchObject({ code: `${step.toUpperCase()}_UNAVAILABLE` })
-    await propose(secret, ['Org3MSP'])
-    await propose(new Map())
+    const outcomes = await Promise.allSettled([propose(secret, ['Org3MSP']).finally(() => propose(new Map()))])
+    // These peers return bytes of their own choice, which the client must not sign.
+    expect(outcomes).toMatchObject([
+      step === 'endorse' ? { reason: { code: 'ENDORSE_WRONG_TRANSACTION' } } : { value: { status: 200 } },
+    ])
     expect(asked).toEqual([3, 2])
   },
 )

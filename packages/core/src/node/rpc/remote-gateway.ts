@@ -19,6 +19,7 @@ import {
   reasonOf,
   SubmitError,
 } from '../../client/errors.ts'
+import { preparedTransaction } from '../../client/prepared-transaction.ts'
 import type { Cancellation } from '../../concurrency/cancellation.ts'
 import { firstResponse } from '../../concurrency/first-response.ts'
 import { Block } from '../../model/block.ts'
@@ -38,7 +39,6 @@ import {
   type GatewayMessage,
   PrivateBlock,
   textField,
-  textsField,
 } from './gateway-codec.ts'
 import { GATEWAY } from './gateway-over-transport.ts'
 import { Reachability } from './reachability.ts'
@@ -107,15 +107,7 @@ export class RemoteGateway implements GatewayConnection {
         return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details }, { cause })
       },
     )
-    return {
-      payload: bytesPart(answer, 0),
-      response: {
-        status: countField(answer, 'status'),
-        message: textField(answer, 'message'),
-        payload: bytesPart(answer, 1),
-      },
-      endorsers: textsField(answer, 'endorsers') ?? [],
-    }
+    return preparedTransaction(call, bytesPart(answer, 0))
   }
 
   async submit({ channel, transactionId, payload, signature }: SubmitCall, signal: AbortSignal | undefined): Promise<void> {

@@ -1,38 +1,29 @@
-import { EndorseError } from '@heddle/core'
-import type { PreparedTransaction, ProposalCall } from '@heddle/core/host'
-import {
-  ChaincodeAction,
-  ChaincodeActionPayload,
-  ChaincodeProposalPayload,
-  decoded,
-  EndorseResponse,
-  encodeTransactionPayload,
-  Header,
-  Payload,
-  Proposal,
-  ProposalResponsePayload,
-  proposalHash,
-  SerializedIdentity,
-  Transaction,
-  withoutTransient,
-} from '@heddle/core/model'
+import { encodeTransactionPayload } from '../model/hot-encoder.ts'
+import { Header, Payload } from '../model/messages/common.ts'
+import { SerializedIdentity } from '../model/messages/identities.ts'
+import { ChaincodeAction, ChaincodeProposalPayload, Proposal } from '../model/messages/proposal.ts'
+import { ProposalResponsePayload } from '../model/messages/proposal-response.ts'
+import { ChaincodeActionPayload, Transaction } from '../model/messages/transaction.ts'
+import { proposalHash, withoutTransient } from '../model/proposal-hash.ts'
+import { decoded } from '../model/protobuf/errors.ts'
+import type { PreparedTransaction, ProposalCall } from './connection.ts'
+import { EndorseError } from './errors.ts'
 
 /**
- * Returns the transaction in a gateway.EndorseResponse. A client that signed whatever the peer returns would lend it its key, for other
+ * Returns the transaction whose payload a peer has prepared. A client that signed whatever the peer returns would lend it its key, for other
  * transactions and for config updates. So this assembles the transaction again, from the client's own proposal and the peer's endorsements,
  * and requires the same bytes. Validation checks the endorsers' signatures.
  *
  * @throws EndorseError ENDORSE_WRONG_TRANSACTION
  */
-export function preparedTransaction({ proposalBytes, transactionId }: ProposalCall, answer: Uint8Array): PreparedTransaction {
-  const prepared = decoded(() => matching(Proposal.decode(proposalBytes), answer))
+export function preparedTransaction({ proposalBytes, transactionId }: ProposalCall, payload: Uint8Array): PreparedTransaction {
+  const prepared = decoded(() => matching(Proposal.decode(proposalBytes), payload))
   if (prepared !== undefined) return prepared
   const message = `the peer prepared a transaction that differs from proposal ${transactionId}`
   throw new EndorseError('ENDORSE_WRONG_TRANSACTION', message, { transactionId, details: [] })
 }
 
-function matching(proposal: Proposal, answer: Uint8Array): PreparedTransaction | undefined {
-  const payload = EndorseResponse.decode(answer).preparedTransaction?.payload ?? new Uint8Array(0)
+function matching(proposal: Proposal, payload: Uint8Array): PreparedTransaction | undefined {
   const [first] = Transaction.decode(Payload.decode(payload).data).actions
   const action = first && ChaincodeActionPayload.decode(first.payload).action
   if (action === undefined) return undefined
