@@ -8,6 +8,7 @@ const options = { roundTimeout: 600, heartbeat: 20, outcomeTimeout: 300_000 }
 const FAILOVER = [
   'the others keep ordering while any one node is cut off, and that node does not fork',
   'what one quorum has acknowledged survives a power failure after which another quorum starts',
+  'a restored node does not form a quorum with one that has missed blocks',
 ].map((test) => ({ test, reason: 'it is slow, and one failure among four nodes is the harder case' }))
 
 for (const nodes of [4, 7]) {

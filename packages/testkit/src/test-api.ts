@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { inspect } from 'node:util'
 import { unlessStalled, within } from './wait.ts'
 
@@ -106,6 +107,13 @@ export class NotTested extends Error {
   }
 }
 
+const untested = new AsyncLocalStorage<string[]>()
+
+/** Lets the current rule continue, but reports it as not tested unless it fails. */
+export function markNotTested(reason: string): void {
+  untested.getStore()?.push(reason)
+}
+
 /**
  * Registers one test per rule. Each gets a fresh subject and a deadline, and its error names the rule. A rule that cannot
  * be tested is skipped with the reason.
@@ -158,7 +166,9 @@ async function runRule<S>(suite: Suite<S>, rule: Rule<S>, timeoutMs: number): Pr
   const test = async (): Promise<void> => {
     const missing = rule.needs?.find((feature) => !suite.features?.(subject)[feature])
     if (missing !== undefined) throw NotTested.without(missing)
-    await rule(subject)
+    const reasons: string[] = []
+    await untested.run(reasons, rule, subject)
+    if (reasons.length > 0) throw new NotTested(reasons[0])
   }
   try {
     await unlessStalled(

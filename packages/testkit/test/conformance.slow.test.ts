@@ -176,7 +176,6 @@ const EXEMPT: Readonly<Record<string, string>> = {
   'ChaincodeRuntime.name': 'any text is valid',
   'ChaincodeInstance.usesSignal': 'a hint that only saves the host work',
   'PeerChannelHost.remotePeers': 'it exists only in a network of several processes, and a plugin may ignore it',
-  'ChannelHost.recovery': 'no rule restores a node; the system test operator covers our plugins',
 }
 
 // This depends on all tests above.

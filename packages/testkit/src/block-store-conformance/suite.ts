@@ -28,7 +28,7 @@ const hasCode =
 
 async function collect(blocks: AsyncIterable<Block>): Promise<number[]> {
   const numbers: number[] = []
-  for await (const block of blocks) assert.ok(numbers.push(block.number) < 1000, 'read does not end')
+  for await (const block of blocks) assert.ok(numbers.push(block.number) < 5000, 'read does not end')
   return numbers
 }
 
@@ -115,6 +115,14 @@ const tests: Rules<BlockStoreSubject> = {
     assert.deepEqual([...(await store.knownTransactions([]))], [])
   },
 
+  'reads only the first block, or more than a thousand, and looks up as many IDs': async ({ store }) => {
+    const blocks = longChain(1100, 1, 1)
+    for (let i = 0; i < blocks.length; i += 50) await store.appendAll(blocks.slice(i, i + 50))
+    assert.deepEqual(await collect(store.read(0, 0)), [0])
+    assert.equal((await collect(store.read(0))).length, blocks.length)
+    assert.equal([...(await store.knownTransactions(blocks.map(({ number }) => `tx-${number}-0`)))].length, blocks.length)
+  },
+
   'stores malformed envelopes and does not index an empty ID': async ({ store }) => {
     const [first] = sampleChain([['a']])
     const odd = Block.create(1, first!.hash(), [Uint8Array.of(255, 255), new Uint8Array(0)])
@@ -131,6 +139,8 @@ const tests: Rules<BlockStoreSubject> = {
     await assert.rejects(async () => store.appendAll([blocks[1]!, blocks[3]!]), hasCode('LEDGER_OUT_OF_ORDER'))
     const [, other] = longChain(2, 3)
     await assert.rejects(async () => store.append(other!), hasCode('LEDGER_OUT_OF_ORDER'))
+    const unlinked = Block.create(2, other!.hash(), blocks[2]!.data)
+    await assert.rejects(async () => store.appendAll([blocks[1]!, unlinked]), hasCode('LEDGER_OUT_OF_ORDER'))
     const misnumbered = Block.create(2, blocks[0]!.hash(), blocks[1]!.data)
     await assert.rejects(async () => store.append(misnumbered), hasCode('LEDGER_OUT_OF_ORDER'))
     assert.equal(store.height, 1)

@@ -24,6 +24,7 @@ async function revokeEve(test: TestNetwork): Promise<void> {
 export const networkRules: Rules<TestNetwork> = {
   'all nodes agree through transactions, a conflict, a config update and a revocation': async (test) => {
     await test.write(12)
+    assert.match(String(await test.contract().evaluate('peer')), /^Org\dMSP$/, "getMspID() did not return the peer's MSP ID")
     await test.put('k\uFFFD', 'before U+10000 in UTF-8')
     await test.put('k\u{10000}', 'before U+FFFD in UTF-16')
     await test.verify()

@@ -2,7 +2,7 @@
 
 import type { ChaincodeStub } from '@heddle/core/plugin/chaincode-runtime'
 
-/** `put KEY VALUE` writes a key, or deletes it if the value is empty. `list` returns all entries as JSON. */
+/** `put KEY VALUE` writes a key, or deletes it if the value is empty. `list` returns all entries as JSON, and `peer` the peer's MSP ID. */
 export default {
   async invoke(stub: ChaincodeStub): Promise<string> {
     const [name, key = '', value = ''] = stub.getStringArgs()
@@ -12,6 +12,7 @@ export default {
       await (value === '' ? stub.deleteState(key) : stub.putState(key, Buffer.from(value)))
       return ''
     }
+    if (name === 'peer') return stub.getMspID()
     const entries: string[][] = []
     for await (const entry of stub.getStateByRange('', '')) entries.push([entry.key, Buffer.from(entry.value).toString()])
     return JSON.stringify(entries)

@@ -76,6 +76,22 @@ const contentRules = (target: Target<'service'>): Rules<Fixture> => ({
     },
   ),
 
+  'keeps channels apart': needs('contents', async (fixture) => {
+    const [, [run]] = await record(fixture, target)
+    const { service, steps, read } = run!
+    const { signal } = new AbortController()
+    const deliver = async (channel: string, count: number): Promise<unknown> => {
+      await service.onResume?.({ channel, ledger: steps[0]!.event.ledger, next: 0 }, signal)
+      for (const { event } of steps.slice(0, count)) await service.onCommit!({ ...event, channel }, signal)
+      return read()
+    }
+    assert.deepEqual(
+      await deliver('other', steps.length - 2),
+      await deliver(CHANNEL, steps.length),
+      'another channel changed the contents',
+    )
+  }),
+
   'keeps or rebuilds its contents when the peer restarts': needs('contents', async (fixture) => {
     const [test, runs] = await record(fixture, target)
     const { steps } = runs[0]!

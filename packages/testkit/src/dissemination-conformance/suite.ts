@@ -127,6 +127,16 @@ const tests: Record<string, (harness: Harness) => Promise<void>> = {
     }
   },
 
+  'finds the only one of five orderers that is up': async (harness) => {
+    const chain = longChain(3)
+    const down = Array.from({ length: 100_000 }, () => fails(0))
+    const peer = await joined(
+      harness,
+      range(0, 5).map((i) => new FakeOrderer(`orderer${i}`, chain, i === 3 ? [] : down)),
+    )
+    await harness.until(() => peer.height === 3, 'the whole chain')
+  },
+
   'backs off and retries when all orderers are down': async (harness) => {
     const chain = longChain(5)
     const down = [fails(0), fails(0), fails(0), fails(0)]

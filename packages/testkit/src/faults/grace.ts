@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { markNotTested } from '../test-api.ts'
 import { progress } from '../wait.ts'
 import type { TcpProxy } from './tcp-proxy.ts'
 
@@ -24,8 +25,8 @@ export interface Grace {
   readonly responseMs: number
 }
 
-function warn(): void {
-  console.warn(`not tested: what a call returns if a fault outlasts it; one was still pending after ${PENDING_MS} ms`)
+function report(): void {
+  markNotTested(`what a call returns if a fault outlasts it; one was still pending after ${PENDING_MS} ms`)
 }
 
 /**
@@ -33,7 +34,7 @@ function warn(): void {
  *
  * @param onPending is called the first time that the plugin, rather than the server, outlasts a fault
  */
-export async function graceOf(proxy: TcpProxy | undefined, call: () => unknown, onPending = warn): Promise<Grace> {
+export async function graceOf(proxy: TcpProxy | undefined, call: () => unknown, onPending = report): Promise<Grace> {
   const start = performance.now()
   await call()
   const addedMs = CALLS_ADDED * (performance.now() - start)

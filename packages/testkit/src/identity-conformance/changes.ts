@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { createECDH, createPrivateKey, createPublicKey, hash, type KeyObject, sign, verify } from 'node:crypto'
-import { FabricMSPConfig, MSPConfig } from '@heddle/core/model'
+import { FabricMSPConfig, MSPConfig, MSPPrincipalClassification, MSPRole, MSPRoleType } from '@heddle/core/model'
 import type { KeyReference } from '@heddle/core/plugin/identity'
 import { duringOutage, retrying } from '../backend.ts'
 import { N } from '../crypto-conformance/curve.ts'
@@ -53,6 +53,23 @@ export const changeRules: Rules<IdentitySubject> = {
     provider.createMembership([first!.mspConfig]).identity(identity)
     const replaced = provider.createMembership([edited(second!.mspConfig, { name: first!.mspId })])
     assert.throws(() => replaced.identity(identity), { name: 'IdentityError' }, 'a member of the old root was accepted')
+  },
+
+  'a role that the next membership takes away no longer satisfies a principal': ({ provider, organizations }) => {
+    const { mspId, mspConfig, members } = organizations[0]!
+    const client = members.find(({ roles }) => roles.includes('client'))
+    const units = parse(mspConfig).fabricNodeOus
+    if (client === undefined || units?.enable !== true) throw new NotTested('the MSPs have no node OUs')
+    const swapped = { ...units, clientOuIdentifier: units.peerOuIdentifier, peerOuIdentifier: units.clientOuIdentifier }
+    const principal = MSPRole.encode({ mspIdentifier: mspId, role: MSPRoleType.CLIENT })
+    const verdicts = [mspConfig, edited(mspConfig, { fabricNodeOus: swapped })].map((config) => {
+      const membership = provider.createMembership([config])
+      return membership.satisfies(membership.identity(client.identity), {
+        principalClassification: MSPPrincipalClassification.ROLE,
+        principal,
+      })
+    })
+    assert.deepEqual(verdicts, [true, false])
   },
 
   'verdicts stay correct in large, repeated and concurrent batches': async ({ provider, organizations }) => {

@@ -64,7 +64,7 @@ export class ClusterNode {
   /** The service that the plugin under test has created last. */
   service: OrderingService | undefined
   private readonly cluster: Cluster
-  private readonly disk = new CrashDisk()
+  private disk = new CrashDisk()
   /** Receives the next submission on its way from the host to the plugin. */
   private onSubmission: ((proceed: () => void) => void) | undefined
   private running: { host: OrderingHost; consenter: Consenter; store: BlockFileStore; environment: Environment } | undefined
@@ -83,7 +83,13 @@ export class ClusterNode {
     return this.running!.consenter
   }
 
-  async start(): Promise<void> {
+  /** Starts the node as after the restore of a backup that has only the genesis block. */
+  restore(): Promise<void> {
+    this.disk = new CrashDisk()
+    return this.start(true)
+  }
+
+  async start(isRestored = false): Promise<void> {
     const { plugin, options, genesis, hub, names } = this.cluster
     const signer = keyedHashSigner('OrdererMSP', 'orderer', this.name)
     const random = seededRandom(`${this.name} ${this.cluster.starts++}`)
@@ -120,6 +126,7 @@ export class ClusterNode {
       signer,
       environment,
       members: () => names,
+      ...(isRestored && { recovery: { isRestored, lost: undefined, clear: async () => {} } }),
     })
     this.running = { host, consenter, store, environment }
     await host.start()

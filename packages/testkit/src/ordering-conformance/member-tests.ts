@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { OrderError } from '@heddle/core/plugin/ordering-service'
+import { graceOf } from '../faults/grace.ts'
 import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
 import { progress } from '../wait.ts'
@@ -44,9 +45,9 @@ class Submissions {
   }
 
   /** Asserts that all nodes order again, and have one chain that is as each outcome has said. */
-  async verify(): Promise<void> {
+  async verify(ordering = this.cluster.nodes): Promise<void> {
     const { nodes } = this.cluster
-    for (const node of nodes) await this.order(node)
+    for (const node of ordering) await this.order(node)
     await Promise.all(this.outcomes.values())
     const last = await this.cluster.settled()
     const [blocks, ...others] = await Promise.all(nodes.map((node) => node.blocks(last)))
@@ -98,6 +99,27 @@ export const failoverTests: Rules<Subject> = {
       await made.order(absent)
       await victim.start()
     })
+  },
+
+  'a restored node does not form a quorum with one that has missed blocks': async ({ cluster }) => {
+    const running = await cluster()
+    const [witness, restored, absent] = [running.node(0), running.node(1), running.node(2)]
+    const made = new Submissions(running)
+    await made.verify()
+    await absent.crash()
+    await made.order(witness)
+    // A correct protocol is expected to wait for the witness.
+    const grace = await graceOf(
+      undefined,
+      () => made.order(witness),
+      () => {},
+    )
+    await Promise.all([witness.crash(), restored.crash()])
+    await Promise.all([absent.start(), restored.restore()])
+    await grace(made.attempt(absent))
+    await witness.start()
+    // Some protocols need an operator to make the restored node a voter again.
+    await made.verify(running.nodes.filter((node) => node !== restored))
   },
 }
 

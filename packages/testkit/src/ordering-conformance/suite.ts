@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { BlockMetadataIndex, HeaderType, Metadata } from '@heddle/core/model'
 import { OrderError, type OrderingCapabilities } from '@heddle/core/plugin/ordering'
 import type { Plugin } from '@heddle/core/plugin/utilities'
+import { retrying } from '../backend.ts'
 import { registerSuite, type Skip, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { Cluster, type ClusterNode, type ClusterOptions, genesisNodes } from './cluster.ts'
 import { failoverTests, memberTests } from './member-tests.ts'
@@ -318,10 +319,12 @@ const multiNodeTests: Readonly<Record<string, Test>> = {
     const absent = running.nodes.at(-1)!
     await running.node(0).submit(await running.envelope('before'))
     await absent.stop()
-    const last = highest(await Promise.all((await running.envelopes(20)).map((each) => running.node(0).submit(each))))
+    const last = highest(
+      await Promise.all((await running.envelopes(20)).map((each) => retrying(() => running.node(0).submit(each)))),
+    )
     await absent.start()
     assert.deepEqual(await chain(absent, last), await chain(running.node(0), last))
-    await absent.submit(await running.envelope('after'))
+    await retrying(async () => absent.submit(await running.envelope('after')))
   },
 
   'keeps ordering and loses nothing acknowledged when one node crashes': async ({ cluster }) => {
@@ -332,9 +335,9 @@ const multiNodeTests: Readonly<Record<string, Test>> = {
     await running.node(0).submit(await running.envelope('during'))
     await victim.crash()
     const answers = await Promise.all(outcomes)
-    await running.node(0).submit(await running.envelope('without'))
+    await retrying(async () => running.node(0).submit(await running.envelope('without')))
     await victim.start()
-    const { blockNumber } = await victim.submit(await running.envelope('again'))
+    const { blockNumber } = await retrying(async () => victim.submit(await running.envelope('again')))
     const texts = new Set(textsOf(await running.node(0).blocks(blockNumber)))
     const lost = answers.flatMap((each, i) => (each === 'ordered' && !texts.has(`tx${i}`) ? [`tx${i}`] : []))
     assert.deepEqual(lost, [], 'acknowledged envelopes were lost')
