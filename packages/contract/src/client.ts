@@ -100,16 +100,17 @@ export interface ContractClient<
 
 /**
  * Refers to a contract by its type, so that a client loads neither its code nor its schemas. Use it too if the chaincode was deployed under
- * another name.
+ * another name, which is then the second type argument.
  *
  * ```ts
  * import type marbles from './contract.ts'
  * const client = gateway.contract(contractReference<typeof marbles>('marbles'))
  * ```
  */
-export function contractReference<C extends { readonly types?: unknown }, Name extends string = string>(
-  chaincode: Name,
-): ContractReference<Name, NonNullable<C['types']>> {
+export function contractReference<
+  C extends { readonly types?: unknown },
+  Name extends string = C extends { readonly name: infer N extends string } ? N : string,
+>(chaincode: Name): ContractReference<Name, NonNullable<C['types']>> {
   return { name: chaincode, createClient: (host) => createClient(host) as never }
 }
 

@@ -37,7 +37,10 @@ export function createContext({ tables, events, errors }: Model, transaction: Tr
   const { stub } = transaction
   let caller: Caller | undefined
   return {
-    stub,
+    get stub() {
+      transaction.isStubUsed = true
+      return stub
+    },
     transient,
     transactionId: stub.getTxID(),
     tables: mapValues(tables, (table, name) => new LedgerTable(transaction, name, table)),

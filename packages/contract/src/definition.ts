@@ -16,6 +16,13 @@ export interface Signature {
   readonly readOnly?: boolean
 }
 
+declare const unattainable: unique symbol
+/**
+ * No value has this type. The compiler types a `run` without parameters before it knows `returns`, and would widen the literals in its
+ * result if it expected none.
+ */
+type KeepLiterals = ('' | 0 | true | [KeepLiterals] | KeepLiterals[] | { [key: string]: KeepLiterals }) & { [unattainable]: true }
+
 /** The code of a function with the signature `S`, in a contract with the model `M`. */
 export interface Implementation<M, S> {
   readonly run: (
@@ -23,9 +30,12 @@ export interface Implementation<M, S> {
       readonly transient: { readonly [K in keyof Member<S, 'transient'>]: Output<Member<S, 'transient'>[K]> }
     },
     args: Output<Member<S, 'args'>>,
-  ) => Member<S, 'returns'> extends Schema
-    ? Input<Member<S, 'returns'>> | Promise<Input<Member<S, 'returns'>>>
-    : void | Promise<void>
+  ) =>
+    | (Member<S, 'returns'> extends Schema
+        ? Input<Member<S, 'returns'>> | Promise<Input<Member<S, 'returns'>>>
+        : void | Promise<void>)
+    | KeepLiterals
+    | Promise<KeepLiterals>
 }
 
 /** The parts of a definition that do not affect its types. */

@@ -1,9 +1,9 @@
 import { createContext } from './context.ts'
 import type { Definition } from './definition.ts'
-import { builtInError, ContractError, decodeReason, encodeReason, type Issue } from './errors.ts'
+import { builtInError, ContractError, encodeReason, type Issue } from './errors.ts'
 import { textOf } from './json.ts'
 import { GET_METADATA, metadataOf } from './metadata.ts'
-import { decode, encode } from './schema.ts'
+import { decodeInput, encode } from './schema.ts'
 import type { Stub } from './stub.ts'
 import { Transaction } from './transaction.ts'
 
@@ -18,9 +18,9 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<stri
       if (schema !== undefined) error.message = encodeReason(name, (await encode(schema, data, `error ${name}`)) || 'null')
       throw error
     }
-    // The text may come from a client or from another chaincode, and must not pass for a declared error.
+    // The text may come from a client or from another chaincode, and must not pass for a declared error, even if a gateway shortens it.
     const message = String((error as Error | undefined)?.message ?? error)
-    throw decodeReason(message) === undefined ? error : new Error(`Error: ${message}`, { cause: error })
+    throw message.startsWith('[') ? new Error(`Error: ${message}`, { cause: error }) : error
   }
 }
 
@@ -35,11 +35,11 @@ async function call(definition: Definition, stub: Stub): Promise<string> {
   const refuse = (issues: readonly Issue[]) => builtInError('InvalidArguments', { issues })
   if (texts.length > (called.args ? 1 : 0))
     throw refuse([{ path: [], message: `${name} takes ${called.args ? 'one argument, as JSON' : 'no arguments'}` }])
-  const args = called.args && (await decode(called.args, texts[0], false, refuse))
+  const args = called.args && (await decodeInput(called.args, texts[0], false, refuse))
   const transient: Record<string, unknown> = {}
   for (const [key, schema] of Object.entries(called.transient ?? {})) {
     const bytes = stub.getTransient().get(key)
-    transient[key] = await decode(schema, bytes && textOf(bytes), true, (issues) =>
+    transient[key] = await decodeInput(schema, bytes && textOf(bytes), true, (issues) =>
       builtInError('InvalidTransient', { issues: issues.map(({ path, message }) => ({ path: [key, ...path], message })) }),
     )
   }

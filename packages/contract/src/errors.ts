@@ -10,7 +10,7 @@ export interface Issue {
 /** The key of a record in an error. */
 export interface KeyDescription {
   readonly table: string
-  /** Its parts, as stored. In a private table, a part that is not among the arguments of the call is `*`. */
+  /** Its parts, as stored. Once a call has used transient data, a private table or the stub, a part that is not among its arguments is `*`. */
   readonly key: readonly string[]
   /** In a private table, the SHA-256 of the key in hex, by which the ledger knows it. */
   readonly keyHash?: string

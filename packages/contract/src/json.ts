@@ -58,3 +58,14 @@ export function parseJson(text: string): unknown {
     return undefined
   }
 }
+
+/** Counts the elements and fields in JSON text, at any depth, without parsing it. An empty array or object counts as having one. */
+export function countValues(text: string): number {
+  let [count, isInString] = [0, false]
+  for (let i = 0; i < text.length; i++) {
+    if (text[i] === '\\') i++
+    else if (text[i] === '"') isInString = !isInString
+    else if (!isInString && ',[{'.includes(text[i]!)) count++
+  }
+  return count
+}

@@ -222,8 +222,8 @@ export class LedgerTable {
 
   private describe(key: string): KeyDescription {
     const parts = key.split('\0').slice(2, -1)
-    const isPublic = (part: string) =>
-      this.collection === undefined || this.stub.getStringArgs()[1]?.includes(JSON.stringify(part))
+    const isSecret = this.collection !== undefined || this.transaction.hasSecrets
+    const isPublic = (part: string) => !isSecret || this.stub.getStringArgs()[1]?.includes(JSON.stringify(part))
     const shown = parts.map((part) => (isPublic(part) ? part.slice(0, MAX_NAME_CHARS) : '*'))
     return { table: this.name, key: shown, ...(this.collection !== undefined && { keyHash: sha256(key) }) }
   }

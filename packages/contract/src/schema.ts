@@ -1,6 +1,6 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import { builtInError, type Issue } from './errors.ts'
-import { canonicalJson, NotJsonError, type Path, parseJson } from './json.ts'
+import { canonicalJson, countValues, NotJsonError, type Path, parseJson } from './json.ts'
 
 /** Schemas by name. */
 export type Schemas = Readonly<Record<string, Schema>>
@@ -19,6 +19,8 @@ const MAX_ISSUES = 4
 const MAX_MESSAGE_CHARS = 120
 const MAX_PATH_SEGMENTS = 8
 export const MAX_NAME_CHARS = 64
+/** Libraries collect an issue for every value before they return, which takes a thousand times the memory of its text. */
+const MAX_INPUT_VALUES = 50_000
 /** A recursive schema may create new objects without end. */
 const MAX_SCHEMA_OBJECTS = 5_000
 
@@ -36,6 +38,13 @@ export function decode(schema: Schema, text: string | undefined, isSecret: boole
   const value = text === undefined ? undefined : parseJson(text)
   if (text !== undefined && value === undefined) throw refuse([{ path: [], message: 'is not JSON' }])
   return validate(schema, value, isSecret, text === undefined ? () => refuse([{ path: [], message: 'is missing' }]) : refuse)
+}
+
+/** Like `decode`, for text from a client. */
+export function decodeInput(...[schema, text, isSecret, refuse]: Parameters<typeof decode>): Awaitable<unknown> {
+  if (text !== undefined && text.length > MAX_INPUT_VALUES && countValues(text) > MAX_INPUT_VALUES)
+    throw refuse([{ path: [], message: `has more than ${MAX_INPUT_VALUES} values` }])
+  return decode(schema, text, isSecret, refuse)
 }
 
 /**

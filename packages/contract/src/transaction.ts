@@ -6,6 +6,8 @@ import type { Stub } from './stub.ts'
 export class Transaction {
   readonly stub: Stub
   readonly events: EncodedEvent[] = []
+  /** Whether the contract has taken the stub, through which it can read anything. */
+  isStubUsed = false
   private readonly isReadOnly: boolean
   private readonly writes = new Map<string | undefined, Map<string, string>>()
   /** Resolves when the operation that was called last has ended. Undefined if none is running. */
@@ -15,6 +17,11 @@ export class Transaction {
   constructor(stub: Stub, isReadOnly: boolean) {
     this.stub = stub
     this.isReadOnly = isReadOnly
+  }
+
+  /** Whether the contract may have seen private data, from which any key may then derive. */
+  get hasSecrets(): boolean {
+    return this.isStubUsed || this.stub.getTransient().size > 0 || [...this.writes.keys()].some(Boolean)
   }
 
   /** Returns the JSON of the records that were written to a collection or the public state, by key. It is empty for a deleted one. */

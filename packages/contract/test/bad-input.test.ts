@@ -121,10 +121,27 @@ it('does not take the text of another error for a declared one', async () => {
   expect(client.isError(await failure(run(() => Promise.reject(new Error('[Bad] {}')))))).toBe(false)
 })
 
+it('does not let a shortened message become a declared error', async () => {
+  expect((await failure(run(() => Promise.reject(new Error('[Bad] {} rest'))))).message).toContain('Error: [Bad]')
+})
+
+it('hides a public key that may derive from private data', async () => {
+  const keyAfter = async (first: typeof body) =>
+    (await failure(run(async (ctx) => [await first(ctx), await ctx.tables.rows.require({ id: 'x' })]))).reason.data.key
+  expect(await keyAfter(() => {})).toEqual(['x'])
+  expect(await keyAfter((ctx) => ctx.tables.secrets.get({ id: 'none' }))).toEqual(['*'])
+  expect(await keyAfter((ctx) => ctx.stub)).toEqual(['*'])
+})
+
+it('limits the number of values in an argument, but not the length of a text', async () => {
+  await expect(run(() => {}, Array(50_001).fill(0))).rejects.toThrow('more than 50000 values')
+  await run(() => {}, '",'.repeat(120_000))
+})
+
 it('refuses in the client what JSON would change, and a result that is not JSON', async () => {
   const refusal = { code: 'GATEWAY_BAD_ARGUMENT', message: expect.stringContaining('args.kilos.0') }
   await expect(client.submit.register({ farm: 'a', kilos: [Number.NaN] })).rejects.toMatchObject(refusal)
-  const other = gateway.contract(contractReference<typeof custody>('raw'))
+  const other = gateway.contract(contractReference<typeof custody, 'raw'>('raw'))
   await expect(other.evaluate.prices()).rejects.toMatchObject({ code: 'GATEWAY_BAD_RESULT' })
 })
 

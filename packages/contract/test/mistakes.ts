@@ -114,3 +114,13 @@ defineContract({
     },
   },
 })
+
+// @ts-expect-error a reference has the name of its contract
+contractReference<typeof custody>('custdy')
+defineContract({
+  name: 'literals',
+  functions: {
+    plain: { returns: z.enum(['a', 'b']), run: () => 'a' },
+    nested: { returns: z.object({ state: z.enum(['a', 'b']) }), run: async () => ({ state: 'a' }) },
+  },
+})
