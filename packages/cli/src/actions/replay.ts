@@ -1,7 +1,7 @@
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
 import inspector from 'node:inspector'
 import module from 'node:module'
-import { resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import solo from '@heddle/consensus-solo'
 import { createNetwork, formatTrace, type NetworkConfig, type ReplayOptions, type ReplayResult } from '@heddle/core'
 import { DataFolder } from '@heddle/core/host'
@@ -45,9 +45,9 @@ export async function replay(id: string, options: ReplayCommandOptions, output: 
   const defined = (await LedgerInspector.of(ledger).chaincodes()).map(({ name }) => name)
   const chaincodes: Record<string, Code> = {}
   // Configured code keeps its runtime, which may be a sandbox.
-  for (const { name, module, export: exported, project, runtime } of config?.chaincodes ?? [])
+  for (const { name, module, export: exported, project, runtime, version } of config?.chaincodes ?? [])
     if (defined.includes(name) && (module ?? project) !== undefined)
-      chaincodes[name] = { module, export: exported, project, runtime } as Code
+      chaincodes[name] = { module, export: exported, project, runtime, version } as Code
   for (const given of options.chaincode ?? []) {
     const [, name = called, place] = /^(?:([\w-]+)=)?(.*)$/s.exec(given)!
     chaincodes[name] = await codeAt(place!, options)
@@ -93,10 +93,28 @@ async function codeAt(place: string, { runtime }: ReplayCommandOptions): Promise
     if (/:\d+$/.test(place)) return { server: place, runtime: (await import('@heddle/fabric/chaincode')).default }
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--chaincode ${place}: expected a file, a project's folder, or host:port`)
   }
+  if (statSync(path).isDirectory()) requireCurrentBuild(path)
   const code = { module: path, ...(exported && { export: exported }) }
   if (runtime === 'sandbox') return { ...code, runtime: (await import('@heddle/chaincode-sandbox')).default }
   if (statSync(path).isFile() || (await typeOfProject(path)) === 'node') return { ...code, runtime: 'inline' }
   return { project: path, runtime: processes({ development: true }) }
+}
+
+/** An outdated build would make a change seem to have no effect. */
+function requireCurrentBuild(folder: string): void {
+  const manifest = join(folder, 'package.json')
+  const { main = 'index.js', scripts } = JSON.parse(existsSync(manifest) ? readFileSync(manifest, 'utf8') : '{}')
+  if (scripts?.build === undefined || /\.[cm]?ts$/.test(main)) return
+  const newest = (pattern: string) =>
+    globSync(pattern, { cwd: folder, exclude: ['**/node_modules', '**/*.d.*'] }).reduce(
+      (time, file) => Math.max(time, statSync(join(folder, file)).mtimeMs),
+      0,
+    )
+  if (newest('**/*.{ts,mts,cts}') > newest('**/*.{js,mjs,cjs}'))
+    throw new CommandError(
+      'COMMAND_BAD_ARGUMENT',
+      `the sources in ${folder} are newer than their build; run \`npm run build\` there, or name the built file`,
+    )
 }
 
 function linesOf({

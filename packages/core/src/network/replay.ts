@@ -20,7 +20,7 @@ import { unknownName } from './unknown-name.ts'
 export interface ReplayOptions {
   /** Other code to run, by chaincode name. It is not deployed. Default: the peer's code of the version that endorsed the transaction. */
   readonly chaincodes?: Readonly<
-    Record<string, Pick<ChaincodeDefinition, 'chaincode' | 'module' | 'export' | 'project' | 'server' | 'runtime'>>
+    Record<string, Pick<ChaincodeDefinition, 'chaincode' | 'module' | 'export' | 'project' | 'server' | 'runtime' | 'version'>>
   >
   /** The transient data of the call, which the ledger never has. A typed contract takes the JSON text of each value. */
   readonly transient?: Readonly<Record<string, string | Uint8Array>>
@@ -49,18 +49,22 @@ export async function replayOnPeer(
       options.peer,
       peers.map(({ node }) => node),
     )
-  // A peer that joined by a snapshot lacks the earlier blocks.
+  // A peer that has pruned, or joined by a snapshot, lacks the earlier blocks.
   const holders: PeerChannel[] = []
   for (const each of named ? [named] : peers) {
-    const at = await (given ?? each.ledger).transaction(transactionId)
-    if (at !== undefined && at.blockNumber < (given ?? each.ledger).height) holders.push(each)
+    const held: InspectedLedger = given ?? each.ledger
+    const at = await held.transaction(transactionId)
+    if (at !== undefined && at.blockNumber >= (held.first ?? 0) && at.blockNumber < held.height) holders.push(each)
   }
   const { creator } = await findCall(given ?? (holders[0] ?? named ?? first).ledger, transactionId)
   const peer = holders.find(({ mspId }) => mspId === creator.mspId) ?? holders[0] ?? first
   const ledger = given ?? peer.ledger
   const loaded = new Map<string, ChaincodeInstance>()
   const code: ReplaySetup['code'] = async (name, version) => {
-    const found = loaded.has(name) ? { instance: loaded.get(name)! } : await deployedCode(peer, name, version)
+    const otherVersion = chaincodes[name]?.version ?? version
+    const found = loaded.has(name)
+      ? { instance: loaded.get(name)!, ...(otherVersion !== version && { otherVersion }) }
+      : await deployedCode(peer, name, version)
     return found && { ...found, instance: withTimeLimit(found.instance, name, timeout, systemClock) }
   }
   try {

@@ -31,6 +31,11 @@ const careless = defineChaincode({
     stub.setEvent('a')
     stub.setEvent('b')
   },
+  async relay(stub) {
+    await stub.invokeChaincode('careless', ['optional', 'SECRET'], '')
+    throw new Error('no')
+  },
+  isDate: () => new Date(0).constructor === Date,
   optional: (_stub, needed, other = 'default') => `${needed} ${other}`,
 })
 const options = { organizations: ['Org1'], chaincodes: { careless: { chaincode: careless } } } satisfies NetworkOptions
@@ -69,6 +74,16 @@ describe('a test network with one endorser', () => {
     expect([...years]).toEqual([0])
     expect(log).toHaveBeenCalledOnce()
     expect([Date, Date.now, Math.random]).toEqual(globals)
+  })
+
+  it('keeps the constructor of dates', async () => {
+    expect(String(await contract.submit('isDate'))).toBe('true')
+  })
+
+  it('does not trace the values that pass between chaincodes', async () => {
+    const trace = JSON.stringify((await failure(contract.submit('relay'))).data.trace)
+    expect(trace).toContain('optional')
+    expect(trace).not.toContain('SECRET')
   })
 
   it('does not check queries', async () => {

@@ -21,6 +21,10 @@ const store = defineChaincode({
     stub.setEvent('appended', `${stub.getCreator().mspid} ${stub.getDateTimestamp().toJSON()} ${stub.getTxID()}`)
   },
   range: (stub, prefix) => values(stub.getStateByRange(prefix, `${prefix}~`)),
+  async first(stub, prefix) {
+    const { iterator } = await stub.getStateByRangeWithPagination(prefix, `${prefix}~`, 2)
+    return (await iterator.next()).value?.key
+  },
   query: (stub) => values(stub.getQueryResult('{"selector":{"color":"red"}}')),
   history: (stub, key) => values(stub.getHistoryForKey(key)),
   async swapPolicy(stub, key, mspId) {
@@ -91,6 +95,28 @@ it.each([3, 130])('restores a range of %i keys that has changed since', async (l
   expect(await channel.replay(id)).toMatchObject({ ...SAME, response: { payload: 'x'.repeat(length) } })
 })
 
+it('restores a page that lost a conflict', async () => {
+  await submit('put', 'x', 'p1', 'p2', 'p3')
+  const loser = await contract.newProposal('first', 'p').endorse()
+  await submit('put', 'x', 'p0')
+  await (await loser.submit()).getStatus()
+  expect(await channel.replay(loser.getTransactionId())).toMatchObject({ ...SAME, status: 'PHANTOM_READ_CONFLICT' })
+})
+
+it('ignores the policy of a key that had no value, as the commit did', async () => {
+  await submit('swapPolicy', 'ghost', 'Org1MSP')
+  await submit('put', 'x', 'ghost')
+  expect(await channel.replay(await submit('swapPolicy', 'ghost', 'Org2MSP'))).toMatchObject(SAME)
+})
+
+it('tells bytes from their hex, and names another version of the code', async () => {
+  const id = await submit('put', '0x01', 'hex')
+  const chaincode = (stub: ChaincodeStub) => stub.putState('hex', Uint8Array.of(1))
+  const { differences, gaps } = await channel.replay(id, { chaincodes: { store: { chaincode, version: '9' } } })
+  expect(differences).toMatchObject([{ key: 'hex' }])
+  expect(gaps[0]).toContain('version 9 ran instead')
+})
+
 it('restores histories, key policies and the results of rich queries', async () => {
   await submit('put', '{"color":"red"}', 'doc')
   await submit('swapPolicy', 'doc', 'Org2MSP')
@@ -125,7 +151,7 @@ it("gives the results of Fabric's peers for a recorded ledger, and typed errors 
     // The reconstructed chaincode lacks the functions whose values were transient.
     if (/^pvt(put|del)$/.test(name)) continue
     const outcome = await channel.replay(transactionId, { ledger, chaincodes }).then(
-      ({ differences, gaps }) => (differences.length === 0 ? 'same' : (gaps[0]?.slice(0, 12) ?? `${status} ${name}`)),
+      ({ differences, gaps }) => (differences.length === 0 ? 'same' : (gaps.at(-2)?.slice(0, 12) ?? `${status} ${name}`)),
       (error) => error.code,
     )
     outcomes[outcome] = (outcomes[outcome] ?? 0) + 1

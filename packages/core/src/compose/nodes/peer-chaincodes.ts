@@ -45,7 +45,7 @@ export class PeerChaincodes {
 
   /** See {@link ChaincodeLoader.instantiate}. The peer must be running. */
   instantiate(chaincode: ChaincodeConfig): Promise<ChaincodeInstance> {
-    return this.deps.loader()!.instantiate(chaincode)
+    return this.deps.loader()!.instantiate(chaincode, true)
   }
 
   /** See {@link ChaincodeLoader.retire}. */

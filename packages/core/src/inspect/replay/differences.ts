@@ -35,6 +35,12 @@ export function differencesOf(committed: Effects, replayed: Effects): ReplayDiff
     .filter((each) => each.committed !== each.replayed)
 }
 
+/** Unlike `textOf`, it tells bytes from text that spells their hex. */
+function exactText(bytes: Uint8Array): string {
+  const text = textOf(bytes)
+  return text.startsWith('0x') && Buffer.byteLength(text) === bytes.length ? `${text} (text)` : text
+}
+
 function flatten({ response, event, rwset }: Effects): Map<string, string> {
   const effects = new Map<string, string>()
   const add = (subject: Subject, text: string): void => {
@@ -42,13 +48,13 @@ function flatten({ response, event, rwset }: Effects): Map<string, string> {
     effects.set(id, effects.has(id) ? `${effects.get(id)}; ${text}` : text)
   }
   const policy = (entries: KVMetadataEntry[]) => textOf(KVMetadataWrite.encode({ entries }))
-  add({ kind: 'response' }, [response.status, response.message, textOf(response.payload)].filter(Boolean).join(' '))
-  if (event !== undefined) add({ kind: 'event' }, `${event.name} ${textOf(event.payload)}`)
+  add({ kind: 'response' }, [response.status, response.message, exactText(response.payload)].filter(Boolean).join(' '))
+  if (event !== undefined) add({ kind: 'event' }, `${event.name} ${exactText(event.payload)}`)
   for (const { namespace: chaincode, kv, collections } of rwset.namespaces) {
     // These reads are the peer's own.
     if (chaincode === LIFECYCLE_NAMESPACE || chaincode === LEGACY_LIFECYCLE_NAMESPACE) continue
     for (const { key, isDelete, value } of kv.writes)
-      add({ kind: 'write', chaincode, key }, isDelete || value.length === 0 ? '(deleted)' : textOf(value))
+      add({ kind: 'write', chaincode, key }, isDelete || value.length === 0 ? '(deleted)' : exactText(value))
     for (const { key, entries } of kv.metadataWrites) add({ kind: 'policy', chaincode, key }, policy(entries))
     for (const { key } of kv.reads) add({ kind: 'read', chaincode, key }, '(read)')
     for (const { startKey: key, rawReads, readsMerkleHashes } of kv.rangeQueriesInfo) {

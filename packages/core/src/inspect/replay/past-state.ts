@@ -32,7 +32,7 @@ export class PastState implements StateSnapshot {
   readonly height: Height
   /** What the ledger could not provide. */
   readonly gaps = new Set<string>()
-  /** Why ranges may be wrong. The hashes in the read set can still prove them right. */
+  /** Why some results may be wrong. A replay without differences proves them right. */
   readonly doubts = new Set<string>()
   private readonly ledger: InspectedLedger
   private readonly past: LedgerPast
@@ -67,7 +67,10 @@ export class PastState implements StateSnapshot {
     const owner = splitPrivateNamespace(namespace)
     if (owner !== undefined) return this.privateValue(namespace, owner, key)
     const before = this.positionOf(namespace, key)
-    if (before === null) return undefined
+    return before === null ? undefined : this.valueBefore(namespace, key, before)
+  }
+
+  private async valueBefore(namespace: string, key: string, before: Height): Promise<VersionedValue | undefined> {
     if (namespace.includes('\0')) return this.hash(namespace, key, before)
     const [found] = await this.past.valuesBefore(namespace, [key], before, new WorkBudget())
     if (found === undefined) throw this.lacks(`the earlier value of ${show(key)} in ${namespace}: its block is not stored`)
@@ -85,7 +88,12 @@ export class PastState implements StateSnapshot {
     const before = this.positionOf(namespace, key)
     if (before === null) return undefined
     const isMatch = ({ isDelete, metadata }: PastChange) => isDelete || metadata !== undefined
-    return ((await this.unchanged(namespace, key, before)) ?? (await this.lastChange(namespace, key, before, isMatch)))?.metadata
+    const current = await this.unchanged(namespace, key, before)
+    if (current !== undefined) return current.metadata
+    const change = await this.lastChange(namespace, key, before, isMatch)
+    // A commit ignores the metadata of a key that has no value.
+    const value = change?.metadata && (await this.valueBefore(namespace, key, { ...change.at, txNumber: change.at.txNumber + 1 }))
+    return value && change?.metadata
   }
 
   range(namespace: string, start: string, end: string): StateIterator {
@@ -116,6 +124,7 @@ export class PastState implements StateSnapshot {
 
   history(namespace: string, key: string): AsyncIterable<KeyModification> {
     const { ledger } = this
+    this.doubts.add(`the history of a key in ${namespace} as the endorser saw it: it may have grown before the commit`)
     if (ledger.first) this.lacks(`the history of ${show(key)} before block ${ledger.first}`)
     const writes = async (_namespace: string, _key: string, count: number, before = this.height) => {
       const found: Height[] = []
@@ -194,14 +203,22 @@ export class PastState implements StateSnapshot {
     }
   }
 
-  /** Yields the keys that may have been in a range: those in the read set if it lists them, or else today's and those deleted since. */
+  /** Yields the keys that may have been in a range: those that the read set lists, and beyond them today's and those deleted since. */
   private async *keysIn(namespace: string, start: string, end: string): AsyncGenerator<string> {
     const ranges = this.rwset.namespaces.find((each) => each.namespace === namespace)?.kv.rangeQueriesInfo
     const recorded = ranges?.find(({ startKey, endKey, itrExhausted }) => itrExhausted && startKey === start && endKey === end)
     if (recorded !== undefined && recorded.readsMerkleHashes === undefined)
       return yield* recorded.rawReads?.kvReads.map(({ key }) => key) ?? []
-    const deleted = await this.deletedSince(namespace, start, end)
-    const current = this.ledger.state.range(namespace, start, end)
+    if (ranges?.some(({ startKey, readsMerkleHashes }) => startKey === start && readsMerkleHashes !== undefined))
+      this.doubts.add('a long range as it was before a conflict or a change of a policy: the transaction has only its hashes')
+    const firstKeys = (ranges ?? [])
+      .flatMap(({ startKey, rawReads }) => (startKey === start && rawReads ? [rawReads.kvReads.map(({ key }) => key)] : []))
+      .reduce((a, b) => (a.length > b.length ? a : b), [])
+      .filter((key) => end === '' || compareUtf8(key, end) < 0)
+    yield* firstKeys
+    const rest = firstKeys.length === 0 ? start : `${firstKeys.at(-1)}\0`
+    const deleted = await this.deletedSince(namespace, rest, end)
+    const current = this.ledger.state.range(namespace, rest, end)
     try {
       for (let page = await current.next(MAX_LIST_ITEMS); page.length > 0; page = await current.next(MAX_LIST_ITEMS))
         for (const { key } of page) {

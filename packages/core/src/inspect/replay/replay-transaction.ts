@@ -18,7 +18,7 @@ import { textOf } from '../../shim/debug/ledger-call.ts'
 import { Recorder } from '../../shim/debug/recorder.ts'
 import { unpackTrace } from '../../shim/debug/remote-trace.ts'
 import { RESPONSE_CODE, thrownResponse } from '../../shim/response.ts'
-import { actionOf, isConflict } from '../block-view.ts'
+import { actionOf } from '../block-view.ts'
 import type { InspectedLedger } from '../inspected-ledger.ts'
 import { LedgerPast } from '../ledger-past.ts'
 import { differencesOf, type Effects, type ReplayDifference } from './differences.ts'
@@ -64,11 +64,6 @@ const NO_SIGNATURE = new Uint8Array(1)
 export async function replayTransaction(transactionId: string, { ledger, transient, code }: ReplaySetup): Promise<ReplayResult> {
   const { at, proposal, committed, config, creator } = await findCall(ledger, transactionId, transient)
   const state = new PastState(ledger, at, committed.rwset)
-  if (
-    isConflict(at.code) &&
-    committed.rwset.namespaces.some(({ kv }) => kv.rangeQueriesInfo.some((range) => range.readsMerkleHashes))
-  )
-    state.doubts.add('a long range as it was before the conflict: the transaction has only its hashes')
   const instances = new Map<string, ChaincodeInstance>()
   let trace: Trace = { stack: [], calls: [], omitted: 0 }
   const find = async (_: unknown, name: string) => {
@@ -122,8 +117,8 @@ export async function replayTransaction(transactionId: string, { ledger, transie
     const hasFailed = response.status >= RESPONSE_CODE.ERRORTHRESHOLD
     const rwset = decodeTxRwSet(simulator.results().bytes)
     const differences = differencesOf(committed, hasFailed ? { ...committed, response } : { response, event, rwset })
-    const gaps = [...state.gaps, ...(hasFailed || differences.some(({ kind }) => kind === 'range') ? state.doubts : [])]
-    if (transient.size === 0 && (hasFailed || differences.some(({ collection }) => collection !== undefined)))
+    const gaps = [...state.gaps, ...(differences.length > 0 ? state.doubts : [])]
+    if (transient.size === 0 && differences.length > 0)
       gaps.push('the transient data, if the call had any: the ledger never has it')
     return {
       transactionId,

@@ -4,6 +4,7 @@ import type { ChaincodeInstance, ChaincodeResponse, ChaincodeSource, Invocation,
 import { RESPONSE_CODE } from '../response.ts'
 import { checkDeterminism } from './determinism.ts'
 import { loadCopy } from './module-copy.ts'
+import { Perturbation } from './perturbation.ts'
 import { Recorder } from './recorder.ts'
 import { unpackTrace } from './remote-trace.ts'
 
@@ -55,7 +56,10 @@ export class DebuggedChaincode implements ChaincodeInstance {
     const own = sha256Hex(...args.slice(0, 1)).slice(0, 8)
     const id = this.copies.has(own) || this.copies.size < MAX_COPIES ? own : 'shared'
     if (!this.copies.has(id)) {
-      const loading = source.kind === 'module' ? loadCopy(source.url, id, (url) => load({ ...source, url })) : load(source)
+      // A peer may load the code on another day. The copy outlives this invocation, and so ignores its signal.
+      const loadLater = (copy: ChaincodeSource) => new Perturbation(1).run(() => load(copy), new AbortController().signal)
+      const loading =
+        source.kind === 'module' ? loadCopy(source.url, id, (url) => loadLater({ ...source, url })) : loadLater(source)
       const fallBack = (error: unknown): ChaincodeInstance => {
         const message = `chaincode ${chaincode} cannot be loaded twice, so its state is checked only in part: ${messageOf(error)}`
         process.emitWarning(message, { type: 'ChaincodeWarning', code: 'HEDDLE_NO_MODULE_COPY' })

@@ -51,8 +51,18 @@ export function writtenKey({ method, args }: Pick<LedgerCall, 'method' | 'args'>
 }
 
 export function describeCall({ method, args, site, collection, outcome }: LedgerCall): TracedCall {
-  const isPrivate = collection !== undefined && method !== 'getPrivateDataHash'
-  const shown = args.filter((arg, i) => arg !== undefined && i !== COLLECTION_ARGUMENT[method]).map((arg) => show(arg, isPrivate))
+  // Private values can pass between chaincodes, so only the name of the function is shown.
+  const isInvoke = method === 'invokeChaincode'
+  const isPrivate = isInvoke || (collection !== undefined && method !== 'getPrivateDataHash')
+  const named = isInvoke
+    ? args.with(
+        1,
+        (args[1] as Uint8Array[]).map((arg, i) => (i === 0 ? textOf(arg) : arg)),
+      )
+    : args
+  const shown = named
+    .filter((arg, i) => arg !== undefined && i !== COLLECTION_ARGUMENT[method])
+    .map((arg) => show(arg, isPrivate))
   let result: string | undefined
   if (outcome?.status === 'rejected') result = `failed: ${show(messageOf(outcome.reason))}`
   else if (outcome !== undefined && (outcome.value !== undefined || method.startsWith('get')))

@@ -19,7 +19,7 @@ export function loadCopy<T>(url: string, id: string, load: (url: string) => Prom
     const hooks = module.registerHooks({
       resolve(specifier, context, next) {
         const resolved = next(specifier, context)
-        const isCopied = context.parentURL?.endsWith(mark) && specifier.startsWith('.') && isUserFile(resolved.url)
+        const isCopied = context.parentURL?.endsWith(mark) && /^([.#/]|file:)/.test(specifier) && isUserFile(resolved.url)
         return isCopied ? { ...resolved, url: marked(resolved.url) } : resolved
       },
     })

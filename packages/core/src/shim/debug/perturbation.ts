@@ -72,6 +72,7 @@ function install(): (() => void)[] {
         return Reflect.construct(Real, time === undefined ? args : [time], newTarget)
       },
     }),
+    replace(Date.prototype, 'constructor', Date),
     intercept(Math, 'random', { apply: (real) => current.getStore()?.random(real()) ?? real() }),
     ...CONSOLE_METHODS.map((name) =>
       intercept(console, name, { apply: (real, self, args) => (current.getStore() ? undefined : real.apply(self, args)) }),
@@ -79,10 +80,13 @@ function install(): (() => void)[] {
   ]
 }
 
-/** Returns the function that restores the member, unless a test has replaced it meanwhile, as with fake timers. */
 function intercept<T extends object, K extends keyof T>(owner: T, name: K, traps: ProxyHandler<T[K] & object>): () => void {
-  const real = owner[name] as T[K] & object
-  const proxy = new Proxy(real, traps)
-  Reflect.set(owner, name, proxy)
-  return () => void (owner[name] === proxy && Reflect.set(owner, name, real))
+  return replace(owner, name, new Proxy(owner[name] as T[K] & object, traps))
+}
+
+/** Returns the function that restores the member, unless a test has replaced it meanwhile, as with fake timers. */
+function replace(owner: object, name: PropertyKey, value: unknown): () => void {
+  const real: unknown = Reflect.get(owner, name)
+  Reflect.set(owner, name, value)
+  return () => void (Reflect.get(owner, name) === value && Reflect.set(owner, name, real))
 }

@@ -75,11 +75,19 @@ export class ChaincodeLoader {
     this.retiring.add(timer)
   }
 
-  /** Loads a chaincode without registering it. The caller closes it. */
-  async instantiate(chaincode: ChaincodeConfig): Promise<ChaincodeInstance> {
+  /**
+   * Loads a chaincode without registering it. The caller closes it.
+   *
+   * @param isFresh whether to read a module's files again, although this process has loaded them
+   */
+  async instantiate(chaincode: ChaincodeConfig, isFresh = false): Promise<ChaincodeInstance> {
     const { name, timeout } = chaincode
-    const instance = await this.runtimes.load(name, await this.deps.plugins.sourceOf(chaincode), chaincode.runtime)
-    return this.limited(instance, name, timeout)
+    const source = await this.deps.plugins.sourceOf(chaincode)
+    const load = async (code: typeof source) =>
+      this.limited(await this.runtimes.load(name, code, chaincode.runtime), name, timeout)
+    if (!isFresh || source.kind !== 'module') return load(source)
+    const { loadCopy } = await import('../../../shim/debug/module-copy.ts')
+    return loadCopy(source.url, chaincode.version, (url) => load({ ...source, url }))
   }
 
   private limited(instance: ChaincodeInstance, name: string, timeout: number): ChaincodeInstance {
