@@ -64,6 +64,7 @@ beforeEach(async () => {
     organizations: ['Org1', 'Org2'],
     stateDb,
     clock,
+    debug: { determinism: false },
     base: import.meta.url,
     chaincodes: { asset: { chaincode: asset, endorsement: "OR('Org1MSP.peer','Org2MSP.peer')" } },
   })
