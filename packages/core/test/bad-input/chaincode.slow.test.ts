@@ -8,6 +8,7 @@ let network: Network
 beforeAll(async () => {
   const endorsement = BOTH
   network = await startNetwork({
+    debug: { determinism: false },
     chaincodes: {
       // The timeout for calls that hang. It includes the startup of a worker thread, which can take longer on a busy
       // machine: see `served`.
