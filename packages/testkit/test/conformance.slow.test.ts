@@ -105,7 +105,7 @@ const recordedPaxos = () =>
 test({ ...fileLog, name: 'file-log', create: recordedLog }, { describe: withoutNetwork })
 test(
   { ...paxos, name: 'paxos', create: recordedPaxos },
-  { ...only(/catches up|status|stranger|idempotent/), describe: withoutNetwork, without: ['log'] },
+  { ...only(/catches up|restored|status|stranger|idempotent/), describe: withoutNetwork, without: ['log'] },
 )
 
 environmentConformance(api, {

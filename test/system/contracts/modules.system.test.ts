@@ -54,17 +54,17 @@ it.each([
 
 it('finds a date that a module computes when it loads', async () => {
   const module = join(folder, 'year.mjs')
-  writeFileSync(module, 'const year = new Date().getFullYear(); export default () => year')
+  writeFileSync(module, 'const year = new Date().getFullYear(); export default () => String(year)')
   await using network = await createNetwork({ organizations: ['Org1'], chaincodes: { c: { module } } })
   await expect(network.gateway('Org1').contract('c').submit('get')).rejects.toThrow('is not deterministic')
 })
 
 it.each(['inline', 'worker', 'sandbox'])('replays a module as it is after an edit: %s', async (runtime) => {
   const module = join(folder, `fee-${runtime}.mjs`)
-  writeFileSync(module, 'export default () => 1')
+  writeFileSync(module, 'export default () => "1"')
   const chaincodes = { c: { module, runtime } }
   await using network = await createNetwork({ organizations: ['Org1'], chaincodes })
   const { transactionId } = await (await network.gateway('Org1').contract('c').submitAsync('get')).getStatus()
-  writeFileSync(module, 'export default () => 2')
+  writeFileSync(module, 'export default () => "2"')
   expect((await network.channel('main').replay(transactionId, { chaincodes })).response.payload).toBe('2')
 })
