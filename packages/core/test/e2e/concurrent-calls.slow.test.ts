@@ -28,7 +28,13 @@ const chaincode = defineChaincode({
 async function start(options: Partial<Parameters<typeof createNetwork>[0]> = {}) {
   started = []
   onBegun = () => {}
-  network = await createNetwork({ organizations: ['Org1'], chaincodes: { many: { chaincode } }, limits, ...options })
+  network = await createNetwork({
+    organizations: ['Org1'],
+    chaincodes: { many: { chaincode } },
+    limits,
+    debug: false,
+    ...options,
+  })
   return network.gateway('Org1').contract('many')
 }
 
