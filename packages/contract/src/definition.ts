@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Context, Model, ReadContext } from './context.ts'
 import { BUILT_IN_ERRORS } from './errors.ts'
-import type { Input, Member, Output, Schemas } from './schema.ts'
+import type { Awaitable, Input, Member, Output, Schemas } from './schema.ts'
 
 /** What a client needs to know of a function. */
 export interface Signature {
@@ -15,6 +15,9 @@ export interface Signature {
   /** Marks a query: it cannot write or emit events, and clients evaluate it. */
   readonly readOnly?: boolean
 }
+
+// biome-ignore lint/suspicious/noConfusingVoidType: a function without `returns` may return the result of a write.
+type Result<Returns> = Returns extends Schema ? Input<Returns> : void
 
 declare const unattainable: unique symbol
 /**
@@ -30,12 +33,7 @@ export interface Implementation<M, S> {
       readonly transient: { readonly [K in keyof Member<S, 'transient'>]: Output<Member<S, 'transient'>[K]> }
     },
     args: Output<Member<S, 'args'>>,
-  ) =>
-    | (Member<S, 'returns'> extends Schema
-        ? Input<Member<S, 'returns'>> | Promise<Input<Member<S, 'returns'>>>
-        : void | Promise<void>)
-    | KeepLiterals
-    | Promise<KeepLiterals>
+  ) => Awaitable<Result<Member<S, 'returns'>> | KeepLiterals>
 }
 
 /** The parts of a definition that do not affect its types. */

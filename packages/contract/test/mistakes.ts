@@ -120,6 +120,7 @@ contractReference<typeof custody>('custdy')
 defineContract({
   name: 'literals',
   functions: {
+    chained: { returns: z.string(), run: (ctx) => ctx.stub.getState('k').then(() => 'a') },
     plain: { returns: z.enum(['a', 'b']), run: () => 'a' },
     nested: { returns: z.object({ state: z.enum(['a', 'b']) }), run: async () => ({ state: 'a' }) },
   },

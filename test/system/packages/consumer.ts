@@ -25,7 +25,7 @@ export function consumerTests(workspace: Workspace, installed: Installed): void 
     const cwd = await installed()
     // Other tests are using the project's node_modules, so the tools get their own.
     const tools = workspace.project('typescript', { 'package.json': '{}' })
-    await shell(tools, 'npm install typescript@5 @types/node@24')
+    await shell(tools, 'npm install typescript@5 @types/node@24 zod@4')
     const examples = PACKAGES.flatMap(({ folder }) => Object.entries(firstExample(folder).files))
     const sources = [
       entries.map((entry, i) => `export * as entry${i} from '${entry}'\n`).join(''),
@@ -35,9 +35,10 @@ export function consumerTests(workspace: Workspace, installed: Installed): void 
       writeFileSync(join(cwd, `source-${i}.mts`), code)
       return `source-${i}.mts`
     })
+    const paths = { zod: [join(tools, 'node_modules/zod/index.d.ts')] }
     writeFileSync(
       join(cwd, 'tsconfig.json'),
-      JSON.stringify({ compilerOptions: { ...STRICT, typeRoots: [join(tools, 'node_modules/@types')] }, files }),
+      JSON.stringify({ compilerOptions: { ...STRICT, paths, typeRoots: [join(tools, 'node_modules/@types')] }, files }),
     )
     assert.match(await shell(tools, `npx tsc --version; npx tsc -p '${cwd}'`), /^Version 5\./)
   })
