@@ -2,9 +2,10 @@
 // the content hash of the example's own network.
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '@heddle/testkit'
+import { build } from 'esbuild'
 import { afterAll, beforeAll, it } from 'vitest'
 import { parse } from 'yaml'
 import { Child } from '../../../packages/testkit/src/child.ts'
@@ -108,7 +109,8 @@ async function startChaincodeServer(): Promise<object> {
 async function writeProject(parent: string): Promise<object> {
   const project = join(parent, 'project')
   await mkdir(project)
-  for (const file of ['chaincode.js', 'letter.js']) await cp(join(EXAMPLE, 'dist', file), join(project, file))
+  // The contract library is not in a registry, so the project contains its dependencies.
+  await build({ entryPoints: [MODULE], outdir: project, bundle: true, platform: 'node', format: 'esm' })
   await writeFile(join(project, 'package.json'), JSON.stringify({ name: 'letters', type: 'module', main: 'chaincode.js' }))
   return { project }
 }
