@@ -74,7 +74,7 @@ export class BootstrapProbe {
     // No member remembers a vote, so each must have every block that one of them has.
     const block = pipeline.host.tip.number
     if (block >= this.lastBlock) this.decide({ ids: Object.fromEntries(this.ids), isLost: false, excluded: own.excluded, block })
-    else if (!pipeline.follower.isPulling) pipeline.follower.pull(this.lastBlock).catch(() => {})
+    else void pipeline.follower.tryPull(this.lastBlock)
   }
 
   private decide(admitted: BootstrapResult): void {

@@ -162,14 +162,8 @@ export class ProtocolDriver implements LeaderDriver {
       this.call('start', () => this.startProtocol(this.store.stored.admitted))
       return
     }
-    if (!pipeline.follower.isPulling) void this.fetch(lostBlock)
+    void pipeline.follower.tryPull(lostBlock)
     pipeline.timers.set('lost blocks', host.environment.clock.monotonic() + this.timing.heartbeat, () => this.fetchLostBlocks())
-  }
-
-  private fetch(block: number): Promise<void> {
-    return this.pipeline.follower
-      .pull(block)
-      .catch((err: unknown) => this.logger.debug({ err, block }, 'failed to fetch missing blocks'))
   }
 
   /** With other excluded members this node could form a second majority. */
@@ -284,9 +278,8 @@ export class ProtocolDriver implements LeaderDriver {
 
   private async advanceTo(position: Position): Promise<void> {
     const { host, sequence } = this
-    const { follower } = this.pipeline
     if (position.index <= sequence.position.index) return
-    if (!follower.isPulling) await this.fetch(position.block)
+    await this.pipeline.follower.tryPull(position.block)
     if (this.isStopped || host.tip.number !== position.block || position.index <= sequence.position.index) return
     this.skipTo(position)
     this.savePosition()

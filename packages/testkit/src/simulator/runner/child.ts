@@ -22,7 +22,7 @@ async function run({ seed, twice, hunt }: SeedRequest): Promise<SeedReport> {
     }
   }
   const { counts, digest, events, time } = outcome
-  return { seed, violations, counts, digest, events, time }
+  return { seed, violations, counts, digest, events, time, residentBytes: process.memoryUsage.rss() }
 }
 
 // A rejection ends the process, which the parent reports for the seed.

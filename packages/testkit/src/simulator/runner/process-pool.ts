@@ -14,6 +14,12 @@ const SEED_TIMEOUT_MS = 600_000
  */
 const V8_OPTIONS = ['--max-semi-space-size=64', '--always-sparkplug', '--no-flush-bytecode', '--single-threaded-gc']
 
+/**
+ * The memory use at which a process is replaced. A seed abandons its nodes as a crash does, so any global reference retains its whole world.
+ * Node.js holds one to each signal from `AbortSignal.any` that has a listener.
+ */
+const MAX_RESIDENT_BYTES = 1024 ** 3
+
 /** The processes on which `runSeeds` runs. */
 export interface PoolOptions {
   readonly target: SimulationTarget
@@ -41,7 +47,7 @@ export async function runSeeds(
         const request = next.value
         const result = await child.request<SeedReport>(request, undefined, SEED_TIMEOUT_MS).catch((error: Error) => error.message)
         if (!report(typeof result === 'string' ? hangReport(request.seed, result) : result, request)) stopped = true
-        if (typeof result === 'string') {
+        if (typeof result === 'string' || result.residentBytes > MAX_RESIDENT_BYTES) {
           await child.kill()
           if (!stopped) child = await startChild(target, execArgv, env)
         }
@@ -65,5 +71,5 @@ async function startChild(target: SimulationTarget, execArgv: readonly string[],
 }
 
 function hangReport(seed: number, message: string): SeedReport {
-  return { seed, violations: [{ checker: 'hang', message, time: 0 }], counts: {}, digest: '', events: 0, time: 0 }
+  return { seed, violations: [{ checker: 'hang', message, time: 0 }], counts: {}, digest: '', events: 0, time: 0, residentBytes: 0 }
 }

@@ -19,4 +19,6 @@ export interface SeedReport {
   readonly events: number
   /** Virtual milliseconds. */
   readonly time: number
+  /** The memory use of the process after the seed. */
+  readonly residentBytes: number
 }

@@ -27,10 +27,6 @@ export class BlockFollower {
     this.deps = deps
   }
 
-  get isPulling(): boolean {
-    return this.pulling !== undefined
-  }
-
   /** Starts polling. */
   follow(): void {
     if (this.isFollowing) return
@@ -53,14 +49,20 @@ export class BlockFollower {
     requestHeight(member)
   }
 
-  /** Handles another orderer's reported height. Reports during a pull are dropped, because any orderer can send any number of them. */
+  /** Handles another orderer's reported height. */
   handleHeight(height: number): void {
     const { host, interval } = this.deps
     const isExpected = this.isFollowing || host.environment.clock.monotonic() - this.hintedAt < interval()
-    if (!isExpected || this.isPulling || height <= host.tip.number + 1) return
-    void this.pull(height - 1).catch((err: unknown) => {
-      host.environment.logger.debug({ err, height }, 'failed to fetch missing blocks')
-    })
+    if (isExpected) void this.tryPull(height - 1)
+  }
+
+  /**
+   * Like {@link pull}, for a caller that will try again: it never rejects, and does nothing during another pull. Messages can
+   * therefore trigger it without building a queue.
+   */
+  async tryPull(to: number): Promise<void> {
+    if (this.pulling !== undefined) return
+    await this.pull(to).catch((err: unknown) => this.deps.host.environment.logger.debug({ err, to }, 'failed to fetch missing blocks'))
   }
 
   /** Pulls blocks up to number `to`, one pull at a time. Rejects if they cannot be fetched. */
