@@ -47,8 +47,11 @@ export type CallParameters<S, Options> =
       ]
     : [args: Input<Member<S, 'args'>>, options: Options & { readonly transient: TransientValues<Member<S, 'transient'>> }]
 
+/** The data of an event or error with the schema `S`. JSON has no `undefined`, so that arrives as `null`. */
+export type Received<S> = undefined extends Output<S> ? Exclude<Output<S>, void> | null : Output<S>
+
 /** An event with one of the schemas `E`. Its `name` narrows its `payload`. */
-export type ContractEvent<E> = { [N in keyof E]: { readonly name: N; readonly payload: Output<E[N]> } }[keyof E] & {
+export type ContractEvent<E> = { [N in keyof E]: { readonly name: N; readonly payload: Received<E[N]> } }[keyof E] & {
   readonly blockNumber: number
   readonly transactionId: string
   /** Whether more events of the same transaction follow. A checkpoint does not move past a transaction before its last event. */
@@ -61,7 +64,7 @@ export interface ContractClient<
   H extends Host,
   F = Member<Types, 'functions'>,
   Options = Omit<NonNullable<H['callOptions']>, 'arguments' | 'transient'>,
-  Errors = BuiltInErrors & { [N in keyof Member<Types, 'errors'>]: Output<Member<Types, 'errors'>[N]> },
+  Errors = BuiltInErrors & { [N in keyof Member<Types, 'errors'>]: Received<Member<Types, 'errors'>[N]> },
 > {
   /** Runs a read-only function on one peer. */
   readonly evaluate: {

@@ -1,4 +1,4 @@
-import { type Caller, callerOf } from './caller.ts'
+import type { Caller } from './caller.ts'
 import { ContractError } from './errors.ts'
 import { LedgerTable } from './ledger-table.ts'
 import { encode, type Input, type Member, type Schemas } from './schema.ts'
@@ -33,16 +33,27 @@ export interface Context<M> extends Omit<ReadContext<M>, 'tables'> {
   readonly emit: { readonly [N in keyof Member<M, 'events'>]: (payload: Input<Member<M, 'events'>[N]>) => void }
 }
 
+const TRANSACTION = Symbol('transaction')
+
+const getter = (read: (transaction: Transaction) => unknown): PropertyDescriptor => ({
+  enumerable: true,
+  get(this: { [TRANSACTION]: Transaction }) {
+    return read(this[TRANSACTION])
+  },
+})
+
+/** All contexts share these. V8 allocates the getters of a literal in the old generation, where they would keep each call's objects alive. */
+const GETTERS = {
+  stub: getter((transaction) => transaction.takeStub()),
+  caller: getter((transaction) => transaction.caller),
+  time: getter(({ stub }) => dateOf(stub.getTxTimestamp())),
+}
+
 export function createContext({ tables, events, errors }: Model, transaction: Transaction, transient: object): object {
-  const { stub } = transaction
-  let caller: Caller | undefined
-  return {
-    get stub() {
-      transaction.isStubUsed = true
-      return stub
-    },
+  const context = {
+    [TRANSACTION]: transaction,
     transient,
-    transactionId: stub.getTxID(),
+    transactionId: transaction.stub.getTxID(),
     tables: mapValues(tables, (table, name) => new LedgerTable(transaction, name, table)),
     errors: mapValues(errors, (_, name) => (data: unknown) => new ContractError(name, data)),
     emit: mapValues(events, (schema, name) => (payload: unknown) => {
@@ -51,14 +62,8 @@ export function createContext({ tables, events, errors }: Model, transaction: Tr
         (json) => transaction.events.push({ name, json: json || 'null' }),
       )
     }),
-    get caller() {
-      caller ??= callerOf(stub.getCreator())
-      return caller
-    },
-    get time() {
-      return dateOf(stub.getTxTimestamp())
-    },
   }
+  return Object.defineProperties(context, GETTERS)
 }
 
 function mapValues<T>(members: Readonly<Record<string, T>> | undefined, map: (member: T, name: string) => unknown): object {

@@ -7,6 +7,9 @@ import { decodeInput, encode } from './schema.ts'
 import type { Stub } from './stub.ts'
 import { Transaction } from './transaction.ts'
 
+/** An error travels in gRPC trailers, where a longer one would be cut. It should fail in a test, too. */
+const MAX_ERROR_BYTES = 8 * 1024
+
 /** Runs the function that an invocation names, and returns the JSON of its result. The message of what it throws is for the client. */
 export async function dispatch(definition: Definition, stub: Stub): Promise<string> {
   try {
@@ -16,7 +19,9 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<stri
       const { name, data } = error.reason
       const schema = definition.errors?.[name]
       if (schema !== undefined) error.message = encodeReason(name, (await encode(schema, data, `error ${name}`)) || 'null')
-      throw error
+      if (schema === undefined || Buffer.byteLength(error.message) <= MAX_ERROR_BYTES) throw error
+      const issues = [{ path: [], message: `has more than ${MAX_ERROR_BYTES} bytes` }]
+      throw builtInError('InvalidOutput', { of: `error ${name}`, issues })
     }
     // The text may come from a client or from another chaincode, and must not pass for a declared error, even if a gateway shortens it.
     const message = String((error as Error | undefined)?.message ?? error)

@@ -6,6 +6,7 @@ export {
   type ContractReference,
   contractReference,
   type Host,
+  type Received,
   type TransientValues,
 } from './client.ts'
 export type { Context, Model, ReadContext } from './context.ts'

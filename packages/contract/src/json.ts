@@ -41,8 +41,10 @@ function encode(value: unknown, path: (string | number)[]): string {
   const prototype: object | null = Object.getPrototypeOf(value)
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
     throw new NotJsonError(`an instance of ${prototype.constructor?.name}`, path)
-  const keys = Object.keys(value).filter((key) => Reflect.get(value, key) !== undefined)
-  return `{${keys.sort().map((key) => `${JSON.stringify(key)}:${member(key)}`)}}`
+  let fields = ''
+  for (const key of Object.keys(value).sort())
+    if (Reflect.get(value, key) !== undefined) fields += `${fields && ','}${JSON.stringify(key)}:${member(key)}`
+  return `{${fields}}`
 }
 
 /** Decodes UTF-8. */

@@ -1,3 +1,4 @@
+import { type Caller, callerOf } from './caller.ts'
 import { type EncodedEvent, packEvents } from './events.ts'
 import { type Awaitable, andThen } from './schema.ts'
 import type { Stub } from './stub.ts'
@@ -6,8 +7,8 @@ import type { Stub } from './stub.ts'
 export class Transaction {
   readonly stub: Stub
   readonly events: EncodedEvent[] = []
-  /** Whether the contract has taken the stub, through which it can read anything. */
-  isStubUsed = false
+  private isStubUsed = false
+  private parsedCaller: Caller | undefined
   private readonly isReadOnly: boolean
   private readonly writes = new Map<string | undefined, Map<string, string>>()
   /** Resolves when the operation that was called last has ended. Undefined if none is running. */
@@ -17,6 +18,17 @@ export class Transaction {
   constructor(stub: Stub, isReadOnly: boolean) {
     this.stub = stub
     this.isReadOnly = isReadOnly
+  }
+
+  get caller(): Caller {
+    this.parsedCaller ??= callerOf(this.stub.getCreator())
+    return this.parsedCaller
+  }
+
+  /** Returns the stub for the contract, which can read anything through it. */
+  takeStub(): Stub {
+    this.isStubUsed = true
+    return this.stub
   }
 
   /** Whether the contract may have seen private data, from which any key may then derive. */

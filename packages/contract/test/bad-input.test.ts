@@ -167,3 +167,8 @@ it.each([1, 2, 200])('encodes a policy of %i organizations as the stub does', (c
   expected.addOrgs('PEER', ...mspIds)
   expect(endorsementPolicy(mspIds)).toEqual(Buffer.from(expected.getPolicy()))
 })
+
+it('refuses a declared error that gRPC would cut', async () => {
+  const error = await failure(run((ctx) => Promise.reject(ctx.errors.Bad({ id: 'é'.repeat(4200), n: 1 }))))
+  expect(error.reason).toMatchObject({ name: 'InvalidOutput', data: { of: 'error Bad' } })
+})
