@@ -12,7 +12,9 @@ export interface ContractFunction {
   /** Present if each argument is JSON text, even a string, as the contract says with `x-encoding`. */
   readonly isJson?: true
   /** `schema` is a JSON Schema, which may refer to `#/components/schemas/NAME`. */
-  readonly parameters: readonly { readonly name: string; readonly schema: unknown }[]
+  readonly parameters: readonly { readonly name: string; readonly schema: unknown; readonly isOptional?: true }[]
+  /** The JSON Schema of its result, if the contract has one and encodes results as JSON. */
+  readonly returns?: unknown
   /** The transient keys that it declares in the extension `x-transient`. Each value is JSON text that matches `schema`. */
   readonly transient: readonly { readonly name: string; readonly required: boolean; readonly schema: unknown }[]
 }
@@ -43,7 +45,8 @@ interface Transaction {
   readonly description?: unknown
   readonly tag?: readonly string[]
   readonly tags?: readonly string[]
-  readonly parameters?: readonly { readonly name: string; readonly schema?: unknown }[]
+  readonly parameters?: readonly { readonly name: string; readonly required?: unknown; readonly schema?: unknown }[]
+  readonly returns?: unknown
   readonly 'x-transient'?: readonly { readonly name: string; readonly required?: unknown; readonly schema?: unknown }[]
 }
 
@@ -74,18 +77,27 @@ function parseMetadata({ contracts, components }: Document): ContractMetadata {
   const own = Object.entries(contracts).filter(([name]) => name !== SYSTEM_CONTRACT)
   const functions = own.flatMap(([contract, { transactions = [], ...marks }]) => {
     const isDefault = own.length === 1 || (marks.default ?? marks.contractInstance?.default) === true
-    return transactions.map(({ name, description, tag, tags = tag ?? [], parameters = [], 'x-transient': transient = [] }) => ({
-      name: (isDefault ? String(name) : `${contract.slice(0, MAX_NAME_CHARS)}:${name}`).toWellFormed(),
-      description: typeof description === 'string' ? description : undefined,
-      isQuery: tags.some((each) => /^evaluate/i.test(each)),
-      ...(marks['x-encoding'] === 'json' && { isJson: true as const }),
-      parameters: parameters.map(({ name, schema }) => ({ name: String(name), schema: schemaOf(schema) })),
-      transient: transient.map(({ name, required, schema }) => ({
-        name: String(name),
-        required: required === true,
-        schema: schemaOf(schema),
-      })),
-    }))
+    return transactions.map(
+      ({ name, description, tag, tags = tag ?? [], parameters = [], returns, 'x-transient': transient = [] }) => ({
+        name: (isDefault ? String(name) : `${contract.slice(0, MAX_NAME_CHARS)}:${name}`).toWellFormed(),
+        description: typeof description === 'string' ? description : undefined,
+        isQuery: tags.some((each) => /^evaluate/i.test(each)),
+        ...(marks['x-encoding'] === 'json' && {
+          isJson: true as const,
+          returns: returns === undefined ? undefined : schemaOf(returns),
+        }),
+        parameters: parameters.map(({ name, required, schema }) => ({
+          name: String(name),
+          schema: schemaOf(schema),
+          ...(required === false && { isOptional: true as const }),
+        })),
+        transient: transient.map(({ name, required, schema }) => ({
+          name: String(name),
+          required: required === true,
+          schema: schemaOf(schema),
+        })),
+      }),
+    )
   })
   return { functions, schemas: { ...components?.schemas } }
 }

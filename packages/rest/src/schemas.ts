@@ -173,7 +173,8 @@ export const FUNCTION_VIEW = object({
   description: STRING,
   isQuery: BOOLEAN,
   isJson: BOOLEAN,
-  parameters: list(object({ name: STRING, schema: {} })),
+  parameters: list(object({ name: STRING, schema: {}, isOptional: BOOLEAN })),
+  returns: {},
   transient: list(object({ name: STRING, required: BOOLEAN, schema: {} })),
 })
 

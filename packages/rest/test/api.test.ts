@@ -105,6 +105,22 @@ describe('calls', () => {
     ])
   })
 
+  it('are documented with their results, and with the arguments that they require', async () => {
+    const transactions = [true, false].map((required) => ({
+      name: `${required}`,
+      parameters: [{ name: 'args', required }],
+      returns: { type: 'integer' },
+    }))
+    hooks.metadata = JSON.stringify({ contracts: { c: { 'x-encoding': 'json', transactions } } })
+    onTestFinished(() => {
+      hooks.metadata = undefined
+    })
+    const { paths } = (await api('/openapi.json')).body
+    const posts = transactions.map(({ name }) => paths[`${COUNTER}/submit/${name}`].post)
+    expect(posts.map(({ requestBody }) => requestBody.content['application/json'].schema.required)).toEqual([['args'], []])
+    expect(posts[0].responses[200].content['application/json'].schema.properties.result.properties.json.type).toBe('integer')
+  })
+
   it('name an unknown field, and the known ones', async () => {
     const { body } = await api(`${COUNTER}/submit/add`, { body: { transiant: {} } })
     expect(body.detail).toMatch(/"transiant".* transient/)

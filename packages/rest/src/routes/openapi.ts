@@ -8,6 +8,7 @@ import { callBody, object } from '../schemas.ts'
 
 interface Operation {
   readonly parameters: readonly { readonly in: string }[]
+  readonly responses: unknown
 }
 
 interface Document {
@@ -69,21 +70,20 @@ function addContract(document: Document, prefix: string, channel: string, chainc
       return Object.hasOwn(metadata.schemas, target) ? `#/components/schemas/${scope}${target}` : undefined
     })
   for (const [name, schema] of Object.entries(metadata.schemas)) document.components.schemas[scope + name] = scoped(schema)
-  for (const { name, description, isQuery, isJson, parameters, transient } of metadata.functions) {
+  for (const { name, description, isQuery, isJson, parameters, returns, transient } of metadata.functions) {
     const verb = isQuery ? 'evaluate' : 'submit'
     const general = document.paths[`${prefix}/channels/{channel}/chaincodes/{chaincode}/${verb}/{function}`]!.post
     const prefixItems = parameters.map((each) => ({
       title: each.name,
       ...(isJson ? asJsonText(scoped(each.schema)) : scoped(each.schema)),
     }))
+    const minItems = parameters.findLastIndex(({ isOptional }) => !isOptional) + 1
     // The metadata of a JavaScript contract lists no parameters, whatever the function takes.
-    const args =
-      prefixItems.length === 0
-        ? undefined
-        : { type: 'array', prefixItems, minItems: prefixItems.length, maxItems: prefixItems.length }
+    const args = prefixItems.length === 0 ? undefined : { type: 'array', prefixItems, minItems, maxItems: prefixItems.length }
     const keys = Object.fromEntries(transient.map((each) => [each.name, asJsonText(scoped(each.schema))]))
     const required = [...new Set(transient.filter((each) => each.required).map((each) => each.name))]
-    const schema = { ...callBody(args, object(keys, required)), required: required.length > 0 ? ['transient'] : [] }
+    const fields = [...(minItems > 0 ? ['args'] : []), ...(required.length > 0 ? ['transient'] : [])]
+    const schema = { ...callBody(args, object(keys, required)), required: fields }
     const post = {
       ...general,
       // Channel and chaincode names cannot contain a slash, so the ID is unique.
@@ -92,10 +92,16 @@ function addContract(document: Document, prefix: string, channel: string, chainc
       description,
       tags: [`${chaincode} on ${channel}`],
       parameters: general.parameters.filter((each) => each.in !== 'path'),
-      requestBody: { required: required.length > 0, content: { 'application/json': { schema } } },
+      requestBody: { required: fields.length > 0, content: { 'application/json': { schema } } },
+      responses: returns === undefined ? general.responses : withResult(general.responses, scoped(returns)),
     }
     document.paths[`${prefix}/channels/${channel}/chaincodes/${chaincode}/${verb}/${encodeURIComponent(name)}`] = { post }
   }
+}
+
+/** Gives a schema to `result.json` in each successful response. */
+function withResult(responses: unknown, schema: object): unknown {
+  return JSON.parse(JSON.stringify(responses), (key, value) => (key === 'json' ? { ...value, ...schema } : value))
 }
 
 /** The gateway passes a string as it is, so the caller has to write the JSON text of any value that may be a string. */
