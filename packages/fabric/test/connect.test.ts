@@ -354,3 +354,10 @@ describe('targets', () => {
     }
   })
 })
+
+it('keeps the names of a network in this process for the compiler', async () => {
+  await using named = await createNetwork({ organizations: ['Org1'] })
+  using gateway = await connect(named)
+  // @ts-expect-error the network has no such channel
+  expect(() => gateway.channel('mian')).toThrow('mian')
+})

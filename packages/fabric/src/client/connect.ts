@@ -11,6 +11,7 @@ import {
   loadConfigFile,
   type Network,
   type NetworkConfig,
+  type NetworkNames,
 } from '@heddle/core'
 import { checkNames, DEFAULT_TIMEOUTS, type OrganizationConfig, parseAddress, readConfigFile } from '@heddle/core/host'
 import { ConnectError } from '../errors.ts'
@@ -61,6 +62,10 @@ interface Remote {
  *
  * @throws ConnectError; ConfigError or CaError for a malformed file or MSP folder; GatewayError GATEWAY_BAD_ARGUMENT for an unknown option
  */
+export function connect<N extends NetworkNames = NetworkNames>(
+  target: Network<N> | Exclude<ConnectTarget, Network>,
+  options?: ConnectOptions,
+): Promise<Gateway<N>>
 export async function connect(target: ConnectTarget, options: ConnectOptions = {}): Promise<Gateway> {
   checkNames('connect', options, OPTIONS)
   const { organization, user, identity, peer, clientTls, ...common } = options
