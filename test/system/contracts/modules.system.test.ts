@@ -10,7 +10,8 @@ mkdirSync(join(root, '.cache'), { recursive: true })
 const folder = mkdtempSync(join(root, '.cache', 'modules-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 const FILES = {
-  'package.json': '{ "name": "careless", "version": "1.0.0", "main": "contract.cjs" }',
+  'package.json': '{ "name": "careless", "version": "1.0.0", "main": "contract.cjs", "imports": { "#plain": "./plain.mjs" } }',
+  'mapped.mjs': "export { default } from '#plain'",
   'state.mjs': "export default { id: crypto.randomUUID(), cached: 'none' }",
   'state.cjs': "module.exports = { id: crypto.randomUUID(), cached: 'none' }",
   'plain.mjs': `import state from './state.mjs'
@@ -29,7 +30,7 @@ const FILES = {
 }
 for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text)
 
-it.each(['plain.mjs', 'contract.cjs'])('finds the state of a file that %s imports', async (file) => {
+it.each(['plain.mjs', 'mapped.mjs', 'contract.cjs'])('finds the state of a file that %s imports', async (file) => {
   await using network = await createNetwork({ organizations: ['Org1'], chaincodes: { c: { module: join(folder, file) } } })
   const contract = network.gateway('Org1').contract('c')
   await contract.submit('remember')

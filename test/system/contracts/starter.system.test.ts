@@ -37,6 +37,8 @@ it('the starter passes its test, runs under heddle dev with traces, and replays 
     code: 1,
     stdout: expect.stringMatching(/write assets \[assets a\]\n.*Org2MSP.*\n.*ORG2MSP/),
   })
+  writeFileSync(join(folder.path, 'package.json'), '{ "main": "dist/contract.js", "scripts": { "build": "tsc" } }')
+  await expect(replay()).rejects.toThrow('newer than their build')
   dev.stop()
   await dev.ended
 })

@@ -23,10 +23,10 @@ export async function explore(folder: string, { port, json }: ExploreOptions, ou
 }
 
 /** Reads a ledger folder with a progress line, and reports if it is damaged. */
-export async function readLedger(folder: string, output: Output, withPrivateData = false): Promise<OfflineLedger> {
+export async function readLedger(folder: string, output: Output, replayed?: string): Promise<OfflineLedger> {
   const progress = progressLine()
-  const ledger = await openOfflineLedger(folder, (blocks) => progress.show(`reading: ${blocks} blocks`), withPrivateData).finally(
-    () => progress.clear(),
+  const ledger = await openOfflineLedger(folder, (blocks) => progress.show(`reading: ${blocks} blocks`), replayed).finally(() =>
+    progress.clear(),
   )
   if (ledger.damage !== undefined) output.log(`${printable(ledger.damage)}; only the blocks before it are used`)
   return ledger

@@ -40,7 +40,7 @@ export async function replay(id: string, options: ReplayCommandOptions, output: 
   if (!Number.isInteger(port) || port < 0 || port > 65_535)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--inspect ${options.inspect}: expected a port`)
   const config = options.ledger === undefined ? await loadNetwork(options.config) : undefined
-  const ledger = await readLedger(options.ledger ?? ledgerFolder(config!, options), output, true)
+  const ledger = await readLedger(options.ledger ?? ledgerFolder(config!, options), output, id)
   const called = (await LedgerInspector.of(ledger).transaction(id))?.chaincode ?? ''
   const defined = (await LedgerInspector.of(ledger).chaincodes()).map(({ name }) => name)
   const chaincodes: Record<string, Code> = {}

@@ -2,7 +2,7 @@ import { Cancellation } from '../concurrency/cancellation.ts'
 import { within } from '../concurrency/deadlines.ts'
 import { CommitStatusRequest, SignedCommitStatusRequest } from '../model/messages/gateway.ts'
 import { sha256 } from '../model/sha256.ts'
-import { TxValidationCode, validationCodeName } from '../model/validation-code.ts'
+import { isConflict, TxValidationCode, validationCodeName } from '../model/validation-code.ts'
 import { withCallerStack } from './caller-stack.ts'
 import type { CommitOutcome, Conflict } from './connection.ts'
 import type { GatewayContext } from './context.ts'
@@ -118,10 +118,6 @@ export function restoreCommit(context: GatewayContext, bytes: Uint8Array): Commi
   checkBytes('a commit', bytes)
   const { transactionId, channelId } = CommitStatusRequest.decode(SignedCommitStatusRequest.decode(bytes).request)
   return new Commit(context, channelId, transactionId)
-}
-
-export function isConflict(code: number): boolean {
-  return code === TxValidationCode.MVCC_READ_CONFLICT || code === TxValidationCode.PHANTOM_READ_CONFLICT
 }
 
 /** Returns the error for an unsuccessful status. */

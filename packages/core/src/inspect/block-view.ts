@@ -7,7 +7,7 @@ import type { EnvelopeView } from '../model/envelope-view.ts'
 import { BlockMetadataIndex, HeaderType } from '../model/messages/common.ts'
 import { decoded } from '../model/protobuf/errors.ts'
 import { Reader, WIRE_BYTES } from '../model/protobuf/reader.ts'
-import { TxValidationCode, validationCodeName } from '../model/validation-code.ts'
+import { isConflict, TxValidationCode, validationCodeName } from '../model/validation-code.ts'
 import { clipped, hex, identityView, timeView } from './field-views.ts'
 import { MAX_LIST_ITEMS, MAX_TEXT_LENGTH } from './limits.ts'
 import type { BlockSummary, BlockView, IdentityView, TransactionSummary } from './views.ts'
@@ -25,10 +25,6 @@ export function codeOf(block: Block, txNumber: number): number {
 
 export function sizeOf(block: Block): number {
   return block.data.reduce((sum, { length }) => sum + length, 0)
-}
-
-export function isConflict(code: number): boolean {
-  return code === TxValidationCode.MVCC_READ_CONFLICT || code === TxValidationCode.PHANTOM_READ_CONFLICT
 }
 
 /** Decodes only the first envelope, so that it is cheap enough to call for every commit. */

@@ -35,13 +35,13 @@ export interface OfflineLedger extends InspectedLedger {
  * derived from the stored validation codes. Nothing is verified, and the folder is not changed.
  *
  * @param progress called after each block with the number of blocks so far
- * @param withPrivateData whether the result has the private write sets of a Heddle peer
+ * @param replayed the ID of a transaction to replay. The result then ends with its block, and has the private write sets of a Heddle peer.
  * @throws VerifyError if the folder has no readable ledger, several, or that of an orderer
  */
 export async function openOfflineLedger(
   folder: string,
   progress?: (blocks: number) => void,
-  withPrivateData = false,
+  replayed?: string,
 ): Promise<OfflineLedger> {
   const identityProvider = new X509IdentityProvider(new InlineSignaturePool())
   const state = new MemoryStateDB()
@@ -74,6 +74,7 @@ export async function openOfflineLedger(
       numbers.set(hex(block.hash()), number)
       encoded.push(bytes)
       progress?.(encoded.length)
+      if (replayed !== undefined && transactions.has(replayed)) break
     } catch (error) {
       if (!(error instanceof HeddleError)) throw error
       damage = `block ${encoded.length} cannot be read: ${error.message}`
@@ -82,7 +83,7 @@ export async function openOfflineLedger(
   }
   if (config === undefined) throw unreadable(folder, damage ?? 'block 0 is not a config block')
   const block = async (number: number) => encoded[number] && Block.decode(encoded[number])
-  const stateFolder = withPrivateData ? await stateFolderIn(folder) : undefined
+  const stateFolder = replayed === undefined ? undefined : await stateFolderIn(folder)
   return {
     ...(stateFolder && { privateWrites: (number) => readPrivateWrites(join(stateFolder, '../private'), number) }),
     height: encoded.length,

@@ -41,3 +41,8 @@ const names = new Map<number, TxValidationCodeName>(
 export function validationCodeName(code: number): TxValidationCodeName | `UNKNOWN_${number}` {
   return names.get(code) ?? `UNKNOWN_${code}`
 }
+
+/** Whether a transaction is invalid because another one changed what it read, so that a new attempt can succeed. */
+export function isConflict(code: number): boolean {
+  return code === TxValidationCode.MVCC_READ_CONFLICT || code === TxValidationCode.PHANTOM_READ_CONFLICT
+}

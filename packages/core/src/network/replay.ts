@@ -40,7 +40,8 @@ export async function replayOnPeer(
   options: ReplayOptions,
 ): Promise<ReplayResult> {
   const { chaincodes = {}, timeout = DEFAULTS['chaincodes.timeout'].value } = options
-  const given = typeof options.ledger === 'string' ? await openOfflineLedger(options.ledger, undefined, true) : options.ledger
+  const given =
+    typeof options.ledger === 'string' ? await openOfflineLedger(options.ledger, undefined, transactionId) : options.ledger
   const peers = nodes.channelPeers(first.channel)
   const named = peers.find(({ node }) => node === options.peer)
   if (options.peer !== undefined && named === undefined)

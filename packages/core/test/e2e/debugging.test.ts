@@ -35,6 +35,7 @@ const careless = defineChaincode({
     await stub.invokeChaincode('careless', ['optional', 'SECRET'], '')
     throw new Error('no')
   },
+  swallow: (stub) => stub.invokeChaincode('careless', ['now'], '').then(String, () => 'ignored'),
   isDate: () => new Date(0).constructor === Date,
   optional: (_stub, needed, other = 'default') => `${needed} ${other}`,
 })
@@ -57,6 +58,7 @@ describe('a test network with one endorser', () => {
     ['rarely', /putState\("k", lucky\).*Math\.random\(\)/],
     ['event', /setEvent/],
     ['uuid', /only one of two runs called getState.*debugging\.test\.ts:12:/],
+    ['swallow', /'now' of chaincode careless is not deterministic/],
     ['count', /a variable that outlives the call/],
   ])('refuses %s at the first call', async (name, message) => {
     await expect(contract.submit(name)).rejects.toMatchObject({

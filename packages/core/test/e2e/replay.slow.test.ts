@@ -140,6 +140,13 @@ it('reads earlier private values from a peer or its folder, and says what it lac
   expect((await channel.replay(revealed, { peer: 'peer0.org1' })).gaps[0]).toContain('the private value of "p"')
 })
 
+it('reads a folder only up to the transaction', async () => {
+  const id = await submit('put', 'v', 'early')
+  const { height } = channel
+  await submit('put', 'v', 'late')
+  expect((await openOfflineLedger(join(folder, 'nodes/peer0.org2'), undefined, id)).height).toBe(height)
+})
+
 it("gives the results of Fabric's peers for a recorded ledger, and typed errors for what is not a call", async () => {
   const vectors = fileURLToPath(new URL('../vectors/fabric-ledger', import.meta.url))
   const ledger = await openOfflineLedger(vectors)
@@ -167,8 +174,22 @@ it("gives the results of Fabric's peers for a recorded ledger, and typed errors 
   })
 })
 
+it('replays across a migration, on a peer that has not pruned the block', async () => {
+  const before = await submit('append', 'moved')
+  await channel.migrate({ ordering: 'bft', orderers: 4 })
+  const after = await submit('append', 'moved')
+  const ledger = join(folder, 'nodes/peer0.org1')
+  expect(await channel.replay(after, { ledger })).toMatchObject(SAME)
+  const snapshots = network.peer('peer0.org2').snapshots('main')
+  await snapshots.prune((await snapshots.create()).block)
+  expect(await channel.replay(before)).toMatchObject(SAME)
+  await expect(channel.replay(before, { peer: 'peer0.org2' })).rejects.toMatchObject({ code: 'REPLAY_UNKNOWN_TRANSACTION' })
+})
+
 it('uses the version of the code that endorsed the transaction', async () => {
   const id = await submit('put', 'v', 'before-upgrade')
   await channel.deploy('store', { version: '2', chaincode: () => 'new' })
-  expect(await channel.replay(id)).toMatchObject(SAME)
+  expect(await channel.replay(id, { peer: 'peer0.org1' })).toMatchObject(SAME)
+  // This peer has pruned the block with the earlier definition.
+  expect((await channel.replay(id, { peer: 'peer0.org2' })).differences).toEqual([])
 })

@@ -139,6 +139,10 @@ export class TransactionContext {
         ledger.pendingWrites = undefined
         await writes
       }
+    } catch (error) {
+      // Only a test network throws this, so a calling chaincode must not be able to handle it.
+      if (error instanceof ChaincodeError && error.code === 'CHAINCODE_NOT_DETERMINISTIC') this.failure ??= error
+      throw error
     } finally {
       this.endLedger(ledger)
       if (cancellation !== undefined) this.cancellations?.delete(cancellation)

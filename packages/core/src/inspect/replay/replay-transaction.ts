@@ -62,12 +62,17 @@ const NO_SIGNATURE = new Uint8Array(1)
  * @throws ReplayError
  */
 export async function replayTransaction(transactionId: string, { ledger, transient, code }: ReplaySetup): Promise<ReplayResult> {
-  const { at, proposal, committed, config, creator } = await findCall(ledger, transactionId, transient)
+  const { at, proposal, committed, endorsedVersion, config, creator } = await findCall(ledger, transactionId, transient)
   const state = new PastState(ledger, at, committed.rwset)
   const instances = new Map<string, ChaincodeInstance>()
   let trace: Trace = { stack: [], calls: [], omitted: 0 }
   const find = async (_: unknown, name: string) => {
-    const { version = '', initRequired = false } = (await readDefinition(state, name)) ?? {}
+    const definition = await readDefinition(state, name).catch(async (error: unknown) => {
+      if (!(error instanceof ReplayError)) throw error
+      // The definition has been replaced, and its block was pruned.
+      return { ...(await readDefinition(ledger.state, name)), ...(name === proposal.chaincode && { version: endorsedVersion }) }
+    })
+    const { version = '', initRequired = false } = definition ?? {}
     const found = await code(name, version)
     if (found === undefined && name === proposal.chaincode)
       throw new ReplayError('REPLAY_NO_CODE', `the replay needs the code of chaincode ${name}, version ${version}`, {
@@ -151,8 +156,8 @@ export async function findCall(ledger: InspectedLedger, transactionId: string, t
   }
   const config = await new LedgerPast(ledger).configBefore(at.blockNumber)
   try {
-    const { proposal, committed } = decodeCall(block.envelope(at.txNumber), transient)
-    return { at, proposal, committed, config, creator: config.membership.identity(proposal.creator) }
+    const call = decodeCall(block.envelope(at.txNumber), transient)
+    return { ...call, at, config, creator: config.membership.identity(call.proposal.creator) }
   } catch (cause) {
     const message = `transaction ${transactionId} cannot be replayed: ${messageOf(cause)}`
     throw new ReplayError('REPLAY_NOT_A_CALL', message, { transactionId }, { cause })
@@ -171,7 +176,7 @@ function decodeCall(envelope: EnvelopeView, transientMap: ReplaySetup['transient
     throw new Error('it calls a system chaincode')
   const event = action.events.length === 0 ? undefined : { name: action.event.eventName, payload: action.event.payload }
   const committed: Effects = { response, event, rwset: action.rwset() }
-  return { proposal, committed }
+  return { proposal, committed, endorsedVersion: action.chaincodeAction.chaincodeId?.version ?? '' }
 }
 
 /** Reports the trace of the outermost invocation. A crash or a timeout becomes a response, so that its trace is not lost. */
