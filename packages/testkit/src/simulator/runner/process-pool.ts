@@ -71,5 +71,13 @@ async function startChild(target: SimulationTarget, execArgv: readonly string[],
 }
 
 function hangReport(seed: number, message: string): SeedReport {
-  return { seed, violations: [{ checker: 'hang', message, time: 0 }], counts: {}, digest: '', events: 0, time: 0, residentBytes: 0 }
+  return {
+    seed,
+    violations: [{ checker: 'hang', message, time: 0 }],
+    counts: {},
+    digest: '',
+    events: 0,
+    time: 0,
+    residentBytes: 0,
+  }
 }

@@ -62,7 +62,9 @@ export class BlockFollower {
    */
   async tryPull(to: number): Promise<void> {
     if (this.pulling !== undefined) return
-    await this.pull(to).catch((err: unknown) => this.deps.host.environment.logger.debug({ err, to }, 'failed to fetch missing blocks'))
+    await this.pull(to).catch((err: unknown) =>
+      this.deps.host.environment.logger.debug({ err, to }, 'failed to fetch missing blocks'),
+    )
   }
 
   /** Pulls blocks up to number `to`, one pull at a time. Rejects if they cannot be fetched. */
