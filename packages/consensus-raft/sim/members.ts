@@ -10,7 +10,8 @@ interface Status {
   readonly leaderNode: string | null
   readonly changing: boolean
   readonly silent: 'no' | 'survey' | 'disowned' | 'lost-log' | 'recovering'
-  readonly members: readonly { readonly id: number; readonly host: string; readonly votes: boolean }[]
+  /** Absent until the node has started as a consenter or a follower. */
+  readonly members?: readonly { readonly id: number; readonly host: string; readonly votes: boolean }[]
 }
 
 /** Returns a node's consensus status, or undefined if it is down. */
@@ -209,7 +210,7 @@ export class Members {
 }
 
 function allVote({ members }: Status, size: number): boolean {
-  return members.length === size && members.every(({ votes }) => votes)
+  return members?.length === size && members.every(({ votes }) => votes)
 }
 
 type Consenters = ReturnType<typeof readEtcdraftMetadata>['consenters']
