@@ -1,5 +1,5 @@
 import { FairQueue, type Tenant } from './fair-queue.ts'
-import { InFlightSet } from './in-flight.ts'
+import { type InFlightHandle, InFlightSet } from './in-flight.ts'
 
 /** A part of a {@link FairPool} that a tenant holds. */
 export interface Lease<T = void> {
@@ -12,6 +12,7 @@ export interface Lease<T = void> {
 }
 
 interface Usage<T> {
+  readonly name: string
   used: number
   readonly parts: T
 }
@@ -100,34 +101,25 @@ export class FairPool<T = void> {
   /** Returns a lease without checking the limit. */
   add({ mspId, id }: Tenant, weight: number, holder: T): Lease<T> {
     const { organizations } = this
-    const organization = organizations.get(mspId) ?? { used: 0, parts: new Map<string, IdentityUsage<T>>() }
-    const identity = organization.parts.get(id) ?? { used: 0, parts: new InFlightSet<Lease<T>>() }
+    const organization = organizations.get(mspId) ?? { name: mspId, used: 0, parts: new Map<string, IdentityUsage<T>>() }
+    const identity = organization.parts.get(id) ?? { name: id, used: 0, parts: new InFlightSet<Lease<T>>() }
     if (organization.parts.size === 0) organizations.set(mspId, organization)
     if (identity.parts.size === 0) organization.parts.set(id, identity)
-    const charge = (next: number): void => {
-      const change = next - lease.weight
-      lease.weight = next
-      identity.used += change
-      organization.used += change
-      this.total += change
-      if (change < 0 && this.waiters.size > 0) this.wake()
-    }
-    const lease = {
-      holder,
-      weight: 0,
-      resize: (next: number): void => {
-        if (handle.isLinked) charge(next)
-      },
-      release: (): void => {
-        if (!identity.parts.delete(handle)) return
-        if (identity.parts.size === 0) organization.parts.delete(id)
-        if (organization.parts.size === 0) organizations.delete(mspId)
-        charge(0)
-      },
-    }
-    const handle = identity.parts.add(lease)
-    charge(weight)
+    const lease = new PoolLease(holder, organization, identity, this.charge)
+    this.charge(lease, weight)
     return lease
+  }
+
+  private readonly charge = (lease: PoolLease<T>, weight: number): void => {
+    const { organization, identity } = lease
+    if (identity.parts.size === 0) organization.parts.delete(identity.name)
+    if (organization.parts.size === 0) this.organizations.delete(organization.name)
+    const change = weight - lease.weight
+    lease.weight = weight
+    identity.used += change
+    organization.used += change
+    this.total += change
+    if (change < 0 && this.waiters.size > 0) this.wake()
   }
 
   /**
@@ -145,6 +137,29 @@ export class FairPool<T = void> {
   private wake(): void {
     const next = () => this.waiters.shift(({ tenant, weight }) => this.admits(tenant, weight))
     for (let waiter = next(); waiter !== undefined; waiter = next()) waiter.grant()
+  }
+}
+
+/** A transaction takes about ten leases, so they have no closures. */
+class PoolLease<T> implements Lease<T> {
+  weight = 0
+  private readonly handle: InFlightHandle<Lease<T>>
+
+  constructor(
+    readonly holder: T,
+    readonly organization: OrganizationUsage<T>,
+    readonly identity: IdentityUsage<T>,
+    private readonly charge: (lease: PoolLease<T>, weight: number) => void,
+  ) {
+    this.handle = identity.parts.add(this)
+  }
+
+  resize(weight: number): void {
+    if (this.handle.isLinked) this.charge(this, weight)
+  }
+
+  release(): void {
+    if (this.identity.parts.delete(this.handle)) this.charge(this, 0)
   }
 }
 

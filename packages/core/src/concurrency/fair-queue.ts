@@ -56,8 +56,11 @@ export class FairQueue<T> {
 
   /** Removes and returns the next item. An identity whose first item is not ready is passed over, and keeps its place. */
   shift(isReady: (item: T) => boolean): T | undefined {
-    for (const [mspId, identities] of this.organizations)
-      for (const [id, items] of identities) {
+    // Iterating over entries would allocate a pair and an iterator for each.
+    for (const mspId of this.organizations.keys()) {
+      const identities = this.organizations.get(mspId)!
+      for (const id of identities.keys()) {
+        const items = identities.get(id)!
         const first = items.oldest!
         if (!isReady(first.entry)) continue
         moveToEnd(identities, id, items)
@@ -65,6 +68,7 @@ export class FairQueue<T> {
         this.delete({ mspId, id }, first)
         return first.entry
       }
+    }
     return undefined
   }
 }

@@ -202,7 +202,7 @@ export class NetworkGateways {
           const all = nodes.channelPeers(channel, mspId)
           const own = peer?.channel(channel)
           // A peer that is still starting is not among them.
-          return own !== undefined && all.includes(own) ? [own, ...all.filter((each) => each !== own)] : all
+          return own !== undefined && all.indexOf(own) > 0 ? [own, ...all.filter((each) => each !== own)] : all
         },
         halted: (channel) => nodes.haltedPeers(channel),
       })
@@ -216,7 +216,7 @@ export class NetworkGateways {
     const { nodes, channels } = this.deps
     const remote = this.remoteNodes(() => this.anyTransport())
     return {
-      endorsers: (channel) => [...nodes.endorsers(channel), ...(remote?.endorsers(channel) ?? [])],
+      endorsers: (channel) => nodes.endorsers(channel).concat(remote?.endorsers(channel) ?? []),
       stoppedPeers: (channel) => nodes.stoppedPeers(channel, channels.records.get(channel)?.peers ?? []),
       orderers: (channel) =>
         this.believable(nodes.latestConfig(channel) ?? nodes.haltedPeers(channel)[0]?.config, [

@@ -121,8 +121,8 @@ export class ReadWriteSetBuilder {
   uses(): readonly NamespaceUse[] {
     return sorted(this.namespaces).map(([namespace, { writes, metadataWrites, collections }]) => ({
       namespace,
-      written: [...new Set([...(writes?.keys() ?? []), ...(metadataWrites?.keys() ?? [])])],
-      collections: sorted(collections ?? new Map<string, CollectionEntries>()).map(([name, entries]) => ({
+      written: [...(metadataWrites ? new Set([...(writes?.keys() ?? []), ...metadataWrites.keys()]) : (writes?.keys() ?? []))],
+      collections: (collections ? sorted(collections) : []).map(([name, entries]) => ({
         name,
         isRead: entries.readsValues,
         written: writtenKeys(entries),

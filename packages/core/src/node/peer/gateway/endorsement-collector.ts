@@ -71,22 +71,22 @@ export class EndorsementCollector {
    */
   async gather(candidates: readonly Candidate[], choose: Choice, check?: EndorsementCheck): Promise<Gathered> {
     // In order of choice, so that error messages do not depend on timing.
-    const chosenSoFar = new Set<EndorserCall>()
+    let chosenSoFar: readonly EndorserCall[] = []
     for (;;) {
-      const failures = failuresOf([...chosenSoFar])
+      const failures = failuresOf(chosenSoFar)
       const usable = stillUsable(candidates, failures, [])
-      const troubled = [...chosenSoFar].filter((call) => this.isForeign(call) && call.isTroubled)
+      const troubled = chosenSoFar.filter((call) => this.isForeign(call) && call.isTroubled)
       const without = troubled.length === 0 ? undefined : choose(withoutOrganizationsOf(troubled, usable), failures)
       const calls = (without ?? choose(usable, failures))?.map((candidate) => this.start(candidate))
       if (calls === undefined) {
         // As a last resort, wait for the unresponsive peers, if they would be enough.
-        const late = [...chosenSoFar].filter(({ isFinished }) => !isFinished)
-        const finished = failuresOf([...chosenSoFar].filter(({ isFinished }) => isFinished))
+        const late = chosenSoFar.filter(({ isFinished }) => !isFinished)
+        const finished = failuresOf(chosenSoFar.filter(({ isFinished }) => isFinished))
         if (late.length === 0 || choose(stillUsable(candidates, finished, late), finished) === undefined) return { failures }
         await Promise.race(late.map((call) => call.finished))
         continue
       }
-      for (const call of calls) chosenSoFar.add(call)
+      chosenSoFar = chosenSoFar.length === 0 ? calls : [...new Set([...chosenSoFar, ...calls])]
       await this.waitFor(calls, chosenSoFar)
       const endorsed = calls.map(({ outcome }) => outcome)
       if (!endorsed.every((outcome) => outcome !== undefined && 'response' in outcome)) continue
@@ -98,13 +98,13 @@ export class EndorsementCollector {
   }
 
   /** Waits until each call has an outcome or is overdue. If they were overdue already, it waits for any call that is still pending. */
-  private async waitFor(calls: readonly EndorserCall[], all: ReadonlySet<EndorserCall>): Promise<void> {
+  private waitFor(calls: readonly EndorserCall[], all: readonly EndorserCall[]): Promise<unknown> | undefined {
     const pending = calls.filter(({ outcome }) => outcome === undefined)
-    if (pending.length > 0 && pending.every(({ isOverdue }) => isOverdue)) {
-      await Promise.race([...all].flatMap(({ outcome, answered }) => (outcome === undefined ? answered : [])))
-      return
-    }
-    for (const due of pending.map((call) => (this.isForeign(call) ? call.due(this.deps.deadlines) : call.answered))) await due
+    if (pending.length === 0) return undefined
+    if (pending.every(({ isOverdue }) => isOverdue))
+      return Promise.race(all.flatMap(({ outcome, answered }) => (outcome === undefined ? answered : [])))
+    const due = pending.map((call) => (this.isForeign(call) ? call.due(this.deps.deadlines) : call.answered))
+    return due.length === 1 ? due[0] : Promise.all(due)
   }
 
   private async areValid(

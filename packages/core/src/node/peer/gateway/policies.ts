@@ -1,11 +1,13 @@
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
+import { andThen } from '../../../concurrency/awaitable.ts'
 import { type ChaincodeDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { fieldKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from '../../../flow/validate/chaincode-policies.ts'
 import type { ChaincodeCall, ChaincodeInterest } from '../../../model/messages/proposal-response.ts'
 import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
 import type { Identity } from '../../../ports/identity.ts'
+import type { Awaitable } from '../../../ports/lifecycle.ts'
 import type { Height, StateReader } from '../../../ports/state-db.ts'
 import { mayHoldCollection, policiesOfCall } from '../discovery/call-requirements.ts'
 
@@ -68,14 +70,15 @@ export class GatewayPolicies {
     return { policies: [...policies], collections }
   }
 
-  private async defined(state: StateReader, chaincode: string): Promise<DefinedChaincode | undefined> {
+  private defined(state: StateReader, chaincode: string): Awaitable<DefinedChaincode | undefined> {
     if (isLifecycle(chaincode)) return { policies: this.compiled.ofLifecycle(), definition: undefined }
-    const sequence = await state.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence'))
-    if (sequence === undefined) return undefined
-    const { version } = sequence
-    const known = this.known.get(chaincode)
-    const isCurrent = known?.version.blockNumber === version.blockNumber && known.version.txNumber === version.txNumber
-    return isCurrent ? known : this.load(state, chaincode, version)
+    return andThen(state.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence')), (sequence) => {
+      if (sequence === undefined) return undefined
+      const { version } = sequence
+      const known = this.known.get(chaincode)
+      const isCurrent = known?.version.blockNumber === version.blockNumber && known.version.txNumber === version.txNumber
+      return isCurrent ? known : this.load(state, chaincode, version)
+    })
   }
 
   private async load(state: StateReader, chaincode: string, version: Height): Promise<DefinedChaincode | undefined> {
