@@ -37,7 +37,7 @@ export class PrunedError extends errorFamily('PrunedError', {
 
 /**
  * The append-only, indexed chain of blocks of one channel. Blocks are numbered from `first` without gaps. A peer can take snapshots,
- * join by one and prune its blocks only if its store has the optional members.
+ * join by one and prune its blocks only if its store has `first`, `startAt` and `transactionIds`.
  *
  * When a store is reopened, it discards an incomplete last write and reports any other damage as LEDGER_BLOCK_CORRUPT.
  */
@@ -63,6 +63,11 @@ export interface BlockStore {
   /** Appends consecutive blocks with a single datasync, and resolves when all of them are durable. */
   appendAll(blocks: readonly Block[]): Promise<void>
   get(number: number): Promise<Block | undefined>
+  /**
+   * Returns one serialized envelope of the block that `get` returns, or undefined if there is none. Without this member, the history of a
+   * key reads whole blocks.
+   */
+  envelope?(blockNumber: number, txNumber: number): Promise<Uint8Array | undefined>
   byHash(hash: Uint8Array): Promise<Block | undefined>
   /** Returns the location of the first transaction with this ID, valid or not. The cost must stay bounded as the chain grows. */
   transaction(txId: string): Promise<TransactionLocation | undefined>

@@ -26,6 +26,15 @@ const hasCode =
   (error: { code?: string }): boolean =>
     error.code === code
 
+/** Checks a block, and each of its envelopes if the store can read them alone. */
+async function assertStored(store: BlockStore, block: Block): Promise<void> {
+  const { number, data } = block
+  if (store.envelope !== undefined)
+    for (let i = 0; i <= data.length; i++)
+      assert.equal(hex(await store.envelope(number, i)), hex(data[i]), `envelope ${i} of block ${number}`)
+  sameBlock(await store.get(number), block)
+}
+
 async function collect(blocks: AsyncIterable<Block>): Promise<number[]> {
   const numbers: number[] = []
   for await (const block of blocks) assert.ok(numbers.push(block.number) < 5000, 'read does not end')
@@ -41,6 +50,7 @@ async function assertStartsAt(subject: BlockStoreSubject, start: ChainStart, blo
   const check = async (store: BlockStore): Promise<void> => {
     assert.deepEqual([store.first, store.height], [5, 8])
     assert.equal(await store.get(4), undefined)
+    assert.equal(await store.envelope?.(4, 0), undefined)
     assert.equal(await store.byHash(blocks[4]!.hash()), undefined)
     if (start.configBlock !== undefined) sameBlock(await store.get(2), start.configBlock)
     assert.deepEqual(await collect(store.read(5)), [5, 6, 7])
@@ -71,7 +81,8 @@ const tests: Rules<BlockStoreSubject> = {
     for (const block of blocks) await store.append(block)
     assert.equal(store.height, 5)
     assert.equal(hex(store.lastHash), hex(blocks[4]!.hash()))
-    for (const block of blocks) sameBlock(await store.get(block.number), block)
+    for (const block of blocks) await assertStored(store, block)
+    assert.equal(await store.envelope?.(5, 0), undefined)
     assert.equal(await store.get(5), undefined)
     assert.equal(await store.get(-1), undefined)
   },
@@ -189,7 +200,7 @@ const tests: Rules<BlockStoreSubject> = {
     const store = await subject.reopen!()
     assert.equal(store.height, 30)
     assert.equal(hex(store.lastHash), hex(blocks[29]!.hash()))
-    for (const block of blocks.slice(0, 30)) sameBlock(await store.get(block.number), block)
+    for (const block of blocks.slice(0, 30)) await assertStored(store, block)
     assert.deepEqual({ ...(await store.transaction('tx-29-1'))! }, { blockNumber: 29, txNumber: 1, code: 0 })
     await assert.rejects(async () => store.append(blocks[31]!), hasCode('LEDGER_OUT_OF_ORDER'))
     await store.appendAll(blocks.slice(30))

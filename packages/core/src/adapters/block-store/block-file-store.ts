@@ -15,6 +15,7 @@ import { displayPath, SEGMENT_HEADER_BYTES } from '../../storage/segment-file.ts
 import type { LevelFailure } from '../level/level-store.ts'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import { readStart, type StoredStart, writeStart } from './chain-start.ts'
+import { envelopeTable, readEnvelope } from './envelope-table.ts'
 import { BlockStoreError } from './errors.ts'
 import { encodeFrameHeader, FRAME_HEADER_BYTES } from './frame.ts'
 import type { LevelBlockIndex } from './level-index.ts'
@@ -194,6 +195,14 @@ export class BlockFileStore implements BlockStore {
       .finally(() => this.reading.delete(number))
     this.reading.set(number, reading)
     return reading
+  }
+
+  async envelope(blockNumber: number, txNumber: number): Promise<Uint8Array | undefined> {
+    const isOnDisk = !this.closed && blockNumber >= this.first && blockNumber < this.nextNumber && !this.cache.has(blockNumber)
+    const location = isOnDisk ? this.index.block(blockNumber) : undefined
+    const read = async () => location && readEnvelope(await this.segmentOf(location), location, txNumber)
+    // Reading the whole block overcomes or reports whatever went wrong.
+    return (await read().catch(() => undefined)) ?? (await this.get(blockNumber))?.data[txNumber]
   }
 
   /** Otherwise only the client that asked for a damaged block would learn of it. */
@@ -422,7 +431,8 @@ async function openIndex({ disk, folder, logger, index: given }: BlockFileStoreD
 function entryOf(block: Block, location: BlockLocation, withTransactions: boolean): IndexEntry {
   const { segment, offset, length } = location
   const transactions = withTransactions || isBftBlock(block) ? transactionsOf(block) : []
-  return { number: block.number, hash: block.hash(), segment, offset, length, transactions }
+  const envelopes = withTransactions ? envelopeTable(block) : undefined
+  return { number: block.number, hash: block.hash(), segment, offset, length, envelopes, transactions }
 }
 
 /** Only the consenters of a BFT channel sign by id. */

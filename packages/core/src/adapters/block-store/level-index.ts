@@ -14,7 +14,7 @@ const MAX_PENDING_BLOCKS = 64
  * A block index in LevelDB, whose memory use does not grow with the chain. Keys:
  *
  *   c             number of blocks
- *   n NUMBER      "segment offset length"
+ *   n NUMBER      "segment offset length envelopes"; the last may be empty or absent
  *   h HASH        number
  *   t TXID        "block transaction code" of the first occurrence; empty if its block is not stored
  *   s             the number of the block below which IDs were added without their blocks
@@ -88,7 +88,9 @@ export class LevelBlockIndex implements BlockIndex {
     const recent = this.recent.block(number)
     if (recent !== undefined) return recent
     const found = this.level.getText(`n${number}`)?.split(' ')
-    return found && { segment: Number(found[0]), offset: Number(found[1]), length: Number(found[2]) }
+    return (
+      found && { segment: Number(found[0]), offset: Number(found[1]), length: Number(found[2]), envelopes: found[3] || undefined }
+    )
   }
 
   numberOf(hash: Uint8Array): number | undefined {
@@ -198,7 +200,7 @@ export class LevelBlockIndex implements BlockIndex {
         const batch = this.level.batch()
         const written = new Set<string>()
         for (const entry of this.writing) {
-          batch.put(`n${entry.number}`, `${entry.segment} ${entry.offset} ${entry.length}`)
+          batch.put(`n${entry.number}`, `${entry.segment} ${entry.offset} ${entry.length} ${entry.envelopes ?? ''}`)
           batch.put(`h${hashKey(entry.hash)}`, `${entry.number}`)
           for (const { txId, txNumber, code } of entry.transactions) {
             if (written.has(txId) || this.isStored(txId)) continue

@@ -14,9 +14,9 @@ export class MemoryBlockIndex implements BlockIndex {
   private readonly transactions = new Map<string, TransactionLocation | undefined>()
 
   add(entry: IndexEntry): undefined {
-    const { number, segment, offset, length } = entry
+    const { number, segment, offset, length, envelopes } = entry
     if (this.blocks.length === 0) this.first = number
-    this.blocks[number - this.first] = { segment, offset, length }
+    this.blocks[number - this.first] = { segment, offset, length, envelopes }
     this.hashes.set(hashKey(entry.hash), number)
     for (const { txId, txNumber, code } of entry.transactions) {
       if (!this.transactions.has(txId)) this.transactions.set(txId, { blockNumber: number, txNumber, code })

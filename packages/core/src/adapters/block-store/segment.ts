@@ -20,6 +20,8 @@ export interface BlockLocation {
   readonly offset: number
   /** The length of the serialized block, without the frame header. */
   readonly length: number
+  /** The block's `envelopeTable`. Orderers and release 0.2 index a block without it. */
+  readonly envelopes?: string | undefined
 }
 
 export function segmentPath(folder: string, index: number): string {
