@@ -103,7 +103,6 @@ export class PeerExchange implements PrivateDataExchange {
       if (!this.isMember(definition)) continue
       const rwset = this.store.get(set)
       if (rwset !== undefined) found.push(blockWriteSet(set, rwset))
-      else if (this.store.hasVariant(set)) this.metrics.refused('hash_mismatch', `transaction ${set.txId}`)
       // The state does not need the values of an invalid transaction.
       if (rwset !== undefined || !set.isValid) continue
       // A peer can derive most approvals by itself, so reconciliation is soon enough for them.

@@ -105,12 +105,6 @@ export class TransientStore {
     return (entry?.offeredAtHeight ?? 0) <= height ? entry?.rwset : undefined
   }
 
-  /** Whether the store has a write set for the same transaction and collection, with any hash. */
-  hasVariant({ txId, namespace, collection }: WriteSetId): boolean {
-    const entries = this.byTransaction.get(txId)?.values() ?? []
-    return [...entries].some((entry) => entry.namespace === namespace && entry.collection === collection)
-  }
-
   /** Returns a promise that resolves when a write set is durable; undefined if the store does not have it. */
   durable(id: WriteSetId): Promise<void> | undefined {
     const entry = this.entry(id)
