@@ -20,6 +20,7 @@ const SNAPSHOTS = 'docs/guides/use-snapshots.md'
 const SERVICE = 'docs/guides/plugins/service.md'
 const TEST_CHAINCODE = 'docs/guides/test-chaincode.md'
 const CONTRACT = 'docs/guides/write-a-contract.md'
+const HOT_KEYS = 'docs/guides/handle-hot-keys.md'
 const DEBUG = 'docs/guides/debug-a-transaction.md'
 const FOUNDING = 'docs/reference/founding.md'
 const CORE = 'packages/core/README.md'
@@ -40,6 +41,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [SERVICE]: ['counter.ts', 'network.yaml'],
   [TEST_CHAINCODE]: ['rent.test.ts'],
   [CONTRACT]: ['custody.ts', 'client.ts', 'start.ts'],
+  [HOT_KEYS]: ['hot-key.ts'],
   [DEBUG]: ['replay.ts'],
   [FOUNDING]: ['found.ts'],
   [CORE]: ['compose.ts'],
@@ -105,6 +107,7 @@ describe('snippets', () => {
     [PRIVATE_DATA, 'prices.ts'],
     [RECOVER, 'verify.ts'],
     [CONTRACT, 'client.ts'],
+    [HOT_KEYS, 'hot-key.ts'],
     [DEBUG, 'replay.ts'],
     [FOUNDING, 'found.ts'],
     [SNAPSHOTS, 'join-by-snapshot.ts'],

@@ -144,7 +144,7 @@ describe('the explorer of a development network', () => {
         .endorse()
     const endorsed = {
       winner: await endorse('transfer', 'asset1', 'Ada'),
-      loser: await endorse('transfer', 'asset1', 'Bob'),
+      loser: await endorse('transfer', 'asset1', 'Bob', { avoidConflicts: false }),
       underEndorsed: await endorse('transfer', 'asset2', 'Eve', { endorsingOrganizations: ['Org1MSP'] }),
       quote: await endorse('quote', 'asset1', { transient: { price: '4711.50' } }),
     }
@@ -317,6 +317,14 @@ describe('the explorer of a development network', () => {
       await page.goto(`${server.url}/channels/main/search?q=Quent&as=${user}`)
       await seeText(page, 'No block, transaction or key matches')
     }
+  })
+
+  it('lists the keys for which proposals have waited', async () => {
+    await contract().submit('create', 'popular', 'green', 'Tom')
+    await Promise.all(['Ada', 'Bob', 'Eve'].map((owner) => contract().submit('transfer', 'popular', owner)))
+    const page = await open('/conflicts')
+    await link(page, 'popular').waitFor()
+    await checkWidths(page, 'hot-keys')
   })
 
   it('continues a search that has reached its limit', async () => {

@@ -54,7 +54,7 @@ describe('a locker', () => {
   it('accepts only one of two concurrent parcels', async () => {
     const [first, second] = await Promise.all([
       courier.newProposal('store', 'A1', 'parcel-1').endorse(),
-      courier.newProposal('store', 'A1', 'parcel-2').endorse(),
+      courier.newProposal('store', 'A1', 'parcel-2', { avoidConflicts: false }).endorse(),
     ])
     const winner = await (await first.submit()).getStatus()
     const loser = await (await second.submit()).getStatus()

@@ -132,8 +132,9 @@ async function compareViews(bank: Letters, carrier: Letters, id: string, reporte
 /** Endorses two payments of one letter before either is ordered. Only one of them commits as valid. */
 async function payTwice(contract: Letters, id: string): Promise<Step[]> {
   const started = performance.now()
+  const endorse = () => contract.newProposal.pay({ id }, { ...BANKS, avoidConflicts: false }).endorse()
   // Retry both together: a peer that was down for one endorsement may be back for the other.
-  const transactions = await withRetry(() => Promise.all([0, 1].map(() => contract.newProposal.pay({ id }, BANKS).endorse())))
+  const transactions = await withRetry(() => Promise.all([endorse(), endorse()]))
   const statuses = await Promise.all(transactions.map(submitAndWait))
   const milliseconds = performance.now() - started
   const inOrder = statuses

@@ -96,7 +96,10 @@ describe('heddle state', () => {
     expect((await state('query', 'cars', query, '--limit', 'all', '--json')).json).toHaveLength(1194)
   })
 
-  it('shows the history of a key, newest first', async () => {
+  it('shows the history of a key in both directions', async () => {
+    expect((await state('history', 'cars', 'k', '--oldest-first', '--limit', '1', '--json')).json).toMatchObject([
+      { value: 'one' },
+    ])
     const first = await state('history', 'cars', 'k', '--limit', '2', '--json')
     expect(first.json).toMatchObject([{ value: 'two' }, { isDelete: true }])
     expect((await state('history', 'cars', 'k', /--bookmark=\S+/.exec(first.log)![0])).out).toMatch(

@@ -44,6 +44,7 @@ export { pluginSpecifiers, resolveModule } from './compose/plugins/find-plugin.t
 export { type LoadedService, loadPlugins, type NetworkPlugins } from './compose/plugins/network-plugins.ts'
 export { projectType } from './compose/plugins/project-type.ts'
 export { Cancellation } from './concurrency/cancellation.ts'
+export { type Deadline, Deadlines, type Expiring, within } from './concurrency/deadlines.ts'
 export { nodesOnChannel } from './config/channel-nodes.ts'
 export { checkShape, type Problem, pathText } from './config/check-shape.ts'
 export { collectionConfigs, collectionPackage, readCollectionsFile } from './config/collections.ts'

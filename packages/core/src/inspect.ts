@@ -31,6 +31,7 @@ export type {
   ConflictView,
   DefinitionView,
   Failure,
+  HotKey,
   IdentityView,
   KeyView,
   PolicyFailure,

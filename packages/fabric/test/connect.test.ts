@@ -235,7 +235,8 @@ describe('with a hostile or failing peer', () => {
         identity: { mspId: 'Org1MSP', certificate: user().certificate, signer: { sign } },
       })
       const other = parts(
-        PreparedTransaction.decode((await contract.newProposal('put', 'h', 'other').endorse()).getBytes()).envelope!.payload,
+        PreparedTransaction.decode((await contract.newProposal('put', `other ${part}`, 'other').endorse()).getBytes()).envelope!
+          .payload,
       )
       tamper.Endorse = (response) => {
         const mixed = {
@@ -248,7 +249,7 @@ describe('with a hostile or failing peer', () => {
         return EndorseResponse.encode({ preparedTransaction: { payload: Payload.encode({ header: mixed.header, data }) } })
       }
       sign.mockClear()
-      const outcome = await contract.submit('put', 'h', 'own').then(text, ({ code }) => code)
+      const outcome = await contract.submit('put', part, 'own').then(text, ({ code }) => code)
       expect([outcome, sign.mock.calls.length]).toEqual(part === 'nothing' ? ['own', 3] : ['ENDORSE_WRONG_TRANSACTION', 1])
     },
   )
@@ -360,4 +361,22 @@ it('keeps the names of a network in this process for the compiler', async () => 
   using gateway = await connect(named)
   // @ts-expect-error the network has no such channel
   expect(() => gateway.channel('mian')).toThrow('mian')
+})
+
+it('has its proposals held over gRPC, unless it allows conflicts', async () => {
+  await using own = await createNetwork({
+    organizations: ['Org1'],
+    chaincodes: { probe: { chaincode: probe } },
+    limits: { holdLease: 60_000 },
+  })
+  await using services = await serveFabric(own)
+  const identity = own.organization('Org1').identity('client')
+  using gateway = await connect({ address: services.address('peer0.org1')!, tls: false }, { identity, channel: 'main' })
+  const contract = gateway.contract('probe')
+  const valid = async (avoidConflicts: boolean) => {
+    const calls = Array.from({ length: 8 }, () => contract.submit('put', 'hot', 'v', { avoidConflicts }))
+    return (await Promise.allSettled(calls)).filter(({ status }) => status === 'fulfilled').length
+  }
+  expect(await valid(true)).toBe(8)
+  expect(await valid(false)).toBeLessThan(8)
 })

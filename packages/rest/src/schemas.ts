@@ -79,6 +79,7 @@ export const callBody = (args: Schema = { type: 'array', items: {} }, transient:
       maxItems: MAX_CALL_ITEMS,
       description: 'MSP IDs. Default: those that the policies need.',
     },
+    avoidConflicts: { ...BOOLEAN, description: 'If false, the gateway does not hold the call for conflicting transactions.' },
     isInit: { ...BOOLEAN, description: 'Initializes a chaincode whose definition requires it.' },
   })
 

@@ -139,7 +139,7 @@ describe('calls', () => {
 
   it('report a conflict with its winner, and explain it later', async () => {
     interfere('contended')
-    const { status, body } = await submit('add', ['contended'])
+    const { status, body } = await api(`${COUNTER}/submit/add`, { body: { args: ['contended'], avoidConflicts: false } })
     expect([status, body.code, body.duty]).toEqual([409, 'TRANSACTION_CONFLICT', 'retry'])
     const { failure } = (await api(`/channels/main/transactions/${body.transactionId}`)).body
     expect(failure.conflict).toMatchObject({
@@ -192,7 +192,9 @@ describe('an idempotency key', () => {
 
   it('can be retried after a conflict, and then commits once', async () => {
     interfere('retried')
-    expect((await submit('add', ['retried'], keyed('k3'))).status).toBe(409)
+    expect(
+      (await api(`${COUNTER}/submit/add`, { ...keyed('k3'), body: { args: ['retried'], avoidConflicts: false } })).status,
+    ).toBe(409)
     for (const _ of ['retry', 'repetition']) expect((await submit('add', ['retried'], keyed('k3'))).body.result.text).toBe('101')
   })
 
@@ -230,6 +232,10 @@ describe('raw state', () => {
       { value: { text: '{"value":2}' } },
       { value: { text: '{"value":1}' } },
     ])
+    const oldest = (bookmark: string) =>
+      api(`${COUNTER}/state/history?key=doc&oldestFirst=true&limit=1&bookmark=${bookmark}`, admin)
+    expect((await oldest((await oldest('')).body.bookmark)).body.changes).toMatchObject([{ value: { text: '{"value":2}' } }])
+    expect((await oldest('x')).status).toBe(400)
   })
 
   it.each(['client', 'Org2/admin'])('is refused to %s', async (as) => {

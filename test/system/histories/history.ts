@@ -202,9 +202,11 @@ class History {
     const steps = workload.transaction(channel === 'main' ? ['side'] : [])
     const endorsingOrganizations = ORGANIZATIONS.map((name) => `${name}MSP`).filter(() => workload.chance(0.5))
     const chosen = workload.chance(0.2) && endorsingOrganizations.length > 0 ? { endorsingOrganizations } : {}
+    // Validation needs conflicts to be tested.
+    const avoidConflicts = workload.chance(0.3)
     const from = this.world.heights(channel).min
     try {
-      const transaction = await contract.newProposal('run', JSON.stringify(steps), chosen).endorse()
+      const transaction = await contract.newProposal('run', JSON.stringify(steps), { ...chosen, avoidConflicts }).endorse()
       const to = this.world.heights(channel).max + 1
       const seen = JSON.parse(Buffer.from(transaction.getResult()).toString()) as unknown[]
       const endorsers = transaction.getEndorsers()

@@ -9,11 +9,14 @@ export interface StateOptions extends ClientOptions {
   readonly limit?: string
   readonly bookmark?: string
   readonly composite?: true
+  readonly oldestFirst?: true
   readonly explain?: true
   readonly json?: true
 }
 
-type Read = Pick<StateRequest, 'chaincode' | 'argument'> & { readonly read: 'get' | 'list' | 'query' | 'history' }
+type Read = Pick<StateRequest, 'chaincode' | 'argument'> & {
+  readonly read: 'get' | 'list' | 'query' | 'history' | 'history-oldest-first'
+}
 
 /** Tables show this many characters of a value. */
 const VALUE_CHARS = 200
@@ -45,7 +48,9 @@ export function query(chaincode: string, argument: string, options: StateOptions
 }
 
 export function history(chaincode: string, parts: readonly string[], options: StateOptions, output: Output): Promise<void> {
-  return printPages({ read: 'history', chaincode, argument: keyOf(parts) }, options, output)
+  // A peer of release 0.2 refuses an unknown function, whereas it would ignore an option.
+  const read = options.oldestFirst === true ? 'history-oldest-first' : 'history'
+  return printPages({ read, chaincode, argument: keyOf(parts) }, options, output)
 }
 
 async function printPages(read: Read, options: StateOptions, output: Output): Promise<void> {

@@ -45,6 +45,7 @@ export function stateCommand(program: Command, output: Output): void {
   withPages(subcommand('history', 'list the changes of a key, newest first'))
     .argument('<key>', KEY)
     .argument('[attributes...]', 'attributes of a composite key')
+    .option('--oldest-first', 'start with the first change')
     .addHelpText('after', example('heddle state history assets asset7'))
     .action(async (chaincode: string, key: string, attributes: string[], options: StateOptions) =>
       (await actions()).history(chaincode, [key, ...attributes], options, output),

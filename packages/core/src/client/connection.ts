@@ -17,6 +17,12 @@ export interface ProposalCall {
    * the policy.
    */
   readonly organizations: readonly string[] | undefined
+  /** Whether the gateway may hold the proposal, and others for its sake. Default: true. */
+  readonly avoidConflicts?: boolean | undefined
+  /** The milliseconds after which the client gives up. The gateway ends a hold before then. Default: 15,000. */
+  readonly timeout?: number | undefined
+  /** Ends a hold as the call's signal does, without the cost of a signal. */
+  readonly cancellation?: Cancellation | undefined
 }
 
 /** A transaction that lacks only the client's signature. */

@@ -1,4 +1,8 @@
+import { backoffDelay, withJitter } from '../concurrency/backoff.ts'
+import { Cancellation } from '../concurrency/cancellation.ts'
 import { Deadlines, within } from '../concurrency/deadlines.ts'
+import { InFlightSet } from '../concurrency/in-flight.ts'
+import { sleep } from '../concurrency/sleep.ts'
 import { HeddleError, messageOf } from '../model/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Awaitable } from '../ports/lifecycle.ts'
@@ -11,6 +15,9 @@ import type { StepSemaphores } from './semaphore.ts'
 
 const NONCE_BYTES = 24
 const NONCE_BATCH_SIZE = 128
+/** The first pause after a conflict is about one transaction long, and the last has room for a hundred rivals. */
+const INITIAL_CONFLICT_BACKOFF_MS = 20
+const MAX_CONFLICT_BACKOFF_MS = 2_000
 
 /** The state shared by all transaction steps of one gateway. */
 export class GatewayContext {
@@ -25,6 +32,7 @@ export class GatewayContext {
   private readonly ended: AbortSignal | undefined
   private readonly random: Random
   private readonly semaphores: StepSemaphores
+  private readonly cancellations = new InFlightSet<Cancellation>()
   private nonces: Uint8Array = new Uint8Array(0)
   private nonceOffset = 0
 
@@ -32,7 +40,7 @@ export class GatewayContext {
     connection: GatewayConnection,
     identity: ClientIdentity,
     private readonly signer: ClientIdentity['signer'],
-    timeouts: StepTimeouts,
+    readonly timeouts: StepTimeouts,
     clock: Clock,
     random: Random,
     semaphores: StepSemaphores,
@@ -44,6 +52,9 @@ export class GatewayContext {
     this.random = random
     this.semaphores = semaphores
     this.ended = ended
+    this.closed.signal.addEventListener('abort', () => {
+      for (const each of this.cancellations) each.cancel(this.closed.signal.reason)
+    })
     this.deadlines = {
       evaluate: new Deadlines(clock, timeouts.evaluate),
       endorse: new Deadlines(clock, timeouts.endorse),
@@ -65,6 +76,31 @@ export class GatewayContext {
     const from = this.nonceOffset
     this.nonceOffset += NONCE_BYTES
     return this.nonces.subarray(from, this.nonceOffset)
+  }
+
+  /**
+   * Runs a step with a cancellation that fires if the step fails or the gateway closes, so that no keys are held for it.
+   *
+   * @throws GatewayError GATEWAY_CLOSED
+   */
+  async untilClosed<T>(step: (cancellation: Cancellation) => Promise<T>): Promise<T> {
+    const handle = this.cancellations.add(new Cancellation())
+    try {
+      return await step(handle.entry)
+    } catch (error) {
+      if (handle.entry.canceled) this.checkOpen()
+      handle.entry.cancel(error)
+      throw error
+    } finally {
+      this.cancellations.delete(handle)
+    }
+  }
+
+  /** Pauses before a retry after a conflict, counted from 0. It ends early if the call is aborted or the gateway closes. */
+  async backOff(retry: number, signal: AbortSignal | undefined): Promise<void> {
+    if (this.clock.manual === true) return
+    const delay = withJitter(backoffDelay(retry, INITIAL_CONFLICT_BACKOFF_MS, MAX_CONFLICT_BACKOFF_MS), this.random)
+    await sleep(this.clock, delay, AbortSignal.any(signal ? [signal, ...this.endSignals] : [...this.endSignals]), true)
   }
 
   /**

@@ -67,12 +67,15 @@ export class Contract {
   async submit(name: string, ...args: CallArguments): Promise<Buffer> {
     const call = parseCall(name, args, this.prefix)
     return this.withPermit(call, async () => {
-      for (let left = call.options.retryConflicts ?? 0; ; left--) {
+      const { retryConflicts = 0, signal } = call.options
+      for (let retry = 0; ; retry++) {
         const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
         const status = await (await transaction.submit()).status()
         if (status.successful) return transaction.getResult()
         const error = commitError(status)
-        if (left <= 0 || error.code !== 'TRANSACTION_CONFLICT' || call.options.signal?.aborted === true) throw error
+        if (retry >= retryConflicts || error.code !== 'TRANSACTION_CONFLICT') throw error
+        await this.context.backOff(retry, signal)
+        if (signal?.aborted === true) throw error
       }
     })
   }

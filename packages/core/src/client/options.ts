@@ -59,7 +59,12 @@ export interface CallOptions {
   readonly transient?: Readonly<Record<string, string | Uint8Array>>
   /** The MSP IDs of the endorsing organizations. Default: enough to satisfy the endorsement policy. */
   readonly endorsingOrganizations?: readonly string[]
-  /** How many times to retry with a new proposal after a read conflict. Default: 0. */
+  /**
+   * Whether a Heddle gateway holds the proposal while a conflicting transaction is in flight, and holds later ones for this one. Turn it off
+   * to provoke a conflict, or if the transaction will not be submitted at once. Default: true.
+   */
+  readonly avoidConflicts?: boolean
+  /** How many times to retry with a new proposal after a read conflict, after a random pause that doubles from 20 ms to 2 s. Default: 0. */
   readonly retryConflicts?: number
   /** Whether this call initializes a chaincode whose definition has `initRequired`. Default: false. */
   readonly isInit?: boolean
@@ -77,7 +82,16 @@ export type CallArguments =
   | readonly [...arguments: (string | Uint8Array)[], options: CallOptions]
 
 const MIN_NONCE_BYTES = 16
-const CALL_OPTIONS = ['arguments', 'transient', 'endorsingOrganizations', 'retryConflicts', 'isInit', 'nonce', 'signal']
+const CALL_OPTIONS = [
+  'arguments',
+  'transient',
+  'endorsingOrganizations',
+  'avoidConflicts',
+  'retryConflicts',
+  'isInit',
+  'nonce',
+  'signal',
+]
 const GATEWAY_OPTIONS = ['timeouts', 'channel', 'clock', 'random', 'ended']
 
 /** A parsed call. */
@@ -128,7 +142,7 @@ export function checkNames(what: string, options: object, known: readonly string
  */
 function checkOptions(options: CallOptions): void {
   checkNames('call', options, CALL_OPTIONS)
-  const { arguments: args, transient, endorsingOrganizations, retryConflicts, isInit, nonce, signal } = options
+  const { arguments: args, transient, endorsingOrganizations, retryConflicts, nonce, signal } = options
   if (args !== undefined && !Array.isArray(args)) throw badArgument('the option arguments must be a list of strings or bytes')
   if (transient !== undefined) {
     const isMap = typeof transient === 'object' && transient !== null
@@ -142,7 +156,9 @@ function checkOptions(options: CallOptions): void {
   }
   if (retryConflicts !== undefined && !(Number.isSafeInteger(retryConflicts) && retryConflicts >= 0))
     throw badArgument('the option retryConflicts must be a non-negative integer')
-  if (isInit !== undefined && typeof isInit !== 'boolean') throw badArgument('the option isInit must be true or false')
+  for (const name of ['isInit', 'avoidConflicts'] as const)
+    if (options[name] !== undefined && typeof options[name] !== 'boolean')
+      throw badArgument(`the option ${name} must be true or false`)
   if (nonce !== undefined && !(nonce instanceof Uint8Array && nonce.length >= MIN_NONCE_BYTES))
     throw badArgument(`the option nonce must be at least ${MIN_NONCE_BYTES} bytes`)
   if (nonce !== undefined && retryConflicts)

@@ -1,7 +1,10 @@
+import type { Cancellation } from '../concurrency/cancellation.ts'
 import { within } from '../concurrency/deadlines.ts'
 import { ChannelHeader, Header } from '../model/messages/common.ts'
 import { ProposedTransaction } from '../model/messages/gateway.ts'
 import { ChaincodeHeaderExtension, Proposal as ProposalMessage } from '../model/messages/proposal.ts'
+import { bool } from '../model/protobuf/field.ts'
+import { message } from '../model/protobuf/message.ts'
 import { sha256 } from '../model/sha256.ts'
 import { transactionId } from '../model/transaction-id.ts'
 import { utf8Bytes } from '../model/utf8.ts'
@@ -16,6 +19,9 @@ import { type Call, checkBytes, checkSignature } from './options.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 import { Transaction } from './transaction.ts'
 
+/** Appended to a gateway.ProposedTransaction, in which Fabric's clients skip it as an unknown field. */
+const ProposalOptions = message('heddle.ProposalOptions', { allowConflicts: bool(1000) })
+
 /** A proposal without its signature. */
 interface ProposalData {
   readonly channel: string
@@ -23,6 +29,7 @@ interface ProposalData {
   readonly transactionId: string
   readonly proposalBytes: Uint8Array
   readonly organizations: readonly string[] | undefined
+  readonly avoidConflicts?: boolean | undefined
   readonly signal: AbortSignal | undefined
   /** Whether the enclosing call already holds a permit. */
   readonly hasPermit?: boolean
@@ -54,7 +61,7 @@ export class Proposal {
    * `gateway.newSignedProposal`.
    */
   getBytes(): Uint8Array {
-    return ProposedTransaction.encode({
+    const proposed = ProposedTransaction.encode({
       transactionId: this.data.transactionId,
       proposal: {
         proposalBytes: this.data.proposalBytes,
@@ -62,6 +69,9 @@ export class Proposal {
       },
       endorsingOrganizations: this.data.organizations ?? [],
     })
+    return this.data.avoidConflicts === false
+      ? Buffer.concat([proposed, ProposalOptions.encode({ allowConflicts: true })])
+      : proposed
   }
 
   /** Returns the SHA-256 digest to sign. */
@@ -122,8 +132,8 @@ export class Proposal {
         { transactionId: id },
         { cause },
       )
-    const collect = async () => {
-      const call = await this.signed('endorse', timeoutError)
+    const send = async (cancellation: Cancellation) => {
+      const call = await this.signed('endorse', timeoutError, cancellation)
       const prepared = await within<PreparedTransaction>(
         context.deadlines.endorse,
         signal,
@@ -132,14 +142,30 @@ export class Proposal {
       )
       return new Transaction(context, { channel, transactionId: id, prepared, signal, hasPermit })
     }
+    const collect = () => context.untilClosed(send)
     return hasPermit ? collect() : withCallerStack(context.withPermit('endorse', signal, collect, timeoutError))
   }
 
-  private async signed(step: 'evaluate' | 'endorse', timeoutError: (cause: unknown) => Error): Promise<ProposalCall> {
+  private async signed(
+    step: 'evaluate' | 'endorse',
+    timeoutError: (cause: unknown) => Error,
+    cancellation?: Cancellation,
+  ): Promise<ProposalCall> {
     this.context.checkOpen()
-    const { channel, chaincode, transactionId: id, proposalBytes, organizations, signal } = this.data
+    const { channel, chaincode, transactionId: id, proposalBytes, organizations, avoidConflicts, signal } = this.data
     const signature = withLowS(this.signature ?? (await this.context.sign(proposalBytes, step, signal, timeoutError)))
-    return { channel, chaincode, transactionId: id, proposalBytes, signature, organizations }
+    const timeout = Math.ceil(this.context.timeouts[step])
+    return {
+      channel,
+      chaincode,
+      transactionId: id,
+      proposalBytes,
+      signature,
+      organizations,
+      avoidConflicts,
+      timeout,
+      cancellation,
+    }
   }
 }
 
@@ -177,6 +203,7 @@ export function newProposal(
     transactionId: id,
     proposalBytes,
     organizations: call.options.endorsingOrganizations,
+    avoidConflicts: call.options.avoidConflicts,
     signal: call.options.signal,
     hasPermit,
   })
@@ -206,6 +233,7 @@ export function restoreProposal(context: GatewayContext, bytes: Uint8Array, sign
       transactionId: id,
       proposalBytes,
       organizations: endorsingOrganizations.length > 0 ? endorsingOrganizations : undefined,
+      avoidConflicts: !ProposalOptions.decode(bytes).allowConflicts,
       signal: undefined,
     },
     known !== undefined && known.length > 0 ? known : undefined,

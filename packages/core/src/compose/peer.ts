@@ -19,6 +19,7 @@ import { Committer, CommitterOptionsToken } from '../node/peer/committer.ts'
 import { DisseminationHost, DisseminationHostToken } from '../node/peer/dissemination-host.ts'
 import { endorserOptions, PeerAdministrationToken } from '../node/peer/endorser-options.ts'
 import { GatewayService } from '../node/peer/gateway/gateway-service.ts'
+import { KeyHolds, KeyHoldsToken } from '../node/peer/holds/key-holds.ts'
 import { LedgerReader } from '../node/peer/ledger-reader.ts'
 import { committerOptions, LedgerOriginToken, openLedger } from '../node/peer/open-ledger.ts'
 import { PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
@@ -174,6 +175,9 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
     create: (exchange, committer, environment) => new PrivateDataService(exchange, committer, environment),
     stop,
   }),
+
+  // Avoid conflicts
+  useClass(KeyHoldsToken, KeyHolds),
 
   // Read
   useClass(Tokens.LedgerReader, LedgerReader),

@@ -8,6 +8,7 @@ import { type OrderingHost, OrderingHostToken } from '../flow/order/ordering-hos
 import type { Block } from '../model/block.ts'
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '../node/peer/chaincode/chaincode-registry.ts'
 import { type BlockSources, BlockSourcesToken } from '../node/peer/dissemination-host.ts'
+import { HoldLimitsToken } from '../node/peer/holds/key-holds.ts'
 import { LedgerOriginToken } from '../node/peer/open-ledger.ts'
 import { type PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
 import type { PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
@@ -53,6 +54,7 @@ export async function openPeerChannel(ports: PeerChannelPorts): Promise<PeerChan
     .set(Tokens.StateDB, ports.state)
     .set(Tokens.HistoryStore, ports.history)
     .set(BlockSourcesToken, ports.sources)
+    .set(HoldLimitsToken, { heldProposals: 0, holdLease: 0 })
     .set(PendingBlocksToken, ports.pendingBlocks)
     .set(LedgerOriginToken, { genesis: ports.genesis, progress: () => {} })
     .set(PrivateDataOptionsToken, {

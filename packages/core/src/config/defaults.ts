@@ -100,6 +100,11 @@ export const DEFAULTS = {
     value: 64,
     reason: "Enough to keep a chaincode busy, and few enough that one caller's costly calls delay the others only briefly.",
   },
+  'limits.heldProposals': {
+    value: 600,
+    reason: 'About what a hot key commits within a timeout. It leaves room for other calls.',
+  },
+  'limits.holdLease': { value: 1000, reason: 'Ample for a client that signs at once, and a short delay if it never submits.' },
   'limits.concurrentGatewayCalls': { value: 2500, reason: "As many as a peer endorses at a time. Fabric's limit is 500." },
   'limits.concurrentDeliverStreams': { value: 2500, reason: "Fabric's limit." },
   'limits.readWriteSetBytes': {

@@ -268,6 +268,10 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
     readonly concurrentEndorsements?: number
     /** How many proposals run their chaincode at a time. Raise it for chaincode that mostly waits. Default: 64. */
     readonly concurrentSimulations?: number
+    /** How many proposals of a channel may wait at a gateway for conflicting transactions. 0 turns holding off. Default: 600. */
+    readonly heldProposals?: number
+    /** The milliseconds for which an endorsed transaction holds its keys before it is submitted. Default: 1,000. */
+    readonly holdLease?: number
     readonly concurrentGatewayCalls?: number
     readonly concurrentDeliverStreams?: number
     readonly pendingBlocks?: number
@@ -450,6 +454,8 @@ export interface NetworkConfig {
   readonly limits: {
     readonly concurrentEndorsements: number
     readonly concurrentSimulations: number
+    readonly heldProposals: number
+    readonly holdLease: number
     readonly concurrentGatewayCalls: number
     readonly concurrentDeliverStreams: number
     readonly pendingBlocks: number

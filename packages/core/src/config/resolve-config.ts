@@ -134,6 +134,8 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     operations,
     limits: {
       concurrentEndorsements: definition.limits?.concurrentEndorsements ?? DEFAULTS['limits.concurrentEndorsements'].value,
+      heldProposals: definition.limits?.heldProposals ?? DEFAULTS['limits.heldProposals'].value,
+      holdLease: definition.limits?.holdLease ?? DEFAULTS['limits.holdLease'].value,
       concurrentSimulations: definition.limits?.concurrentSimulations ?? DEFAULTS['limits.concurrentSimulations'].value,
       concurrentGatewayCalls: definition.limits?.concurrentGatewayCalls ?? DEFAULTS['limits.concurrentGatewayCalls'].value,
       concurrentDeliverStreams: definition.limits?.concurrentDeliverStreams ?? DEFAULTS['limits.concurrentDeliverStreams'].value,

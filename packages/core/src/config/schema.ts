@@ -322,6 +322,15 @@ export const NETWORK_SCHEMA: Schema = {
           ...COUNT(1_000_000),
           description: 'Number of proposals that run their chaincode at a time. The others wait.',
         }),
+        heldProposals: withDefault('limits.heldProposals', {
+          ...COUNT(10_000),
+          minimum: 0,
+          description: 'Number of proposals of a channel that may wait for conflicting transactions. 0 turns holding off.',
+        }),
+        holdLease: withDefault('limits.holdLease', {
+          ...COUNT(600_000),
+          description: 'Milliseconds for which an endorsed transaction holds its keys before it is submitted.',
+        }),
         concurrentGatewayCalls: withDefault('limits.concurrentGatewayCalls', COUNT(1_000_000)),
         concurrentDeliverStreams: withDefault('limits.concurrentDeliverStreams', COUNT(1_000_000)),
         readWriteSetBytes: withDefault('limits.readWriteSetBytes', BYTES("Size of one transaction's reads and writes.")),

@@ -1,10 +1,11 @@
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import type { Block } from '../model/block.ts'
 import type { TransactionLocation } from '../ports/block-store.ts'
-import type { KeyModification } from '../ports/chaincode.ts'
+import type { HistoryEntry, HistoryOptions } from '../ports/history.ts'
 import type { IdentityProvider } from '../ports/identity.ts'
 import type { BlockWriteSet } from '../ports/private-data.ts'
 import type { Height, StateReader } from '../ports/state-db.ts'
+import type { HotKey } from './views.ts'
 
 /** A ledger that can be inspected: the `LedgerReader` of a running peer, or the result of `openOfflineLedger`. The members are those of `LedgerReader`. */
 export interface InspectedLedger {
@@ -17,10 +18,12 @@ export interface InspectedLedger {
   block(number: number): Promise<Block | undefined>
   blockByHash(hash: Uint8Array): Promise<Block | undefined>
   transaction(transactionId: string): Promise<TransactionLocation | undefined>
-  history(namespace: string, key: string): AsyncIterable<KeyModification>
+  history(namespace: string, key: string, options?: HistoryOptions): AsyncIterable<HistoryEntry>
   changedBefore(namespace: string, key: string, transaction: Height): Promise<Height | undefined>
   /** Absent if the ledger has no private values. */
   privateWrites?(blockNumber: number): Promise<readonly BlockWriteSet[]>
+  /** Absent if the ledger has no gateway. */
+  hotKeys?(): readonly HotKey[]
   /** Absent if the ledger does not grow. */
   onCommit?(listener: (event: { readonly block: Block }) => unknown): () => void
 }

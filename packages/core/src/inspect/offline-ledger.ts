@@ -94,7 +94,7 @@ export async function openOfflineLedger(
     block,
     blockByHash: (hash) => block(numbers.get(hex(hash)) ?? -1),
     transaction: async (id) => transactions.get(id),
-    history: (namespace, key) => keyHistory(history, { get: block }, namespace, key),
+    history: (namespace, key, options) => keyHistory(history, { get: block }, namespace, key, options),
     changedBefore: async (namespace, key, at) => history.writes(namespace, key, 1, at)[0],
   }
 }

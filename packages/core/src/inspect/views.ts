@@ -172,6 +172,11 @@ export interface RuleView {
   readonly rules?: readonly RuleView[]
 }
 
+/** A key for which proposals have waited at a peer's gateway. A write of it is in a block, so readers of blocks know the key. */
+export interface HotKey extends KeyView {
+  readonly waits: number
+}
+
 /** The keys with the most read conflicts in the latest blocks. */
 export interface ConflictReport {
   /** The first block that was examined. */
@@ -179,6 +184,8 @@ export interface ConflictReport {
   /** The number of conflicts that were examined. */
   readonly conflicts: number
   readonly keys: readonly (KeyView & { readonly count: number; readonly latest: Height })[]
+  /** The keys on which the peer's gateway has avoided the most conflicts. Undefined for a ledger folder. */
+  readonly hotKeys: readonly HotKey[] | undefined
 }
 
 /** A committed chaincode definition. */

@@ -1,5 +1,19 @@
+import type { KeyModification } from './chaincode.ts'
 import type { Awaitable } from './lifecycle.ts'
 import type { Height, Namespace } from './state-db.ts'
+
+/** Selects a part of the history of a key. */
+export interface HistoryOptions {
+  /** Default: false, for the newest first. */
+  readonly oldestFirst?: boolean | undefined
+  /** The `version` of the change after which to continue, in the chosen order. */
+  readonly after?: Height | undefined
+}
+
+/** A change of a key, with the position of its transaction. */
+export interface HistoryEntry extends KeyModification {
+  readonly version: Height
+}
 
 /** A key that a valid transaction wrote or deleted. */
 export interface HistoryWrite {
@@ -26,5 +40,7 @@ export interface HistoryStore {
    * are returned.
    */
   writes(namespace: Namespace, key: string, count: number, before?: Height): Awaitable<readonly Height[]>
+  /** Like `writes`, for the positions after `after`, oldest first. Without it, each such page walks back from the newest write. */
+  writesAfter?(namespace: Namespace, key: string, count: number, after: Height): Awaitable<readonly Height[]>
   close(): Promise<void>
 }

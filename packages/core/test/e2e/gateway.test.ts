@@ -240,7 +240,9 @@ describe('gateway calls', () => {
 
   it('report the key, both versions and the winning transaction of a read conflict', async () => {
     await contract().submit('put', 'hot', '1')
-    const [first, second] = await Promise.all([0, 1].map(() => contract().newProposal('add', 'hot', '1').endorse()))
+    const [first, second] = await Promise.all(
+      [0, 1].map(() => contract().newProposal('add', 'hot', '1', { avoidConflicts: false }).endorse()),
+    )
     expect((await (await first!.submit()).getStatus()).successful).toBe(true)
     const status = await (await second!.submit()).getStatus()
     expect(status).toMatchObject({
@@ -256,7 +258,7 @@ describe('gateway calls', () => {
       const [first, second] = await Promise.all(
         [winner, loser].map((call) =>
           contract()
-            .newProposal(...call)
+            .newProposal(...call, { avoidConflicts: false })
             .endorse(),
         ),
       )

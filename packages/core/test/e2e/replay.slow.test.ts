@@ -41,6 +41,7 @@ const network = await createNetwork({
   organizations: ['Org1', 'Org2'],
   chaincodes: { store: { chaincode: store, endorsement: "OR('Org1MSP.peer', 'Org2MSP.peer')" } },
   storage: { folder },
+  limits: { heldProposals: 0 },
 })
 afterAll(() => network.stop().then(() => rm(folder, { recursive: true })))
 const channel = network.channel('main')

@@ -1,5 +1,5 @@
 import type { ConflictReport } from '@heddle/core/inspect'
-import { Group, Paper, Progress, Text } from '@mantine/core'
+import { Group, Paper, Progress, Stack, Text } from '@mantine/core'
 import { useApi, usePaths } from '../api.ts'
 import { Key, Version } from '../components/fields.tsx'
 import { Loaded, Page, Rows } from '../components/page.tsx'
@@ -10,27 +10,41 @@ export function ConflictsPage() {
   return (
     <Page title="Conflicts">
       <Loaded query={report}>
-        {({ keys, conflicts, fromBlock }) => (
-          <Paper withBorder p="md">
-            <Text size="sm" c="dimmed" mb="sm">
-              The keys behind the latest read conflicts: {conflicts} from block {fromBlock} on. A key that many transactions
-              change at once limits them to about one per block. Split it, or write changes under keys of their own.
-            </Text>
-            <Rows
-              rows={keys}
-              empty="No key has caused a conflict in these blocks."
-              columns={{
-                Key: (key) => <Key of={key} />,
-                Conflicts: ({ count }) => (
-                  <Group gap="xs" wrap="nowrap">
-                    <Progress value={(100 * count) / conflicts} color="red" w={90} aria-label="Share of the conflicts" />
-                    {count}
-                  </Group>
-                ),
-                'Latest loser': ({ latest }) => <Version at={latest} />,
-              }}
-            />
-          </Paper>
+        {({ keys, conflicts, fromBlock, hotKeys }) => (
+          <Stack>
+            {hotKeys && (
+              <Paper withBorder p="md">
+                <Text size="sm" c="dimmed" mb="sm">
+                  The hottest keys: this peer's gateway has avoided conflicts on them by making proposals wait.
+                </Text>
+                <Rows
+                  rows={hotKeys}
+                  empty="No proposal has waited since the peer started."
+                  columns={{ Key: (key) => <Key of={key} />, Waits: ({ waits }) => waits }}
+                />
+              </Paper>
+            )}
+            <Paper withBorder p="md">
+              <Text size="sm" c="dimmed" mb="sm">
+                The keys behind the latest read conflicts: {conflicts} from block {fromBlock} on. A key that many transactions
+                change at once limits them to about one per block. Split it, or write changes under keys of their own.
+              </Text>
+              <Rows
+                rows={keys}
+                empty="No key has caused a conflict in these blocks."
+                columns={{
+                  Key: (key) => <Key of={key} />,
+                  Conflicts: ({ count }) => (
+                    <Group gap="xs" wrap="nowrap">
+                      <Progress value={(100 * count) / conflicts} color="red" w={90} aria-label="Share of the conflicts" />
+                      {count}
+                    </Group>
+                  ),
+                  'Latest loser': ({ latest }) => <Version at={latest} />,
+                }}
+              />
+            </Paper>
+          </Stack>
         )}
       </Loaded>
     </Page>

@@ -58,10 +58,13 @@ export class GrpcChannel {
     return this.#client
   }
 
-  async unary(path: string, request: Uint8Array, timeoutMs: number, signal?: AbortSignal): Promise<Uint8Array> {
+  /** @param flag the name of another header to send */
+  async unary(path: string, request: Uint8Array, timeoutMs: number, signal?: AbortSignal, flag?: string): Promise<Uint8Array> {
+    const headers = this.headers.clone()
+    if (flag !== undefined) headers.set(flag, 'true')
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
     const options = { deadline: Date.now() + timeoutMs }
-    const call = this.#client.makeUnaryRequest(path, asBuffer, asBuffer, request, this.headers, options, (error, response) =>
+    const call = this.#client.makeUnaryRequest(path, asBuffer, asBuffer, request, headers, options, (error, response) =>
       error === null ? resolve(response!) : reject(error),
     )
     // Many calls may share one signal, and Node warns about more than ten listeners on it.

@@ -41,8 +41,9 @@ import {
   TxPvtReadWriteSet,
   uint64,
 } from '@heddle/core/model'
+import { ALLOW_CONFLICTS } from '../grpc/method.ts'
 import type { GrpcChannel } from './grpc-channel.ts'
-import { DEADLINE_MARGIN_MS } from './limits.ts'
+import { DEADLINE_FACTOR } from './limits.ts'
 import { stepError } from './step-errors.ts'
 
 const METHODS = { evaluate: 'Evaluate', endorse: 'Endorse', submit: 'Submit', commitStatus: 'CommitStatus' }
@@ -77,11 +78,17 @@ export class GrpcGateway implements GatewayConnection {
 
   endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
     const request = EndorseRequest.encode({ ...proposed(call), endorsingOrganizations: call.organizations ?? [] })
-    return this.unary('endorse', call.transactionId, request, signal, (response) =>
-      preparedTransaction(
-        call,
-        decoded(() => EndorseResponse.decode(response))?.preparedTransaction?.payload ?? new Uint8Array(0),
-      ),
+    return this.unary(
+      'endorse',
+      call.transactionId,
+      request,
+      signal,
+      (response) =>
+        preparedTransaction(
+          call,
+          decoded(() => EndorseResponse.decode(response))?.preparedTransaction?.payload ?? new Uint8Array(0),
+        ),
+      call.avoidConflicts === false ? ALLOW_CONFLICTS : undefined,
     )
   }
 
@@ -147,10 +154,11 @@ export class GrpcGateway implements GatewayConnection {
     request: Uint8Array | Promise<Uint8Array>,
     signal: AbortSignal | undefined,
     decode: (response: Uint8Array) => T,
+    flag?: string,
   ): Promise<T> {
     try {
-      const timeoutMs = this.timeouts[step] + DEADLINE_MARGIN_MS
-      return decode(await this.peer.unary(`/gateway.Gateway/${METHODS[step]}`, await request, timeoutMs, signal))
+      const timeoutMs = this.timeouts[step] * DEADLINE_FACTOR
+      return decode(await this.peer.unary(`/gateway.Gateway/${METHODS[step]}`, await request, timeoutMs, signal, flag))
     } catch (error) {
       throw stepError(step, error, this.peer.name, transactionId)
     }

@@ -10,5 +10,5 @@ export const KEEPALIVE_MS = 75_000
 /** The longest wait between attempts to reconnect. Calls fail during it, and gRPC's default is two minutes. */
 export const MAX_BACKOFF_MS = 2000
 
-/** How much later than a step's timeout its call is canceled, so that the gateway reports the timeout. */
-export const DEADLINE_MARGIN_MS = 1000
+/** A call's deadline as a multiple of its step's timeout: later, so that the step reports the timeout, but a hold must still end in time. */
+export const DEADLINE_FACTOR = 1.1

@@ -1,9 +1,19 @@
+import type { Cancellation } from '@heddle/core/host'
 import type { Tenant } from '@heddle/core/plugin/utilities'
+
+/** With this header, the gateway neither holds a proposal nor holds others for its sake. Its value is ignored. */
+export const ALLOW_CONFLICTS = 'heddle-allow-conflicts'
 
 /** A call, as seen by its handler. */
 export interface Call {
   /** Aborted when the client cancels, its deadline passes, its connection breaks, or the server stops. */
   readonly signal: AbortSignal
+  /** The same without the cost of a signal. */
+  readonly cancellation: Cancellation
+  /** Whether the request has the header {@link ALLOW_CONFLICTS}. */
+  readonly allowsConflicts: boolean
+  /** The milliseconds until the client's deadline, or Infinity. */
+  readonly timeLeft: number
   /** The client's verified certificate in DER, or undefined without mutual TLS. */
   readonly clientCertificate: Uint8Array | undefined
   /** The client's address, used for logs and limits. */

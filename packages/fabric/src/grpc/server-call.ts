@@ -1,11 +1,11 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
-import { requestScheduler } from '@heddle/core/host'
+import { Cancellation, requestScheduler } from '@heddle/core/host'
 import type { FairPool, Lease, Tenant } from '@heddle/core/plugin/utilities'
 import { type Caller, type CallerPools, type CallLimiter, isIdentified } from './call-limiter.ts'
 import { timeoutOf } from './deadline.ts'
 import { FrameReader, frame, prefixFor } from './frame-reader.ts'
 import { HALF_CLOSE_LINGER_MS, MIN_COUNTED_BYTES, type ServerLimits, STREAM_WINDOW_BYTES } from './limits.ts'
-import type { Method, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
+import { ALLOW_CONFLICTS, type Method, type StreamCall, type StreamReceiver, type UnaryMethod } from './method.ts'
 import { EXACT_ERROR, encodeMessage, GrpcStatus, Status } from './status.ts'
 
 /** What a call needs from its server and connection. */
@@ -30,6 +30,8 @@ const { NGHTTP2_NO_ERROR, NGHTTP2_CANCEL } = constants
 
 /** One call on one HTTP/2 stream. It handles framing and the deadline, and sends exactly one final status. */
 export class ServerCall implements StreamCall {
+  readonly cancellation = new Cancellation()
+  readonly allowsConflicts: boolean
   private readonly stream: ServerHttp2Stream
   private readonly path: string
   private readonly wantsExactError: boolean
@@ -37,7 +39,6 @@ export class ServerCall implements StreamCall {
   private reader: FrameReader
   private readonly method: Method
   private readonly closed: () => void
-  private controller: AbortController | undefined
   private deadline: NodeJS.Timeout | undefined
   /** The client's deadline, on the `performance.now` clock. */
   private expires: number | undefined
@@ -65,6 +66,7 @@ export class ServerCall implements StreamCall {
     this.stream = stream
     this.path = headers[':path'] ?? ''
     this.wantsExactError = EXACT_ERROR in headers
+    this.allowsConflicts = ALLOW_CONFLICTS in headers
     this.method = method
     this.context = context
     this.closed = closed
@@ -83,10 +85,12 @@ export class ServerCall implements StreamCall {
   }
 
   get signal(): AbortSignal {
-    // Created lazily, because most unary calls never use it.
-    this.controller ??= new AbortController()
-    if ((this.ended || this.stream.closed) && !this.controller.signal.aborted) this.controller.abort(canceledError())
-    return this.controller.signal
+    if (this.ended || this.stream.closed) this.cancellation.cancel(canceledError())
+    return this.cancellation.signal
+  }
+
+  get timeLeft(): number {
+    return (this.expires ?? Number.POSITIVE_INFINITY) - performance.now()
   }
 
   /**
@@ -147,7 +151,7 @@ export class ServerCall implements StreamCall {
     this.ended = true
     clearTimeout(this.deadline)
     if (!this.isDisconnected) this.finish(error === undefined ? OK : this.statusOf(error))
-    if (error !== undefined) this.controller?.abort(error)
+    if (error !== undefined) this.cancellation.cancel(error)
     this.wake()
   }
 
@@ -311,7 +315,7 @@ export class ServerCall implements StreamCall {
   private respond(): void {
     if (this.responded) return
     this.responded = true
-    this.stream.respond({ ':status': 200, 'content-type': CONTENT_TYPE }, { waitForTrailers: true })
+    this.stream.respond({ ':status': 200, 'content-type': CONTENT_TYPE }, RESPONSE_OPTIONS)
   }
 
   private sendTrailers(trailers: Record<string, string>): void {
@@ -344,7 +348,7 @@ export class ServerCall implements StreamCall {
     if (!this.isHandling) this.releaseRequest()
     const broken = !this.ended
     this.ended = true
-    if (broken || this.stream.rstCode === NGHTTP2_CANCEL) this.controller?.abort(canceledError())
+    if (broken || this.stream.rstCode === NGHTTP2_CANCEL) this.cancellation.cancel(canceledError())
     this.wake()
     this.closed()
   }
@@ -384,6 +388,8 @@ export function overLimitStatus(
 
 type FinalStatus = Pick<GrpcStatus, 'status' | 'message' | 'details' | 'exactError'>
 
+/** gRPC has no use for a date. */
+const RESPONSE_OPTIONS = { waitForTrailers: true, sendDate: false }
 const OK = Object.freeze({ status: Status.OK, message: '', details: undefined })
 const OK_TRAILERS: Record<string, string> = { 'grpc-status': '0' }
 

@@ -1,4 +1,5 @@
-import { Cancellation, type PeerApi } from '@heddle/core/host'
+import { systemClock } from '@heddle/core'
+import { Deadlines, type PeerApi, within } from '@heddle/core/host'
 import {
   ChaincodeEventsRequest,
   ChaincodeEventsResponse,
@@ -22,6 +23,7 @@ import { withExactError } from './exact-error.ts'
 import { type AddressOf, endorseStatus, evaluateStatus, readStatus, submitStatus } from './gateway-status.ts'
 import { ENDORSE_TIMEOUT_MS, MAX_NAMED_ORGANIZATIONS, SUBMIT_TIMEOUT_MS } from './limits.ts'
 import { identifySigner, ProposalFacts } from './proposal-facts.ts'
+import { SharedSignals } from './shared-signals.ts'
 
 /** The organizations are the only repeated field of an EndorseRequest or an EvaluateRequest. */
 const ORGANIZATION_LIMITS = { ...requestDecodeLimits, maxElements: MAX_NAMED_ORGANIZATIONS }
@@ -70,6 +72,9 @@ export function gatewayService(peer: PeerApi, addressOf: AddressOf, concurrency:
 class GatewayHandler {
   private readonly peer: PeerApi
   private readonly addressOf: AddressOf
+  private readonly signals = new SharedSignals()
+  private readonly endorseDeadlines = new Deadlines(systemClock, ENDORSE_TIMEOUT_MS)
+  private readonly submitDeadlines = new Deadlines(systemClock, SUBMIT_TIMEOUT_MS)
 
   constructor(peer: PeerApi, addressOf: AddressOf) {
     this.peer = peer
@@ -85,9 +90,12 @@ class GatewayHandler {
     if (facts.channel === '') throw invalid(`${unpacking}: no channel id provided`)
     if (facts.chaincode === '') throw invalid(`${unpacking}: no chaincode name is provided, channel id [${facts.channel}]`)
     if (call.isAnonymous) await identifySigner(call, this.peer, signed)
-    const result = await withTimeout(call, ENDORSE_TIMEOUT_MS, 'evaluate timeout expired', (signal) =>
+    const evaluating = this.signals.run(call.cancellation, (signal) =>
       this.peer.gateway.evaluate(proposalCall(signed, facts, named), signal),
-    ).catch((error) => Promise.reject(withExactError(evaluateStatus(error, facts, named.length > 0, this.addressOf), error)))
+    )
+    const result = await inTime(this.endorseDeadlines, evaluating, 'evaluate timeout expired').catch((error) =>
+      Promise.reject(withExactError(evaluateStatus(error, facts, named.length > 0, this.addressOf), error)),
+    )
     return EvaluateResponse.encode({ result })
   }
 
@@ -98,11 +106,17 @@ class GatewayHandler {
       throw invalid('the proposed transaction must contain a signed proposal')
     const facts = decoding('error unmarshalling Proposal', () => new ProposalFacts(signed.proposalBytes))
     if (call.isAnonymous) await identifySigner(call, this.peer, signed)
-    const prepared = await withTimeout(
-      call,
-      ENDORSE_TIMEOUT_MS,
+    const { cancellation, allowsConflicts, timeLeft: timeout } = call
+    const proposal = Object.assign(proposalCall(signed, facts, named), {
+      avoidConflicts: !allowsConflicts,
+      timeout,
+      cancellation,
+    })
+    const endorsing = this.peer.gateway.endorse(proposal, undefined)
+    const prepared = await inTime(
+      this.endorseDeadlines,
+      endorsing,
       'endorsement timeout expired while collecting endorsements',
-      (signal) => this.peer.gateway.endorse(proposalCall(signed, facts, named), signal),
     ).catch((error) => Promise.reject(withExactError(endorseStatus(error, facts, named, this.addressOf), error)))
     return EndorseResponse.encode({ preparedTransaction: { payload: prepared.payload } })
   }
@@ -117,9 +131,12 @@ class GatewayHandler {
     if (envelope.signature.length === 0) throw invalid('prepared transaction must be signed')
     const { payload, signature } = envelope
     // An envelope does not identify the connection, because every member can copy one from a block.
-    await withTimeout(call, SUBMIT_TIMEOUT_MS, 'submit timeout expired while broadcasting to ordering service', (signal) =>
+    const submitting = this.signals.run(call.cancellation, (signal) =>
       this.peer.gateway.submit({ channel: channelId, transactionId, payload, signature }, signal),
-    ).catch((error) => Promise.reject(withExactError(submitStatus(error, channelId, this.addressOf), error)))
+    )
+    await inTime(this.submitDeadlines, submitting, 'submit timeout expired while broadcasting to ordering service').catch(
+      (error) => Promise.reject(withExactError(submitStatus(error, channelId, this.addressOf), error)),
+    )
     return SubmitResponse.encode({})
   }
 
@@ -133,10 +150,7 @@ class GatewayHandler {
     if (transactionId === '') throw invalid('transaction ID should not be empty')
     // The transaction may never be committed, so the call counts as waiting.
     call.markWaiting(await this.peer.authorize('gateway/CommitStatus', channel, { identity, data: request, signature }))
-    const { code, blockNumber } = await this.peer.gateway.commitStatus(
-      { channel, transactionId, identity },
-      cancellationOf(call.signal),
-    )
+    const { code, blockNumber } = await this.peer.gateway.commitStatus({ channel, transactionId, identity }, call.cancellation)
     return CommitStatusResponse.encode({ result: code, blockNumber })
   }
 
@@ -172,21 +186,12 @@ function proposalCall({ proposalBytes, signature }: SignedProposal, facts: Propo
   return { channel, chaincode, transactionId, proposalBytes, signature, organizations: named.length === 0 ? undefined : named }
 }
 
-function cancellationOf(signal: AbortSignal): Cancellation {
-  const cancellation = new Cancellation()
-  if (signal.aborted) cancellation.cancel(signal.reason)
-  else signal.addEventListener('abort', () => cancellation.cancel(signal.reason), { once: true })
-  return cancellation
-}
-
 /** Fails a call that exceeds the service's timeout. The gRPC server enforces the client's own deadline. */
-async function withTimeout<T>(call: Call, limit: number, message: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const { promise, reject } = Promise.withResolvers<never>()
-  const timer = setTimeout(() => reject(new GrpcStatus(Status.DEADLINE_EXCEEDED, message)), limit)
-  timer.unref()
-  try {
-    return await Promise.race([work(call.signal), promise])
-  } finally {
-    clearTimeout(timer)
-  }
+function inTime<T>(deadlines: Deadlines, work: Promise<T>, message: string): Promise<T> {
+  return within(
+    deadlines,
+    undefined,
+    () => work,
+    () => new GrpcStatus(Status.DEADLINE_EXCEEDED, message),
+  )
 }

@@ -32,6 +32,7 @@ interface CallRoute {
     readonly transient?: Readonly<Record<string, unknown>>
     readonly encoding?: 'utf8' | 'base64'
     readonly endorsingOrganizations?: readonly string[]
+    readonly avoidConflicts?: boolean
     readonly isInit?: boolean
   }
 }

@@ -22,7 +22,7 @@ export interface StatePageView {
   readonly statistics: QueryStatistics | undefined
 }
 
-/** A page of the changes of a key, newest first. A deletion has no value. */
+/** A page of the changes of a key. A deletion has no value. */
 export interface HistoryPageView {
   readonly changes: readonly {
     readonly transactionId: string
@@ -52,6 +52,7 @@ const PAGING = {
   limit: count('The number of results.', { minimum: 1, maximum: 1000, default: 100 }),
   bookmark: text('From the previous page.'),
 }
+const OLDEST_FIRST = { type: 'boolean', default: false, description: 'Start with the first change instead of the last.' }
 const PATH = '/channels/:channel/chaincodes/:chaincode'
 
 /** The raw state. No chaincode runs, so only administrators of the peer's organization may read it. */
@@ -94,12 +95,7 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     }),
     async (request) => {
       const { ledger, namespace } = await open(request)
-      try {
-        return pageView(await queryState(ledger.state, namespace, queryText(request.body), request.query))
-      } catch (cause) {
-        if (!(cause instanceof HeddleError && cause.duty === 'fix-input')) throw cause
-        throw new RestError('REST_BAD_REQUEST', cause.message, {}, { cause })
-      }
+      return pageView(await queryState(ledger.state, namespace, queryText(request.body), request.query).catch(badRequest))
     },
   )
 
@@ -118,14 +114,17 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     },
   )
 
-  app.get<StateRoute<Paging & { key: string }>>(
+  app.get<StateRoute<Paging & { key: string; oldestFirst: boolean }>>(
     `${PATH}/state/history`,
-    route('getHistory', 'List the changes of a public key, newest first', CHAINCODE, HISTORY_PAGE, {
-      querystring: strict({ ...KEY, ...PAGING }, ['key']),
+    route('getHistory', 'List the changes of a public key', CHAINCODE, HISTORY_PAGE, {
+      querystring: strict({ ...KEY, ...PAGING, oldestFirst: OLDEST_FIRST }, ['key']),
     }),
     async (request): Promise<HistoryPageView> => {
       const { ledger, namespace } = await open(request)
-      const { changes, bookmark } = await historyPage(ledger.history(namespace, request.query.key), request.query)
+      const { changes, bookmark } = await historyPage(
+        (options) => ledger.history(namespace, request.query.key, options),
+        request.query,
+      ).catch(badRequest)
       return {
         changes: changes.map(({ txId, timestamp, value, isDelete }) => ({
           transactionId: txId,
@@ -136,6 +135,11 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
       }
     },
   )
+}
+
+function badRequest(cause: unknown): never {
+  if (!(cause instanceof HeddleError && cause.duty === 'fix-input')) throw cause
+  throw new RestError('REST_BAD_REQUEST', cause.message, {}, { cause })
 }
 
 function queryText(query: unknown): string {

@@ -130,7 +130,7 @@ export class TestNetwork {
   /** Commits a transaction with a stale read, and asserts that it is invalid. */
   async conflict(): Promise<void> {
     const stale = await this.contract()
-      .newProposal('put', { arguments: ['contested', 'stale'] })
+      .newProposal('put', { arguments: ['contested', 'stale'], avoidConflicts: false })
       .endorse()
     await this.put('contested', 'current')
     assert.equal((await (await stale.submit()).getStatus()).successful, false, 'a transaction with a stale read was valid')

@@ -48,6 +48,8 @@ async function matchModel(store: HistoryStore, next: (store: HistoryStore) => Pr
         for (const [i, height] of heights.entries()) {
           assert.deepEqual(await read(2, height), heights.slice(i + 1, i + 3))
           assert.deepEqual(await read(1, { ...height, txNumber: height.txNumber + 1 }), [height])
+          const later = (await store.writesAfter?.(namespace, key, 2, height))?.map((each) => ({ ...each }))
+          if (store.writesAfter !== undefined) assert.deepEqual(later, heights.slice(Math.max(0, i - 2), i).reverse())
         }
         progress()
       }

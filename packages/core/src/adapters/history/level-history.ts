@@ -67,13 +67,22 @@ export class LevelHistory implements HistoryStore {
     }
   }
 
-  async writes(namespace: string, key: string, count: number, before?: Height): Promise<readonly Height[]> {
+  writes(namespace: string, key: string, count: number, before?: Height): Promise<readonly Height[]> {
+    return this.positions(namespace, key, count, true, before)
+  }
+
+  writesAfter(namespace: string, key: string, count: number, after: Height): Promise<readonly Height[]> {
+    return this.positions(namespace, key, count, false, after)
+  }
+
+  private async positions(namespace: string, key: string, limit: number, reverse: boolean, from?: Height): Promise<Height[]> {
     const prefix = `h${nameKey(namespace)}${nameKey(key)}`
     // Number keys start with a letter or digit, so all of them sort before a tilde.
-    const end = before === undefined ? `${prefix}~` : prefix + numberKey(before.blockNumber) + numberKey(before.txNumber)
+    const range = { gt: prefix, lt: `${prefix}~`, reverse, limit }
+    if (from !== undefined) range[reverse ? 'lt' : 'gt'] = prefix + numberKey(from.blockNumber) + numberKey(from.txNumber)
     try {
       await this.write()
-      const keys = await this.store.db.keys({ gte: prefix, lt: end, reverse: true, limit: count }).all()
+      const keys = await this.store.db.keys(range).all()
       return keys.map((stored) => {
         const block = parseNumberKey(stored, prefix.length)
         return { blockNumber: block.value, txNumber: parseNumberKey(stored, block.end).value }

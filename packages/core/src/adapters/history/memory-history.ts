@@ -26,21 +26,23 @@ export class MemoryHistory implements HistoryStore {
   }
 
   writes(namespace: string, key: string, count: number, before?: Height): readonly Height[] {
-    const known = this.namespaces.get(namespace)?.get(key) ?? []
-    const heights = Array.isArray(known) ? known : [known]
-    let end = heights.length
-    if (before !== undefined) {
-      let low = 0
-      while (low < end) {
-        const middle = (low + end) >> 1
-        if (isAbove(before, heights[middle]!)) low = middle + 1
-        else end = middle
-      }
-    }
+    const heights = this.heightsOf(namespace, key)
+    const end = before === undefined ? heights.length : countBelow(heights, before)
     return heights.slice(Math.max(0, end - count), end).reverse()
   }
 
+  writesAfter(namespace: string, key: string, count: number, after: Height): readonly Height[] {
+    const heights = this.heightsOf(namespace, key)
+    const start = countBelow(heights, { ...after, txNumber: after.txNumber + 1 })
+    return heights.slice(start, start + count)
+  }
+
   async close(): Promise<void> {}
+
+  private heightsOf(namespace: string, key: string): readonly Height[] {
+    const known = this.namespaces.get(namespace)?.get(key) ?? []
+    return Array.isArray(known) ? known : [known]
+  }
 
   private keysOf(namespace: string): Map<string, Height | Height[]> {
     let keys = this.namespaces.get(namespace)
@@ -50,4 +52,14 @@ export class MemoryHistory implements HistoryStore {
     }
     return keys
   }
+}
+
+function countBelow(heights: readonly Height[], limit: Height): number {
+  let [low, high] = [0, heights.length]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (isAbove(limit, heights[middle]!)) low = middle + 1
+    else high = middle
+  }
+  return low
 }

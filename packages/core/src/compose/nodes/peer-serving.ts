@@ -7,6 +7,7 @@ import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '..
 import type { Address } from '../../model/address.ts'
 import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
 import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
+import { HoldLimitsToken } from '../../node/peer/holds/key-holds.ts'
 import type { PeerChannel } from '../../node/peer/peer-channel.ts'
 import { PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { PeerNodeToken } from '../../node/peer/peer-node.ts'
@@ -48,6 +49,7 @@ const { Config } = Context
 
 /** What the pipeline of a channel needs to know of the configuration and of other nodes. */
 export const PEER_CHANNEL_INPUTS: readonly Provider[] = [
+  useFactory(HoldLimitsToken, [Config], { create: ({ limits }) => limits }),
   useFactory(PendingBlocksToken, [Config], { create: ({ limits }) => limits.pendingBlocks }),
   useFactory(BlockSourcesToken, [ChannelName, Config, Tokens.Transport, NodeDepsToken, OtherNodesToken], {
     create(channel, config, transport, deps, others) {

@@ -1,10 +1,11 @@
 import type { Block } from '../../model/block.ts'
+import { EnvelopeView } from '../../model/envelope-view.ts'
 import { BlockMetadataIndex, HeaderType } from '../../model/messages/common.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { KeyModification } from '../../ports/chaincode.ts'
-import type { HistoryStore, HistoryWrite } from '../../ports/history.ts'
-import type { Height } from '../../ports/state-db.ts'
+import type { HistoryEntry, HistoryOptions, HistoryStore, HistoryWrite } from '../../ports/history.ts'
+import { type Height, isAbove } from '../../ports/state-db.ts'
 
 /** The number of history entries fetched from the store in one call. */
 const PAGE_ENTRIES = 100
@@ -24,27 +25,45 @@ export function historyWrites(block: Block): HistoryWrite[] {
   return writes
 }
 
-/** Yields the modifications of a key, newest first, with their values read from the blocks. */
+type Positions = Pick<HistoryStore, 'writes' | 'writesAfter'>
+
+/** Yields the changes of a key in the stored blocks. It reads each transaction only when the caller asks for its change. */
 export async function* keyHistory(
-  history: Pick<HistoryStore, 'writes'>,
-  blocks: Pick<BlockStore, 'get'>,
+  history: Positions,
+  blocks: Pick<BlockStore, 'get' | 'envelope' | 'first'>,
   namespace: string,
   key: string,
-): AsyncIterable<KeyModification> {
-  let before: Height | undefined
-  for (;;) {
-    const page = await history.writes(namespace, key, PAGE_ENTRIES, before)
-    for (const height of page) {
-      const change = changeAt(await blocks.get(height.blockNumber), height, namespace, key)
-      if (change !== undefined) yield change
+  { oldestFirst = false, after }: HistoryOptions = {},
+): AsyncIterable<HistoryEntry> {
+  // The index still lists the writes of pruned blocks. The genesis block has none.
+  const pruned = { blockNumber: Math.max(0, (blocks.first ?? 0) - 1), txNumber: 2 ** 32 }
+  let block: Block | undefined
+  for (let from = after; ; ) {
+    const page = await (oldestFirst
+      ? writesAfter(history, namespace, key, from !== undefined && isAbove(from, pruned) ? from : pruned)
+      : history.writes(namespace, key, PAGE_ENTRIES, from))
+    for (from of page) {
+      const { blockNumber, txNumber } = from
+      if (blockNumber < (blocks.first ?? 0) && !oldestFirst) return
+      if (blocks.envelope === undefined && block?.number !== blockNumber) block = await blocks.get(blockNumber)
+      const bytes = block?.data[txNumber] ?? (await blocks.envelope?.(blockNumber, txNumber))
+      const change = changeIn(bytes && new EnvelopeView(bytes), namespace, key)
+      if (change !== undefined) yield { ...change, version: from }
     }
     if (page.length < PAGE_ENTRIES) return
-    before = page.at(-1)
   }
 }
 
-function changeAt(block: Block | undefined, { txNumber }: Height, namespace: string, key: string): KeyModification | undefined {
-  const view = block?.envelope(txNumber)
+async function writesAfter(history: Positions, namespace: string, key: string, after: Height): Promise<readonly Height[]> {
+  if (history.writesAfter !== undefined) return history.writesAfter(namespace, key, PAGE_ENTRIES, after)
+  for (let oldest: Height[] = []; ; ) {
+    const page = (await history.writes(namespace, key, PAGE_ENTRIES, oldest.at(-1))).filter((each) => isAbove(each, after))
+    oldest = [...oldest, ...page].slice(-PAGE_ENTRIES)
+    if (page.length < PAGE_ENTRIES) return oldest.reverse()
+  }
+}
+
+function changeIn(view: EnvelopeView | undefined, namespace: string, key: string): KeyModification | undefined {
   const rwset = view?.transaction.actions[0]?.rwset().namespaces.find((each) => each.namespace === namespace)
   const write = rwset?.kv.writes.findLast((each) => each.key === key)
   if (view === undefined || write === undefined) return undefined

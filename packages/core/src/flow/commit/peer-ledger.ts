@@ -6,9 +6,8 @@ import type { Block } from '../../model/block.ts'
 import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { ConfigEnvelope } from '../../model/messages/configtx.ts'
 import type { BlockStore, TransactionLocation } from '../../ports/block-store.ts'
-import type { KeyModification } from '../../ports/chaincode.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { HistoryStore } from '../../ports/history.ts'
+import type { HistoryEntry, HistoryOptions, HistoryStore } from '../../ports/history.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { Logger } from '../../ports/logger.ts'
@@ -209,9 +208,9 @@ export class PeerLedger {
     return (await this.historyStore?.writes(namespace, key, 1, transaction))?.[0]
   }
 
-  /** Yields the modifications of a key, newest first; nothing if history is disabled. */
-  history(namespace: string, key: string): AsyncIterable<KeyModification> {
-    return this.historyStore === undefined ? nothing() : keyHistory(this.historyStore, this.blocks, namespace, key)
+  /** Yields the modifications of a key, by default newest first; nothing if history is disabled. */
+  history(namespace: string, key: string, options?: HistoryOptions): AsyncIterable<HistoryEntry> {
+    return this.historyStore === undefined ? nothing() : keyHistory(this.historyStore, this.blocks, namespace, key, options)
   }
 
   /** Loads the current channel configuration. Throws PEER_LEDGER_NO_CONFIG before the genesis block is committed. */

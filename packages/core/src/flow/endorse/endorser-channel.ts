@@ -1,5 +1,6 @@
 import type { Block } from '../../model/block.ts'
-import type { ChaincodeInstance, KeyModification } from '../../ports/chaincode.ts'
+import type { ChaincodeInstance } from '../../ports/chaincode.ts'
+import type { HistoryEntry, HistoryOptions } from '../../ports/history.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { PrivateWriteSet } from '../../ports/private-data.ts'
@@ -63,8 +64,8 @@ export interface EndorserChannel {
   distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void>
   /** Called for each rich query of a chaincode. */
   readonly onQuery?: ((namespace: string, query: string) => void) | undefined
-  /** Yields the modifications of a key, newest first; absent if history is disabled. */
-  readonly history?: ((namespace: string, key: string) => AsyncIterable<KeyModification>) | undefined
+  /** Yields the modifications of a key, by default newest first; absent if history is disabled. */
+  readonly history?: ((namespace: string, key: string, options?: HistoryOptions) => AsyncIterable<HistoryEntry>) | undefined
   readonly blocks?: EndorserBlocks | undefined
   /** Maps an error before the client receives it, because a lagging peer may reject a proposal that it would accept later. */
   readonly mapError?: ((cause: unknown) => unknown) | undefined

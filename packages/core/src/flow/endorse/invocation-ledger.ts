@@ -8,8 +8,14 @@ import type { SimulationLimits } from './limits.ts'
 import type { Batch, Scan } from './range-scan.ts'
 import type { Page, TransactionSimulator } from './simulator.ts'
 
-/** The number of history entries in one page. */
-const HISTORY_BATCH_ENTRIES = 100
+/** Each change in a history is a read from disk, and many chaincodes want only the last. The pages therefore start small, and grow. */
+const FIRST_HISTORY_ENTRIES = 4
+const MAX_HISTORY_ENTRIES = 100
+
+interface HistoryCursor {
+  readonly iterator: AsyncIterator<KeyModification>
+  pageSize: number
+}
 
 export interface PendingEvent {
   readonly name: string
@@ -31,7 +37,7 @@ export class InvocationLedger implements LedgerAccess {
   private readonly options: InvocationLedgerOptions
   private readonly simulator: TransactionSimulator
   private readonly namespace: string
-  private cursors: Map<string, Scan | AsyncIterator<KeyModification>> | undefined
+  private cursors: Map<string, Scan | HistoryCursor> | undefined
   private access: CollectionAccess | undefined
   private cursorCount = 0
   private ended = false
@@ -107,7 +113,10 @@ export class InvocationLedger implements LedgerAccess {
       throw new ChaincodeError('CHAINCODE_TOO_MANY_QUERIES', `more than ${limits.maxOpenQueries} queries are open`)
     }
     const iterator = history(this.namespace, key)[Symbol.asyncIterator]()
-    return this.historyPage(iterator, this.addCursor(iterator))
+    // A chaincode that never closes its iterators relies on a short history ending with its first page.
+    const isLeaking = (this.cursors?.size ?? 0) >= limits.maxOpenQueries / 10
+    const cursor = { iterator, pageSize: isLeaking ? MAX_HISTORY_ENTRIES : FIRST_HISTORY_ENTRIES }
+    return this.historyPage(cursor, this.addCursor(cursor))
   }
 
   queryNext(cursor: string): Awaitable<QueryPage | HistoryPage> {
@@ -164,7 +173,7 @@ export class InvocationLedger implements LedgerAccess {
     return this.queryPage(scan, this.addCursor(scan))
   }
 
-  private addCursor(cursor: Scan | AsyncIterator<KeyModification>): string {
+  private addCursor(cursor: Scan | HistoryCursor): string {
     const id = String(++this.cursorCount)
     this.cursors ??= new Map()
     this.cursors.set(id, cursor)
@@ -183,16 +192,18 @@ export class InvocationLedger implements LedgerAccess {
     })
   }
 
-  private async historyPage(iterator: AsyncIterator<KeyModification>, id: string): Promise<HistoryPage> {
-    const results = await this.simulator.history(iterator, HISTORY_BATCH_ENTRIES)
-    if (results.length === HISTORY_BATCH_ENTRIES) return { results, cursor: id }
+  private async historyPage(cursor: HistoryCursor, id: string): Promise<HistoryPage> {
+    const { iterator, pageSize } = cursor
+    cursor.pageSize = Math.min(4 * pageSize, MAX_HISTORY_ENTRIES)
+    const results = await this.simulator.history(iterator, pageSize)
+    if (results.length === pageSize) return { results, cursor: id }
     this.cursors?.delete(id)
     return { results, cursor: undefined }
   }
 
-  private closeCursor(cursor: Scan | AsyncIterator<KeyModification>): void {
+  private closeCursor(cursor: Scan | HistoryCursor): void {
     if (isScan(cursor)) this.simulator.closeScan(cursor)
-    else cursor.return?.().catch(() => {})
+    else cursor.iterator.return?.().catch(() => {})
   }
 
   private check(): void {
@@ -200,6 +211,6 @@ export class InvocationLedger implements LedgerAccess {
   }
 }
 
-function isScan(cursor: Scan | AsyncIterator<KeyModification>): cursor is Scan {
+function isScan(cursor: Scan | HistoryCursor): cursor is Scan {
   return 'close' in cursor
 }

@@ -1,6 +1,6 @@
 import { compareUtf8 } from '../../model/utf8.ts'
-import type { KeyModification } from '../../ports/chaincode.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
+import type { HistoryEntry, HistoryOptions } from '../../ports/history.ts'
 import type { KeyedValue, Namespace, QueryStatistics, StateIterator, StateReader } from '../../ports/state-db.ts'
 
 /** Selects a page of entries. */
@@ -81,24 +81,22 @@ export async function queryState(
 }
 
 /**
- * Returns a page of the changes of a key. The bookmark is the last transaction returned, which stays valid while new changes are committed.
+ * Returns a page of the changes of a key. Its cost does not depend on how many pages precede it, and its bookmark stays valid while new
+ * changes are committed.
  *
- * @param all the changes, newest first
- * @throws ChaincodeError CHAINCODE_BAD_ARGUMENT for an invalid limit
+ * @throws ChaincodeError CHAINCODE_BAD_ARGUMENT for an invalid limit or bookmark
  */
 export async function historyPage(
-  all: AsyncIterable<KeyModification>,
-  { limit, bookmark }: StatePageOptions,
-): Promise<{ readonly changes: readonly KeyModification[]; readonly bookmark: string | undefined }> {
-  async function* afterBookmark() {
-    let isAfter = !bookmark
-    for await (const change of all) {
-      if (isAfter) yield change
-      isAfter ||= change.txId === bookmark
-    }
-  }
-  const { items: changes, isLast } = await fillPage(afterBookmark(), pageSize(limit))
-  return { changes, bookmark: isLast ? undefined : changes.at(-1)!.txId }
+  history: (options: HistoryOptions) => AsyncIterable<HistoryEntry>,
+  { limit, bookmark, oldestFirst }: StatePageOptions & Pick<HistoryOptions, 'oldestFirst'>,
+): Promise<{ readonly changes: readonly HistoryEntry[]; readonly bookmark: string | undefined }> {
+  const position = /^(\d{1,15})\.(\d{1,9})$/.exec(bookmark ?? '') ?? undefined
+  if (bookmark && position === undefined)
+    throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'the bookmark is not from a page of a history')
+  const after = position && { blockNumber: Number(position[1]), txNumber: Number(position[2]) }
+  const { items: changes, isLast } = await fillPage(history({ after, oldestFirst }), pageSize(limit))
+  const last = isLast ? undefined : changes.at(-1)!.version
+  return { changes, bookmark: last && `${last.blockNumber}.${last.txNumber}` }
 }
 
 function pageSize(limit = DEFAULT_PAGE_ENTRIES): number {

@@ -6,7 +6,7 @@ import { type KVRead, KVRWSet } from '../../model/messages/kv-rwset.ts'
 import { hashedKey, hashedNamespace, splitPrivateNamespace } from '../../model/namespace.ts'
 import type { TxRwSet } from '../../model/rwset-view.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
-import type { KeyModification } from '../../ports/chaincode.ts'
+import type { HistoryEntry } from '../../ports/history.ts'
 import {
   type Height,
   isAbove,
@@ -122,7 +122,7 @@ export class PastState implements StateSnapshot {
     return { next: async (count) => (await results).next(count), close: () => {} }
   }
 
-  history(namespace: string, key: string): AsyncIterable<KeyModification> {
+  history(namespace: string, key: string): AsyncIterable<HistoryEntry> {
     const { ledger } = this
     this.doubts.add(`the history of a key in ${namespace} as the endorser saw it: it may have grown before the commit`)
     if (ledger.first) this.lacks(`the history of ${show(key)} before block ${ledger.first}`)

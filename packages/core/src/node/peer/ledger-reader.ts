@@ -4,15 +4,17 @@ import type { StateHolder } from '../../flow/commit/commit-lock.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import { inject, injectable } from '../../injection.ts'
+import type { HotKey } from '../../inspect/views.ts'
 import type { Block } from '../../model/block.ts'
 import { PrunedError, type TransactionLocation } from '../../ports/block-store.ts'
-import type { KeyModification } from '../../ports/chaincode.ts'
+import type { HistoryEntry, HistoryOptions } from '../../ports/history.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { BlockWriteSet } from '../../ports/private-data.ts'
 import type { Height, StateReader, StateSnapshot } from '../../ports/state-db.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { type Committer, CommitterToken } from './committer.ts'
+import { type KeyHolds, KeyHoldsToken } from './holds/key-holds.ts'
 
 /** A block that a peer has just committed. */
 export interface CommitEvent {
@@ -32,6 +34,7 @@ export class LedgerReader {
     @inject(CommitterToken) private readonly committer: Committer,
     /** The identity plugin, which interprets the identities and configs in the blocks. */
     @inject(PortTokens.IdentityProvider) readonly identityProvider: IdentityProvider,
+    @inject(KeyHoldsToken) private readonly holds: KeyHolds,
   ) {}
 
   /** The number of committed blocks. */
@@ -125,14 +128,19 @@ export class LedgerReader {
     return this.ledger.snapshot(holder)
   }
 
-  /** Yields the changes of a key in the stored blocks, newest first. */
-  history(namespace: string, key: string): AsyncIterable<KeyModification> {
-    return this.ledger.history(namespace, key)
+  /** Yields the changes of a key in the stored blocks, by default newest first. */
+  history(namespace: string, key: string, options?: HistoryOptions): AsyncIterable<HistoryEntry> {
+    return this.ledger.history(namespace, key, options)
   }
 
   /** Returns the position of the last write or delete of a key before a transaction. */
   changedBefore(namespace: string, key: string, transaction: Height): Promise<Height | undefined> {
     return this.ledger.changedBefore(namespace, key, transaction)
+  }
+
+  /** Returns the keys for which proposals have waited at this peer's gateway, with the most waits first. It keeps the latest 500. */
+  hotKeys(): readonly HotKey[] {
+    return this.holds.hotKeys()
   }
 
   /** Returns a hex hash of all chaincode data without versions, for comparing networks. It reads the whole state. */

@@ -10,6 +10,7 @@ import { type ChaincodeRegistry, ChaincodeRegistryToken } from './chaincode/chai
 import { type ChannelIndexes, ChannelIndexesToken } from './chaincode/channel-indexes.ts'
 import { type Committer, CommitterToken } from './committer.ts'
 import { type DisseminationHost, DisseminationHostToken } from './dissemination-host.ts'
+import { type KeyHolds, KeyHoldsToken } from './holds/key-holds.ts'
 import { type LedgerReader, LedgerReaderToken } from './ledger-reader.ts'
 import { OrdererHeightTracker } from './orderer-height-tracker.ts'
 import { type PrivateDataService, PrivateDataServiceToken } from './private-data/private-data-service.ts'
@@ -59,6 +60,7 @@ export class PeerChannel {
     @inject(ChaincodeRegistryToken) readonly chaincodes: ChaincodeRegistry,
     @inject(ChannelIndexesToken) private readonly indexes: ChannelIndexes,
     @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
+    @inject(KeyHoldsToken) readonly holds: KeyHolds,
   ) {
     this.channel = host.channel
     this.node = host.node
@@ -131,6 +133,7 @@ export class PeerChannel {
   stop(): Promise<void> {
     this.ordererHeights.stop()
     this.indexes.stop()
+    this.holds.table.clear()
     return this.committer.stop()
   }
 
@@ -148,7 +151,7 @@ export class PeerChannel {
       packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
       distribute: (...parameters) => this.privateData.distribute(...parameters),
       onQuery: (namespace, query) => void this.indexes.check(namespace, query),
-      history: (namespace, key) => ledger.history(namespace, key),
+      history: (namespace, key, options) => ledger.history(namespace, key, options),
       blocks: {
         // Not the block store's height: a block is stored before its state, and a client that learns a height relies on the state.
         get height() {

@@ -98,6 +98,8 @@ function proposalCall(decoded: GatewayMessage, channel: string, transactionId: s
     proposalBytes: bytesPart(decoded, 0),
     signature: bytesPart(decoded, 1),
     organizations: textsField(decoded, 'organizations'),
+    avoidConflicts: decoded.fields.avoidConflicts !== false,
+    timeout: numberField(decoded, 'timeout'),
   }
 }
 

@@ -101,7 +101,7 @@ export class RemoteGateway implements GatewayConnection {
       call.channel,
       () => this.trustedPeers(call, 'endorse'),
       request,
-      signal,
+      signal ?? call.cancellation?.signal,
       (details, cause) => {
         const message = `no peer of ${call.channel} is available${reasonOf(details)}`
         return new EndorseError('ENDORSE_UNAVAILABLE', message, { transactionId, details }, { cause })
@@ -329,9 +329,14 @@ const NEVER_OPENED_CODES: ReadonlySet<string> = new Set(['TRANSPORT_UNREACHABLE'
 
 function encodeProposal(
   kind: number,
-  { transactionId, chaincode, organizations, proposalBytes, signature }: ProposalCall,
+  { transactionId, chaincode, organizations, avoidConflicts, timeout, proposalBytes, signature }: ProposalCall,
 ): Uint8Array {
-  return encodeGatewayMessage(kind, { transactionId, chaincode, organizations }, proposalBytes, signature)
+  return encodeGatewayMessage(
+    kind,
+    { transactionId, chaincode, organizations, avoidConflicts, timeout },
+    proposalBytes,
+    signature,
+  )
 }
 
 /** Returns whether the transport failed rather than the request, in which case another peer may be tried. */

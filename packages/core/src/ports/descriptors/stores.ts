@@ -72,6 +72,7 @@ export const HISTORY_STORE = describePort<HistoryStore>({
     close: CLOSE,
     savePoint: { ...READ, result: ['return a block number or undefined', optional(isCount)] },
     writes: { ...READ, result: ['return an array of { blockNumber, txNumber }', listOf(isHeight)] },
+    writesAfter: { ...READ, result: ['return an array of { blockNumber, txNumber }', listOf(isHeight)] },
     commit: {
       ...WRITE,
       remaining: async (store: HistoryStore, args: [number]) => (((await store.savePoint()) ?? -1) < args[0] ? args : undefined),
@@ -105,6 +106,7 @@ export const BLOCK_STORE = describePort<BlockStore>({
         (block, [number]) => block === undefined || (isBlock(block) && (block as Block).number === number),
       ],
     },
+    envelope: { ...LOOKUP, result: ['return bytes or undefined', optional(isBytes)] },
     byHash: { ...LOOKUP, ...REQUEST, result: ['return a Block or undefined', optional(isBlock)] },
     transaction: {
       ...LOOKUP,

@@ -216,7 +216,8 @@ export function testPeer(options: TestPeerOptions = {}): TestPeer {
     hasTransaction: (txId) => known.has(txId),
     chaincode: ({ name }) => instances.get(name),
     distribute: async (_txId, sets) => void distributed.push(...sets),
-    history,
+    // Chaincode does not see the positions.
+    history: history as EndorserChannel['history'],
   })
   const identity = identityBytes(mspId, 'peer0')
   const endorser = new Endorser(

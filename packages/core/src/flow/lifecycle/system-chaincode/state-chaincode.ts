@@ -9,9 +9,9 @@ import { failure, type SystemChaincode, type SystemInvocation, success } from '.
 import { readCollection } from '../../private-data/collections.ts'
 import { fieldKey, NAMESPACES } from '../state-layout.ts'
 
-/** The system chaincode behind `heddle state`. Its functions `get`, `list`, `query` and `history` take a {@link StateRequest} as JSON. */
+/** The system chaincode behind `heddle state`. Its functions `get`, `list`, `query`, `history` and `history-oldest-first` take a {@link StateRequest} as JSON. */
 export const STATE_CHAINCODE = '_state'
-const READS = new Set(['get', 'list', 'query', 'history'])
+const READS = new Set(['get', 'list', 'query', 'history', 'history-oldest-first'])
 
 /** A request of a peer's administrator to read its state. */
 export interface StateRequest {
@@ -63,7 +63,9 @@ export class StateChaincode implements SystemChaincode {
       const request = requestOf(args[1])
       const channel = this.channel(request.channel)
       if (channel === undefined) throw badRequest(`this peer is not on channel ${request.channel.slice(0, 250)}`)
-      const response = read === 'history' ? await history(channel, request) : await current(channel, read, request, creator.mspId)
+      const response = read.startsWith('history')
+        ? await history(channel, request, read !== 'history')
+        : await current(channel, read, request, creator.mspId)
       return success(Buffer.from(JSON.stringify(response)))
     } catch (error) {
       if (error instanceof HeddleError) return failure(500, `${error.message} (${error.code})`)
@@ -115,11 +117,14 @@ async function pageOf(
   return { entries, bookmark: undefined }
 }
 
-async function history(channel: EndorserChannel, request: StateRequest): Promise<StateResponse> {
+async function history(channel: EndorserChannel, request: StateRequest, oldestFirst: boolean): Promise<StateResponse> {
   const { chaincode, collection, argument: key } = request
   if (collection !== undefined) throw badRequest('private data has no history')
   if (channel.history === undefined) throw badRequest('this peer keeps no history')
-  const { changes, bookmark } = await historyPage(channel.history(chaincode, key), request)
+  const { changes, bookmark } = await historyPage((options) => channel.history!(chaincode, key, options), {
+    ...request,
+    oldestFirst,
+  })
   const records = changes.map(({ txId, value, isDelete, timestamp }) => ({
     key,
     value: isDelete ? undefined : base64(value),

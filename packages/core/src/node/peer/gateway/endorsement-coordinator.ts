@@ -17,6 +17,7 @@ import type { Endorsed } from './endorser-outcome.ts'
 import { evaluateAtAny } from './evaluation.ts'
 import { HeightBarrier } from './height-barrier.ts'
 import { MAX_ENDORSE_ROUNDS, SLOW_ENDORSER_MS } from './limits.ts'
+import { ProposalHold } from './proposal-hold.ts'
 
 /** A reported height that the lagging peers did not reach in time. */
 interface UnreachedHeight {
@@ -65,7 +66,7 @@ export class EndorsementCoordinator {
   }
 
   /** @throws EndorseError */
-  async endorse(peer: PeerChannel, call: ProposalCall): Promise<PreparedTransaction> {
+  async endorse(peer: PeerChannel, call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
     const proposal = parse(
       peer,
       call,
@@ -80,7 +81,27 @@ export class EndorsementCoordinator {
         { transactionId: call.transactionId, details: [] },
         { cause: notYetMember },
       )
-    const lag = this.lag()
+    const isHeld = peer.holds.isEnabled && call.avoidConflicts !== false
+    const hold = isHeld ? new ProposalHold(peer, call, proposal, signal) : undefined
+    try {
+      const transaction = prepared(proposal, await this.agree(peer, call, proposal, hold))
+      hold?.endorsed(transaction.payload)
+      return transaction
+    } catch (error) {
+      hold?.release()
+      throw error
+    }
+  }
+
+  /** Collects endorsements until they have the same results. */
+  private async agree(
+    peer: PeerChannel,
+    call: ProposalCall,
+    proposal: ParsedProposal,
+    hold: ProposalHold | undefined,
+  ): Promise<readonly Endorsed[]> {
+    let endorsers = this.endorsers()
+    let lag = this.lag(endorsers)
     const { clock } = peer.environment
     this.barrier ??= new HeightBarrier(clock, this.otherChannels)
     this.slowEndorsers ??= new Deadlines(clock, SLOW_ENDORSER_MS)
@@ -98,12 +119,12 @@ export class EndorsementCoordinator {
       return far.length > 0
     }
     const collector = new EndorsementCollector(proposal, { mspId: this.mspId, deadlines, onReplaced })
-    for (let round = 1; ; round++) {
+    for (let round = 1; ; round++, endorsers = this.endorsers()) {
       const { committed } = peer
       collector.startRound(committed)
       let collected: Collected
       try {
-        collected = await this.planner.collect(peer, call, collector)
+        collected = await this.planner.collect(peer, call, collector, endorsers)
       } catch (error) {
         // A lagging peer rejected the proposal, but the client may depend on a block that it lacks. Retry once it has
         // caught up.
@@ -114,10 +135,19 @@ export class EndorsementCoordinator {
         await this.reach(barrier, call, behind, lag!.height)
         continue
       }
+      if (hold !== undefined && (await hold.isOutdatedAfterWait(collected.first, committed))) {
+        // The endorsers are not to blame for the time so far, and may lack the block that ended the wait.
+        round = 0
+        disagreeingSince = undefined
+        mayWait = true
+        lag = this.lag(this.endorsers())
+        continue
+      }
       // The plan came from the first simulation, so its results must match even if its endorsement is not needed.
-      const endorsed = [...new Set([collected.first, ...collected.endorsed])]
+      const endorsed =
+        collected.endorsed[0] === collected.first ? collected.endorsed : [...new Set([collected.first, ...collected.endorsed])]
       const difference = disagreement(endorsed)
-      if (difference === undefined) return prepared(proposal, collected.endorsed)
+      if (difference === undefined) return collected.endorsed
       const endpoints = endorsed.map(({ candidate }) => candidate.endpoint)
       if (skipFarBehind(endpoints)) continue
       const sawOtherState = difference.kind === 'version' || difference.kind === 'range'
@@ -156,7 +186,7 @@ export class EndorsementCoordinator {
       if (agreeing !== undefined) {
         const replaced = endpoints.filter(({ mspId }) => !agreeing.some(({ candidate }) => candidate.endpoint.mspId === mspId))
         if (isOverdue || round > 1) for (const { mspId } of replaced) onReplaced(mspId)
-        return prepared(proposal, agreeing)
+        return agreeing
       }
       if (!(await retry)) throw disagreementError(call, endorsed, difference)
     }
@@ -186,8 +216,9 @@ export class EndorsementCoordinator {
   }
 
   /** Returns the greatest credible height and the endorsers below it, or undefined if none is behind. */
-  private lag(): { readonly height: number; readonly peers: readonly EndorserEndpoint[] } | undefined {
-    const endpoints = this.endorsers()
+  private lag(
+    endpoints: readonly EndorserEndpoint[],
+  ): { readonly height: number; readonly peers: readonly EndorserEndpoint[] } | undefined {
     let height = 0
     let least = Number.POSITIVE_INFINITY
     for (const endpoint of endpoints) {

@@ -67,9 +67,14 @@ export class EndorsementPlanner {
   }
 
   /** @throws EndorseError */
-  async collect(peer: PeerChannel, call: ProposalCall, collector: EndorsementCollector): Promise<Collected> {
+  async collect(
+    peer: PeerChannel,
+    call: ProposalCall,
+    collector: EndorsementCollector,
+    endorsers: readonly EndorserEndpoint[],
+  ): Promise<Collected> {
     const hasTransient = collector.proposal.transient.size > 0
-    const all = this.selector.of(peer.config.membership, this.endorsers(), hasTransient)
+    const all = this.selector.of(peer.config.membership, endorsers, hasTransient)
     if (call.organizations?.length) return collectFromNamed(peer, call, collector, all)
     const first = await (hasTransient
       ? this.simulateInOwn(call, collector, all)
@@ -122,7 +127,8 @@ export class EndorsementPlanner {
     const likely = policy && this.plan([policy], all)
     const preferred = all[0]?.endpoint.mspId === this.mspId ? all[0] : likely?.[0]
     const ordered = preferred === undefined ? all : withFirst(preferred, all)
-    for (const candidate of [...ordered.slice(0, 1), ...(likely ?? [])]) collector.start(candidate)
+    if (ordered[0] !== undefined) collector.start(ordered[0])
+    for (const candidate of likely ?? []) collector.start(candidate)
     const gathered = await collector.gather(ordered, (usable, failures) => {
       const refusing = failures.find(({ error }) => !canFailOver(error))?.candidate.endpoint.mspId
       return anyOne(refusing === undefined ? usable : usable.filter(({ endpoint }) => endpoint.mspId === refusing))

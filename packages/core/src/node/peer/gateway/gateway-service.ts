@@ -11,6 +11,7 @@ import type {
   SubmitCall,
 } from '../../../client/connection.ts'
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, SubmitError } from '../../../client/errors.ts'
+import { DEFAULT_TIMEOUTS } from '../../../client/options.ts'
 import type { Cancellation } from '../../../concurrency/cancellation.ts'
 import { Deadlines } from '../../../concurrency/deadlines.ts'
 import { inject, injectable } from '../../../injection.ts'
@@ -75,17 +76,19 @@ export class GatewayService implements GatewayConnection {
     return this.service(call.channel).coordinator.evaluate(peer, call, signal)
   }
 
-  async endorse(call: ProposalCall, _signal: AbortSignal | undefined): Promise<PreparedTransaction> {
+  async endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
     this.checkChannel(call.channel)
     for (;;) {
       const peer = this.peer(call.channel)
       if (peer === undefined)
         throw new EndorseError('ENDORSE_UNAVAILABLE', ...this.noPeerError(call.channel, { transactionId: call.transactionId }))
+      const startedAt = peer.holds.clock.monotonic()
       try {
-        return await this.service(call.channel).coordinator.endorse(peer, call)
+        return await this.service(call.channel).coordinator.endorse(peer, call, signal)
       } catch (error) {
-        // If the peer stopped while its state was being read, fail over to the next one.
+        // If the peer stopped while its state was being read or the proposal was held, fail over to the next one.
         if (error instanceof EndorseError || peer.running) throw error
+        call = { ...call, timeout: (call.timeout ?? DEFAULT_TIMEOUTS.endorse) - (peer.holds.clock.monotonic() - startedAt) }
       }
     }
   }
@@ -100,6 +103,7 @@ export class GatewayService implements GatewayConnection {
       return
     }
     peer.committer.notifier.expect(transactionId)
+    const claim = peer.holds.table.submitted(transactionId, call.payload)
     try {
       const ordered = await submitter.submit(call, signal, () => committedBefore(peer, transactionId), peer.config.sequence)
       if (ordered !== undefined) peer.host.ordered = Math.max(peer.host.ordered, ordered.blockNumber + 1)
@@ -111,6 +115,7 @@ export class GatewayService implements GatewayConnection {
       )
         await assertOrdered(peer, call, ordered.blockNumber)
     } catch (error) {
+      peer.holds.table.end([claim], 'abandoned')
       // The envelope was rejected, so no future block may report it. The transaction may nevertheless be in the ledger
       // already.
       await committedBefore(peer, transactionId)
@@ -255,9 +260,9 @@ export class GatewayService implements GatewayConnection {
   /** Returns the peers in order of preference: the client's organization first, and within it those that are up to date. */
   private peers(channel: string): readonly PeerChannel[] {
     const peers = this.nodes.peers(channel)
-    const [first, second] = peers
+    const first = peers[0]
     // The common case is one peer per organization in this process.
-    if (first === undefined || second?.mspId !== first.mspId) return peers
+    if (first === undefined || peers[1]?.mspId !== first.mspId) return peers
     const own = peers.filter(({ mspId }) => mspId === first.mspId)
     // Tolerate a difference of one block, which occurs while it is being committed.
     return [...laggingLast(own, ({ committed }) => committed, 1), ...peers.filter(({ mspId }) => mspId !== first.mspId)]

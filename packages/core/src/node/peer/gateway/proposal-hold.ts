@@ -1,0 +1,148 @@
+import { addAbortListener } from 'node:events'
+import { memberOf } from '../../../channel/policy/signed-data.ts'
+import type { ProposalCall } from '../../../client/connection.ts'
+import { EndorseError } from '../../../client/errors.ts'
+import { DEFAULT_TIMEOUTS } from '../../../client/options.ts'
+import type { ParsedProposal } from '../../../flow/endorse/proposal.ts'
+import { readDefinition } from '../../../flow/lifecycle/definitions.ts'
+import { BlockState } from '../../../flow/validate/block-state.ts'
+import { findConflict } from '../../../flow/validate/mvcc.ts'
+import { RangeBudget } from '../../../flow/validate/range-queries.ts'
+import { UpdateBatch } from '../../../flow/validate/update-batch.ts'
+import { decodeChaincodeAction, decodeProposalResponsePayload } from '../../../model/hot-codec.ts'
+import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
+import { decoded } from '../../../model/protobuf/errors.ts'
+import { decodeTxRwSet, type TxRwSet } from '../../../model/rwset-view.ts'
+import { footprintOf } from '../holds/footprint.ts'
+import type { Claim } from '../holds/hold-table.ts'
+import { MAX_FOOTPRINT_KEYS, MAX_SIMULATIONS, MAX_TIMEOUT_MS, WAIT_SHARE } from '../holds/limits.ts'
+import type { PeerChannel } from '../peer-channel.ts'
+import type { Endorsed } from './endorser-outcome.ts'
+
+/** Holds one proposal while a transaction that conflicts with it is in flight. When that is not possible, the proposal proceeds. */
+export class ProposalHold {
+  private readonly startedAt: number
+  /** When a wait must end, so that the proposal can still be endorsed. */
+  private deadline = 0
+  private simulations = 1
+  private claim: Claim | undefined
+
+  constructor(
+    private readonly peer: PeerChannel,
+    private readonly call: ProposalCall,
+    private readonly proposal: ParsedProposal,
+    private readonly signal: AbortSignal | undefined,
+  ) {
+    this.startedAt = peer.holds.clock.monotonic()
+  }
+
+  /**
+   * Waits until no transaction in flight conflicts with a simulation. Resolves with whether the proposal should be simulated again, because
+   * what it read has changed.
+   *
+   * @param height the peer's height when the simulation began
+   * @throws EndorseError ENDORSE_TIMEOUT if the client has canceled the call; NodeError if the peer has stopped
+   */
+  async isOutdatedAfterWait({ candidate: { endpoint }, response }: Endorsed, height: number): Promise<boolean> {
+    const { peer, proposal } = this
+    const { table, clock } = peer.holds
+    const rwset = applicationResults(response.payload)
+    const footprint = rwset && footprintOf(rwset)
+    if (rwset === undefined || footprint === undefined) {
+      this.release()
+      return false
+    }
+    const mayOpen = this.claim === undefined && (endpoint.mspId === peer.mspId || (await this.isGenuine()))
+    this.checkRunning()
+    if (mayOpen) this.open()
+    const { claim } = this
+    if (claim === undefined) return false
+    const waiting = table.acquire(claim, footprint, proposal.bytes.length + 2 * response.payload.length)
+    if (waiting !== undefined) await this.wait(claim, waiting)
+    if (this.isCanceled) throw new EndorseError('ENDORSE_TIMEOUT', 'the call was canceled', { transactionId: proposal.txId })
+    this.checkRunning()
+    if (claim.state !== 'endorsing' && (waiting === undefined || clock.monotonic() >= this.deadline)) return false
+    if (peer.committed === height && endpoint.node === peer.node) return false
+    if (!(await this.isOutdated(rwset).catch(() => false))) return false
+    if (++this.simulations <= MAX_SIMULATIONS && clock.monotonic() < this.deadline) return true
+    this.release()
+    return false
+  }
+
+  /** Keeps the keys while the client signs and submits the transaction. */
+  endorsed(payload: Uint8Array): void {
+    if (this.isCanceled) this.release()
+    else if (this.claim !== undefined) this.peer.holds.table.endorsed(this.claim, payload)
+  }
+
+  release(): void {
+    this.peer.holds.table.end([this.claim], 'withdrawn')
+  }
+
+  /** The gateway then holds the proposal at another peer. */
+  private checkRunning(): void {
+    if (!this.peer.running) throw this.peer.committer.failure
+  }
+
+  private get isCanceled(): boolean {
+    return this.signal?.aborted === true || this.call.cancellation?.canceled === true
+  }
+
+  /** A peer of another organization can pretend to have endorsed anything, for any creator. */
+  private async isGenuine(): Promise<boolean> {
+    const { host, ledger } = this.peer
+    const { creator, proposalBytes, signature, chaincode } = this.proposal
+    const checks = Promise.all([host.verify(creator, proposalBytes, signature), readDefinition(ledger.state, chaincode)])
+    return checks.then(
+      (results) => results.every(Boolean),
+      () => false,
+    )
+  }
+
+  private open(): void {
+    const { holds, config, mspId } = this.peer
+    const creator = memberOf(config.membership, this.proposal.creator)
+    if (creator === undefined) return
+    const timeout = Math.min(this.call.timeout ?? DEFAULT_TIMEOUTS.endorse, MAX_TIMEOUT_MS)
+    const endorsementMs = holds.clock.monotonic() - this.startedAt
+    this.deadline = this.startedAt + Math.min(WAIT_SHARE * timeout, timeout - 2 * endorsementMs)
+    // Another organization can issue any number of identities, so it counts as one client.
+    const client = creator.mspId === mspId ? creator : { mspId: creator.mspId, id: `organization ${creator.mspId}` }
+    this.claim = holds.table.open(this.proposal.txId, client)
+  }
+
+  private async wait(claim: Claim, waiting: Promise<void>): Promise<void> {
+    const { holds } = this.peer
+    const { cancellation } = this.call
+    const since = holds.clock.monotonic()
+    const giveUp = (): void => {
+      this.deadline = 0
+      this.release()
+    }
+    const timer = holds.clock.setTimer(Math.max(0, this.deadline - since), giveUp, true)
+    using _ = this.signal && addAbortListener(this.signal, giveUp)
+    cancellation?.notify(giveUp)
+    await waiting
+    cancellation?.notify(undefined)
+    timer.cancel()
+    holds.recordWait(this.proposal.chaincode, claim.state === 'endorsing' ? 'served' : 'unheld', holds.clock.monotonic() - since)
+  }
+
+  /** Applies the rule of validation to the current state. */
+  private async isOutdated(rwset: TxRwSet): Promise<boolean> {
+    const state = new BlockState(this.peer.ledger.state)
+    await state.loadRead([rwset])
+    const budget = new RangeBudget(MAX_FOOTPRINT_KEYS)
+    const conflict = await findConflict(rwset, state, new UpdateBatch(), budget)
+    // A range that is too long to check counts as changed, unless it was held throughout the simulation.
+    if (!budget.charge(0)) return this.simulations === 1
+    // The endorser may be ahead of this peer.
+    return conflict !== undefined && (conflict.read?.blockNumber ?? 0) < this.peer.committed
+  }
+}
+
+/** Every transaction reads its chaincode's definition, which is not worth holding. Returns undefined for malformed results. */
+function applicationResults(payload: Uint8Array): TxRwSet | undefined {
+  const all = decoded(() => decodeTxRwSet(decodeChaincodeAction(decodeProposalResponsePayload(payload).extension).results))
+  return all && { namespaces: all.namespaces.filter(({ namespace }) => namespace !== LIFECYCLE_NAMESPACE) }
+}
