@@ -43,6 +43,10 @@ const notes = (member: Member) =>
       const value = member.endorsing === 'honest' ? '{"a":"set"}' : 'false'
       await stub.putState(key, stub.getTransient().get('value') ?? Buffer.from(value))
     },
+    append: async (stub, key = '') => stub.putState(key, `${await stub.getState(key)}+`),
+    async scan(stub) {
+      for await (const _ of stub.getStateByRange('', ''));
+    },
     hide: (stub, key = '') => stub.putPrivateData(COLLECTION, key, stub.getTransient().get('value')!),
     reveal: (stub, key = '') => stub.getPrivateData(COLLECTION, key),
     get: (stub, key = '') => stub.getState(key),

@@ -80,4 +80,11 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     replace: 'if (false)',
     isExposedBy: after('expensiveQueries'),
   },
+  {
+    name: 'holds: a client may delay others without limit',
+    file: `${core}/node/peer/holds/hold-table.ts`,
+    find: 'if (!respects(claim, rival, access, now))',
+    replace: 'if (false)',
+    isExposedBy: after('hoardKeys'),
+  },
 ]

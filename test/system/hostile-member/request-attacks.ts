@@ -1,8 +1,11 @@
 // Requests of growing size to every entry point. A seed runs with a small heap, so a request without a budget ends its process.
+
 import { request as httpRequest } from 'node:http'
 import { request as httpsRequest } from 'node:https'
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   DiscoveryRequest,
+  EndorseRequest,
   EvaluateRequest,
   HeaderType,
   MSPPrincipalClassification,
@@ -221,7 +224,36 @@ const httpRequests: Attack = async (arena) => {
   }
 }
 
+/** Has an honest gateway endorse updates of a hot key and reads of all keys, without end, and submits none of them. */
+const hoardKeys: Attack = async (arena) => {
+  const { attacker, honest, rng } = arena
+  const [buyer] = honest
+  const keys = [attacker.stolen, await attacker.key('client')]
+  const session = attacker.session(buyer, buyer.peer.name)
+  const isHolding = Promise.withResolvers<void>()
+  const hoard = async (): Promise<void> => {
+    while (!session.destroyed) {
+      const signed = await attacker.proposal(rng.pick(keys), SHARED, CHAINCODE, rng.pick(['append', 'scan']), 'hot')
+      const request = EndorseRequest.encode({ proposedTransaction: SignedProposal.decode(signed) })
+      await attacker.start(session, '/gateway.Gateway/Endorse', request).toArray()
+      isHolding.resolve()
+      await sleep(100)
+    }
+  }
+  const hoarding = Promise.allSettled(Array.from({ length: 12 }, hoard))
+  await isHolding.promise
+  // Calls that wait until their deadline are endorsed on one state, and only one of them commits.
+  const contract = buyer.network.gateway('Buyer').channel(SHARED).contract(CHAINCODE)
+  const calls = await Promise.allSettled(Array.from({ length: 16 }, () => contract.submit('append', 'hot')))
+  const committed = calls.filter(({ status }) => status === 'fulfilled').length
+  session.destroy()
+  await hoarding
+  if (committed < calls.length / 2)
+    arena.violation('holds', `only ${committed} of ${calls.length} updates of a hot key committed`)
+}
+
 export const REQUEST_ATTACKS = {
+  hoardKeys,
   malformedRequests,
   discoveryProducts,
   expensiveQueries,
