@@ -21,3 +21,9 @@ it('the `processes` benchmark goes through all its phases', async () => {
   expect(measured).toEqual(expect.arrayContaining(['throughput', 'throughput-cold', 'throughput-gateway', 'p50-lone']))
   if (process.platform === 'linux') expect(measured).toEqual(expect.arrayContaining(['cpu-main-thread', 'peak-memory-peer']))
 }, 300_000)
+
+it('the `contention` benchmark reports its workloads', async () => {
+  const contention = new URL('../bench/gateway/contention.bench.ts', import.meta.url)
+  const stdout = await Child.node('the benchmark', contention, ['--seconds', '1', '--only', 'skew-0.8', '--json']).output()
+  expect(JSON.parse(stdout).rows).toMatchObject([{ metric: 'valid-skew-0.8' }, { metric: 'invalid-per-valid' }])
+})

@@ -1,12 +1,12 @@
 // The load generator of `bench processes`, which uses only Fabric's gRPC services. The parent process controls it by IPC
 // messages.
+
 import { randomFillSync } from 'node:crypto'
 import process from 'node:process'
+import { GatewayRoute } from './gateway-route.ts'
 import { Http2Client } from './http2-client.ts'
 import {
   type Endorsed,
-  firstField,
-  gatewayRequest,
   type Member,
   memberOf,
   proposalMaker,
@@ -15,7 +15,6 @@ import {
   readFilteredBlock,
   type SignedProposal,
   seek,
-  signed,
   transaction,
 } from './transaction-bytes.ts'
 
@@ -164,41 +163,6 @@ class DirectRoute implements Route {
   }
 }
 
-/** The Gateway service of one peer: Endorse, Submit and CommitStatus, as Fabric's client libraries call them. */
-class GatewayRoute implements Route {
-  private readonly peer: Http2Client
-  private readonly channel: string
-  private readonly member: Member
-
-  constructor(plan: LoadPlan, member: Member, peer: Http2Client) {
-    this.peer = peer
-    this.channel = plan.channel
-    this.member = member
-  }
-
-  submit({ txId, bytes }: SignedProposal, done: () => void): void {
-    const { channel } = this
-    const { key, creator } = this.member
-    this.call('/gateway.Gateway/Endorse', gatewayRequest(txId, channel, bytes), (endorsed) => {
-      const payload = firstField(firstField(endorsed) as Buffer) as Buffer
-      this.call('/gateway.Gateway/Submit', gatewayRequest(txId, channel, signed(payload, key)), () =>
-        this.call('/gateway.Gateway/CommitStatus', signed(gatewayRequest(txId, channel, creator), key), (status) => {
-          const code = firstField(status) ?? VALID
-          if (code === VALID) done()
-          else fail(`transaction ${txId} has code ${code}`)
-        }),
-      )
-    })
-  }
-
-  private call(path: string, request: Uint8Array, answered: (answer: Buffer) => void): void {
-    this.peer.call(path, request, (answer, trailers) => {
-      if (answer === undefined) fail(`${path} failed: ${trailers?.toString('latin1')}`)
-      else answered(answer)
-    })
-  }
-}
-
 type Propose = ReturnType<typeof proposalMaker>
 
 function run(route: Route, propose: Propose, { count, concurrency, prefix }: LoadCommand): Promise<LoadResult> {
@@ -226,7 +190,13 @@ const connect = ({ host, port, ca, servername }: Target): Promise<Http2Client> =
   Http2Client.connect(host, port, { ca, servername })
 
 async function openRoute(plan: LoadPlan, member: Member, throughGateway: boolean): Promise<Route> {
-  if (throughGateway) return new GatewayRoute(plan, member, await connect(plan.peers[0]!))
+  if (throughGateway) {
+    const gateway = new GatewayRoute(plan.channel, member, await connect(plan.peers[0]!))
+    return {
+      submit: (proposal, done) =>
+        gateway.submit(proposal, (outcome) => (outcome === VALID ? done() : fail(`transaction ${proposal.txId}: ${outcome}`))),
+    }
+  }
   return new DirectRoute(plan, member, await Promise.all(plan.peers.map(connect)), await Promise.all(plan.orderers.map(connect)))
 }
 

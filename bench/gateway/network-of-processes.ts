@@ -36,6 +36,8 @@ export interface ProcessLayout {
   readonly gossip?: boolean
   /** The built checkout whose commands and packages run the network. Default: this one. */
   readonly checkout?: string
+  /** The source of the chaincode's module. Default: a store of keys and values. */
+  readonly chaincode?: string
 }
 
 /** Two organizations with a peer each, and their orderers, with Fabric's services over TLS. */
@@ -61,7 +63,7 @@ export class NetworkOfProcesses {
     const servicePort = (name: string): number => ports[names.length + names.indexOf(name)]!
     const metricsPorts = ports.slice(2 * names.length)
     const file = join(folder, 'network.json')
-    await writeFile(join(folder, 'chaincode.mjs'), CHAINCODE)
+    await writeFile(join(folder, 'chaincode.mjs'), layout.chaincode ?? CHAINCODE)
     // Plugins are resolved from the folder of the configuration file.
     await symlink(join(checkout, 'node_modules'), join(folder, 'node_modules'), 'junction')
     await writeFile(

@@ -1,7 +1,9 @@
 // One round of `bench processes`: a new network is measured idle, cold, warm, one transaction at a time, and through the gateway.
+
 import { cpus } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentile } from '@heddle/testkit/benchmark'
+import type { Figure, Say } from './comparison.ts'
 import type { LoadCommand, LoadRequest, LoadResult } from './load-process.ts'
 import { type CpuTime, MeasuredProcess } from './measured-process.ts'
 import { NetworkOfProcesses, type ProcessLayout } from './network-of-processes.ts'
@@ -17,14 +19,6 @@ const SEQUENTIAL_SHARE = 1 / 40
 /** Idle time is measured for this many milliseconds per transaction of the warm phase, after a pause of a quarter of that. */
 const IDLE_MS_PER_TRANSACTION = 1 / 3
 const RUN_TIMEOUT_MS = 600_000
-
-export type Say = (line: string) => void
-
-export interface Figure {
-  readonly metric: string
-  readonly unit: string
-  readonly value: number
-}
 
 /** What a phase measured. CPU times are microseconds per transaction. */
 interface Phase {
