@@ -42,6 +42,8 @@ export class FairPool<T = void> {
   private readonly organizations = new Map<string, OrganizationUsage<T>>()
   private readonly waiters = new FairQueue<Waiter>()
   private total = 0
+  /** The records of a tenant without leases. They stay until another tenant matters, since a busy client needs them again at once. */
+  private idle: Pick<PoolLease<T>, 'organization' | 'identity'> | undefined
 
   constructor(limit: number) {
     this.limit = limit
@@ -61,6 +63,7 @@ export class FairPool<T = void> {
   admits({ mspId, id }: Tenant, weight = 1): boolean {
     const { limit, total, organizations } = this
     if (total + weight <= limit) return true
+    this.forgetIdle()
     const organization = organizations.get(mspId)
     // An organization's first lease may have any weight, unless its share would be less than one slot.
     if (organization === undefined) return organizations.size < limit
@@ -100,7 +103,9 @@ export class FairPool<T = void> {
 
   /** Returns a lease without checking the limit. */
   add({ mspId, id }: Tenant, weight: number, holder: T): Lease<T> {
-    const { organizations } = this
+    const { organizations, idle } = this
+    if (idle?.identity.name === id && idle.organization.name === mspId) this.idle = undefined
+    else this.forgetIdle()
     const organization = organizations.get(mspId) ?? { name: mspId, used: 0, parts: new Map<string, IdentityUsage<T>>() }
     const identity = organization.parts.get(id) ?? { name: id, used: 0, parts: new InFlightSet<Lease<T>>() }
     if (organization.parts.size === 0) organizations.set(mspId, organization)
@@ -112,8 +117,10 @@ export class FairPool<T = void> {
 
   private readonly charge = (lease: PoolLease<T>, weight: number): void => {
     const { organization, identity } = lease
-    if (identity.parts.size === 0) organization.parts.delete(identity.name)
-    if (organization.parts.size === 0) this.organizations.delete(organization.name)
+    if (identity.parts.size === 0) {
+      this.forgetIdle()
+      this.idle = { organization, identity }
+    }
     const change = weight - lease.weight
     lease.weight = weight
     identity.used += change
@@ -128,10 +135,19 @@ export class FairPool<T = void> {
    * @param first which lease comes first in the result, and which tenant wins a tie
    */
   largest(first: 'oldest' | 'newest' = 'oldest'): readonly Lease<T>[] {
+    this.forgetIdle()
     if (this.organizations.size === 0) return []
     const ordered = <V>(all: Iterable<V>): V[] => (first === 'oldest' ? [...all] : [...all].reverse())
     const identities = mostUsed(ordered(this.organizations.values()))
     return ordered(mostUsed(ordered(identities.values())))
+  }
+
+  private forgetIdle(): void {
+    if (this.idle === undefined) return
+    const { organization, identity } = this.idle
+    this.idle = undefined
+    organization.parts.delete(identity.name)
+    if (organization.parts.size === 0) this.organizations.delete(organization.name)
   }
 
   private wake(): void {

@@ -219,10 +219,10 @@ export class NetworkGateways {
       endorsers: (channel) => nodes.endorsers(channel).concat(remote?.endorsers(channel) ?? []),
       stoppedPeers: (channel) => nodes.stoppedPeers(channel, channels.records.get(channel)?.peers ?? []),
       orderers: (channel) =>
-        this.believable(nodes.latestConfig(channel) ?? nodes.haltedPeers(channel)[0]?.config, [
-          ...nodes.broadcasters(channel),
-          ...(remote?.preferredOrderers(channel) ?? []),
-        ]),
+        this.believable(
+          nodes.latestConfig(channel) ?? nodes.haltedPeers(channel)[0]?.config,
+          nodes.broadcasters(channel).concat(remote?.preferredOrderers(channel) ?? []),
+        ),
     }
   }
 

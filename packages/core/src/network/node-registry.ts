@@ -14,7 +14,7 @@ export class NodeRegistry {
   readonly peers = new Map<string, PeerSupervisor>()
   readonly orderers = new Map<string, OrdererSupervisor>()
   /** The results of `channelPeers`, by organization and channel. */
-  private readonly peerCache = new Map<string, readonly PeerChannel[]>()
+  private readonly peerCache = new Map<string, Map<string | undefined, readonly PeerChannel[]>>()
 
   endorsers(channel: string): readonly EndorserEndpoint[] {
     const found: EndorserEndpoint[] = []
@@ -93,8 +93,7 @@ export class NodeRegistry {
   /** Returns the channel on each running peer where it has not halted, with the peers of `mspId` first. */
   channelPeers(channel: string, mspId?: string): readonly PeerChannel[] {
     // This is called several times for each transaction, and the previous result is almost always still valid.
-    const name = `${mspId ?? ''} ${channel}`
-    const known = this.peerCache.get(name)
+    const known = this.peerCache.get(channel)?.get(mspId)
     if (known !== undefined && this.isCacheValid(known, channel)) return known
     const own: PeerChannel[] = []
     const others: PeerChannel[] = []
@@ -103,7 +102,7 @@ export class NodeRegistry {
       if (found?.running === true) (found.mspId === mspId ? own : others).push(found)
     }
     const found = own.length === 0 ? others : [...own, ...others]
-    this.peerCache.set(name, found)
+    this.peerCache.set(channel, (this.peerCache.get(channel) ?? new Map()).set(mspId, found))
     return found
   }
 

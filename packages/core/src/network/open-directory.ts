@@ -19,13 +19,7 @@ export function openDirectory(
     ...orderers.flatMap(({ mspId, nodes }) => nodes.map((name) => ({ name, mspId, role: 'orderer' as const }))),
     ...members.flatMap(({ mspId, peers }) => peers.map((name) => ({ name, mspId, role: 'peer' as const }))),
   ]
-  // The directory asks for the nodes of a channel on every call of a gateway.
-  const byChannel = new Map<string, readonly DirectoryNode[]>()
-  const configured = (channel?: string): readonly DirectoryNode[] => {
-    if (channel === undefined) return nodesIn(config)
-    if (!byChannel.has(channel)) byChannel.set(channel, nodesIn(nodesOnChannel(config, channel)))
-    return byChannel.get(channel)!
-  }
+  const configured = (channel?: string) => nodesIn(channel === undefined ? config : nodesOnChannel(config, channel))
   const describe = (name: string): ConfiguredNode | undefined => {
     const address = addressOf(config, name)
     // The data folder keeps the certificate of a node that was removed from the configuration.

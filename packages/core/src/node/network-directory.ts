@@ -62,6 +62,13 @@ interface ChannelView {
   readonly admissions: Map<string, ChannelConfig>
 }
 
+interface NodeLists extends Readonly<Record<'peers' | 'orderers' | 'preferredOrderers', readonly DirectoryNode[]>> {
+  /** The names in the channel's record when the lists were made. */
+  readonly record: Readonly<Record<'peers' | 'orderers', ReadonlySet<string>>>
+}
+
+const NO_NAMES: ReadonlySet<string> = new Set()
+
 /**
  * The nodes of each channel, with their organizations, identities and addresses. It follows the newest config of each channel that this
  * process has seen. The network's configuration adds the nodes that no config has listed, as on channels without lists.
@@ -70,6 +77,7 @@ export class NetworkDirectory {
   private readonly views = new Map<string, ChannelView>()
   private readonly byName = new Map<string, Entry>()
   private readonly byKey = new Map<string, Entry>()
+  private readonly cachedLists = new Map<string, NodeLists>()
   private readonly listeners = new Set<(channel: string) => void>()
 
   constructor(private readonly deps: NetworkDirectoryDeps) {}
@@ -130,17 +138,12 @@ export class NetworkDirectory {
   }
 
   peers(channel: string): readonly DirectoryNode[] {
-    const config = this.config(channel)
-    const isMember = ({ mspId }: DirectoryNode): boolean => config!.organizations.application.some((each) => each.mspId === mspId)
-    // A peer in another process may have joined without this process knowing.
-    const possible =
-      config === undefined ? [] : this.deps.configured(channel).filter((each) => each.role === 'peer' && isMember(each))
-    return this.nodes(channel, 'peer', [...(this.deps.records.get(channel)?.peers ?? []), ...possible.map(({ name }) => name)])
+    return this.lists(channel).peers
   }
 
   /** Returns the orderers of a channel, including those that only follow its chain. */
   orderers(channel: string): readonly DirectoryNode[] {
-    return this.nodes(channel, 'orderer', this.deps.records.get(channel)?.orderers ?? [])
+    return this.lists(channel).orderers
   }
 
   /**
@@ -148,9 +151,7 @@ export class NetworkDirectory {
    * organizations are left out: one organization could otherwise list enough dead ones to delay every failover.
    */
   preferredOrderers(channel: string): readonly DirectoryNode[] {
-    const all = this.orderers(channel) as readonly Entry[]
-    const isConsenter = ({ listings }: Entry): boolean => listings.get(channel)?.isConsenter === true
-    return all.some(isConsenter) ? all.filter((each) => isConsenter(each) || each.configured !== undefined) : all
+    return this.lists(channel).preferredOrderers
   }
 
   /** Returns the names of the consenters in a config, which need not be in effect yet. Unknown ones have their listed names. */
@@ -229,7 +230,30 @@ export class NetworkDirectory {
     return () => this.listeners.delete(listener)
   }
 
-  private nodes(channel: string, role: Role, configured: Iterable<string>): readonly DirectoryNode[] {
+  /** A gateway asks for each transaction, so the lists stay the same objects until a config or the channel's record changes. */
+  private lists(channel: string): NodeLists {
+    const { peers = NO_NAMES, orderers = NO_NAMES } = this.deps.records.get(channel) ?? {}
+    const known = this.cachedLists.get(channel)
+    if (known !== undefined && isSameSet(known.record.peers, peers) && isSameSet(known.record.orderers, orderers)) return known
+    const lists = this.newLists(channel, { peers: new Set(peers), orderers: new Set(orderers) })
+    if (this.config(channel) !== undefined) this.cachedLists.set(channel, lists)
+    return lists
+  }
+
+  private newLists(channel: string, record: NodeLists['record']): NodeLists {
+    const config = this.config(channel)
+    const isMember = ({ mspId }: DirectoryNode): boolean => config!.organizations.application.some((each) => each.mspId === mspId)
+    // A peer in another process may have joined without this process knowing.
+    const possible =
+      config === undefined ? [] : this.deps.configured(channel).filter((each) => each.role === 'peer' && isMember(each))
+    const peers = this.nodes(channel, 'peer', [...record.peers, ...possible.map(({ name }) => name)])
+    const orderers = this.nodes(channel, 'orderer', record.orderers)
+    const isConsenter = ({ listings }: Entry): boolean => listings.get(channel)?.isConsenter === true
+    const isPreferred = (each: Entry): boolean => isConsenter(each) || each.configured !== undefined
+    return { record, peers, orderers, preferredOrderers: orderers.some(isConsenter) ? orderers.filter(isPreferred) : orderers }
+  }
+
+  private nodes(channel: string, role: Role, configured: Iterable<string>): readonly Entry[] {
     const view = this.views.get(channel)
     const found = new Set<Entry>()
     for (const name of configured) {
@@ -248,6 +272,7 @@ export class NetworkDirectory {
     const { current, nodes: before } = view
     if (newest !== undefined && current !== undefined && Buffer.compare(newest.configBytes, current.configBytes) === 0)
       return false
+    this.cachedLists.clear()
     this.addConfigured()
     const listed = newest === undefined ? [] : nodesOf(newest)
     for (const problem of newest === undefined ? [] : listProblems(newest.config))
@@ -327,6 +352,10 @@ export class NetworkDirectory {
   private changed(channel: string): void {
     for (const listener of [...this.listeners]) listener(channel)
   }
+}
+
+function isSameSet(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
+  return a.size === b.size && [...a].every((name) => b.has(name))
 }
 
 function distinct(addresses: readonly (Address | undefined)[]): Address[] {

@@ -14,8 +14,6 @@ export interface CallContext {
   readonly caller: Caller
   readonly memory: CallerPools
   readonly unreadResponses: FairPool
-  /** Undefined for a method without its own concurrency limit. */
-  readonly limiter: CallLimiter | undefined
   readonly clientCertificate: () => Uint8Array | undefined
   readonly countRefusal: (limit: string) => void
   /**
@@ -38,6 +36,8 @@ export class ServerCall implements StreamCall {
   private readonly context: CallContext
   private reader: FrameReader
   private readonly method: Method
+  /** Undefined for a method without its own concurrency limit. */
+  private readonly limiter: CallLimiter | undefined
   private readonly closed: () => void
   private deadline: NodeJS.Timeout | undefined
   /** The client's deadline, on the `performance.now` clock. */
@@ -62,12 +62,20 @@ export class ServerCall implements StreamCall {
   private waiting: (() => void)[] = []
 
   /** @param closed called once, when the call has released all its resources */
-  constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, method: Method, context: CallContext, closed: () => void) {
+  constructor(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    method: Method,
+    limiter: CallLimiter | undefined,
+    context: CallContext,
+    closed: () => void,
+  ) {
     this.stream = stream
     this.path = headers[':path'] ?? ''
     this.wantsExactError = EXACT_ERROR in headers
     this.allowsConflicts = ALLOW_CONFLICTS in headers
     this.method = method
+    this.limiter = limiter
     this.context = context
     this.closed = closed
     this.reader = new FrameReader(context.limits.messageBytes, (bytes) => this.holdMemory(bytes, this.waitingBytes))
@@ -76,8 +84,8 @@ export class ServerCall implements StreamCall {
     // The 'close' event that follows handles the failure. Without a listener, the error would crash the process.
     stream.on('error', () => {})
     stream.on('close', () => this.close())
-    stream.on('drain', () => this.wake())
-    this.slot = context.limiter?.receiving.hold(context.caller, 1, () => this.end(this.overLimit()))
+    if (method.kind === 'stream') stream.on('drain', () => this.wake())
+    this.slot = limiter?.receiving.hold(context.caller, 1, () => this.end(this.overLimit()))
     if (this.ended) return
     const timeout = timeoutOf(headers['grpc-timeout'] as string | undefined)
     if (Number.isNaN(timeout)) this.end(new GrpcStatus(Status.INVALID_ARGUMENT, 'malformed grpc-timeout header'))
@@ -178,7 +186,7 @@ export class ServerCall implements StreamCall {
     this.context.caller.tenant = client
     if (this.ended) return
     this.slot?.release()
-    this.slot = this.context.limiter?.waiting.hold(client, 1, () => this.end(this.overLimit()))
+    this.slot = this.limiter?.waiting.hold(client, 1, () => this.end(this.overLimit()))
   }
 
   countRefusal(limit: string): void {
@@ -187,11 +195,11 @@ export class ServerCall implements StreamCall {
 
   /** Moves the call to the active pool. Returns false if the caller has used its share. */
   private activate(): boolean {
-    const { limiter, caller } = this.context
+    const { limiter } = this
     if (limiter === undefined) return true
     // An active call that is identified must not count against itself. Any other keeps its slot if it is refused.
     if (this.isHandling) this.slot?.release()
-    const slot = limiter.active.take(caller.tenant)
+    const slot = limiter.active.take(this.context.caller.tenant)
     if (slot === undefined) return false
     this.slot?.release()
     this.slot = slot

@@ -28,7 +28,7 @@ import {
   STREAM_WINDOW_BYTES,
 } from './limits.ts'
 import type { Method, Methods } from './method.ts'
-import { overLimitStatus, resetAfterLinger, ServerCall } from './server-call.ts'
+import { type CallContext, overLimitStatus, resetAfterLinger, ServerCall } from './server-call.ts'
 import { encodeMessage, GrpcStatus, Status } from './status.ts'
 
 export interface GrpcServerOptions {
@@ -52,7 +52,7 @@ export class GrpcServer {
   private readonly limits: ServerLimits
   private readonly logger: Logger
   private readonly server: Http2Server | Http2SecureServer
-  private readonly sessions = new Map<Http2Session, Caller>()
+  private readonly sessions = new Map<Http2Session, CallContext>()
   private readonly calls = new InFlightSet<ServerCall>()
   /** Connections by client address, including those still in the handshake. */
   private readonly sockets = new Map<string, Set<Socket>>()
@@ -185,7 +185,15 @@ export class GrpcServer {
     }
     const { remoteAddress = '', remotePort } = session.socket
     const id = `${remoteAddress} ${remotePort}`
-    this.sessions.set(session, { origin: { mspId: remoteAddress, id }, tenant: anonymous(id) })
+    this.sessions.set(session, {
+      limits: this.limits,
+      caller: { origin: { mspId: remoteAddress, id }, tenant: anonymous(id) },
+      memory: this.memory,
+      unreadResponses: this.unreadResponses,
+      clientCertificate: () => certificateOf(session),
+      countRefusal: this.countRefusal,
+      onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
+    })
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     session.setTimeout(this.limits.idle, () => session.close())
     session.on('error', () => {})
@@ -194,34 +202,18 @@ export class GrpcServer {
 
   private received(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     const method = this.options.methods[headers[':path'] as string]
-    const { session } = stream
-    const caller = session && this.sessions.get(session)
+    const context = stream.session && this.sessions.get(stream.session)
     // The connection has closed.
-    if (caller === undefined) {
+    if (context === undefined) {
       stream.on('error', () => {})
       return
     }
-    const rejection = this.rejection(headers, method, caller)
+    const rejection = this.rejection(headers, method, context.caller)
     if (rejection !== undefined || method === undefined) {
-      this.refuse(stream, rejection ?? UNKNOWN_METHOD, caller)
+      this.refuse(stream, rejection ?? UNKNOWN_METHOD, context.caller)
       return
     }
-    const call = new ServerCall(
-      stream,
-      headers,
-      method,
-      {
-        limits: this.limits,
-        caller,
-        memory: this.memory,
-        unreadResponses: this.unreadResponses,
-        limiter: this.limiterOf(method),
-        clientCertificate: () => certificateOf(session),
-        countRefusal: this.countRefusal,
-        onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
-      },
-      () => this.calls.delete(handle),
-    )
+    const call = new ServerCall(stream, headers, method, this.limiterOf(method), context, () => this.calls.delete(handle))
     const handle: InFlightHandle<ServerCall> = this.calls.add(call)
   }
 
@@ -282,8 +274,7 @@ const certificates = new WeakMap<Http2Session, Uint8Array | null>()
  * Returns the client certificate, cached per connection. It cannot change: TLS 1.3 has no renegotiation, and HTTP/2
  * disables it in 1.2.
  */
-function certificateOf(session: Http2Session | undefined): Uint8Array | undefined {
-  if (session === undefined) return undefined
+function certificateOf(session: Http2Session): Uint8Array | undefined {
   let known = certificates.get(session)
   if (known === undefined) {
     const socket = session.socket as Partial<TLSSocket> | undefined

@@ -1,6 +1,5 @@
 import { policyForResource } from '../../channel/config/acls.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
-import { BoundedMap } from '../../concurrency/bounded-map.ts'
 import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
 import type { Identity, IdentityProvider, Membership, SignedData } from '../../ports/identity.ts'
 import type { EndorserChannelConfig } from './endorser-channel.ts'
@@ -23,10 +22,8 @@ const PEER_RESOURCES: Readonly<Record<string, 'ADMIN' | 'MEMBER'>> = Object.free
   'cscc/GetChannels': 'MEMBER',
 })
 
-/** The capacity of the cache of access decisions for each channel configuration. */
-const MAX_CACHED_DECISIONS = 10_000
-
-const decisions = new WeakMap<EndorserChannelConfig, Map<string, boolean>>()
+/** By resource. They last for as long as the membership caches the identity. */
+const decisions = new WeakMap<EndorserChannelConfig, WeakMap<Identity, Map<string, boolean>>>()
 
 /**
  * Checks that an authenticated identity may use a resource of a channel.
@@ -34,18 +31,12 @@ const decisions = new WeakMap<EndorserChannelConfig, Map<string, boolean>>()
  * @throws EndorserError ENDORSER_ACCESS_DENIED
  */
 export function checkAccess(resource: string, config: EndorserChannelConfig, identity: Identity): void {
-  let known = decisions.get(config)
-  if (known === undefined) {
-    known = new BoundedMap(MAX_CACHED_DECISIONS)
-    decisions.set(config, known)
-  }
-  const id = `${resource}\u0000${identity.mspId}\u0000${identity.id}`
-  let allowed = known.get(id)
-  if (allowed === undefined) {
-    allowed = evaluate(resource, config, identity)
-    known.set(id, allowed)
-  }
-  if (!allowed) throw denied(resource, identity, policyForResource(config, resource))
+  if (!decisions.has(config)) decisions.set(config, new WeakMap())
+  const byIdentity = decisions.get(config)!
+  if (!byIdentity.has(identity)) byIdentity.set(identity, new Map())
+  const known = byIdentity.get(identity)!
+  if (!known.has(resource)) known.set(resource, evaluate(resource, config, identity))
+  if (!known.get(resource)) throw denied(resource, identity, policyForResource(config, resource))
 }
 
 /**

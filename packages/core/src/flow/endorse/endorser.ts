@@ -182,8 +182,10 @@ export class Endorser {
         if (await channel.hasTransaction(parsed.txId)) throw duplicate(parsed)
         if (system === undefined) checkAccess('peer/Propose', channel.config, creator)
       }
-      if (system === undefined) turn = await this.waitFor(this.simulations.enter(creator))
-      else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
+      if (system === undefined) {
+        const coming = this.simulations.enter(creator)
+        turn = coming instanceof Promise || this.stopped ? await this.waitFor(coming) : coming
+      } else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
       const answer = await this.answer(parsed, channel, creator, options, turn)
       turn?.release()
       result = this.holdResult(creator, answer)

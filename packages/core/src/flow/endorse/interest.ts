@@ -54,7 +54,7 @@ function interestIn(uses: readonly NamespaceUse[], values: readonly (SignaturePo
     const keyPolicies = new Set<SignaturePolicyEnvelope>()
     /** Collects the policies of written keys, and returns whether a key has none. */
     const hasPlainKey = (keys: readonly string[]): boolean => {
-      const policies = keys.flatMap(() => values[at++] ?? [])
+      const policies = keys.map(() => values[at++]).filter((policy) => policy !== undefined)
       for (const policy of policies) keyPolicies.add(policy)
       return policies.length < keys.length
     }

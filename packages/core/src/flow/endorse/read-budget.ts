@@ -44,8 +44,10 @@ export class ReadBudget {
 
   /** Reads one key. */
   one<T extends Entry>(read: () => Awaitable<T>): Awaitable<T> {
-    return this.schedule(read, (entry) => this.charge(sizeOf(entry)), false)
+    return this.schedule<T>(read, this.chargeEntry, false)
   }
+
+  private readonly chargeEntry = (entry: Entry): void => this.charge(sizeOf(entry))
 
   /**
    * Reads `count` entries, or all that remain, as the result of one call. It reads in chunks, because the size of a value is
@@ -82,7 +84,10 @@ export class ReadBudget {
   private schedule<T>(read: () => Awaitable<T>, account: (result: T) => void, isSlow: boolean): Awaitable<T> {
     this.charge(READ_OVERHEAD_BYTES)
     const mustWait = isSlow || this.queued > 0 || this.inFlight >= MAX_CONCURRENT_READS || this.isSliceOver
-    if (!mustWait) return this.start(read, account)
+    return mustWait ? this.enqueue(read, account, isSlow) : this.start(read, account)
+  }
+
+  private enqueue<T>(read: () => Awaitable<T>, account: (result: T) => void, isSlow: boolean): Promise<T> {
     this.queued++
     this.queue ??= new Mutex()
     return this.queue.run(async () => {

@@ -119,15 +119,17 @@ export class ReadWriteSetBuilder {
 
   /** Returns what was accessed, with namespaces and collections in byte order. */
   uses(): readonly NamespaceUse[] {
-    return sorted(this.namespaces).map(([namespace, { writes, metadataWrites, collections }]) => ({
-      namespace,
-      written: [...(metadataWrites ? new Set([...(writes?.keys() ?? []), ...metadataWrites.keys()]) : (writes?.keys() ?? []))],
-      collections: (collections ? sorted(collections) : []).map(([name, entries]) => ({
-        name,
-        isRead: entries.readsValues,
-        written: writtenKeys(entries),
-      })),
-    }))
+    return sortedKeys(this.namespaces).map((namespace) => {
+      const { writes, metadataWrites, collections } = this.namespaces.get(namespace)!
+      const values = writes ? [...writes.keys()] : []
+      return {
+        namespace,
+        written: metadataWrites ? [...new Set([...values, ...metadataWrites.keys()])] : values,
+        collections: collections
+          ? sorted(collections).map(([name, entries]) => ({ name, isRead: entries.readsValues, written: writtenKeys(entries) }))
+          : [],
+      }
+    })
   }
 
   /** Encodes the public read-write set as rwset.TxReadWriteSet. */

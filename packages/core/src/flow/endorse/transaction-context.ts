@@ -108,7 +108,7 @@ export class TransactionContext {
       })
     }
     const definition = await this.host.definitions(channel.name).find(simulator, name)
-    await this.checkInit(simulator, definition, isInit)
+    if (isInit || definition.initRequired) await this.checkInit(simulator, definition, isInit)
     const instance = channel.chaincode(definition)
     if (instance === undefined) {
       const why = `chaincode definition for '${name}' exists, but chaincode is not installed`
@@ -267,11 +267,8 @@ export class TransactionContext {
   /** Enforces that a chaincode with `initRequired` is invoked as init exactly once for each version. */
   private async checkInit(simulator: TransactionSimulator, definition: EndorsementDefinition, isInit: boolean): Promise<void> {
     const { name, version } = definition
-    if (!definition.initRequired) {
-      if (isInit)
-        throw new ChaincodeError('CHAINCODE_INIT_REFUSED', `chaincode ${name} does not require initialization`, { name })
-      return
-    }
+    if (!definition.initRequired)
+      throw new ChaincodeError('CHAINCODE_INIT_REFUSED', `chaincode ${name} does not require initialization`, { name })
     const value = await simulator.getState(name, INITIALIZED)
     const wanted = Buffer.from(version)
     const initialized = value !== undefined && wanted.equals(value)

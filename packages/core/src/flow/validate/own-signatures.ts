@@ -1,4 +1,5 @@
 import { InFlightMap } from '../../concurrency/in-flight.ts'
+import { latin1Slice } from '../../model/protobuf/reader.ts'
 import { coreToken } from '../../ports/tokens.ts'
 
 /** Compares ranges of byte strings without allocating views. */
@@ -58,7 +59,7 @@ function startsWith(bytes: Uint8Array, part: Uint8Array, at: number): boolean {
 }
 
 function latin1(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
+  return latin1Slice.call(bytes, 0, bytes.length)
 }
 
 export const OwnSignaturesToken = coreToken<OwnSignatures>('OwnSignatures')

@@ -187,7 +187,7 @@ class DeclaredMessage implements MessageType<Target> {
     }
     if (slot.kind === 'message') target[slot.key] = readMessage(slot, target[slot.key] as Target | undefined, reader, depth)
     else target[slot.key] = readScalar(slot.kind, reader)
-    for (const rival of slot.siblings) target[rival] = undefined
+    if (slot.oneof !== undefined) for (const rival of slot.siblings) target[rival] = undefined
   }
 
   private readRepeated(list: unknown[], slot: Slot, tag: number, reader: Reader, depth: number): void {

@@ -16,7 +16,8 @@ export const WIRE_FIXED32 = 5
 const MAX_FIELD_NUMBER = 2 ** 29 - 1
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
-const latin1Slice = (Buffer.prototype as unknown as { latin1Slice(this: Uint8Array, start: number, end: number): string })
+/** Decodes bytes as Latin-1 without allocating a view. */
+export const latin1Slice = (Buffer.prototype as unknown as { latin1Slice(this: Uint8Array, start: number, end: number): string })
   .latin1Slice
 
 /**
@@ -27,19 +28,23 @@ export function plainBytes(bytes: Uint8Array): Uint8Array {
   return bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
+/** Recently decoded short strings, by hash. Each transaction repeats the names of its channel, chaincodes and MSPs many times. */
+const recentStrings = new Array<string>(256).fill('')
+const MAX_RECENT_CHARS = 48
+
 /** Decodes `bytes[start, end)` as UTF-8. It rejects invalid input, as Go does for proto3 strings. */
 export function readUtf8(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start <= 20) {
-    let text = ''
-    for (let i = start; i < end; i++) {
-      const byte = bytes[i]!
-      if (byte > 0x7f) return readNonAscii(bytes, start, end)
-      text += String.fromCharCode(byte)
-    }
-    return text
+  let hash = 0
+  for (let i = start; i < end; i++) {
+    if (bytes[i]! > 0x7f) return readNonAscii(bytes, start, end)
+    hash = (31 * hash + bytes[i]!) & 0xff
   }
-  for (let i = start; i < end; i++) if (bytes[i]! > 0x7f) return readNonAscii(bytes, start, end)
-  return latin1Slice.call(bytes, start, end)
+  if (end - start > MAX_RECENT_CHARS) return latin1Slice.call(bytes, start, end)
+  const recent = recentStrings[hash]!
+  let isSame = recent.length === end - start
+  for (let i = start; isSame && i < end; i++) isSame = recent.charCodeAt(i - start) === bytes[i]
+  if (!isSame) recentStrings[hash] = latin1Slice.call(bytes, start, end)
+  return recentStrings[hash]!
 }
 
 function readNonAscii(bytes: Uint8Array, start: number, end: number): string {

@@ -218,14 +218,14 @@ export class ChaincodeThread {
     for (const operation of operations) {
       // An earlier operation may have aborted the transaction.
       if (!this.running.has(id)) return
-      const [number] = operation
+      const number = operation[0]
       if (number === 0) {
         this.apply(task, operation)
         continue
       }
       const value = attempt(task.ledger, operation)
       if (value instanceof Promise) void value.then(([ok, result]) => this.answer(id, [[number, ok, result]]))
-      else answers.push([number, ...value])
+      else answers.push([number, value[0], value[1]])
     }
     if (answers.length > 0) this.answer(id, answers)
   }
@@ -235,10 +235,10 @@ export class ChaincodeThread {
   }
 
   /** Applies a write, which gets no reply. The first write that fails fails the invocation. */
-  private apply(task: Running, [, method, ...args]: LedgerOperation): void {
+  private apply(task: Running, operation: LedgerOperation): void {
     if (task.failure !== undefined) return
     try {
-      const done = call(task.ledger, method, args)
+      const done = call(task.ledger, operation)
       if (done instanceof Promise) {
         done.catch((error: unknown) => {
           task.failure ??= error
@@ -307,9 +307,9 @@ function unrefStream(stream: Readable): void {
 
 type Outcome = readonly [ok: boolean, value: unknown]
 
-function attempt(ledger: LedgerAccess, [, method, ...args]: LedgerOperation): Awaitable<Outcome> {
+function attempt(ledger: LedgerAccess, operation: LedgerOperation): Awaitable<Outcome> {
   try {
-    const value = call(ledger, method, args)
+    const value = call(ledger, operation)
     if (value instanceof Promise) return value.then((result) => [true, portableValue(result)] as const, toFailure)
     return [true, portableValue(value)]
   } catch (error) {
@@ -318,10 +318,11 @@ function attempt(ledger: LedgerAccess, [, method, ...args]: LedgerOperation): Aw
 }
 
 /** Calls a ledger method after checking its name, because chaincode can post arbitrary messages to its thread's port. */
-function call(ledger: LedgerAccess, method: keyof LedgerAccess, args: readonly unknown[]): unknown {
+function call(ledger: LedgerAccess, operation: LedgerOperation): unknown {
+  const method = operation[1]
   if (!LEDGER_METHODS.has(method))
     throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', `the ledger has no method ${String(method)}`)
-  return (ledger[method] as (...args: readonly unknown[]) => unknown).apply(ledger, [...args])
+  return (ledger[method] as (...args: readonly unknown[]) => unknown).apply(ledger, operation.slice(2))
 }
 
 const LEDGER_METHODS: ReadonlySet<string> = new Set<keyof LedgerAccess>([

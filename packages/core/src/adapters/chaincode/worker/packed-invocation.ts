@@ -24,14 +24,10 @@ export type PackedInvocation = readonly [
 
 export function packInvocation(invocation: Invocation): PackedInvocation {
   const { signedProposal, creator, nonce, transient, decorations, args, timestamp } = invocation
-  const parts = [signedProposal, creator, nonce, ...transient.values(), ...decorations.values(), ...args]
+  const parts = [signedProposal, creator, nonce].concat([...transient.values()], [...decorations.values()], args)
   const lengths = parts.map(({ length }) => length)
   const bytes = new Uint8Array(lengths.reduce((sum, length) => sum + length))
-  let at = 0
-  for (const part of parts) {
-    bytes.set(part, at)
-    at += part.length
-  }
+  for (let i = 0, at = 0; i < parts.length; at += lengths[i++]!) bytes.set(parts[i]!, at)
   return [
     invocation.channelId,
     invocation.txId,

@@ -90,7 +90,8 @@ export class EndorsementCollector {
       await this.waitFor(calls, chosenSoFar)
       const endorsed = calls.map(({ outcome }) => outcome)
       if (!endorsed.every((outcome) => outcome !== undefined && 'response' in outcome)) continue
-      const isReplaceable = check !== undefined && withoutOrganizationsOf(calls, candidates).length > 0
+      const isReplaceable =
+        check !== undefined && candidates.length > calls.length && withoutOrganizationsOf(calls, candidates).length > 0
       if (isReplaceable && !(await this.areValid(calls, endorsed, check))) continue
       if (without !== undefined) for (const call of troubled) if (call.hasObstructed) this.deps.onReplaced(call.mspId)
       return { endorsed }
@@ -212,7 +213,7 @@ function withoutOrganizationsOf(calls: readonly EndorserCall[], candidates: read
 }
 
 function failuresOf(calls: readonly EndorserCall[]): readonly Failed[] {
-  return calls.flatMap(({ outcome }) => (outcome !== undefined && 'error' in outcome ? [outcome] : []))
+  return calls.map(({ outcome }) => outcome).filter((outcome) => outcome !== undefined && 'error' in outcome)
 }
 
 /**

@@ -111,11 +111,11 @@ export class EndorsementCoordinator {
     let otherChannelHeights = ''
     let mayWait = true
     /** Peers that are far behind. The gateway does not wait for them while others can replace them. */
-    const skipped = new Set<EndorserEndpoint>()
+    const skipped: EndorserEndpoint[] = []
     const skipFarBehind = (endpoints: readonly EndorserEndpoint[]): boolean => {
       const height = credibleHeight(this.endorsers())
-      const far = endpoints.filter((each) => !skipped.has(each) && isFarBehind(each.height ?? height, height))
-      for (const each of far) skipped.add(each)
+      const far = endpoints.filter((each) => !skipped.includes(each) && isFarBehind(each.height ?? height, height))
+      skipped.push(...far)
       return far.length > 0
     }
     const collector = new EndorsementCollector(proposal, { mspId: this.mspId, deadlines, onReplaced })

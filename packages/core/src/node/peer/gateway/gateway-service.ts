@@ -14,6 +14,7 @@ import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayErr
 import { DEFAULT_TIMEOUTS } from '../../../client/options.ts'
 import type { Cancellation } from '../../../concurrency/cancellation.ts'
 import { Deadlines } from '../../../concurrency/deadlines.ts'
+import { checkAccess, validMember } from '../../../flow/endorse/access-control.ts'
 import { inject, injectable } from '../../../injection.ts'
 import type { Block } from '../../../model/block.ts'
 import { BlockMetadataIndex, Envelope, HeaderType } from '../../../model/messages/common.ts'
@@ -29,7 +30,6 @@ import type { PeerChannel } from '../peer-channel.ts'
 import { EndorsementCoordinator } from './endorsement-coordinator.ts'
 import { laggingLast, untilOvertaken } from './lagging-peers.ts'
 import { OVERTAKE_CHECK_INTERVAL_MS } from './limits.ts'
-import { type Readable, ReaderAccess } from './reader-access.ts'
 import { TransactionSubmitter } from './transaction-submitter.ts'
 
 /** The peers in this process that can serve a client. */
@@ -42,6 +42,9 @@ export interface GatewayPeers {
   /** Returns the running peers on which the channel has halted. */
   halted(channel: string): readonly PeerChannel[]
 }
+
+/** The ACL resources that a client can read through the gateway. */
+type Readable = 'event/Block' | 'gateway/ChaincodeEvents' | 'gateway/CommitStatus'
 
 interface ServedChannel {
   readonly coordinator: EndorsementCoordinator
@@ -56,7 +59,6 @@ export const ChannelDirectoryToken = coreToken<ChannelDirectory>('ChannelDirecto
 @injectable()
 export class GatewayService implements GatewayConnection {
   private readonly served = new Map<string, ServedChannel>()
-  private readonly readers = new ReaderAccess()
   private overtakeDeadlines: Deadlines | undefined
 
   constructor(
@@ -273,6 +275,7 @@ export class GatewayService implements GatewayConnection {
     return this.overtakeDeadlines
   }
 
+  /** An in-process caller does not prove that it owns the certificate, because it can read the nodes' memory anyway. */
   private admit(
     resource: Readable,
     peer: PeerChannel,
@@ -280,7 +283,7 @@ export class GatewayService implements GatewayConnection {
     refused: (message: string, cause: unknown) => Error,
   ): void {
     try {
-      this.readers.check(resource, peer, identity)
+      checkAccess(resource, peer.config, validMember(identity, peer.config.membership, peer.environment.clock.now()))
     } catch (cause) {
       throw refused(`${peer.channel}: ${(cause as Error).message}`, cause)
     }
@@ -308,6 +311,7 @@ export class GatewayService implements GatewayConnection {
   }
 
   private checkChannel(channel: string): void {
+    if (this.served.has(channel)) return
     const { channels } = this.nodes
     if (channels.includes(channel)) return
     throw new GatewayError('GATEWAY_UNKNOWN_CHANNEL', `unknown channel '${channel.slice(0, 100)}'`, { channels })

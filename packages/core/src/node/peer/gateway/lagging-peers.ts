@@ -45,13 +45,14 @@ export function upToDateFirst<T>(
  *
  * @param peers the peers in order of preference
  */
-export async function untilOvertaken<T>(
+export function untilOvertaken<T>(
   peer: PeerProgress,
   peers: readonly PeerProgress[],
   checkIntervals: () => Deadlines,
   cancellation: Cancellation | undefined,
   wait: (cancellation: Cancellation | undefined) => Promise<T>,
 ): Promise<T> {
+  if (peers.at(-1) === peer) return wait(cancellation)
   const others = peers.slice(peers.indexOf(peer) + 1).filter(({ mspId }) => mspId === peer.mspId)
   if (others.length === 0) return wait(cancellation)
   const either = new Cancellation()
@@ -66,9 +67,5 @@ export async function untilOvertaken<T>(
       },
     })
   let next = scheduleCheck()
-  try {
-    return await wait(either)
-  } finally {
-    deadlines.cancel(next)
-  }
+  return wait(either).finally(() => deadlines.cancel(next))
 }

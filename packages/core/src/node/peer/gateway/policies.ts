@@ -49,13 +49,18 @@ export class GatewayPolicies {
   }
 
   /** Returns a chaincode's policy, or undefined if no definition is committed under that name. */
-  async ofChaincode(state: StateReader, chaincode: string): Promise<Policy | undefined> {
-    return (await this.defined(state, chaincode))?.policies.chaincode
+  ofChaincode(state: StateReader, chaincode: string): Awaitable<Policy | undefined> {
+    return andThen(this.defined(state, chaincode), (defined) => defined?.policies.chaincode)
   }
 
   /** Returns the requirements of a transaction of `chaincode`, given the interest that its first endorser reported. */
-  async ofInterest(state: StateReader, chaincode: string, interest: ChaincodeInterest | undefined): Promise<Requirements> {
+  ofInterest(state: StateReader, chaincode: string, interest: ChaincodeInterest | undefined): Awaitable<Requirements> {
     const calls = interest?.chaincodes ?? []
+    if (!calls.every((call) => call.name === chaincode && isPlain(call))) return this.ofCalls(state, chaincode, calls)
+    return andThen(this.ofChaincode(state, chaincode), (policy) => ({ policies: policy ? [policy] : [], collections: [] }))
+  }
+
+  private async ofCalls(state: StateReader, chaincode: string, calls: readonly ChaincodeCall[]): Promise<Requirements> {
     const policies = new Set<Policy>()
     const collections: CollectionUse[] = []
     // The policy of the invoked chaincode also applies when the transaction never touches its namespace.
@@ -88,6 +93,11 @@ export class GatewayPolicies {
     this.known.set(chaincode, defined)
     return defined
   }
+}
+
+/** Whether a call needs just its chaincode's policy, as most do. */
+function isPlain({ collectionNames, keyPolicies, disregardNamespacePolicy }: ChaincodeCall): boolean {
+  return collectionNames.length + keyPolicies.length === 0 && !disregardNamespacePolicy
 }
 
 function plainCall(name: string): ChaincodeCall {
