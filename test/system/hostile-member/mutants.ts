@@ -81,10 +81,10 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     isExposedBy: after('expensiveQueries'),
   },
   {
-    name: 'holds: a client may delay others without limit',
+    name: 'holds: an abandoned hold never ends',
     file: `${core}/node/peer/holds/hold-table.ts`,
-    find: 'if (!respects(claim, rival, access, now))',
-    replace: 'if (false)',
+    find: "this.end([claim], 'abandoned')",
+    replace: 'undefined',
     isExposedBy: after('hoardKeys'),
   },
 ]

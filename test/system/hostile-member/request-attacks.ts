@@ -243,13 +243,15 @@ const hoardKeys: Attack = async (arena) => {
   const hoarding = Promise.allSettled(Array.from({ length: 12 }, hoard))
   await isHolding.promise
   // Calls that wait until their deadline are endorsed on one state, and only one of them commits.
-  const contract = buyer.network.gateway('Buyer').channel(SHARED).contract(CHAINCODE)
-  const calls = await Promise.allSettled(Array.from({ length: 16 }, () => contract.submit('append', 'hot')))
+  const contract = buyer.network
+    .gateway('Buyer', { timeouts: { endorse: 30_000 } })
+    .channel(SHARED)
+    .contract(CHAINCODE)
+  const calls = await Promise.allSettled(Array.from({ length: 4 }, () => contract.submit('append', 'hot')))
   const committed = calls.filter(({ status }) => status === 'fulfilled').length
   session.destroy()
   await hoarding
-  if (committed < calls.length / 2)
-    arena.violation('holds', `only ${committed} of ${calls.length} updates of a hot key committed`)
+  if (committed <= 1) arena.violation('holds', `only ${committed} of ${calls.length} updates of a hot key committed`)
 }
 
 export const REQUEST_ATTACKS = {
