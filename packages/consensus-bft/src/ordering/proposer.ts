@@ -43,11 +43,11 @@ export class Proposer {
 
   /** Proposes now or schedules a proposal, if this node leads and has envelopes. */
   reconsider(): void {
-    const { pool, clock, batching } = this.deps
+    const { pool, clock } = this.deps
     const oldest = pool.queue.oldest?.entry
     if (oldest === undefined || !this.mayPropose) return
     // The pacer counts only from now, but these envelopes may have waited for the previous block.
-    if (pool.hasFullBatch || clock.monotonic() - oldest.arrivedAt >= batching.maxDelay) this.propose()
+    if (pool.hasFullBatch || clock.monotonic() - oldest.arrivedAt >= this.pacer.maxDelay) this.propose()
     else this.pacer.released()
   }
 

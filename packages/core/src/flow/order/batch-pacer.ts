@@ -3,6 +3,7 @@ import { ConfigError } from '../../config/errors.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { OrderingLoad } from '../../ports/ordering-service.ts'
 import type { OptionsSchema } from '../../ports/plugin.ts'
+import { BatchTarget } from './batch-target.ts'
 
 /** Controls when a batch that is not full is cut. Durations are in milliseconds. */
 export interface BatchingOptions {
@@ -16,10 +17,15 @@ export interface BatchingOptions {
   readonly idleTimeout: number
   /** Under load, the longest time an envelope waits for others. The channel's batch timeout applies if it is shorter. */
   readonly maxDelay: number
+  /**
+   * Replaces `maxDelay` while many clients saturate the network and batches are small. Longer blocks then leave the peers more time for
+   * transactions. 0 turns that off. If only `maxDelay` is given, it is also the default of this option.
+   */
+  readonly saturatedDelay: number
 }
 
 /** The default batching options. */
-export const DEFAULT_BATCHING: BatchingOptions = { loadThreshold: 8, idleTimeout: 3, maxDelay: 50 }
+export const DEFAULT_BATCHING: BatchingOptions = { loadThreshold: 8, idleTimeout: 3, maxDelay: 50, saturatedDelay: 200 }
 
 /** The batching options of an ordering plugin. */
 export interface BatchingConfig {
@@ -34,6 +40,7 @@ const option = (type: string, name: keyof BatchingOptions, description: string) 
 const loadThreshold = option('integer', 'loadThreshold', 'Concurrent envelopes per 100 ms at which the channel is under load.')
 const idleTimeout = option('number', 'idleTimeout', 'Under load, milliseconds without a new envelope before a batch is cut.')
 const maxDelay = option('number', 'maxDelay', 'Under load, milliseconds before a batch is cut; capped by the batch timeout.')
+const saturatedDelay = option('number', 'saturatedDelay', 'Replaces maxDelay while many clients saturate the network.')
 
 /** JSON Schema `properties` for {@link BatchingConfig}. Spread them into the options schema of an ordering plugin. */
 export const batchingProperties: Readonly<Record<keyof BatchingConfig, OptionsSchema>> = {
@@ -41,7 +48,7 @@ export const batchingProperties: Readonly<Record<keyof BatchingConfig, OptionsSc
     type: 'object',
     additionalProperties: false,
     description: 'When a batch that is not full is cut.',
-    properties: { loadThreshold, idleTimeout, maxDelay },
+    properties: { loadThreshold, idleTimeout, maxDelay, saturatedDelay },
   },
   pace: {
     type: 'object',
@@ -63,16 +70,20 @@ export function resolveBatching({ batching, pace }: BatchingConfig): BatchingOpt
       'CONFIG_CONTRADICTION',
       "ordering options 'batching' and its deprecated alias 'pace' are both set; remove 'pace'",
     )
+  const maxDelay = batching?.maxDelay ?? pace?.longest
   return {
     loadThreshold: batching?.loadThreshold ?? pace?.crowd ?? DEFAULT_BATCHING.loadThreshold,
     idleTimeout: batching?.idleTimeout ?? pace?.quiet ?? DEFAULT_BATCHING.idleTimeout,
-    maxDelay: batching?.maxDelay ?? pace?.longest ?? DEFAULT_BATCHING.maxDelay,
+    maxDelay: maxDelay ?? DEFAULT_BATCHING.maxDelay,
+    saturatedDelay: batching?.saturatedDelay ?? maxDelay ?? DEFAULT_BATCHING.saturatedDelay,
   }
 }
 
 /** Load is counted over two consecutive windows of this length. */
 const LOAD_WINDOW_MS = 50
 const IDLE_CHECKS = 3
+/** How often a batch that waits for its target is checked. */
+const OPEN_CHECK_MS = 4
 
 /** Dependencies of {@link BatchPacer}. */
 export interface BatchPacerDeps {
@@ -89,8 +100,8 @@ export interface BatchPacerDeps {
 
 /**
  * Decides when to cut a batch that is not full. Without load it cuts immediately, so a single transaction takes
- * milliseconds. Under load it cuts when the burst ends or `maxDelay` expires, so blocks fill. The batch timeout is only
- * an upper bound.
+ * milliseconds. Under load it cuts when the burst ends or `maxDelay` expires, so blocks fill. Under saturation it waits for
+ * several bursts. The batch timeout is only an upper bound.
  *
  * A plugin calls `arrived` after adding an item to its cutter, `wasCut` after cutting a batch, and `released` when a
  * block becomes durable. The pacer uses a single timer.
@@ -98,6 +109,7 @@ export interface BatchPacerDeps {
 export class BatchPacer {
   private readonly deps: BatchPacerDeps
   private readonly batching: BatchingOptions
+  private readonly target: BatchTarget
   private timer: Timer | undefined
   private scheduled = false
   private stopped = false
@@ -113,7 +125,15 @@ export class BatchPacer {
 
   constructor(deps: BatchPacerDeps) {
     this.deps = deps
-    this.batching = { ...DEFAULT_BATCHING, ...deps.batching }
+    this.batching = resolveBatching(deps)
+    this.target = new BatchTarget(this.batching.saturatedDelay)
+  }
+
+  /** The longest time that an envelope waits for others under the present load, in milliseconds. */
+  get maxDelay(): number {
+    const { maxDelay, saturatedDelay } = this.batching
+    const isSaturated = this.target.isActive(this.deps.clock.monotonic())
+    return Math.min(isSaturated ? Math.max(maxDelay, saturatedDelay) : maxDelay, this.deps.batchTimeout())
   }
 
   /** Records that an item was added to the cutter. */
@@ -125,8 +145,10 @@ export class BatchPacer {
   /** Counts an envelope toward the load without scheduling a cut. */
   count(): void {
     this.recent++
+    const now = this.deps.clock.monotonic()
+    if (this.deps.clock.manual !== true) this.target.arrived(now)
     if (this.deps.load().inFlight < 2) return
-    this.rotateWindow(this.deps.clock.monotonic())
+    this.rotateWindow(now)
     this.currentLoad++
   }
 
@@ -158,8 +180,9 @@ export class BatchPacer {
     if (this.deps.load().blocks > 0) return false
     // Load cannot be measured with a manual clock.
     if (this.deps.clock.manual === true) return true
-    this.rotateWindow(this.deps.clock.monotonic())
-    return this.currentLoad + this.previousLoad < this.batching.loadThreshold
+    const now = this.deps.clock.monotonic()
+    this.rotateWindow(now)
+    return this.currentLoad + this.previousLoad < this.batching.loadThreshold && !this.target.isActive(now)
   }
 
   stop(): void {
@@ -176,29 +199,28 @@ export class BatchPacer {
     this.windowStart = now
   }
 
-  private scheduleCheck(): void {
+  private scheduleCheck(delay = this.batching.idleTimeout / IDLE_CHECKS): void {
     this.recent = 0
-    const left = this.maxDelay() - (this.deps.clock.monotonic() - this.since)
+    const left = this.maxDelay - (this.deps.clock.monotonic() - this.since)
     // Several short checks replace one timer per arrival. A blocked event loop counts as one check, not as idle time.
     const check = (): void => {
       this.timer = undefined
       this.check()
     }
     // A client is waiting for the result, so the timer keeps the process alive.
-    this.timer = this.deps.clock.setTimer(Math.max(Math.min(left, this.batching.idleTimeout / IDLE_CHECKS), 0), check, true)
+    this.timer = this.deps.clock.setTimer(Math.max(Math.min(left, delay), 0), check, true)
   }
 
   private check(): void {
     if (this.stopped || this.deps.pending() === 0) return
     this.idleChecks = this.recent === 0 ? this.idleChecks + 1 : 0
-    const overdue = this.deps.clock.monotonic() - this.since >= this.maxDelay()
+    const now = this.deps.clock.monotonic()
+    const waited = now - this.since
+    const overdue = waited >= Math.min(this.batching.maxDelay, this.deps.batchTimeout())
     const idle = this.idleChecks >= IDLE_CHECKS && this.deps.load().blocks === 0
-    if (overdue || idle || this.isFree()) this.cut()
+    if (this.target.keepsOpen(this.deps.pending(), waited >= this.maxDelay, now)) this.scheduleCheck(OPEN_CHECK_MS)
+    else if (overdue || idle || this.isFree()) this.cut()
     else this.scheduleCheck()
-  }
-
-  private maxDelay(): number {
-    return Math.min(this.batching.maxDelay, this.deps.batchTimeout())
   }
 
   private cut(): void {

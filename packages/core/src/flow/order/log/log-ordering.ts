@@ -55,7 +55,6 @@ export class LogOrdering implements OrderingService {
   private readonly host: ChannelHost
   private readonly cutter: BlockCutter<ReadEnvelope>
   private readonly pacer: BatchPacer
-  private readonly batching: BatchingOptions
   private readonly producer: Uint8Array
   private readonly failure = Promise.withResolvers<never>()
   private readonly abort = new AbortController()
@@ -92,7 +91,6 @@ export class LogOrdering implements OrderingService {
   constructor(deps: LogOrderingDeps) {
     this.deps = deps
     this.host = deps.host
-    this.batching = deps.batching
     this.cutter = deps.host.cutter()
     this.startsAfterBlock = Math.max(deps.provider.startsAfterBlock?.(deps.host.channel) ?? 0, deps.host.genesisNumber)
     this.consumed = this.cursorAt(deps.host.tip)
@@ -107,7 +105,7 @@ export class LogOrdering implements OrderingService {
       // Only the producer of the oldest pending record requests a cut, and only once per block.
       pending: () => (this.isOldestLocal() && this.cutRequestedFor !== this.host.tip.number + 1 ? this.cutter.pending : 0),
       cut: () => this.requestCut(),
-      batching: this.batching,
+      batching: deps.batching,
     })
   }
 
@@ -445,7 +443,7 @@ export class LogOrdering implements OrderingService {
     this.fallback?.timer.cancel()
     const { clock, random } = this.host.environment
     const { batchTimeout } = this.host.config
-    const delay = urgent ? Math.min(this.batching.maxDelay, batchTimeout) : batchTimeout
+    const delay = urgent ? this.pacer.maxDelay : batchTimeout
     const onTimeout = (): void => {
       this.fallback = undefined
       if (this.cutter.pending > 0) this.requestCut()
