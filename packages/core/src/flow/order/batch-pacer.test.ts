@@ -141,9 +141,72 @@ describe('batch pacer', () => {
   })
 })
 
+describe('under saturation', () => {
+  /** Every `intervalMs`, up to `burst` of the clients submit, unless they wait for the open batch. Returns the sizes of the batches. */
+  async function run(
+    { clock, cuts, arrive, durable, load }: ReturnType<typeof setup>,
+    clients: number,
+    burst: number,
+    intervalMs = 20,
+  ) {
+    const before = cuts.length
+    for (let ms = 0; ms < 6_000; ms++) {
+      if (ms % intervalMs === 0) arrive(Math.min(burst, clients - load.inFlight))
+      await Promise.resolve()
+      clock.advance(1)
+      if (load.blocks > 0) durable()
+    }
+    return cuts.slice(before).map(({ size }) => size)
+  }
+  const median = (sizes: number[]) => sizes.slice(-20).sort((a, b) => a - b)[10]!
+  const total = (sizes: number[]) => sizes.reduce((a, b) => a + b)
+
+  it('joins the bursts of many clients', async () => {
+    expect(median(await run(setup(), 200, 10))).toBe(70)
+  })
+
+  it.each([
+    [{ saturatedDelay: 0 }, 1_000, 10],
+    [{ maxDelay: 30 }, 1_000, 20],
+    [{}, 50, 30],
+  ])('respects %o and a batch timeout of %i ms', async (batching, timeout, most) => {
+    expect(Math.max(...(await run(setup(batching, timeout), 200, 10)))).toBeLessThanOrEqual(most)
+  })
+
+  it.each([8, 10, 24, 60])('costs %i clients that wait for their blocks at most 4 percent', async (clients) => {
+    const without = total(await run(setup({ saturatedDelay: 0 }), clients, 10))
+    expect(total(await run(setup(), clients, 10))).toBeGreaterThanOrEqual(0.96 * without)
+  })
+
+  it.each([
+    ['a hot key', 1],
+    ['independent arrivals', 1_000],
+  ])('returns to single envelopes for %s', async (_, clients) => {
+    const pacer = setup()
+    await run(pacer, 200, 10)
+    expect((await run(pacer, clients, 1, 10)).length).toBeGreaterThan(570)
+  })
+
+  it('does not delay a burst after a pause', async () => {
+    const pacer = setup()
+    await run(pacer, 200, 10)
+    await pacer.pass(500)
+    pacer.durable()
+    pacer.arrive(20)
+    await pacer.pass(6)
+    expect(pacer.cuts.at(-1)!.at).toBeGreaterThanOrEqual(6_500)
+  })
+})
+
 describe('resolveBatching', () => {
   it('fills in the defaults', () => {
-    expect(resolveBatching({ batching: { maxDelay: 20 } })).toEqual({ loadThreshold: 8, idleTimeout: 3, maxDelay: 20 })
+    expect(resolveBatching({ batching: { maxDelay: 20 } })).toEqual({
+      loadThreshold: 8,
+      idleTimeout: 3,
+      maxDelay: 20,
+      saturatedDelay: 20,
+    })
+    expect(resolveBatching({}).saturatedDelay).toBe(200)
   })
 
   it('translates the deprecated pace keys', () => {
@@ -151,6 +214,7 @@ describe('resolveBatching', () => {
       loadThreshold: 0,
       idleTimeout: 1,
       maxDelay: 2,
+      saturatedDelay: 2,
     })
   })
 })

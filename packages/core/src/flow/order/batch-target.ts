@@ -5,10 +5,12 @@ const SATURATED_BURST = 4
 const PROBE_BURST = 9
 /** The weight of a burst in the moving averages. */
 const BURST_WEIGHT = 1 / 8
-/** A block costs a peer about as much as five transactions, so a larger target would save little. */
+/** A block costs a network about as much as four transactions, so a larger target would save little. */
 const MAX_TARGET = 64
 /** The clients count as waiting for the batch after this many times the mean interval between bursts. */
 const SILENT_INTERVALS = 4
+/** The part of those clients that later batches wait for. The others keep the rest of the pipeline busy. */
+const STALLED_SHARE = 1 / 4
 /** The least time before a probe, and the share of time that probes may leave the channel idle. */
 const PROBE_INTERVAL_MS = 1_000
 const PROBE_IDLE_SHARE = 0.02
@@ -18,8 +20,7 @@ const PROBE_IDLE_SHARE = 0.02
  *
  * Waiting helps if the senders are saturated, which shows in bursts because they work off queues, and if more envelopes will come while
  * the batch is open. With few clients or hot keys none will, since they wait for that very batch. Both cases look alike until it is
- * tried, so now and then a probe keeps one batch open. Half of what it collects becomes the target, which leaves the other half of the
- * clients at work.
+ * tried, so now and then a probe keeps one batch open. What it collects becomes the target, or a part of that if the load dried up.
  */
 export class BatchTarget {
   private readonly maxWaitMs: number
@@ -65,7 +66,7 @@ export class BatchTarget {
     const silenceMs = now - this.lastArrival
     const isStalled = silenceMs >= Math.min(SILENT_INTERVALS * this.meanIntervalMs, this.maxWaitMs / 2)
     if (pending < this.size && !isStalled && !isOverdue) return true
-    this.size = Math.min(pending / 2, MAX_TARGET)
+    this.size = Math.min(isStalled ? pending * STALLED_SHARE : pending, MAX_TARGET)
     if (isProbe) this.probeAt = now + Math.max(PROBE_INTERVAL_MS, isStalled ? silenceMs / PROBE_IDLE_SHARE : 0)
     return false
   }
