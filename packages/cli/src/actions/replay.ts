@@ -39,7 +39,8 @@ export async function replay(id: string, options: ReplayCommandOptions, output: 
   const port = typeof options.inspect === 'string' ? Number(options.inspect) : DEFAULT_INSPECT_PORT
   if (!Number.isInteger(port) || port < 0 || port > 65_535)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--inspect ${options.inspect}: expected a port`)
-  const config = options.ledger === undefined ? await loadNetwork(options.config) : undefined
+  const needsConfig = options.ledger === undefined || (options.chaincode === undefined && existsSync(options.config))
+  const config = needsConfig ? await loadNetwork(options.config) : undefined
   const ledger = await readLedger(options.ledger ?? ledgerFolder(config!, options), output, id)
   const called = (await LedgerInspector.of(ledger).transaction(id))?.chaincode ?? ''
   const defined = (await LedgerInspector.of(ledger).chaincodes()).map(({ name }) => name)
@@ -93,6 +94,8 @@ async function codeAt(place: string, { runtime }: ReplayCommandOptions): Promise
     if (/:\d+$/.test(place)) return { server: place, runtime: (await import('@heddle/fabric/chaincode')).default }
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--chaincode ${place}: expected a file, a project's folder, or host:port`)
   }
+  if (/\.t(ar\.)?gz$/.test(path))
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `--chaincode ${place}: name the package's project, or unpack its code.tar.gz`)
   if (statSync(path).isDirectory()) requireCurrentBuild(path)
   const code = { module: path, ...(exported && { export: exported }) }
   if (runtime === 'sandbox') return { ...code, runtime: (await import('@heddle/chaincode-sandbox')).default }

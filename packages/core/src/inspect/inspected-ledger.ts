@@ -12,6 +12,8 @@ export interface InspectedLedger {
   readonly height: number
   /** The number of the first block that is stored. Default: 0. */
   readonly first?: number
+  /** The state just before `first`, if it is known. */
+  readonly baseState?: StateReader
   readonly config: ChannelConfig
   readonly identityProvider: IdentityProvider
   readonly state: StateReader

@@ -83,7 +83,7 @@ export class LedgerPast {
       if (current !== undefined && isAbove(at, current.version)) return current
       const version = await ledger.changedBefore(namespace, key, at)
       // The history of a peer that joined from a snapshot starts there.
-      if (version === undefined) return ledger.first ? undefined : null
+      if (version === undefined) return ledger.first ? this.valueInBase(namespace, key, at) : null
       if (block?.number !== version.blockNumber) {
         block = await ledger.block(version.blockNumber)
         await budget.spend(block === undefined ? 0 : sizeOf(block))
@@ -97,6 +97,13 @@ export class LedgerPast {
     const values: (VersionedValue | null | undefined)[] = []
     for (const key of keys) values.push(budget.isExhausted ? undefined : await valueBefore(key))
     return values
+  }
+
+  private async valueInBase(namespace: Namespace, key: string, at: Height): Promise<VersionedValue | null | undefined> {
+    const { baseState, first = 0 } = this.ledger
+    const found = await baseState?.get(namespace, key)
+    if (found !== undefined) return isAbove(at, found.version) ? found : undefined
+    return baseState !== undefined && at.blockNumber >= first ? null : undefined
   }
 
   /**

@@ -2,8 +2,9 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { VerifyError } from '../adapters/block-store/offline/errors.ts'
-import { openLedgerFolder, stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
+import { baseSnapshotIn, openLedgerFolder, stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
 import { memoryDisk } from '../adapters/disk/memory-disk.ts'
+import { openSnapshotFolder } from '../adapters/disk/snapshot-folder.ts'
 import { systemRandom } from '../adapters/environment/random.ts'
 import { MemoryHistory } from '../adapters/history/memory-history.ts'
 import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
@@ -13,6 +14,7 @@ import { MemoryStateDB } from '../adapters/state-db/memory/memory-state-db.ts'
 import { channelConfigFromBlock } from '../channel/config/load-config.ts'
 import { historyWrites, keyHistory } from '../flow/commit/key-history.ts'
 import { StateWriter } from '../flow/commit/state-writer.ts'
+import { restoreState } from '../flow/snapshot/restore-state.ts'
 import { replay } from '../flow/validate/replay.ts'
 import { Block } from '../model/block.ts'
 import { HeddleError } from '../model/errors.ts'
@@ -32,11 +34,12 @@ export interface OfflineLedger extends InspectedLedger {
 
 /**
  * Reads a peer's ledger into memory, from any folder that `verifyFolder` accepts, Fabric's included. The state and the key history are
- * derived from the stored validation codes. Nothing is verified, and the folder is not changed.
+ * derived from the stored validation codes, from the peer's snapshot on if it lacks the first blocks. Only checksums are verified, and the
+ * folder is not changed.
  *
  * @param progress called after each block with the number of blocks so far
  * @param replayed the ID of a transaction to replay. The result then ends with its block, and has the private write sets of a Heddle peer.
- * @throws VerifyError if the folder has no readable ledger, several, or that of an orderer
+ * @throws VerifyError if the folder has no readable ledger, several, or that of an orderer, or is damaged before `replayed`
  */
 export async function openOfflineLedger(
   folder: string,
@@ -48,18 +51,24 @@ export async function openOfflineLedger(
   const history = new MemoryHistory()
   const writer = new StateWriter(state)
   await state.open()
+  const snapshot = await baseSnapshotIn(folder)
+  const base = snapshot === undefined ? undefined : await openSnapshotFolder(snapshot)
+  const first = base === undefined ? 0 : base.info.block + 1
+  let config: InspectedLedger['config'] | undefined = (await base?.check(identityProvider))?.config
+  if (base !== undefined) await restoreState(base, state)
+  const baseState = base && (await state.snapshot())
   await writer.open()
   // Encoded, because decoded envelopes take ten times the memory.
   const encoded: Uint8Array[] = []
   const numbers = new Map<string, number>()
   const transactions = new Map<string, TransactionLocation>()
-  let config: InspectedLedger['config'] | undefined
   let damage: string | undefined
-  for await (const { number, bytes, problem } of await openLedgerFolder(folder)) {
+  for await (const { number, bytes, problem } of await openLedgerFolder(folder, first)) {
     try {
       if (bytes === undefined) throw unreadable(folder, problem ?? 'it is missing')
       const block = Block.decode(bytes)
-      if (block.number !== encoded.length) throw unreadable(folder, `it has the number ${block.number}`)
+      if (block.number !== first + encoded.length) throw unreadable(folder, `it has the number ${block.number}`)
+      if (problem !== undefined || !block.hasDataHash()) throw unreadable(folder, 'it is damaged; see `heddle verify`')
       if (number > 0 && block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER).length !== block.data.length)
         throw unreadable(folder, "it has no validation codes, like an orderer's blocks; open the ledger of a peer")
       const updates = await replay(block, state)
@@ -77,16 +86,19 @@ export async function openOfflineLedger(
       if (replayed !== undefined && transactions.has(replayed)) break
     } catch (error) {
       if (!(error instanceof HeddleError)) throw error
-      damage = `block ${encoded.length} cannot be read: ${error.message}`
+      damage = `block ${first + encoded.length} cannot be read: ${error.message}`
       break
     }
   }
-  if (config === undefined) throw unreadable(folder, damage ?? 'block 0 is not a config block')
-  const block = async (number: number) => encoded[number] && Block.decode(encoded[number])
+  if (config === undefined || (replayed !== undefined && damage !== undefined))
+    throw unreadable(folder, damage ?? 'block 0 is not a config block')
+  const block = async (number: number) => encoded[number - first] && Block.decode(encoded[number - first]!)
   const stateFolder = replayed === undefined ? undefined : await stateFolderIn(folder)
   return {
     ...(stateFolder && { privateWrites: (number) => readPrivateWrites(join(stateFolder, '../private'), number) }),
-    height: encoded.length,
+    height: first + encoded.length,
+    first,
+    ...(baseState && { baseState }),
     config,
     identityProvider,
     state,

@@ -26,6 +26,7 @@ import type { Block } from '../model/block.ts'
 import { HeddleError } from '../model/errors.ts'
 import { Config, ConfigUpdate } from '../model/messages/configtx.ts'
 import { utf8Bytes } from '../model/utf8.ts'
+import { NodeError } from '../node/errors.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
 import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import { NetworkError } from '../ports/network-errors.ts'
@@ -153,6 +154,8 @@ export class NetworkChannel {
    */
   async replay(transactionId: string, options: ReplayOptions = {}): Promise<ReplayResult> {
     checkOptions(options as object, ['chaincodes', 'transient', 'ledger', 'peer', 'timeout'])
+    if (this.deps.nodes.peers.size === 0)
+      throw new NodeError('NODE_STOPPED', 'a replay needs a peer in this process; use `heddle tx replay`', { channel: this.name })
     return (await import('./replay.ts')).replayOnPeer(this.deps, this.peer(), transactionId, options)
   }
 

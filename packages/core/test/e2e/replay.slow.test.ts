@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -185,6 +185,26 @@ it('replays across a migration, on a peer that has not pruned the block', async 
   await snapshots.prune((await snapshots.create()).block)
   expect(await channel.replay(before)).toMatchObject(SAME)
   await expect(channel.replay(before, { peer: 'peer0.org2' })).rejects.toMatchObject({ code: 'REPLAY_UNKNOWN_TRANSACTION' })
+})
+
+it('replays from the folder of a pruned peer, with the values of its snapshot', async () => {
+  const before = await submit('append', 'old')
+  const snapshots = network.peer('peer0.org2').snapshots('main')
+  await snapshots.prune((await snapshots.create()).block)
+  const ledger = join(folder, 'nodes/peer0.org2')
+  for (const key of ['old', 'old', 'new'])
+    expect(await channel.replay(await submit('append', key), { ledger })).toMatchObject(SAME)
+  await expect(channel.replay(before, { ledger })).rejects.toMatchObject({ code: 'REPLAY_UNKNOWN_TRANSACTION' })
+})
+
+it('refuses to replay on a damaged block', async () => {
+  await submit('put', 'intact value', 'damaged')
+  const id = await submit('append', 'damaged')
+  const ledger = join(folder, 'copy')
+  cpSync(join(folder, 'nodes/peer0.org1/ledgers/main/blocks'), ledger, { recursive: true })
+  const file = globSync(join(ledger, 'blocks-*')).sort().at(-1)!
+  writeFileSync(file, readFileSync(file, 'latin1').replace('intact value', 'forged value'), 'latin1')
+  await expect(channel.replay(id, { ledger })).rejects.toThrow(/block \d+ cannot be read: it is damaged/)
 })
 
 it('uses the version of the code that endorsed the transaction', async () => {

@@ -192,7 +192,7 @@ export class PastState implements StateSnapshot {
       .findLast((each) => each.key === key)
     if (write !== undefined) return { ...hash, value: write.value }
     throw this.lacks(
-      `the private value of ${show(key)} in ${collection}: only a Heddle peer of a member has it, until it expires or is purged`,
+      `the private value of ${show(key)} in ${collection}: only a member's Heddle peer has it, beside its folder of blocks, until it expires or is purged`,
     )
   }
 
