@@ -2,6 +2,7 @@ import { type BuiltInErrors, decodeReason } from './errors.ts'
 import { unpackEvents } from './events.ts'
 import { canonicalJson, NotJsonError, parseJson, textOf } from './json.ts'
 import type { Input, Member, Output } from './schema.ts'
+import { accepts, type Schemas } from './schema.ts'
 
 /** What a gateway gives to a typed client. `ContractHost` of `@heddle/core` implements it, and supplies the exact types. */
 export interface Host {
@@ -16,7 +17,7 @@ export interface Host {
   }
   events(options?: object): AsyncIterable<{ blockNumber: number; transactionId: string; eventName: string; payload: Uint8Array }>
   /** Returns the message of the chaincode's response, if that is why a call failed. */
-  refusalOf(error: unknown): string | undefined
+  refusalOf(error: unknown): { readonly message: string; readonly mspId: string; readonly isOwn: boolean } | undefined
   error(code: 'GATEWAY_BAD_ARGUMENT' | 'GATEWAY_BAD_RESULT', message: string): Error
   /** Exists only for its type. */
   readonly callOptions?: object
@@ -94,11 +95,17 @@ export interface ContractClient<
   readonly raw: H['raw']
   /** Streams the events of valid transactions in ledger order. */
   events(...options: Parameters<H['events']>): AsyncIterableIterator<ContractEvent<Member<Types, 'events'>>>
-  /** Tests whether a call failed with a declared or built-in error, or with the named one, which `error.reason` then holds. */
+  /**
+   * Tests whether a call failed with a declared or built-in error, or with the named one, which `error.reason` then holds.
+   * `error.refusedBy` is the MSP ID of the peer that says so.
+   */
   isError<N extends keyof Errors = keyof Errors>(
     error: unknown,
     name?: N,
-  ): error is Error & { readonly reason: { [K in N]: { readonly name: K; readonly data: Errors[K] } }[N] }
+  ): error is Error & {
+    readonly refusedBy: string
+    readonly reason: { [K in N]: { readonly name: K; readonly data: Errors[K] } }[N]
+  }
 }
 
 /**
@@ -117,12 +124,16 @@ export function contractReference<
   return { name: chaincode, createClient: (host) => createClient(host) as never }
 }
 
-function createClient(host: Host): object {
+/** @param errors the schemas of the declared errors, if the client has the definition */
+export function createClient(host: Host, errors: Schemas = {}): object {
   const { raw } = host
   const isError = (error: unknown, name?: string): boolean => {
-    const reason = decodeReason(host.refusalOf(error) ?? '')
-    if (reason !== undefined) Object.assign(error as Error, { reason })
-    return reason !== undefined && (name === undefined || name === reason.name)
+    const refusal = host.refusalOf(error)
+    const reason = decodeReason(refusal?.message ?? '')
+    if (refusal === undefined || reason === undefined) return false
+    if (!refusal.isOwn && Object.hasOwn(errors, reason.name) && !accepts(errors[reason.name]!, reason.data)) return false
+    Object.assign(error as Error, { reason, refusedBy: refusal.mspId })
+    return name === undefined || name === reason.name
   }
   const resultOf = (name: string, bytes: Uint8Array): unknown => {
     const result = bytes.length === 0 ? undefined : parseJson(textOf(bytes))

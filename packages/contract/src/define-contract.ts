@@ -1,4 +1,4 @@
-import { type ContractReference, contractReference } from './client.ts'
+import { type ContractReference, createClient } from './client.ts'
 import type { Model } from './context.ts'
 import { type ContractOptions, checkDefinition, type Definition, type Implementation, type Signature } from './definition.ts'
 import { dispatch } from './dispatch.ts'
@@ -52,7 +52,8 @@ export function defineContract<
   const untyped = definition as unknown as Definition
   checkDefinition(untyped)
   const contract: TypedContract<Name, never> = {
-    ...contractReference<never, Name>(definition.name),
+    name: definition.name,
+    createClient: (host) => createClient(host, untyped.errors) as never,
     invoke: (stub) => dispatch(untyped, stub),
     Init: (stub) => contract.Invoke(stub),
     Invoke: (stub) =>

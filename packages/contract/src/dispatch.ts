@@ -7,8 +7,8 @@ import { decodeInput, encode } from './schema.ts'
 import type { Stub } from './stub.ts'
 import { Transaction } from './transaction.ts'
 
-/** An error travels in gRPC trailers, where a longer one would be cut. It should fail in a test, too. */
-const MAX_ERROR_BYTES = 8 * 1024
+/** The size of an error's message as a JSON string. A longer one would be cut on its way to a remote client, so it fails in a test too. */
+const MAX_ERROR_BYTES = 6 * 1024
 
 /** Runs the function that an invocation names, and returns the JSON of its result. The message of what it throws is for the client. */
 export async function dispatch(definition: Definition, stub: Stub): Promise<string> {
@@ -19,7 +19,7 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<stri
       const { name, data } = error.reason
       const schema = definition.errors?.[name]
       if (schema !== undefined) error.message = encodeReason(name, (await encode(schema, data, `error ${name}`)) || 'null')
-      if (schema === undefined || Buffer.byteLength(error.message) <= MAX_ERROR_BYTES) throw error
+      if (schema === undefined || Buffer.byteLength(JSON.stringify(error.message)) <= MAX_ERROR_BYTES) throw error
       const issues = [{ path: [], message: `has more than ${MAX_ERROR_BYTES} bytes` }]
       throw builtInError('InvalidOutput', { of: `error ${name}`, issues })
     }

@@ -64,6 +64,17 @@ export function encode(schema: Schema, value: unknown, of: string): Awaitable<st
   })
 }
 
+/** Whether a schema accepts received JSON, in which `null` also stands for no value. An asynchronous schema accepts nothing. */
+export function accepts(schema: Schema, json: unknown): boolean {
+  try {
+    const result = validate(schema, json, true, () => new Error('refused'))
+    if (result instanceof Promise) result.catch(() => {})
+    return !(result instanceof Promise)
+  } catch {
+    return json === null && accepts(schema, undefined)
+  }
+}
+
 function validate(schema: Schema, value: unknown, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
   const thrown = (error: unknown): Schema.FailureResult => ({ issues: [{ message: String(error) }] })
   let result: Awaitable<Schema.Result<unknown>>

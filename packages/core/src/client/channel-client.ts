@@ -44,8 +44,8 @@ export interface BlockAndPrivateData {
 export interface ContractHost {
   readonly raw: Contract
   events(options?: EventOptions): AsyncIterable<ChaincodeEvent>
-  /** Returns the message of the chaincode's response, if that is why a call failed. */
-  refusalOf(error: unknown): string | undefined
+  /** Returns the message of the chaincode's response, if that is why a call failed, and the organization that reported it. */
+  refusalOf(error: unknown): { readonly message: string; readonly mspId: string; readonly isOwn: boolean } | undefined
   error(code: GatewayError['code'], message: string): GatewayError
   /** Exists only for its type. */
   readonly callOptions?: CallOptions
@@ -85,7 +85,7 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
       return chaincode.createClient({
         raw: this.contract(chaincode.name),
         events: (options) => this.chaincodeEvents(chaincode.name, options),
-        refusalOf,
+        refusalOf: (error) => refusalOf(error, this.context.identity.mspId),
         error: (code, message) => new GatewayError(code, message),
       })
     }

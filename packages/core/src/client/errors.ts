@@ -199,9 +199,11 @@ export class EventsError extends errorFamily('EventsError', {
   },
 }) {}
 
-/** Returns the message of the chaincode's response, if that is why a call failed. */
-export function refusalOf(error: unknown): string | undefined {
-  if (!(error instanceof EndorseError || error instanceof EvaluateError)) return undefined
-  const prefix = `chaincode response ${error.data.status}, `
-  return error.data.details?.find(({ message }) => message.startsWith(prefix))?.message.slice(prefix.length)
+/** Returns the chaincode's response, if that is why a call failed. That of the client's own organization counts first. */
+export function refusalOf(error: unknown, ownMspId: string) {
+  if (!(error instanceof EndorseError || error instanceof EvaluateError) || error.data.status === undefined) return undefined
+  const prefix = /^chaincode response -?\d+, /
+  const refusals = error.data.details?.filter(({ message }) => prefix.test(message)) ?? []
+  const found = refusals.find(({ mspId }) => mspId === ownMspId) ?? refusals[0]
+  return found && { message: found.message.replace(prefix, ''), mspId: found.mspId, isOwn: found.mspId === ownMspId }
 }

@@ -23,6 +23,8 @@ const DATA = {
   difference: { type: 'object' },
   endorsers: TEXTS,
   collections: TEXTS,
+  missing: TEXTS,
+  mspId: TEXT,
 } as const
 const SCHEMA = {
   type: 'object',

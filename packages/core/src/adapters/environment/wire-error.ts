@@ -1,9 +1,10 @@
 import { type Duty, type ErrorData, errorCatalog, HeddleError } from '../../model/errors.ts'
 import { TransportError } from './transport-errors.ts'
 
-/** Maximum size of an encoded error, which fits in one chunk. A larger error loses its data, and a long message is truncated. */
+/** Maximum size of an encoded error, which fits in one chunk. A larger error is abridged or loses its data. */
 const MAX_ERROR_BYTES = 8 * 1024
 const MAX_ERROR_MESSAGE_LENGTH = 1024
+const SHORT_MESSAGE_LENGTH = 200
 const CODE = /^[A-Z][A-Z0-9_]{0,79}$/
 const DUTIES: readonly string[] = ['retry', 'ask-status', 'fix-input', 'fix-config', 'fix-chaincode', 'tell-operator']
 
@@ -18,10 +19,22 @@ export function encodeError(error: unknown): Buffer {
   try {
     const whole = Buffer.from(JSON.stringify({ code, duty, message, data }, plain))
     if (whole.length <= MAX_ERROR_BYTES) return whole
+    for (const details of abridged(data.details)) {
+      const short = { code, duty, message: message.slice(0, SHORT_MESSAGE_LENGTH), data: { ...data, details, trace: undefined } }
+      const bytes = Buffer.from(JSON.stringify(short, plain))
+      if (bytes.length <= MAX_ERROR_BYTES) return bytes
+    }
   } catch {
     // Data that is not JSON-serializable, such as a circular structure, is omitted.
   }
   return Buffer.from(JSON.stringify({ code, duty, message }))
+}
+
+/** Yields ever shorter forms of the errors of several nodes. The first node's message stays whole if it can, since a client parses it. */
+function* abridged(details: unknown): Generator<object[]> {
+  if (!Array.isArray(details) || details.length === 0) return
+  const clipped = details.map((each) => ({ ...each, message: String(each.message).slice(0, SHORT_MESSAGE_LENGTH) }))
+  yield* [details, clipped.with(0, details[0]), [details[0]], clipped, [clipped[0]]]
 }
 
 /** Decodes an error. If this process knows its code, the result is an `instanceof` the code's error family. */

@@ -15,7 +15,7 @@ import {
   unsatisfiableError,
 } from './endorsement-failures.ts'
 import { type Candidate, planEndorsers } from './endorsement-plan.ts'
-import { canFailOver, type Endorsed } from './endorser-outcome.ts'
+import { canFailOver, type Endorsed, type Failed } from './endorser-outcome.ts'
 import { MAX_CACHED_PLANS } from './limits.ts'
 import { type CollectionUse, GatewayPolicies } from './policies.ts'
 
@@ -191,7 +191,7 @@ export class EndorsementPlanner {
 
 /** Collects one endorsement from each organization that the client named. The client is responsible for satisfying the policies. */
 async function collectFromNamed(
-  { config }: PeerChannel,
+  { config, mspId: own }: PeerChannel,
   call: ProposalCall,
   collector: EndorsementCollector,
   all: readonly Candidate[],
@@ -214,7 +214,14 @@ async function collectFromNamed(
     return chosen.length === organizations.length ? chosen : undefined
   }
   const gathered = await collector.gather(all, choose)
-  if (gathered.endorsed === undefined) throw endorseFailedError(call, 'others', gathered.failures)
+  if (gathered.endorsed === undefined) {
+    const isOwn = ({ candidate }: Failed): number => Number(candidate.endpoint.mspId === own)
+    throw endorseFailedError(
+      call,
+      'others',
+      gathered.failures.toSorted((a, b) => isOwn(b) - isOwn(a)),
+    )
+  }
   return collected(collector, all, choose, gathered.endorsed[0]!, gathered.endorsed)
 }
 
