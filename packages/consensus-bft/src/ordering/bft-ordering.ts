@@ -57,7 +57,7 @@ export class BftOrdering implements OrderingService {
     const clock = realClock(environment.clock)
     const logger = environment.logger.child({ subsystem: 'bft', channel })
     const metrics = new BftMetrics(environment.metrics, channel)
-    const pool = new EnvelopePool(host, clock, () => this.proposer.arrived())
+    const pool = new EnvelopePool(host, clock, (envelope) => this.proposer.arrived(envelope))
     const intake = new ForwardIntake({ host, clock, pool, signal: this.stopping.signal })
     const replica = (): Replica | undefined => this.replica
     this.failed = this.failure.promise

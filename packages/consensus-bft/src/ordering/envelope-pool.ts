@@ -31,7 +31,7 @@ export class EnvelopePool {
   newestOrdered = Number.NEGATIVE_INFINITY
   private readonly host: ChannelHost
   private readonly clock: Clock
-  private readonly onQueued: () => void
+  private readonly onQueued: (envelope: EnvelopeView) => void
   private readonly entries = new InFlightMap<string, PoolEntry>()
   private readonly queued = new InFlightSet<PoolEntry>()
   private queuedBytes = 0
@@ -39,7 +39,7 @@ export class EnvelopePool {
   private isClosed = false
 
   /** @param onQueued called when an envelope has become available for a proposal */
-  constructor(host: ChannelHost, clock: Clock, onQueued: () => void) {
+  constructor(host: ChannelHost, clock: Clock, onQueued: (envelope: EnvelopeView) => void) {
     this.host = host
     this.clock = clock
     this.onQueued = onQueued
@@ -177,7 +177,7 @@ export class EnvelopePool {
     if (entry.handle !== undefined || this.decided?.has(entry.key) === true) return
     entry.handle = this.queued.add(entry)
     this.queuedBytes += entry.submission.size
-    this.onQueued()
+    this.onQueued(entry.submission.envelope)
   }
 
   private dequeue(entry: PoolEntry | undefined): void {

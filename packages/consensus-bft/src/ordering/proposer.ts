@@ -1,3 +1,4 @@
+import type { EnvelopeView } from '@heddle/core/model'
 import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
 import { type BatchingOptions, BatchPacer } from '@heddle/core/plugin/ordering-tools'
 import type { Clock } from '@heddle/core/plugin/utilities'
@@ -36,8 +37,8 @@ export class Proposer {
     })
   }
 
-  arrived(): void {
-    this.pacer.count()
+  arrived(envelope: EnvelopeView): void {
+    this.pacer.count(envelope)
     this.reconsider()
   }
 

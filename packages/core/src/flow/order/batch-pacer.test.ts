@@ -1,6 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import { settled } from '../../../test/support/order/ordering.fixture.ts'
 import { ManualClock } from '../../adapters/environment/clock.ts'
+import { EnvelopeView } from '../../model/envelope-view.ts'
+import {
+  ChaincodeAction,
+  ChaincodeActionPayload,
+  Envelope,
+  Payload,
+  ProposalResponsePayload,
+  Transaction,
+} from '../../model/index.ts'
+import { ReadWriteSetBuilder } from '../endorse/read-write-set.ts'
 import { type BatchingOptions, BatchPacer, resolveBatching } from './batch-pacer.ts'
 
 /** A clock that only the test advances, but that does not report itself as manual, so that the pacer measures load. */
@@ -30,11 +40,11 @@ function setup(batching: Partial<BatchingOptions> = {}, batchTimeout = 1_000) {
     cuts,
     pacer,
     load,
-    arrive(count = 1) {
+    arrive(count = 1, envelope?: () => EnvelopeView) {
       for (let i = 0; i < count; i++) {
         pending++
         load.inFlight++
-        pacer.arrived()
+        pacer.arrived(envelope?.())
       }
     },
     durable() {
@@ -49,6 +59,17 @@ function setup(batching: Partial<BatchingOptions> = {}, batchTimeout = 1_000) {
       }
     },
   }
+}
+
+function writing(key: string, collection?: string): EnvelopeView {
+  const set = new ReadWriteSetBuilder()
+  if (collection === undefined) set.write('chaincode', key, Uint8Array.of(1))
+  else set.writePrivate('chaincode', collection, key, Uint8Array.of(1))
+  const proposalResponsePayload = ProposalResponsePayload.encode({ extension: ChaincodeAction.encode({ results: set.encode() }) })
+  const data = Transaction.encode({
+    actions: [{ payload: ChaincodeActionPayload.encode({ action: { proposalResponsePayload } }) }],
+  })
+  return new EnvelopeView(Envelope.encode({ payload: Payload.encode({ data }) }))
 }
 
 describe('batch pacer', () => {
@@ -185,6 +206,30 @@ describe('under saturation', () => {
     const pacer = setup()
     await run(pacer, 200, 10)
     expect((await run(pacer, clients, 1, 10)).length).toBeGreaterThan(570)
+  })
+
+  it.each([
+    ['a hot key', () => writing('hot'), false],
+    ['a hot private key', () => writing('hot', 'collection'), false],
+    ['a large transaction', (ms: number) => writing(`${ms}`.padEnd(40_000)), false],
+    ['other keys', (ms: number) => writing(`cold${ms}`), true],
+    ['a malformed envelope', () => new EnvelopeView(Uint8Array.of(0xff)), true],
+  ])("beside another client's bursts, decides whether %s may wait", async (_, envelopeAt, waits) => {
+    const { arrive, clock, durable, load } = setup()
+    let [keys, updates, nextAt] = [0, 0, 0]
+    for (let ms = 0; ms < 6_000; ms++) {
+      if (ms % 40 === 0) arrive(16, () => writing(`bulk${keys++}`))
+      if (ms === nextAt) arrive(1, () => envelopeAt(ms))
+      await Promise.resolve()
+      clock.advance(1)
+      if (load.blocks === 0) continue
+      durable()
+      if (ms < nextAt) continue
+      nextAt = ms + 15
+      if (ms >= 2_000) updates++
+    }
+    if (waits) expect(updates).toBeLessThan(40)
+    else expect(updates).toBeGreaterThan(190)
   })
 
   it('does not delay a burst after a pause', async () => {

@@ -1,5 +1,6 @@
 import { microtask } from '../../concurrency/microtask.ts'
 import { ConfigError } from '../../config/errors.ts'
+import type { EnvelopeView } from '../../model/envelope-view.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { OrderingLoad } from '../../ports/ordering-service.ts'
 import type { OptionsSchema } from '../../ports/plugin.ts'
@@ -136,17 +137,17 @@ export class BatchPacer {
     return Math.min(isSaturated ? Math.max(maxDelay, saturatedDelay) : maxDelay, this.deps.batchTimeout())
   }
 
-  /** Records that an item was added to the cutter. */
-  arrived(): void {
-    this.count()
+  /** Records that an item was added to the cutter. Without its envelope, the pacer cannot keep blocks short for hot keys. */
+  arrived(envelope?: EnvelopeView): void {
+    this.count(envelope)
     this.released()
   }
 
   /** Counts an envelope toward the load without scheduling a cut. */
-  count(): void {
+  count(envelope?: EnvelopeView): void {
     this.recent++
     const now = this.deps.clock.monotonic()
-    if (this.deps.clock.manual !== true) this.target.arrived(now)
+    if (this.deps.clock.manual !== true) this.target.arrived(now, envelope)
     if (this.deps.load().inFlight < 2) return
     this.rotateWindow(now)
     this.currentLoad++
@@ -154,6 +155,7 @@ export class BatchPacer {
 
   /** Records that a batch was cut. The next item starts a new wait. */
   wasCut(): void {
+    this.target.wasCut()
     this.waiting = false
     this.idleChecks = 0
   }

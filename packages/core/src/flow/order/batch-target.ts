@@ -1,3 +1,6 @@
+import type { EnvelopeView } from '../../model/envelope-view.ts'
+import { RecentWrites } from './recent-writes.ts'
+
 /** Envelopes that are less than this far apart form a burst. Independent arrivals at 1,000 a second make bursts of fewer than three. */
 const BURST_GAP_MS = 1
 /** The mean size of bursts from which the senders count as saturated, and the size of a burst that may start a probe. */
@@ -21,9 +24,13 @@ const PROBE_IDLE_SHARE = 0.02
  * Waiting helps if the senders are saturated, which shows in bursts because they work off queues, and if more envelopes will come while
  * the batch is open. With few clients or hot keys none will, since they wait for that very batch. Both cases look alike until it is
  * tried, so now and then a probe keeps one batch open. What it collects becomes the target, or a part of that if the load dried up.
+ *
+ * A hot key beside such a load would change only once in each long block, so a batch that writes one does not wait.
  */
 export class BatchTarget {
   private readonly maxWaitMs: number
+  private readonly recentWrites: RecentWrites
+  private hasHotKey = false
   private size = 0
   private probeAt = 0
   private lastArrival = Number.NEGATIVE_INFINITY
@@ -34,14 +41,15 @@ export class BatchTarget {
 
   constructor(maxWaitMs: number) {
     this.maxWaitMs = maxWaitMs
+    this.recentWrites = new RecentWrites(2 * maxWaitMs)
   }
 
-  /** Whether a batch that starts now would be kept open. */
+  /** Whether the current batch may be kept open. */
   isActive(now: number): boolean {
-    return this.size > 1 && this.meanBurst >= SATURATED_BURST && now - this.lastArrival < this.maxWaitMs
+    return this.size > 1 && !this.hasHotKey && this.meanBurst >= SATURATED_BURST && now - this.lastArrival < this.maxWaitMs
   }
 
-  arrived(now: number): void {
+  arrived(now: number, envelope: EnvelopeView | undefined): void {
     const gap = now - this.lastArrival
     this.lastArrival = now
     if (gap >= 2 * this.maxWaitMs) {
@@ -57,6 +65,12 @@ export class BatchTarget {
       this.burstStart = now
     }
     if (++this.burst === PROBE_BURST && now >= this.probeAt) this.size = 2 * MAX_TARGET
+    const mayWait = this.size > 1 && this.burst <= 2 * MAX_TARGET
+    if (mayWait && envelope !== undefined && this.recentWrites.add(envelope, now)) this.hasHotKey = true
+  }
+
+  wasCut(): void {
+    this.hasHotKey = false
   }
 
   /** Returns whether a batch should stay open. A probe that ends, or a wait that fails, sets the target. */

@@ -204,7 +204,7 @@ export class LeaderIntake {
     else if (item.submission.configSequence !== this.host.config.sequence) this.recheck(item)
     else {
       for (const items of this.cutter.ordered(item, item.submission.size)) this.queue(items)
-      this.pacer.arrived()
+      this.pacer.arrived(item.submission.envelope)
     }
   }
 

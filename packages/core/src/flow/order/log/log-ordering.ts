@@ -337,7 +337,7 @@ export class LogOrdering implements OrderingService {
   }
 
   private addToBatch(read: ReadEnvelope, before: LogCursor): void {
-    this.pacer.count()
+    this.pacer.count(read.view)
     if (read.own !== undefined) this.ownPending++
     const batches = this.cutter.ordered(read, this.sizeOf(read))
     for (let i = 0; i < batches.length; i++) {
