@@ -196,8 +196,7 @@ export class Endorser {
       }
       // Signing can queue for a long time, so the simulation has already released its snapshot.
       const { signer } = this
-      // Read the identity before signing, because the certificate may be renewed meanwhile. The message gets its own
-      // buffer and not a shared slab, because the peer remembers what it signed.
+      // Read the identity before signing, because the certificate may be renewed meanwhile.
       const { identity } = signer
       const message = Buffer.concat([answer.payload, identity])
       const signature = await signer.sign(message)

@@ -27,11 +27,12 @@ export class OwnSignatures {
   private readonly messages = new InFlightMap<string, Uint8Array>()
   private bytes = 0
 
-  /** Records a signature of this node. The message must be exactly what was signed and must not be modified afterwards. */
+  /** Records a signature of this node. The message must be exactly what was signed. */
   remember(message: Uint8Array, signature: Uint8Array): void {
     const key = latin1(signature)
     this.forget(key)
-    this.messages.set(key, message)
+    // A view would keep the whole of a pooled buffer alive.
+    this.messages.set(key, new Uint8Array(message))
     this.bytes += message.length
     while (this.bytes > CAPACITY_BYTES) this.forget(this.messages.keys().next().value!)
   }
