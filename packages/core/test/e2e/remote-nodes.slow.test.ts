@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
   createNetwork,
+  defineChaincode,
   EnvelopeView,
   type Network,
   type NetworkOptions,
@@ -100,6 +101,28 @@ describe('a network whose nodes have addresses', () => {
     const contract = operator.gateway('Org1').contract('asset')
     await contract.submit('put', 'a', '1')
     expect(text(await contract.evaluate('get', 'a'))).toBe('1')
+  })
+
+  it("holds a remote client's proposal, unless the call turns that off or its deadline is near", async () => {
+    const chaincode = defineChaincode({ add: async (stub) => stub.putState('k', `${await stub.getState('k')}+`) })
+    const given = await definition({ chaincodes: { counter: { chaincode } }, limits: { holdLease: 600_000 } })
+    const config = resolveConfig(given, { from: 'code', base: import.meta.url })
+    await prepareNetwork(config)
+    await start(config, NODES)
+    const client = await start(config, [])
+    await client.deploy()
+    const contract = client.gateway('Org1').contract('counter')
+    await Promise.all([contract.submit('add'), contract.submit('add')])
+    await contract.newProposal('add').endorse()
+    // A peer that did not know the timeout would wait for 11 s.
+    const held = client
+      .gateway('Org1', { timeouts: { endorse: 8_000 } })
+      .contract('counter')
+      .newProposal('add')
+      .endorse()
+    const unheld = contract.newProposal('add', { avoidConflicts: false }).endorse()
+    expect(await Promise.race([held, unheld])).toBe(await unheld)
+    await held
   })
 
   it("serves each process's metrics and health on the port configured for its node", async () => {

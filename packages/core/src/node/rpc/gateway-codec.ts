@@ -86,6 +86,8 @@ export function decodeGatewayCall(message: Uint8Array): GatewayMessage {
     chaincode: text('chaincode'),
     startBlock: numberField(whole, 'startBlock'),
     organizations: textsField(whole, 'organizations'),
+    avoidConflicts: whole.fields.avoidConflicts !== false,
+    timeout: numberField(whole, 'timeout'),
   }
   return { call: whole.call, fields, bytes: whole.bytes }
 }
