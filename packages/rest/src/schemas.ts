@@ -190,6 +190,7 @@ export const STATE_PAGE = object({
 export const HISTORY_PAGE = object({
   changes: list(object({ transactionId: STRING, timestamp: STRING, value: VALUE })),
   bookmark: BOOKMARK,
+  firstBlock: { ...INTEGER, description: 'Present if the peer lacks the blocks before this one, and therefore their changes.' },
 })
 
 const PROBLEM = object(

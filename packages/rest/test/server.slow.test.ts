@@ -13,7 +13,7 @@ import { conformance, freePorts } from '@heddle/testkit'
 import Fastify from 'fastify'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { refuseConnection } from '../src/problem.ts'
-import { call, counter, definition, tokenOf, tokens } from './network.fixture.ts'
+import { call, counter, definition, hooks, send, tokenOf, tokens } from './network.fixture.ts'
 
 const urlOf = (network: Network, peer = 'peer0.org1') => network.peer(peer).status().services[0]!.details.url as string
 
@@ -229,4 +229,26 @@ it("adds a contract's functions to the OpenAPI document", async () => {
     { title: 'asset', ...reference },
   ])
   expect(components.schemas['main.assets.Asset']).toEqual({ type: 'object', properties: { parent: reference } })
+})
+
+it('drops a held proposal when its client disconnects', async () => {
+  await using network = await createNetwork({ ...definition(), limits: { holdLease: 600_000 }, operations: { port: 0 } })
+  await network.gateway('Org1').contract('counter').newProposal('add', 'k').endorse()
+  const client = new AbortController()
+  hooks.afterRead = async () => client.abort()
+  onTestFinished(() => void delete hooks.afterRead)
+  const url = `${urlOf(network)}/channels/main/chaincodes/counter/submit/add`
+  await expect(send(url, { body: { args: ['k'] }, signal: client.signal })).rejects.toThrow('aborted')
+  const metrics = async () => (await fetch(`${network.operationsUrl}/metrics`)).text()
+  await expect.poll(metrics, { timeout: 60_000 }).toMatch(/heddle_gateway_waits_total\{.*outcome="canceled"/)
+})
+
+it('says that the history of a pruned peer is incomplete', async () => {
+  await using network = await createNetwork({ ...definition(), storage: { folder: temporaryFolder() } })
+  for (const key of ['k', 'later']) await network.gateway('Org1').contract('counter').submit('add', key)
+  const snapshots = network.peer('peer0.org1').snapshots('main')
+  const { block } = await snapshots.create()
+  await snapshots.prune(block)
+  const response = await send(`${urlOf(network)}/channels/main/chaincodes/counter/state/history?key=k`, { as: 'admin' })
+  expect(await response.json()).toEqual({ changes: [], firstBlock: block })
 })

@@ -61,7 +61,8 @@ async function printPages(read: Read, options: StateOptions, output: Output): Pr
     if (options.json === true) for (const record of last.records) output.json(readable(record))
     else output.print(table(last.records.map(rowOf)))
   }
-  const { bookmark, statistics } = last!
+  const { bookmark, statistics, firstBlock } = last!
+  if (firstBlock) output.log(`this peer lacks the changes before block ${Number(firstBlock)}; ask one that has all blocks`)
   if (options.explain === true && statistics === undefined) output.log('the state database does not report how it runs queries')
   else if (options.explain === true) output.log(`index: ${statistics!.index ?? 'none'}; values examined: ${examined}`)
   if (bookmark !== undefined) output.log(`there may be more: add --bookmark=${bookmark} or --limit all`)

@@ -83,7 +83,10 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     async (request, reply) => {
       const caller = callerOf(request)
       const gateway = caller.gateway()
-      const call = callOf(request)
+      // A held proposal must not outlast its client.
+      const disconnected = new AbortController()
+      reply.raw.once('close', () => reply.raw.writableEnded || disconnected.abort())
+      const call = callOf(request, disconnected.signal)
       const { wait } = request.query
       const key = request.headers['idempotency-key']
       const ledger = () => found(caller.peer?.channels.get(call.channel), `channel ${call.channel}`)
@@ -133,7 +136,7 @@ export function resultView(bytes: Uint8Array): ResultView {
   }
 }
 
-function callOf({ params, body }: FastifyRequest<CallRoute>): Call {
+function callOf({ params, body }: FastifyRequest<CallRoute>, signal?: AbortSignal): Call {
   const { args = [], transient, encoding, ...options } = body
   const bytesOf = (value: unknown, what: string): Uint8Array => {
     if (encoding === 'base64') {
@@ -149,6 +152,7 @@ function callOf({ params, body }: FastifyRequest<CallRoute>): Call {
     ...params,
     options: {
       ...options,
+      ...(signal && { signal }),
       arguments: args.map((each, i) => bytesOf(each, `argument ${i + 1}`)),
       transient: Object.fromEntries(entries),
     },

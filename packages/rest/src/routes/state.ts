@@ -30,6 +30,8 @@ export interface HistoryPageView {
     readonly value: ValueView | undefined
   }[]
   readonly bookmark: string | undefined
+  /** Present if the peer lacks the blocks before this one, and therefore their changes. */
+  readonly firstBlock: number | undefined
 }
 
 interface Paging {
@@ -132,6 +134,7 @@ export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
           value: isDelete ? undefined : valueView(value),
         })),
         bookmark,
+        firstBlock: ledger.first || undefined,
       }
     },
   )

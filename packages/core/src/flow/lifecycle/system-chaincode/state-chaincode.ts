@@ -43,6 +43,8 @@ export interface StateResponse {
   /** Absent after the last page. */
   readonly bookmark?: string | undefined
   readonly statistics?: QueryStatistics | undefined
+  /** For a history, the first block that the peer has. */
+  readonly firstBlock?: number | undefined
 }
 
 /** Shows the state to the administrators of the peer's organization, who can read its files anyway. No chaincode runs. */
@@ -132,7 +134,9 @@ async function history(channel: EndorserChannel, request: StateRequest, oldestFi
     // A client can state a time beyond the range of Date.
     timestamp: new Date(timestamp.seconds * 1000 + timestamp.nanos / 1e6).toJSON() ?? '',
   }))
-  return { records, bookmark }
+  // This reports a chaincode that does not exist.
+  if (records.length === 0) await current(channel, 'get', request, '')
+  return { records, bookmark, firstBlock: channel.blocks?.first }
 }
 
 function requestOf(bytes: Uint8Array | undefined): StateRequest {

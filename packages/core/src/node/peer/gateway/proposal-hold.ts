@@ -125,7 +125,8 @@ export class ProposalHold {
     await waiting
     cancellation?.notify(undefined)
     timer.cancel()
-    holds.recordWait(this.proposal.chaincode, claim.state === 'endorsing' ? 'served' : 'unheld', holds.clock.monotonic() - since)
+    const outcome = claim.state === 'endorsing' ? 'served' : 'unheld'
+    holds.recordWait(this.proposal.chaincode, this.isCanceled ? 'canceled' : outcome, holds.clock.monotonic() - since)
   }
 
   /** Applies the rule of validation to the current state. */

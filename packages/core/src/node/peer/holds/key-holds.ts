@@ -64,7 +64,7 @@ export class KeyHolds {
   }
 
   /** @param chaincode one that is defined, so that clients cannot create label values */
-  recordWait(chaincode: string, outcome: 'served' | 'unheld', milliseconds: number): void {
+  recordWait(chaincode: string, outcome: 'served' | 'unheld' | 'canceled', milliseconds: number): void {
     const labels = { channel: this.channel, chaincode }
     const help = 'Waits of proposals for conflicting transactions, by whether the proposal got its turn.'
     this.metrics.counter('heddle_gateway_waits_total', help, { ...labels, outcome }).add()
