@@ -33,7 +33,7 @@ import { WorkBudget } from './work-budget.ts'
 
 /** The most chaincodes that are listed for a channel. */
 const MAX_CHAINCODES = 1_000
-const MAX_HOT_KEYS = 20
+const MAX_SHOWN_HOT_KEYS = 20
 
 const inspectors = new WeakMap<InspectedLedger, LedgerInspector>()
 
@@ -161,7 +161,7 @@ export class LedgerInspector {
       if (height - fromBlock >= MAX_REPORT_BLOCKS || transactions >= MAX_REPORT_TRANSACTIONS || conflicts >= MAX_REPORT_CONFLICTS)
         break
     }
-    const hotKeys = this.ledger.hotKeys?.().slice(0, MAX_HOT_KEYS)
+    const hotKeys = this.ledger.hotKeys?.().slice(0, MAX_SHOWN_HOT_KEYS)
     return { fromBlock, conflicts, hotKeys, keys: [...keys.values()].sort((a, b) => b.count - a.count) }
   }
 

@@ -2,9 +2,8 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { VerifyError } from '../adapters/block-store/offline/errors.ts'
-import { baseSnapshotIn, openLedgerFolder, stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
+import { openLedgerWithBase, stateFolderIn } from '../adapters/block-store/offline/ledger-folder.ts'
 import { memoryDisk } from '../adapters/disk/memory-disk.ts'
-import { openSnapshotFolder } from '../adapters/disk/snapshot-folder.ts'
 import { systemRandom } from '../adapters/environment/random.ts'
 import { MemoryHistory } from '../adapters/history/memory-history.ts'
 import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
@@ -51,9 +50,7 @@ export async function openOfflineLedger(
   const history = new MemoryHistory()
   const writer = new StateWriter(state)
   await state.open()
-  const snapshot = await baseSnapshotIn(folder)
-  const base = snapshot === undefined ? undefined : await openSnapshotFolder(snapshot)
-  const first = base === undefined ? 0 : base.info.block + 1
+  const { base, first, blocks } = await openLedgerWithBase(folder)
   let config: InspectedLedger['config'] | undefined = (await base?.check(identityProvider))?.config
   if (base !== undefined) await restoreState(base, state)
   const baseState = base && (await state.snapshot())
@@ -63,7 +60,7 @@ export async function openOfflineLedger(
   const numbers = new Map<string, number>()
   const transactions = new Map<string, TransactionLocation>()
   let damage: string | undefined
-  for await (const { number, bytes, problem } of await openLedgerFolder(folder, first)) {
+  for await (const { number, bytes, problem } of blocks) {
     try {
       if (bytes === undefined) throw unreadable(folder, problem ?? 'it is missing')
       const block = Block.decode(bytes)

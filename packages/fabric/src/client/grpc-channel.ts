@@ -60,7 +60,7 @@ export class GrpcChannel {
 
   /** @param flag the name of another header to send */
   async unary(path: string, request: Uint8Array, timeoutMs: number, signal?: AbortSignal, flag?: string): Promise<Uint8Array> {
-    const headers = this.headers.clone()
+    const headers = flag === undefined ? this.headers : this.headers.clone()
     if (flag !== undefined) headers.set(flag, 'true')
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
     const options = { deadline: Date.now() + timeoutMs }

@@ -1,4 +1,4 @@
-import { baseSnapshotIn, openLedgerFolder, stateFolderIn } from '../../adapters/block-store/offline/ledger-folder.ts'
+import { openLedgerWithBase, stateFolderIn } from '../../adapters/block-store/offline/ledger-folder.ts'
 import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
 import { ThreadedSignaturePool } from '../../adapters/signature-pool/threaded-signature-pool.ts'
 import type { VerifyReport } from './report.ts'
@@ -34,10 +34,7 @@ export async function replayFolder(
   folder: string,
   options: VerifyFolderOptions & Pick<VerifyOptions, 'state' | 'until'>,
 ): Promise<LedgerVerifier> {
-  const path = options.snapshot ?? (await baseSnapshotIn(folder))
-  const base =
-    path === undefined ? undefined : await (await import('../../adapters/disk/snapshot-folder.ts')).openSnapshotFolder(path)
-  const blocks = await openLedgerFolder(folder, base === undefined ? 0 : base.info.block + 1)
+  const { base, blocks } = await openLedgerWithBase(folder, options.snapshot)
   const signatures = new ThreadedSignaturePool()
   try {
     return await replayLedger(blocks, { ...options, base, provider: new X509IdentityProvider(signatures) })

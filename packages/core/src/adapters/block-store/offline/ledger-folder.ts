@@ -50,8 +50,21 @@ export async function openLedgerFolder(folder: string, first = 0): Promise<Async
   return segments(found[0]!, first)
 }
 
+/**
+ * Opens the snapshot that the ledger in a folder starts after, if any, and the blocks that follow it.
+ *
+ * @param snapshot the folder of the snapshot. Default: the one that a Heddle peer retains.
+ * @throws VerifyError, SnapshotError
+ */
+export async function openLedgerWithBase(folder: string, snapshot?: string) {
+  const path = snapshot ?? (await baseSnapshotIn(folder))
+  const base = path === undefined ? undefined : await (await import('../../disk/snapshot-folder.ts')).openSnapshotFolder(path)
+  const first = base === undefined ? 0 : base.info.block + 1
+  return { base, first, blocks: await openLedgerFolder(folder, first) }
+}
+
 /** Returns the folder of the snapshot that a Heddle peer retains for the only ledger below a folder, if there is one. */
-export async function baseSnapshotIn(folder: string): Promise<string | undefined> {
+async function baseSnapshotIn(folder: string): Promise<string | undefined> {
   const [blocks, another] = await findSegments(folder)
   if (blocks === undefined || another !== undefined) return undefined
   const base = join(blocks, '..', 'base')
