@@ -182,3 +182,18 @@ it('withdraws claims beyond the limits of waiters, memory and work, but not thos
   table.clear()
   expect(table.size).toBe(0)
 })
+
+it('lets a client work most of the time while ever new identities abandon holds on its key', () => {
+  const { claim, commit, pass } = setup()
+  let [hostile, honest] = [claim(update('k'), 'mallory'), claim(update('k'))]
+  let commits = 0
+  for (let step = 0; step < 600; step++) {
+    if (hostile.state === 'abandoned') hostile = claim(update('k'), `mallory${step}`)
+    pass(LEASE_MS / 10)
+    if (honest.state === 'waiting') continue
+    commit(honest)
+    commits++
+    honest = claim(update('k'))
+  }
+  expect(commits).toBeGreaterThan(450)
+})

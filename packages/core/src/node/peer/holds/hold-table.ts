@@ -233,16 +233,20 @@ export class HoldTable {
     const { quota, footprint, state } = claim
     const now = this.options.clock.monotonic()
     const isWide = footprint.ranges.length > 0 || footprint.reads.length > MAX_NARROW_READS
-    const delayMs = { read: 0, write: 0 }
+    const longestMs = { read: 0, write: 0 }
+    const byClient = new Map<DelayQuota, typeof longestMs>()
     for (const [waiter, { conflict }] of this.waits) {
       const { rival, access, since } = conflict
       if (rival !== claim || waiter.quota === quota) continue
       const isExcused = state !== 'abandoned' && !(access === 'read' && isWide)
       const until = isExcused ? (claim.submittedAt ?? now) - waiter.quota.excusedMs(access) : now
-      delayMs[access] = Math.max(delayMs[access], until - since)
+      if (until <= since) continue
+      if (!byClient.has(waiter.quota)) byClient.set(waiter.quota, { read: 0, write: 0 })
+      for (const delayMs of [longestMs, byClient.get(waiter.quota)!]) delayMs[access] = Math.max(delayMs[access], until - since)
     }
-    for (const access of ['read', 'write'] as const) quota.charge(access, delayMs[access], now)
-    if (quota.isExceeded('read', now))
+    for (const [{ suffered }, delayMs] of byClient) suffered.charge(delayMs, now)
+    quota.caused.charge(longestMs, now)
+    if (quota.caused.isExceeded('read', now))
       for (const [waiter, { conflict }] of this.waits)
         if (conflict.rival.quota === quota && waiter.quota !== quota) this.changed.add(conflict.rival)
   }
@@ -295,7 +299,8 @@ export class HoldTable {
 /** Whether a claim would wait for a rival. A submitted write would invalidate it, whoever sent that. */
 function respects(claim: Claim, rival: Claim, access: Access, now: number): boolean {
   if (rival.quota === claim.quota || (access === 'write' && rival.state === 'ordering')) return true
-  return claim.abandonedHolds < MAX_ABANDONED_HOLDS && !rival.quota.isExceeded(access, now)
+  if (claim.abandonedHolds >= MAX_ABANDONED_HOLDS) return false
+  return !rival.quota.caused.isExceeded(access, now) && !claim.quota.suffered.isExceeded(access, now)
 }
 
 function isStage(state: Claim['state']): state is Stage {

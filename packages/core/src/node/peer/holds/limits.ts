@@ -37,6 +37,10 @@ export const MAX_TIMEOUT_MS = 30_000
 /** The share of time for which a client may delay others without cause, and the most that it can owe, in leases. */
 export const DELAY_SHARE = 0.05
 export const MAX_DEBT_LEASES = 3
+/** The share of time for which a client accepts such delays from all others together, and its burst in leases. */
+export const ACCEPTED_DELAY_SHARE = 0.15
+export const ACCEPTED_DELAY_LEASES = 1.5
+
 /** The least delay that is excused, in leases. Waiting for a write helps the waiter, whereas waiting for a read helps only the reader. */
 export const MIN_EXCUSED_LEASES = { write: 0.1, read: 0.02 }
 export const MAX_QUOTAS = 10_000
