@@ -19,3 +19,13 @@ it('refuses an edit that adds a private key, but not one that leaves what a memb
     '/Channel/Ours: it contains a private key',
   )
 })
+
+it('refuses a misspelled field at any depth', () => {
+  const apply = (name: string, value: object) => () => applyDocument(configWith({}), { values: { [name]: { value } } })
+  expect(apply('ACLs', { acls: { 'event/Block': { policyRef: '/Channel/Admins' } } })).not.toThrow()
+  expect(apply('ACLs', { acls: { 'event/Block': { policy_ref: '/Channel/Admins' } } })).toThrow(
+    "'policy_ref' is not one of policyRef",
+  )
+  expect(apply('AnchorPeers', { anchorPeers: [{ hostname: 'a', port: 1 }] })).toThrow("'hostname' is not one of host, port")
+  expect(apply('MSP', { rootCerts: [], revocation_list: [] })).toThrow("'revocation_list' is not one of")
+})

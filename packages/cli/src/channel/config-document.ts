@@ -80,8 +80,8 @@ function checkNoNewKey(path: string, bytes: Uint8Array | undefined, before: Uint
 function valueBytes(name: string, value: Plain, before: Uint8Array | undefined): Uint8Array {
   if (name === 'MSP') {
     const fabric = typeof value === 'object' && value !== null && 'rootCerts' in value
-    if (!fabric) return MSPConfig.encode(fromPlain(value, MSPConfig.create()) as never)
-    const config = FabricMSPConfig.encode(fromPlain(value, FabricMSPConfig.create()) as never)
+    if (!fabric) return messageBytes(MSPConfig as MessageType<object>, value)
+    const config = messageBytes(FabricMSPConfig as MessageType<object>, value)
     return MSPConfig.encode({ type: FABRIC_MSP, config })
   }
   const type = CONFIG_VALUE_TYPES[name] as MessageType<object> | undefined
@@ -98,9 +98,19 @@ function valueBytes(name: string, value: Plain, before: Uint8Array | undefined):
 function messageBytes(type: MessageType<object>, value: Plain): Uint8Array {
   const known = Object.keys(type.fields)
   if (typeof value !== 'object' || value === null) throw new TypeError(`expected an object with ${known.join(', ')}`)
-  const unknownKey = Object.keys(value).find((key) => !known.includes(key))
-  if (unknownKey !== undefined) throw new TypeError(`'${unknownKey}' is not one of ${known.join(', ')}`)
-  return type.encode(fromPlain(value, type.create()) as never)
+  const bytes = type.encode(fromPlain(value, type.create()) as never)
+  checkFields(value, type.decode(bytes))
+  return bytes
+}
+
+/** The encoder skips a field that it does not know, so a misspelled ACL would silently stay open. */
+function checkFields(written: unknown, read: unknown): void {
+  if (typeof written !== 'object' || written === null || typeof read !== 'object' || read === null) return
+  const fields = read instanceof Map ? read : new Map(Object.entries(read))
+  for (const [key, each] of Object.entries(written)) {
+    if (!fields.has(key)) throw new TypeError(`'${key}' is not one of ${[...fields.keys()].join(', ')}`)
+    checkFields(each, fields.get(key))
+  }
 }
 
 function policyOf(document: Plain): Policy {
