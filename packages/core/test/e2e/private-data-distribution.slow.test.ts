@@ -21,6 +21,8 @@ const chaincode = {
     const { fcn, params } = stub.getFunctionAndParameters()
     const [collection = '', ...keys] = params
     if (fcn === 'get') return stub.getPrivateData(collection, keys[0]!)
+    if (fcn === 'copy')
+      return void (await stub.putPrivateData(collection, 'copy', await stub.getPrivateData(collection, keys[0]!)))
     if (fcn === 'tick') await stub.putState('tick', Buffer.from(stub.getTxID()))
     for (const key of keys)
       await (fcn === 'put'
@@ -415,4 +417,13 @@ it.each([false, true])('the values of abandoned endorsements expire and are purg
       'abandoned unrelated',
     ]),
   )
+})
+
+it('tells a client to retry while the other members are down, although a non-member refuses', async () => {
+  await using net = await start()
+  await net.put('pushed', ['k'], 'value')
+  await net.settled()
+  for (const peer of [ORG2, ORG2B]) await net.network.peer(peer).stop()
+  const copying = net.network.gateway('Org1').contract('vault').submit('copy', 'pushed', 'k')
+  await expect(copying).rejects.toMatchObject({ code: 'ENDORSE_UNAVAILABLE' })
 })

@@ -15,7 +15,7 @@ import {
   unsatisfiableError,
 } from './endorsement-failures.ts'
 import { type Candidate, planEndorsers } from './endorsement-plan.ts'
-import { canFailOver, type Endorsed, type Failed } from './endorser-outcome.ts'
+import { canFailOver, type Endorsed, type Failed, isUndistributed } from './endorser-outcome.ts'
 import { MAX_CACHED_PLANS } from './limits.ts'
 import { type CollectionUse, GatewayPolicies } from './policies.ts'
 
@@ -134,7 +134,10 @@ export class EndorsementPlanner {
       return anyOne(refusing === undefined ? usable : usable.filter(({ endpoint }) => endpoint.mspId === refusing))
     })
     if (gathered.endorsed !== undefined) return gathered.endorsed[0]!
-    const { failures } = gathered
+    // The chaincode succeeded on a peer that could not distribute its private data. Others may refuse just because they lack that data.
+    const undistributed = gathered.failures.find(({ error }) => isUndistributed(error))
+    const isDecisive = ({ candidate }: Failed) => candidate.endpoint.mspId === undistributed?.candidate.endpoint.mspId
+    const failures = undistributed === undefined ? gathered.failures : gathered.failures.filter(isDecisive)
     if (policy !== undefined && likely === undefined && failures.every(({ error }) => canFailOver(error)))
       throw this.unsatisfiable(peer, call, all, [policy], [])
     throw failures.length === 0 ? noMemberPeerError(call, peer) : endorseFailedError(call, 'first', failures)
@@ -147,7 +150,9 @@ export class EndorsementPlanner {
     policies: readonly Policy[],
     collections: readonly CollectionUse[],
   ): EndorseError {
-    const unavailable = [...this.endorsers().filter(({ alive }) => !alive), ...this.stopped()].flatMap((endpoint) => {
+    // A peer may have come back since the candidates were chosen.
+    const others = this.endorsers().filter(({ node }) => !live.some(({ endpoint }) => endpoint.node === node))
+    const unavailable = [...others, ...this.stopped()].flatMap((endpoint) => {
       const identity = memberOf(membership, endpoint.identity)
       return identity === undefined ? [] : [{ endpoint, identity }]
     })

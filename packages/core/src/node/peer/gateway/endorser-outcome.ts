@@ -52,6 +52,10 @@ export function lacksChaincode(error: unknown): boolean {
   return error instanceof HeddleError && LACKS_CHAINCODE.has(error.code)
 }
 
+export function isUndistributed(error: unknown): boolean {
+  return error instanceof HeddleError && error.code === 'PRIVATE_DATA_NOT_DISTRIBUTED'
+}
+
 const CANNOT_RUN: ReadonlySet<string> = new Set(['CHAINCODE_NOT_INSTALLED', 'CHAINCODE_NOT_APPROVED'])
 
 const LACKS_CHAINCODE: ReadonlySet<string> = new Set([...CANNOT_RUN, 'CHAINCODE_NOT_DEFINED', 'NODE_CATCHING_UP'])
