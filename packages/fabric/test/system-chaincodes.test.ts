@@ -61,6 +61,10 @@ async function payloadOf(invocation: Omit<Invocation, 'as'> & { as?: SigningIden
 
 const block = (number: number) => network.peer('peer0.org1').block('main', number)
 
+it('lscc lists no chaincodes of the current lifecycle, so that Hyperledger Explorer goes on to _lifecycle', async () => {
+  expect(await payloadOf({ channel: 'main', chaincode: 'lscc', args: ['GetChaincodes'] })).toHaveLength(0)
+})
+
 describe('qscc over protos.Endorser without a channel, as the Fabric CLI calls it', () => {
   const qscc = (...args: (string | Uint8Array)[]) => payloadOf({ chaincode: 'qscc', args })
 

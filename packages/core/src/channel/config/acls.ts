@@ -9,6 +9,11 @@ const DEFAULTS: ReadonlyMap<string, string> = new Map([
   ['_lifecycle/QueryChaincodeDefinition', WRITERS],
   ['_lifecycle/QueryChaincodeDefinitions', WRITERS],
   ['_lifecycle/CheckCommitReadiness', WRITERS],
+  ['lscc/ChaincodeExists', READERS],
+  ['lscc/GetChaincodeData', READERS],
+  ['lscc/GetCollectionsConfig', READERS],
+  ['lscc/GetDeploymentSpec', READERS],
+  ['lscc/GetInstantiatedChaincodes', READERS],
   ['qscc/GetChainInfo', READERS],
   ['qscc/GetBlockByNumber', READERS],
   ['qscc/GetBlockByHash', READERS],
@@ -27,7 +32,7 @@ const DEFAULTS: ReadonlyMap<string, string> = new Map([
 /** Resources for which a channel's configuration may name a policy. */
 export const aclResources: readonly string[] = [...DEFAULTS.keys()]
 
-/** Whether a resource belongs to the pre-2.0 lifecycle. Fabric's samples still list these; they have no effect here. */
+/** Whether a resource belongs to the pre-2.0 lifecycle. Any may be listed, but only those of queries have an effect. */
 export function isLegacyAclResource(resource: string): boolean {
   return resource.startsWith('lscc/')
 }

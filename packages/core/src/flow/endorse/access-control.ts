@@ -14,6 +14,7 @@ const PEER_RESOURCES: Readonly<Record<string, 'ADMIN' | 'MEMBER'>> = Object.free
   '_lifecycle/ApproveChaincodeDefinitionForMyOrg': 'ADMIN',
   '_lifecycle/QueryApprovedChaincodeDefinition': 'ADMIN',
   '_lifecycle/QueryApprovedChaincodeDefinitions': 'ADMIN',
+  'lscc/GetInstalledChaincodes': 'ADMIN',
   '_state/Read': 'ADMIN',
   'cscc/JoinChain': 'ADMIN',
   'cscc/JoinChainBySnapshot': 'ADMIN',

@@ -6,6 +6,7 @@ import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
 import { packageReferences } from '../../flow/lifecycle/packages/package-references.ts'
 import { ConfigChaincode } from '../../flow/lifecycle/system-chaincode/config-chaincode.ts'
 import { LedgerChaincode } from '../../flow/lifecycle/system-chaincode/ledger-chaincode.ts'
+import { LegacyChaincode } from '../../flow/lifecycle/system-chaincode/legacy-chaincode.ts'
 import { LifecycleChaincode } from '../../flow/lifecycle/system-chaincode/lifecycle-chaincode.ts'
 import { StateChaincode } from '../../flow/lifecycle/system-chaincode/state-chaincode.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
@@ -36,7 +37,7 @@ export interface PeerAdministration {
 
 export const PeerAdministrationToken = coreToken<PeerAdministration>('PeerAdministration')
 
-/** Returns the settings of a peer's endorser, with Fabric's system chaincodes `_lifecycle`, `qscc` and `cscc`, and Heddle's `_state`. */
+/** Returns the settings of a peer's endorser, with Fabric's system chaincodes `_lifecycle`, `lscc`, `qscc` and `cscc`, and Heddle's `_state`. */
 export function endorserOptions(
   config: NetworkConfig,
   { mspId }: Signer,
@@ -57,6 +58,7 @@ export function endorserOptions(
         () => packageReferences(all(), mspId),
         (approval) => checkStaysInSandbox(disk, registry, approval),
       ),
+      new LegacyChaincode(),
       new LedgerChaincode(channel, (name) => administration.status(name)),
       new StateChaincode(channel),
       new ConfigChaincode({
