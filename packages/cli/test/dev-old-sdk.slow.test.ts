@@ -1,6 +1,9 @@
+import { once } from 'node:events'
 import { access, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { get } from 'node:https'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { json } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { DevFolder, type Ready, type RunningDev } from './dev.fixture.ts'
@@ -28,6 +31,7 @@ module.exports.contracts = [Words]
 let folder: DevFolder
 let running: RunningDev
 let identities: string
+let adminAddress: string | undefined
 let profile: Untyped
 let authority: Untyped
 let registrar: Untyped
@@ -41,6 +45,7 @@ beforeAll(async () => {
   running = folder.dev(await folder.project(CONTRACT), '--no-watch')
   const ready = (await running.next('ready')) as unknown as Ready
   identities = ready.identities
+  adminAddress = ready.endpoints.find(({ node }) => node === 'orderer.example.com')!.adminAddress
   profile = JSON.parse(await readFile(join(identities, 'peerOrganizations/org1.example.com/connection-org1.json'), 'utf8'))
   const { url, tlsCACerts, caName } = profile.certificateAuthorities['ca.org1.example.com']
   authority = new FabricCAServices(url, { trustedRoots: tlsCACerts.pem, verify: true }, caName)
@@ -72,6 +77,14 @@ describe('the CAs of heddle dev', () => {
     await enrolled('minter', await authority.register({ enrollmentID: 'minter', role: 'client' }, stored))
   })
 
+  it('have one root, so that a registrar may enroll with the TLS profile as the Java samples do', async () => {
+    const root = await readFile(join(identities, 'peerOrganizations/org1.example.com/ca/ca.org1.example.com-cert.pem'), 'utf8')
+    expect(profile.certificateAuthorities['ca.org1.example.com'].tlsCACerts.pem).toEqual([root])
+    const { certificate, key } = await authority.enroll({ enrollmentID: 'admin', enrollmentSecret: 'adminpw', profile: 'tls' })
+    const admin = User.createUser('admin', '', 'Org1MSP', certificate, key.toBytes())
+    await enrolled('javaUser', await authority.register({ enrollmentID: 'javaUser', role: 'client' }, admin))
+  })
+
   it('are described identically in the JSON and YAML connection profiles', async () => {
     const yaml = await readFile(join(identities, 'peerOrganizations/org1.example.com/connection-org1.yaml'), 'utf8')
     expect(parse(yaml)).toEqual(profile)
@@ -96,6 +109,13 @@ it("has the test network's file names and distinguished names, and serves client
   expect(JSON.stringify(config)).toContain(`${99 * 1024 * 1024}`)
 })
 
+it("serves channel participation to the orderer's TLS certificate", async () => {
+  const tls = join(identities, 'ordererOrganizations/example.com/orderers/orderer.example.com/tls')
+  const [ca, cert, key] = await Promise.all(['ca.crt', 'server.crt', 'server.key'].map((name) => readFile(join(tls, name))))
+  const [response] = await once(get(`https://${adminAddress}/participation/v1/channels`, { ca, cert, key }), 'response')
+  expect(await json(response)).toMatchObject({ channels: [{ name: 'mychannel' }] })
+})
+
 it('register a user that transacts through the old client library, with discovery and events', async () => {
   const secret = await authority.register({ enrollmentID: 'appUser', role: 'client', affiliation: 'org1.department1' }, registrar)
   const client = new Client('test')
@@ -114,6 +134,7 @@ it('register a user that transacts through the old client library, with discover
     discovery.build(who, { endorsement: proposal })
     discovery.sign(who)
     await discovery.send({ asLocalhost: true, targets: [discoverer] })
+    expect(channel.getEndorsers('Org2MSP')[0].name).toMatch(/^peer0\.org2\.example\.com:\d+$/)
     const handler = discovery.newHandler()
 
     proposal.build(who, { fcn: 'put', args: ['a', 'hello'] })

@@ -14,7 +14,12 @@ const program = join(root, 'packages/cli/dist/main.js')
 /** The ready event of `heddle dev --json`. */
 export interface Ready {
   readonly identities: string
-  readonly endpoints: readonly { readonly node: string; readonly address: string; readonly tlsAuthority: string }[]
+  readonly endpoints: readonly {
+    readonly node: string
+    readonly address: string
+    readonly adminAddress?: string
+    readonly tlsAuthority: string
+  }[]
 }
 
 /** A temporary folder for a project and its network. Commands started in it are stopped with it. */

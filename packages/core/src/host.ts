@@ -117,5 +117,5 @@ export { type LocalMsp, readMspFolder, replaceMspIdentity, writeMspFolder } from
 export { type ClientTls, openClientTls } from './pki/client-tls.ts'
 export type { Member } from './pki/identities.ts'
 export { memberPath, type OrganizationKind, organizationPath } from './pki/organization-path.ts'
-export { openTlsAuthority, type TlsAuthority } from './pki/tls-authority.ts'
+export { createSharedAuthority, openTlsAuthority, type TlsAuthority } from './pki/tls-authority.ts'
 export { DataFolder } from './storage/data-folder.ts'

@@ -185,7 +185,10 @@ function description(
   },
 ): string {
   const width = Math.max(...endpoints.map(({ node }) => node.length))
-  const nodes = endpoints.map(({ node, address, mspId }) => `  ${node.padEnd(width)}  ${address.padEnd(15)}  ${mspId}\n`)
+  const nodes = endpoints.map(
+    ({ node, address, mspId, adminAddress }) =>
+      `  ${node.padEnd(width)}  ${address.padEnd(15)}  ${mspId}${adminAddress ? `  (osnadmin: ${adminAddress})` : ''}\n`,
+  )
   const debuggers =
     inspect === undefined
       ? ''

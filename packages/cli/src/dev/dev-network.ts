@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import solo from '@heddle/consensus-solo'
-import { type ChaincodeDefinition, createNetwork, type Network } from '@heddle/core'
-import { DataFolder, formatAddress, parseAddress } from '@heddle/core/host'
+import { type ChaincodeDefinition, createNetwork, type Network, systemClock, systemRandom } from '@heddle/core'
+import { createSharedAuthority, DataFolder, formatAddress, parseAddress } from '@heddle/core/host'
 import { type FabricServices, type ServerTls, ServiceError, serveFabric, TlsFolder } from '@heddle/fabric'
 import processes from '@heddle/fabric/processes'
 import { CommandError } from '../errors.ts'
@@ -13,6 +13,7 @@ import { CLIENT_CONFIG_FILE, DEV_NETWORK } from './client-config.ts'
 import { writeConnectionProfile } from './connection-profile.ts'
 import { removeLastNetwork } from './last-network.ts'
 import {
+  ADMIN_PORT,
   BATCH,
   HOST,
   ORDERERS,
@@ -56,6 +57,8 @@ export interface DevEndpoint {
   readonly role: 'peer' | 'orderer' | 'ca'
   readonly mspId: string
   readonly address: string
+  /** The orderer's address for `osnadmin`. */
+  readonly adminAddress?: string | undefined
   /** The path of its TLS root certificate (PEM). */
   readonly tlsAuthority: string
 }
@@ -81,6 +84,8 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   const all = [...peers, ORDERERS]
   // Identities without their ledgers would only be misleading.
   if (!keep) await removeLastNetwork(folder)
+  const environment = { clock: systemClock, random: systemRandom() }
+  await Promise.all(all.map((each) => createSharedAuthority(folder, each.role, { ...each, name: each.domain }, environment)))
   const ca = ({ ca: { port } }: TestOrganization) => ({ address: `localhost:${port}`, listen: `${HOST}:${port}` })
   const organizations = peers.map((each) => {
     const { domain: name, mspId, group, subjects } = each
@@ -98,6 +103,8 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
     organizations,
     orderers,
     ordering: { use: solo },
+    // The genesis blocks that the test network's scripts give to `osnadmin` are for Raft.
+    previousOrdering: { ordering: 'raft', orderers },
     certificateAuthority: { use: developmentAuthorities(all, anyPorts) },
     channels: Object.fromEntries(channels.map((channel, i) => [channel, settings(channel, i)])),
     chaincodes: options.chaincodes,
@@ -125,8 +132,9 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
     services = await serveFabric(network, {
       endpoint: (node) => {
         const port = all.find((each) => each.node === node)?.port ?? 0
-        const advertised = { host: hosts.remote ?? hosts.local, port: 0 }
-        return { host: hosts.listen, port: anyPorts ? 0 : port, advertised, tls: certificates.get(node)! }
+        const advertised = { host: hosts.remote ?? node, port: 0 }
+        const admin = { host: HOST, port: anyPorts ? 0 : ADMIN_PORT }
+        return { host: hosts.listen, port: anyPorts ? 0 : port, advertised, admin, tls: certificates.get(node)! }
       },
     })
     const identities = new DataFolder(folder).organizations
@@ -172,7 +180,14 @@ async function publish(
     const organizationFolder = join(identities, `${role}Organizations`, domain)
     const { port } = parseAddress(services.address(node)!)
     const address = formatAddress({ host: local, port })
-    nodes.push({ node, role, mspId, address, tlsAuthority: join(organizationFolder, `${role}s`, node, 'tls', 'ca.crt') })
+    nodes.push({
+      node,
+      role,
+      mspId,
+      address,
+      adminAddress: services.adminAddress(node),
+      tlsAuthority: join(organizationFolder, `${role}s`, node, 'tls', 'ca.crt'),
+    })
     const name = `ca.${domain}`
     const served = network.authorities.find((each) => each.name === name)!
     const folder = join(identities, 'fabric-ca', ca.folder)
@@ -182,9 +197,8 @@ async function publish(
     await mkdir(folder, { recursive: true, mode: 0o700 })
     await Promise.all([
       writeFile(tlsAuthority, served.tlsRoot),
-      // The test network has one root for both purposes, so scripts use this file to verify both the service and its
-      // members.
-      writeFile(join(folder, 'ca-cert.pem'), `${certificate.trimEnd()}\n${served.tlsRoot}`),
+      // Scripts verify both the service and its members with this file. A folder kept from 0.2 has two roots.
+      writeFile(join(folder, 'ca-cert.pem'), [...new Set([certificate, served.tlsRoot])].join('')),
       writeFile(join(organizationFolder, 'ca', `${name}-cert.pem`), certificate),
       writeTutorialFiles(organizationFolder, organization, served.address.port),
     ])

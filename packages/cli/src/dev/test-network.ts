@@ -3,6 +3,9 @@ import type { OrganizationDefinition } from '@heddle/core'
 /** The default listen address. The CAs never listen on another, because their secrets are public. */
 export const HOST = '127.0.0.1'
 
+/** The orderer's port for `osnadmin`. It stays on {@link HOST}, like the CAs. */
+export const ADMIN_PORT = 7053
+
 /** Appended when a port is in use, most often by another `heddle dev`. */
 export const PORT_HINT = 'Is another network running? Use --any-ports to pick free ports'
 

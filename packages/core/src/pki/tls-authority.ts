@@ -1,12 +1,13 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createFileAtomic, writeFileAtomic } from '../adapters/disk/write-file.ts'
-import type { NetworkConfig } from '../config/definition.ts'
+import type { NetworkConfig, OrganizationConfig } from '../config/definition.ts'
 import type { Environment } from '../ports/environment.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { CertificateAuthority } from './ca/certificate-authority.ts'
 import type { AuthorityRecord } from './ca/certification.ts'
 import { listFolder } from './existing-material.ts'
+import { authorityName } from './identities.ts'
 import { readJson } from './organization-folder.ts'
 import { type OrganizationKind, organizationPath } from './organization-path.ts'
 
@@ -75,6 +76,29 @@ export async function openTlsAuthority(
   if (!(await createFileAtomic(file, serialize(), 0o600))) return openTlsAuthority(folder, kind, organization, environment)
   await publish()
   return found
+}
+
+/**
+ * Creates an organization's enrollment and TLS CAs with one key and one root certificate, as in Fabric's test network. It is meant
+ * for development, and does nothing if the organization has a folder.
+ */
+export async function createSharedAuthority(
+  folder: string,
+  kind: OrganizationKind,
+  { name, mspId, subjects }: Pick<OrganizationConfig, 'name' | 'mspId' | 'subjects'>,
+  environment: Pick<Environment, 'clock' | 'random'>,
+): Promise<void> {
+  const path = organizationPath(folder, kind, name)
+  if (existsSync(path)) return
+  const root = CertificateAuthority.createRoot({ commonName: authorityName(name), organization: name, subjects }, environment)
+  const create = (subfolder: string, own: object) =>
+    createFileAtomic(
+      join(path, subfolder, 'authority.json'),
+      JSON.stringify({ version: FORMAT, ...root.record(), ...own }),
+      0o600,
+    )
+  // In a restored CA, the common name only names the certificate's files.
+  if (await create('ca', { mspId })) await create('tlsca', { commonName: `tls${root.commonName}` })
 }
 
 /** Returns the TLS root certificates (PEM) of the organizations whose CAs are in a data folder, creating any missing TLS CAs. */
