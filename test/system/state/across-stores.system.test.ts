@@ -34,7 +34,7 @@ async function openLevel(): Promise<StateDB> {
 }
 
 const references = Array.from({ length: isFull ? 10 : 1 }, (_, i) =>
-  once(() => askCouchDb(couch.server.url, i + 1, isFull ? 400 : 120)),
+  once(() => askCouchDb(couch.server.url, i + 1, isFull ? 600 : 200)),
 )
 const openers = { LevelDB: openLevel, CouchDB: () => couch.open(), PostgreSQL: () => postgres.open() }
 

@@ -2,11 +2,12 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { StateDB } from '@heddle/core/plugin/state-db'
 import type { Json } from '@heddle/core/plugin/state-tools'
-import { RANDOM_INDEXES, type RandomQuery, randomDocuments, randomQueries } from './random-queries.ts'
+import { applyNamedIndex } from '../../../packages/core/src/adapters/state-db/rich-query/named-index.ts'
+import { DECLARED_INDEXES, RANDOM_INDEXES, type RandomQuery, randomDocuments, randomQueries } from './random-queries.ts'
 
 /*
  * Runs random queries on CouchDB itself, with the documents stored as Fabric stores them, and on Heddle's stores. Queries
- * that CouchDB rejects are left out. Without a sort, CouchDB's order depends on its choice of index and is not compared.
+ * that CouchDB rejects are left out. The order is compared if the query has a sort or names an index.
  */
 
 const NAMESPACE = 'cc'
@@ -41,11 +42,14 @@ export async function askCouchDb(serverUrl: string, seed: number, count: number)
   await request('PUT', '')
   try {
     await request('POST', '/_bulk_docs', { docs: [...documents].map(([_id, content]) => ({ ...(content as object), _id })) })
-    for (const { name, fields } of RANDOM_INDEXES) await request('POST', '/_index', { ddoc: name, name, index: { fields } })
+    for (const { name, designDocument: ddoc = name, fields, partialFilter } of DECLARED_INDEXES)
+      await request('POST', '/_index', { ddoc, name, index: { fields, partial_filter_selector: partialFilter } })
     const answers = []
     for (const { query, size } of randomQueries(seed, count)) {
+      // Heddle breaks ties by key unless the query names an index, so CouchDB must not choose a wider one.
+      const exact = Array.isArray(query.sort) && { use_index: `by-${query.sort.flatMap(Object.keys).join('-')}` }
       const pages = await pagesOf(async (bookmark) => {
-        const found = await request('POST', '/_find', { ...query, limit: size, ...(bookmark && { bookmark }) })
+        const found = await request('POST', '/_find', { ...exact, ...query, limit: size, ...(bookmark && { bookmark }) })
         const page = found as { docs: { _id: string }[]; bookmark: string } | undefined
         return page && { keys: page.docs.map(({ _id }) => _id), bookmark: page.bookmark }
       })
@@ -80,7 +84,7 @@ export async function compareAnswers(db: StateDB, { seed, documents, answers }: 
   let indexed = 0
   for (const { query, size, pages: expected } of answers) {
     const pages = await pagesOf(async (bookmark) => {
-      const results = db.query!(NAMESPACE, JSON.stringify(query), { size, bookmark })
+      const results = db.query!(NAMESPACE, applyNamedIndex(JSON.stringify(query), DECLARED_INDEXES), { size, bookmark })
       try {
         const keys = (await results.next(size)).map(({ key }) => key)
         if (bookmark === '' && (await results.statistics!()).index !== undefined) indexed++
@@ -90,7 +94,7 @@ export async function compareAnswers(db: StateDB, { seed, documents, answers }: 
       }
     })
     const comparable = (all: Pages) =>
-      query.sort === undefined ? { keys: all.flat().sort(), sizes: all.map(({ length }) => length) } : all
+      (query.sort ?? query.use_index) === undefined ? { keys: all.flat().sort(), sizes: all.map(({ length }) => length) } : all
     assert.equal(
       JSON.stringify(comparable(pages!)),
       JSON.stringify(comparable(expected)),

@@ -1,10 +1,11 @@
+import type { ChaincodeIndex } from '@heddle/core'
 import type { IndexDefinition } from '@heddle/core/plugin/state-db'
 import type { Json, JsonObject } from '@heddle/core/plugin/state-tools'
 import fc from 'fast-check'
 
 /** A rich query and the size of its pages. */
 export interface RandomQuery {
-  readonly query: { readonly selector: Json; readonly sort?: Json }
+  readonly query: { readonly selector: Json; readonly sort?: Json; readonly use_index?: Json }
   readonly size: number
 }
 
@@ -13,6 +14,19 @@ export const RANDOM_INDEXES: readonly IndexDefinition[] = [['a'], ['b'], ['a', '
   name: `by-${fields.join('-')}`,
   fields,
 }))
+
+/** The indexes of the chaincode. A store gets only {@link RANDOM_INDEXES}, as if it were still building the others. */
+export const DECLARED_INDEXES: readonly ChaincodeIndex[] = [
+  ...RANDOM_INDEXES,
+  { name: 'cars', fields: ['a'], partialFilter: { kind: { $ne: 'boat' } } },
+  {
+    name: 'one',
+    designDocument: 'shared',
+    fields: ['b'],
+    partialFilter: { $or: [{ a: { $gt: 2 } }, { a: { $exists: false } }] },
+  },
+  { name: 'two', designDocument: 'shared', fields: ['kind', 'b'], partialFilter: {} },
+]
 
 /** Few values, so that conditions match and sorts have ties. The strings differ in case, accents and script. */
 const scalar = fc.oneof(
@@ -76,7 +90,28 @@ const sorted = fc
     }))
   })
 
+/** Queries that name an index, which may fit, be unusable or be unknown. */
+const hinted = fc.constantFrom(...DECLARED_INDEXES).chain(({ name, designDocument = name, fields }) => {
+  const required = merged(...fields.map((each) => named(each, each === 'kind' ? kind : condition)))
+  const combined = named(fc.constantFrom('$and', '$or', '$nor'), fc.tuple(required, fc.oneof(required, selector)))
+  const sorts = [fields.slice(0, 1), fields.slice(-1).map((each) => ({ [each]: 'desc' }))]
+  return fc.record({
+    selector: fc.oneof(required, required, combined, named('$not', fc.oneof(required, combined)), selector),
+    sort: fc.constantFrom<Json>([], [], [], ...sorts),
+    use_index: fc.constantFrom<Json>(
+      designDocument,
+      [`_design/${designDocument}`, name],
+      `${designDocument}/${name}`,
+      'unknown',
+      'cars',
+    ),
+  })
+})
+
 export function randomQueries(seed: number, count: number): readonly RandomQuery[] {
-  const query = fc.oneof(fc.record({ selector }), fc.record({ selector: merged(named('kind', kind), selector) }), sorted)
+  const query = fc.oneof(fc.record({ selector }), fc.record({ selector: merged(named('kind', kind), selector) }), sorted, {
+    weight: 3,
+    arbitrary: hinted,
+  })
   return fc.sample(fc.record({ query, size: fc.constantFrom(7, 20, 200) }), { seed, numRuns: count, unbiased: true })
 }

@@ -121,6 +121,7 @@ export const CHAINCODE_SCHEMA: Schema = {
           designDocument: { type: 'string', minLength: 1, description: 'What `use_index` calls it. Default: its name.' },
           fields: { type: 'array', minItems: 1, items: { type: 'string' }, description: 'Fields such as `owner.name`.' },
           collection: { type: 'string', minLength: 1, description: 'Private collection to index. Default: the public state.' },
+          partialFilter: { type: 'object', description: 'Selector that is added to queries that name the index.' },
         },
       },
     },

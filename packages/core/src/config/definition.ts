@@ -140,6 +140,8 @@ export type ChaincodeMode = 'module' | 'process' | 'sandbox' | 'external'
 export interface ChaincodeIndex extends IndexDefinition {
   /** The private collection whose values are indexed. Default: the public state. */
   readonly collection?: string | undefined
+  /** CouchDB's `partial_filter_selector`. A query that names the index gets only the values that match it. */
+  readonly partialFilter?: Readonly<Record<string, unknown>> | undefined
 }
 
 /** An external chaincode process that uses Fabric's chaincode protocol. Files are PEM, relative to the config file. */

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { systemClock } from '../adapters/environment/clock.ts'
+import { indexesOf } from '../compose/plugins/chaincode-indexes.ts'
 import { DEFAULTS } from '../config/defaults.ts'
 import type { ChaincodeDefinition } from '../config/definition.ts'
 import { resolveChaincode } from '../config/resolve-config.ts'
@@ -8,10 +9,15 @@ import { TransactionSimulator } from '../flow/endorse/simulator.ts'
 import type { InspectedLedger } from '../inspect/inspected-ledger.ts'
 import { LedgerInspector } from '../inspect/ledger-inspector.ts'
 import { openOfflineLedger } from '../inspect/offline-ledger.ts'
-import { findCall, type ReplayResult, type ReplaySetup, replayTransaction } from '../inspect/replay/replay-transaction.ts'
+import {
+  findCall,
+  type ReplayCode,
+  type ReplayResult,
+  type ReplaySetup,
+  replayTransaction,
+} from '../inspect/replay/replay-transaction.ts'
 import { withTimeLimit } from '../node/peer/chaincode/time-limit.ts'
 import type { PeerChannel } from '../node/peer/peer-channel.ts'
-import type { ChaincodeInstance } from '../ports/chaincode.ts'
 import { ChaincodeError } from '../ports/chaincode-errors.ts'
 import type { NetworkComponents } from './open-network.ts'
 import { unknownName } from './unknown-name.ts'
@@ -60,11 +66,11 @@ export async function replayOnPeer(
   const { creator } = await findCall(given ?? (holders[0] ?? named ?? first).ledger, transactionId)
   const peer = holders.find(({ mspId }) => mspId === creator.mspId) ?? holders[0] ?? first
   const ledger = given ?? peer.ledger
-  const loaded = new Map<string, ChaincodeInstance>()
+  const loaded = new Map<string, ReplayCode>()
   const code: ReplaySetup['code'] = async (name, version) => {
     const otherVersion = chaincodes[name]?.version ?? version
     const found = loaded.has(name)
-      ? { instance: loaded.get(name)!, ...(otherVersion !== version && { otherVersion }) }
+      ? { ...loaded.get(name)!, ...(otherVersion !== version && { otherVersion }) }
       : await deployedCode(peer, name, version)
     return found && { ...found, instance: withTimeLimit(found.instance, name, timeout, systemClock) }
   }
@@ -74,15 +80,17 @@ export async function replayOnPeer(
       const defined = (await LedgerInspector.of(ledger).chaincodes()).map((each) => each.name)
       if (!defined.includes(name)) throw unknownName('chaincode', name, defined)
       const own = nodes.peers.get(peer.node)!.chaincodes
-      const runtime = definition.chaincode ? 'inline' : own.list.findLast((each) => each.name === name)?.runtime
+      const deployed = own.list.findLast((each) => each.name === name)
+      const runtime = definition.chaincode ? 'inline' : deployed?.runtime
       // Builds are cached by version.
       const settings = { ...(runtime && { runtime }), ...definition, version: `replay-${randomUUID()}`, channels: [peer.channel] }
-      loaded.set(name, await own.instantiate(resolveChaincode(name, settings, channels.members, config.base)))
+      const chaincode = resolveChaincode(name, { ...settings, indexes: deployed?.indexes ?? [] }, channels.members, config.base)
+      loaded.set(name, { indexes: await indexesOf(chaincode, config.base), instance: await own.instantiate(chaincode) })
     }
     const transient = new Map(Object.entries(options.transient ?? {}).map(([key, value]) => [key, Buffer.from(value)]))
     return await replayTransaction(transactionId, { ledger, transient, code })
   } finally {
-    for (const instance of loaded.values()) await instance.close()
+    for (const { instance } of loaded.values()) await instance.close()
   }
 }
 
@@ -92,8 +100,9 @@ async function deployedCode(peer: PeerChannel, name: string, version: string): R
     .find(simulator, name)
     .catch((error: unknown) => (error instanceof ChaincodeError ? undefined : Promise.reject(error)))
     .finally(() => simulator.release())
-  const exact = peer.chaincodes.find(current?.version === version ? current : { name, version, packageId: undefined })
-  if (exact !== undefined) return { instance: exact }
+  const wanted = current?.version === version ? current : { name, version, sequence: 0, packageId: undefined }
+  const exact = peer.chaincodes.find(wanted)
+  if (exact !== undefined) return { instance: exact, indexes: peer.chaincodes.indexesOf(wanted) }
   const instance = current && peer.chaincodes.find(current)
-  return instance && { instance, otherVersion: current!.version }
+  return instance && { instance, indexes: peer.chaincodes.indexesOf(current!), otherVersion: current!.version }
 }

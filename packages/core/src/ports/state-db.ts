@@ -57,7 +57,7 @@ export interface QueryStatistics {
   readonly examined: number
 }
 
-/** An index on fields of the JSON values in a namespace. An index changes the cost of a query, but never its results. */
+/** An index on fields of the JSON values in a namespace. In a store, it changes the cost of a query, but never its results. */
 export interface IndexDefinition {
   readonly name: string
   /** CouchDB's design document, without `_design/`. A query's `use_index` refers to it. */

@@ -1,11 +1,22 @@
 import { createNetwork, defineChaincode, type Network } from '@heddle/core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
+const OWN = '_implicit_org_Org1MSP'
+const indexes = [
+  { name: 'some', fields: ['value'], partialFilter: { owner: 'Ann' } },
+  { name: 'some', fields: ['value'], partialFilter: { owner: 'Tom' }, collection: OWN },
+]
 const assets = defineChaincode({
   create: (stub, id, owner, value) => stub.putState(id, Buffer.from(JSON.stringify({ owner, value: Number(value) }))),
   async find(stub, query) {
     const found: string[] = []
     for await (const { key } of stub.getQueryResult(query)) found.push(key)
+    return JSON.stringify(found)
+  },
+  hide: (stub, id, owner, value) => stub.putPrivateData(OWN, id, Buffer.from(JSON.stringify({ owner, value: Number(value) }))),
+  async findHidden(stub, query) {
+    const found: string[] = []
+    for await (const { key } of stub.getPrivateDataQueryResult(OWN, query)) found.push(key)
     return JSON.stringify(found)
   },
   async page(stub, query, size, bookmark) {
@@ -29,7 +40,7 @@ describe('rich queries in chaincode', () => {
   const ofAnn = '{"selector":{"owner":"Ann"},"sort":[{"value":"desc"}],"use_index":"by-value"}'
 
   beforeAll(async () => {
-    network = await createNetwork({ organizations: ['Org1', 'Org2'], chaincodes: { assets: { chaincode: assets } } })
+    network = await createNetwork({ organizations: ['Org1', 'Org2'], chaincodes: { assets: { chaincode: assets, indexes } } })
     const all = ['a1 Ann 5', 'a2 Tom 3', 'a3 Ann 1', 'a4 Ann 9'].map((each) => each.split(' '))
     for (const asset of all) await contract().submit('create', ...asset)
   }, 60_000)
@@ -46,6 +57,21 @@ describe('rich queries in chaincode', () => {
     const last = await ask('page', ofAnn, '2', first.bookmark)
     expect(last).toMatchObject({ keys: ['a3'], count: 1 })
     expect(await ask('page', ofAnn, '2', last.bookmark)).toEqual({ keys: [], bookmark: last.bookmark, count: 0 })
+  })
+
+  it('have the filter and order of the index that they name, in pages, collections and replays', async () => {
+    const query = '{"selector":{"value":{"$gt":0}},"use_index":"some"}'
+    const first = await ask('page', query, '2', '')
+    expect([first.keys, (await ask('page', query, '2', first.bookmark)).keys]).toEqual([['a3', 'a1'], ['a4']])
+    for (const each of ['p1 Tom 2', 'p2 Ann 3', 'p3 Tom 1']) await contract().submit('hide', ...each.split(' '))
+    expect(await ask('findHidden', query)).toEqual(['p3', 'p1'])
+    const transaction = await contract().newProposal('find', query).endorse()
+    await (await transaction.submit()).getStatus()
+    for (const options of [{}, { chaincodes: { assets: { chaincode: assets } } }])
+      expect(await network.channel('main').replay(transaction.getTransactionId(), options)).toMatchObject({
+        response: { payload: '["a3","a1","a4"]' },
+        differences: [],
+      })
   })
 
   it('report why they are invalid', async () => {

@@ -27,6 +27,7 @@ export interface InvocationLedgerOptions {
   readonly namespace: string
   readonly limits: SimulationLimits
   readonly history: ((namespace: string, key: string) => AsyncIterable<KeyModification>) | undefined
+  readonly applyIndex: (query: string, collection?: string) => string
   /** Called on the first use of private data. */
   readonly access: () => CollectionAccess
   readonly invoke: (chaincode: string, args: readonly Uint8Array[], channel: string) => Awaitable<ChaincodeResponse>
@@ -101,7 +102,9 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   getQueryResult(query: string, page?: Page, collection?: string): Awaitable<QueryPage> {
-    return this.use(collection, 'read', () => this.open(this.simulator.query(this.namespace, query, page, collection)))
+    return this.use(collection, 'read', () =>
+      this.open(this.simulator.query(this.namespace, this.options.applyIndex(query, collection), page, collection)),
+    )
   }
 
   async getHistoryForKey(key: string): Promise<HistoryPage> {

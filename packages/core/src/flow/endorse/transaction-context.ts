@@ -126,6 +126,7 @@ export class TransactionContext {
       namespace: name,
       limits: simulator.limits,
       history: channel.history,
+      applyIndex: (query, collection) => channel.applyIndex?.(definition, query, collection) ?? query,
       access: () => new CollectionAccess({ simulator, channel, namespace: name, creator: scope.creator, isInit }),
       invoke: (target, targetArgs, targetChannel) => this.invoke(scope, target, targetArgs, targetChannel, depth + 1),
     })

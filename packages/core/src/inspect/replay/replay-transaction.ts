@@ -1,3 +1,5 @@
+import { applyNamedIndex } from '../../adapters/state-db/rich-query/named-index.ts'
+import type { ChaincodeIndex } from '../../config/definition.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
 import { simulationLimits } from '../../flow/endorse/limits.ts'
 import { parseProposalParts } from '../../flow/endorse/proposal.ts'
@@ -43,14 +45,17 @@ export interface ReplayResult {
   readonly trace: Trace
 }
 
+export interface ReplayCode {
+  readonly instance: ChaincodeInstance
+  readonly indexes?: readonly ChaincodeIndex[] | undefined
+  readonly otherVersion?: string
+}
+
 export interface ReplaySetup {
   readonly ledger: InspectedLedger
   readonly transient: ReadonlyMap<string, Uint8Array>
   /** Returns the code for a version of a chaincode. `otherVersion` is set if only other code is left. */
-  code(
-    name: string,
-    version: string,
-  ): Promise<{ readonly instance: ChaincodeInstance; readonly otherVersion?: string } | undefined>
+  code(name: string, version: string): Promise<ReplayCode | undefined>
 }
 
 /** The ledger does not keep the signature of a proposal. */
@@ -64,7 +69,7 @@ const NO_SIGNATURE = new Uint8Array(1)
 export async function replayTransaction(transactionId: string, { ledger, transient, code }: ReplaySetup): Promise<ReplayResult> {
   const { at, proposal, committed, endorsedVersion, config, creator } = await findCall(ledger, transactionId, transient)
   const state = new PastState(ledger, at, committed.rwset)
-  const instances = new Map<string, ChaincodeInstance>()
+  const loaded = new Map<string, ReplayCode>()
   let trace: Trace = { stack: [], calls: [], omitted: 0 }
   const find = async (_: unknown, name: string) => {
     const definition = await readDefinition(state, name).catch(async (error: unknown) => {
@@ -82,10 +87,7 @@ export async function replayTransaction(transactionId: string, { ledger, transie
     if (found === undefined) throw state.lacks(`the code of chaincode ${name}, which was called`)
     if (found.otherVersion !== undefined)
       state.lacks(`version ${version} of chaincode ${name}; version ${found.otherVersion} ran instead`)
-    instances.set(
-      name,
-      traced(found.instance, (recorded) => (trace = recorded)),
-    )
+    loaded.set(name, { ...found, instance: traced(found.instance, (recorded) => (trace = recorded)) })
     return { name, version, initRequired, sequence: 0, packageId: undefined, endorsementPlugin: '' }
   }
   const simulator = new PastSimulator(state, config.ordering.batchSize.absoluteMaxBytes)
@@ -94,7 +96,8 @@ export async function replayTransaction(transactionId: string, { ledger, transie
     config,
     snapshot: () => state,
     hasTransaction: () => false,
-    chaincode: ({ name }) => instances.get(name),
+    chaincode: ({ name }) => loaded.get(name)?.instance,
+    applyIndex: ({ name }, query, collection) => applyNamedIndex(query, loaded.get(name)?.indexes ?? [], collection),
     distribute: async () => {},
     history: (namespace, key) => state.history(namespace, key),
   }

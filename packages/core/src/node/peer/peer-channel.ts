@@ -1,3 +1,4 @@
+import { applyNamedIndex } from '../../adapters/state-db/rich-query/named-index.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
 import { inject, injectable } from '../../injection.ts'
@@ -150,6 +151,7 @@ export class PeerChannel {
       chaincode: (definition) => chaincodes.find(definition),
       packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
       distribute: (...parameters) => this.privateData.distribute(...parameters),
+      applyIndex: (definition, query, collection) => applyNamedIndex(query, chaincodes.indexesOf(definition) ?? [], collection),
       onQuery: (namespace, query) => void this.indexes.check(namespace, query),
       history: (namespace, key, options) => ledger.history(namespace, key, options),
       blocks: {

@@ -4,6 +4,7 @@ import type { FieldCondition } from './conditions.ts'
 import { formatField } from './field-path.ts'
 import type { OrderedIndex } from './ordered-index.ts'
 import type { JsonQuery } from './parse-query.ts'
+import { isNamedBy } from './query-options.ts'
 import { AFTER_KEYS, sortKey, sortKeyOfAll } from './sort-key.ts'
 
 /** A row of an index: `OrderedIndex.entry` of a document, and its key. Rows are ordered by entry and then by key, as bytes. */
@@ -39,9 +40,8 @@ export interface IndexPlan {
  * fields, then the query's order, then a bounded field.
  */
 export function planQuery(indexes: readonly OrderedIndex[], query: JsonQuery): IndexPlan | undefined {
-  const [designDocument, name] = query.useIndex
   const score = ({ index: { definition }, fixed, bounded, sorted, tiesByKey }: IndexPlan): number[] => [
-    Number(designDocument === (definition.designDocument ?? definition.name) && (name === undefined || name === definition.name)),
+    Number(isNamedBy(query.useIndex, definition)),
     fixed.length,
     Number(sorted !== undefined && sorted.length > 0),
     Number(bounded?.lower !== undefined) + Number(bounded?.upper !== undefined),

@@ -1,8 +1,8 @@
 import { conditionsOf, type FieldCondition } from './conditions.ts'
-import { malformed, tooExpensive } from './errors.ts'
+import { malformed } from './errors.ts'
 import { type FieldPath, parseField } from './field-path.ts'
-import { isDeeper, isObject, type Json, type JsonObject } from './json.ts'
-import { MAX_DOCUMENT_DEPTH, MAX_QUERY_CHARS } from './limits.ts'
+import type { Json, JsonObject } from './json.ts'
+import { preferredIndex, readQuery, sorting } from './query-options.ts'
 import { compileSelector } from './selector.ts'
 import { StepMeter } from './step-meter.ts'
 
@@ -48,16 +48,8 @@ const FIELD_CHAR_STEPS = 100
 
 /** Parses a query in the syntax of CouchDB's `_find`. Throws QueryError QUERY_MALFORMED, QUERY_TOO_EXPENSIVE. */
 export function parseQuery(text: string, meter = new StepMeter()): JsonQuery {
-  if (text.length > MAX_QUERY_CHARS) throw tooExpensive('the query is too long', 'MAX_QUERY_CHARS', MAX_QUERY_CHARS)
+  const query = readQuery(text)
   meter.spend(text.length)
-  let query: Json
-  try {
-    query = JSON.parse(text) as Json
-  } catch (error) {
-    throw malformed(`the query is not JSON: ${(error as Error).message}`)
-  }
-  if (!isObject(query)) throw malformed('the query must be an object with a selector')
-  if (isDeeper(query, MAX_DOCUMENT_DEPTH)) throw malformed(`the query is nested more than ${MAX_DOCUMENT_DEPTH} deep`)
   for (const name of Object.keys(query))
     if (!KNOWN_OPTIONS.has(name)) throw malformed(`unknown query option ${JSON.stringify(name.slice(0, 100))}`)
   const { selector, skip = 0 } = query
@@ -76,25 +68,6 @@ export function parseQuery(text: string, meter = new StepMeter()): JsonQuery {
     fields: fieldsOf(query),
     skip: skip as number,
   }
-}
-
-function preferredIndex({ use_index: hint }: JsonObject): readonly string[] {
-  const names = [hint].flat().filter((name) => typeof name === 'string')
-  return names.flatMap((name, i) => (i === 0 ? name.replace(/^_design\//, '').split('/') : name))
-}
-
-function sorting({ sort = [] }: JsonObject): Pick<JsonQuery, 'sort' | 'descending'> {
-  if (!Array.isArray(sort)) throw malformed('sort must be an array')
-  const fields = (sort as readonly Json[]).map((each) => {
-    const [name, direction] = isObject(each) ? (Object.entries(each)[0] ?? []) : [each, 'asc']
-    const isOne = !isObject(each) || Object.keys(each).length === 1
-    if (typeof name !== 'string' || !isOne || (direction !== 'asc' && direction !== 'desc'))
-      throw malformed(`sort takes names, or objects such as {"name": "desc"}, not ${JSON.stringify(each).slice(0, 100)}`)
-    return { path: parseField(name), descending: direction === 'desc' }
-  })
-  const descending = fields[0]?.descending ?? false
-  if (fields.some((field) => field.descending !== descending)) throw malformed('all fields must be sorted in the same direction')
-  return { sort: fields.map(({ path }) => path), descending }
 }
 
 function fieldsOf({ fields }: JsonObject): readonly FieldPath[] | undefined {

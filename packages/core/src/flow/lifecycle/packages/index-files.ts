@@ -33,7 +33,7 @@ export function parseIndexFiles(files: ReadonlyMap<string, Uint8Array>): ParsedI
 
 /** Returns the index, or what is wrong with the file. */
 function parse(bytes: Uint8Array, fileName: string): ChaincodeIndex | string {
-  let content: { index?: { fields?: unknown } | null; name?: unknown; ddoc?: unknown; type?: unknown } | null
+  let content: { index?: Record<string, unknown> | null; name?: unknown; ddoc?: unknown; type?: unknown } | null
   try {
     content = JSON.parse(new TextDecoder().decode(bytes))
   } catch (error) {
@@ -48,7 +48,15 @@ function parse(bytes: Uint8Array, fileName: string): ChaincodeIndex | string {
   const fields = index.fields.map(fieldName)
   const bad = fields.indexOf(undefined)
   if (bad !== -1) return `has an invalid field at position ${bad + 1}; expected for example "owner.name" or {"size": "desc"}`
-  return { name, designDocument: ddoc?.replace(/^_design\//, ''), fields: fields as string[] }
+  const filter = index.partial_filter_selector as ChaincodeIndex['partialFilter']
+  if (filter !== undefined && (typeof filter !== 'object' || filter === null || Array.isArray(filter)))
+    return 'has a "partial_filter_selector" that is not an object'
+  return {
+    name,
+    designDocument: ddoc?.replace(/^_design\//, ''),
+    fields: fields as string[],
+    ...(filter && { partialFilter: filter }),
+  }
 }
 
 /** An index serves both directions, so the direction is dropped. */

@@ -130,7 +130,8 @@ export class ChannelIndexes {
       for (const each of [...collections, implicitCollection(this.host.mspId)])
         this.declared.set(privateNamespace(name, each), [])
       this.declared.set(name, [])
-      for (const { collection, ...index } of indexes) {
+      // A store indexes all values, so that any query can use the index. `applyNamedIndex` applies the filter.
+      for (const { collection, partialFilter: _, ...index } of indexes) {
         const namespace = collection === undefined ? name : privateNamespace(name, collection)
         // The peer holds no values of a collection that is undefined or belongs to another organization.
         this.declared.get(namespace)?.push(new OrderedIndex(index))
