@@ -146,10 +146,13 @@ export function handshake(deps: HandshakeDeps): void {
   if (dialed !== undefined) socket.write(hello(`${dialed.node.split('@')[0]}@${encodeURIComponent(peer.mspId)}`, dialed.lane))
 }
 
-/** Another organization can list a node with this node's name, address and certificate, so the MSP must match as well. */
+/**
+ * Another organization can list a node with this node's name, address and certificate, so the MSP must match. A caller that states it
+ * may know this node under another name, as on a channel without lists of nodes.
+ */
 function isAddressee(to: string, self: string, mspId: string): boolean {
   const [name, ...mspIds] = to.split('@')
-  return name === self && mspIds.every((each) => each === encodeURIComponent(mspId))
+  return mspIds.length === 0 ? name === self : mspIds.every((each) => each === encodeURIComponent(mspId))
 }
 
 /**

@@ -116,7 +116,7 @@ export class Listener {
     })
   }
 
-  private accept(raw: net.Socket): void {
+  accept(raw: net.Socket): void {
     const { limits, clock, connected, dropped } = this.deps
     const address = raw.remoteAddress ?? ''
     raw.on('error', () => {})

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { SerializedIdentity } from '@heddle/core/model'
 import {
@@ -127,6 +128,11 @@ export class TcpTransport implements RemoteTransport {
   rotate(credentials: Credentials): void {
     this.#credentials = credentials
     this.listener?.rotate(credentials)
+  }
+
+  adopt(socket: Socket): void {
+    if (this.state === 'started' && this.listener !== undefined) this.listener.accept(socket)
+    else socket.destroy()
   }
 
   /** Authenticates all connections again, and closes those whose certificate has expired or is no longer accepted. */

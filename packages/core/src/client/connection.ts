@@ -41,6 +41,8 @@ export interface SubmitCall {
   readonly transactionId: string
   readonly payload: Uint8Array
   readonly signature: Uint8Array
+  /** Whether it is enough that an orderer has queued the envelope, as Fabric's clients expect. Default: it must be in a block. */
+  readonly acceptsQueued?: boolean
 }
 
 /** A read conflict: the key that a transaction read, and the transaction that changed it. */

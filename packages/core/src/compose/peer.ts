@@ -15,7 +15,7 @@ import { ChaincodeLoader } from '../node/peer/chaincode/chaincode-loader.ts'
 import { ChaincodePreloader } from '../node/peer/chaincode/chaincode-preloader.ts'
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '../node/peer/chaincode/chaincode-registry.ts'
 import { ChannelIndexes, ChannelIndexesToken } from '../node/peer/chaincode/channel-indexes.ts'
-import { Committer, CommitterOptionsToken } from '../node/peer/committer.ts'
+import { type CommitSettings, Committer, CommitterOptionsToken } from '../node/peer/committer.ts'
 import { DisseminationHost, DisseminationHostToken } from '../node/peer/dissemination-host.ts'
 import { endorserOptions, PeerAdministrationToken } from '../node/peer/endorser-options.ts'
 import { GatewayService } from '../node/peer/gateway/gateway-service.ts'
@@ -38,8 +38,7 @@ import { Tokens } from './tokens.ts'
 
 export const ChaincodeLoaderToken = coreToken<ChaincodeLoader>('ChaincodeLoader')
 export const ChaincodePreloaderToken = coreToken<ChaincodePreloader>('ChaincodePreloader')
-/** How many blocks may wait between acceptance and commit. */
-export const PendingBlocksToken = coreToken<number>('PendingBlocks')
+export const CommitSettingsToken = coreToken<CommitSettings>('CommitSettings')
 export const PrivateDataOptionsToken = coreToken<PrivateDataOptions>('PrivateDataOptions')
 const PeerExchangeToken = coreToken<PeerExchange>('PeerExchange')
 
@@ -158,7 +157,7 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
       stop: (ledger) => ledger.privateData.stop(),
     },
   ),
-  useFactory(CommitterOptionsToken, [PeerLedgerToken, Tokens.IdentityProvider, Environment, PendingBlocksToken], {
+  useFactory(CommitterOptionsToken, [PeerLedgerToken, Tokens.IdentityProvider, Environment, CommitSettingsToken], {
     create: committerOptions,
   }),
   useClass(Tokens.Committer, Committer),

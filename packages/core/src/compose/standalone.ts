@@ -16,7 +16,7 @@ import type { HistoryStore } from '../ports/history.ts'
 import type { StateDB } from '../ports/state-db.ts'
 import { Context } from './context.ts'
 import { ORDERER_CHANNEL_PROVIDERS } from './orderer.ts'
-import { PEER_CHANNEL_PROVIDERS, PendingBlocksToken, PrivateDataOptionsToken } from './peer.ts'
+import { CommitSettingsToken, PEER_CHANNEL_PROVIDERS, PrivateDataOptionsToken } from './peer.ts'
 import { Scope } from './scope.ts'
 import { Tokens } from './tokens.ts'
 
@@ -55,7 +55,7 @@ export async function openPeerChannel(ports: PeerChannelPorts): Promise<PeerChan
     .set(Tokens.HistoryStore, ports.history)
     .set(BlockSourcesToken, ports.sources)
     .set(HoldLimitsToken, { heldProposals: 0, holdLease: 0 })
-    .set(PendingBlocksToken, ports.pendingBlocks)
+    .set(CommitSettingsToken, { pendingBlocks: ports.pendingBlocks })
     .set(LedgerOriginToken, { genesis: ports.genesis, progress: () => {} })
     .set(PrivateDataOptionsToken, {
       peers: ports.peers ?? (() => []),

@@ -6,7 +6,7 @@ import { channelRuleProblems } from './channel-rules.ts'
 import { type Problem } from './check-shape.ts'
 import type { Address, ChaincodeConfig, ChaincodeServerConfig, NetworkConfig, OrganizationConfig } from './definition.ts'
 import { unknownMspsIn } from './endorsement-policy.ts'
-import { listenerProblems } from './listeners.ts'
+import { listenerProblems, sharesPort } from './listeners.ts'
 import { suggestion } from './nearest.ts'
 
 /** Returns the problems with node addresses. */
@@ -27,7 +27,7 @@ function addressProblems(config: NetworkConfig): Problem[] {
   for (const { name, address, admin, mutualTls, clientAuthorities } of services) {
     const path = ['services', name]
     if (!names.includes(name)) problems.push({ path, message: `is not a node of the network${suggestion(name, names)}` })
-    claim(path, `the services of ${name}`, 0, address)
+    if (!sharesPort(config, name)) claim(path, `the services of ${name}`, 0, address)
     if (clientAuthorities.length > 0 && !mutualTls)
       problems.push({ path: [...path, 'clientAuthorities'], message: "requires 'mutualTls: true'" })
     if (admin === undefined) continue

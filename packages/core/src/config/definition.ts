@@ -4,6 +4,7 @@ import type { Plugin, PluginKind, PluginReference } from '../ports/plugin.ts'
 import type { IndexDefinition } from '../ports/state-db.ts'
 import type { ChaincodeValue } from './chaincode-value.ts'
 import type { CollectionDefinition } from './collections.ts'
+import { type FabricChannelConfig } from './fabric-channel.ts'
 
 export type { Address, PluginReference }
 
@@ -100,6 +101,8 @@ export interface ChannelDefinition {
   readonly snapshots?: Readonly<Record<string, string>>
   /** For development: the folder of a snapshot, from any network, whose public chaincode state the new channel starts with. */
   readonly fork?: string | undefined
+  /** Whether Fabric's nodes are on the channel. Default: in a consortium, true if the genesis block comes from Fabric's tools. */
+  readonly fabric?: boolean | Partial<FabricChannelConfig> | undefined
 }
 
 /** A chaincode: the location of its code and its definition on the channel. */
@@ -448,6 +451,8 @@ export interface NetworkConfig {
   /** The certificate authorities that are served. */
   readonly authorities: readonly AuthorityConfig[]
   readonly transport: PluginReference<'transport'>
+  /** The values of `channels.NAME.fabric` that are set, by channel. */
+  readonly fabric: Readonly<Record<string, FabricChannelConfig | false>>
   readonly certificateAuthority: PluginReference<'certificateAuthority'>
   readonly certificates: { readonly renewBeforeFraction: number }
   readonly seed: string | undefined

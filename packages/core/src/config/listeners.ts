@@ -88,3 +88,9 @@ export function listenerProblems({ services, nodes, authorities, operations, cha
       checkSeed(['chaincodes', name, 'server', 'listen', peer], parseAddress(listen).host)
   return problems
 }
+
+/** Returns whether a node has one address under both `nodes` and `services`. Its service then passes the connections of nodes on. */
+export function sharesPort({ nodes, services }: Pick<NetworkConfig, 'nodes' | 'services'>, node: string): boolean {
+  const [own, service] = [nodes, services].map((all) => all.find(({ name }) => name === node)?.address)
+  return own !== undefined && service !== undefined && own.port > 0 && formatAddress(own) === formatAddress(service)
+}

@@ -31,6 +31,7 @@ import type {
 } from './definition.ts'
 import { chaincodePolicyProblems } from './endorsement-policy.ts'
 import { ConfigError } from './errors.ts'
+import { resolveFabricChannels } from './fabric-channel.ts'
 import { resolveListener, resolveNode, resolveOperations } from './listeners.ts'
 import { NETWORK_SCHEMA } from './schema.ts'
 
@@ -124,6 +125,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       given === undefined ? [] : { name, ...reference(given, ''), peers: (given as { peers?: readonly string[] }).peers },
     ),
     authorities: authorities(definition, operations),
+    fabric: resolveFabricChannels(definition.channels),
     transport: reference(definition.transport, DEFAULTS['transport.use'].value),
     certificateAuthority: reference(definition.certificateAuthority, DEFAULTS['certificateAuthority.use'].value),
     certificates: {

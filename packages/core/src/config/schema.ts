@@ -136,6 +136,29 @@ const CHANNEL: Schema = {
       description: 'Policies of the Application group by name.',
     },
     acls: { type: 'object', additionalProperties: { type: 'string', minLength: 1 }, description: 'Policy path by resource.' },
+    fabric: {
+      description: "Whether Fabric's nodes are on the channel. In a consortium, a genesis block from Fabric's tools implies it.",
+      anyOf: [
+        { type: 'boolean' },
+        {
+          type: 'object',
+          additionalProperties: false,
+          properties: {
+            follow: { type: 'boolean', description: 'Peers only read the channel, and other peers do not learn of them.' },
+            bootstrap: {
+              type: 'array',
+              items: ADDRESS,
+              description: "Further peers to contact, or a follower's sources of blocks.",
+            },
+            addressOverrides: {
+              type: 'object',
+              additionalProperties: ADDRESS,
+              description: 'By the address under which a node is known, the one to dial instead.',
+            },
+          },
+        },
+      ],
+    },
     fork: {
       type: 'string',
       minLength: 1,

@@ -10,6 +10,7 @@ import { Mutex } from '../concurrency/mutex.ts'
 import { nodesOnChannel } from '../config/channel-nodes.ts'
 import type { ChannelMembers, NetworkConfig } from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
+import { type FabricChannelConfig } from '../config/fabric-channel.ts'
 import type { Block } from '../model/block.ts'
 import { Config } from '../model/messages/configtx.ts'
 import type { ChannelRecord } from '../node/channel-record.ts'
@@ -20,6 +21,7 @@ import type { Logger } from '../ports/logger.ts'
 import { channelDefinition } from './channel-definition.ts'
 import { openDirectory } from './open-directory.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
+import { fabricSettings } from './shared-channel.ts'
 import type { Topology } from './topology.ts'
 
 const CONSENSUS_TYPE = '/Channel/Orderer/ConsensusType'
@@ -71,6 +73,11 @@ export class ChannelRegistry {
       })
       if (this.topology.isDistributed) this.directory.follow(channelConfigFromBlock(genesis, this.organizations.provider))
     }
+  }
+
+  /** See `fabricSettings`. */
+  fabricOf(channel: string): FabricChannelConfig | undefined {
+    return fabricSettings(this.config, channel, this.records.get(channel)?.genesis)
   }
 
   /** Records that an organization and its peers are on a channel. */
@@ -151,18 +158,18 @@ export function createGenesis(
 
 /**
  * Returns the nodes of a consortium member that serve a channel: its peers if it is an application organization there, and those of its
- * orderers that the channel lists.
+ * orderers that the channel lists. Without a list, as in a block from Fabric, all orderers of an orderer organization serve it.
  */
 export function nodesIn(
   network: NetworkConfig,
   { channel, organizations: { application, orderer } }: ChannelConfig,
 ): { readonly peers: readonly string[]; readonly orderers: readonly string[] } {
   const config = nodesOnChannel(network, channel)
-  const listed = (mspId: string) =>
-    orderer.filter((each) => each.mspId === mspId).flatMap(({ nodes }) => nodes.map(({ name }) => name))
+  const serves = (mspId: string, node: string): boolean =>
+    orderer.some(({ nodes, ...each }) => each.mspId === mspId && (nodes.length === 0 || nodes.some(({ name }) => name === node)))
   return {
     peers: config.organizations.flatMap(({ mspId, peers }) => (application.some((each) => each.mspId === mspId) ? peers : [])),
-    orderers: config.orderers.flatMap(({ mspId, nodes }) => nodes.filter((node) => listed(mspId).includes(node))),
+    orderers: config.orderers.flatMap(({ mspId, nodes }) => nodes.filter((node) => serves(mspId, node))),
   }
 }
 

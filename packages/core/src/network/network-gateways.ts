@@ -130,7 +130,7 @@ export class NetworkGateways {
   }
 
   /** Returns the nodes of other processes; undefined if the network has only one. */
-  remoteNodes(via: () => Transport): RemoteNodes | undefined {
+  remoteNodes(via: (channel: string) => Transport): RemoteNodes | undefined {
     const { wire, directory, environment, topology } = this.deps
     return wire && new RemoteNodes({ directory, isLocal: (name) => topology.isLocal(name), clock: environment.clock }, via)
   }
@@ -214,7 +214,7 @@ export class NetworkGateways {
   /** Lists the nodes of this process before those of others. */
   private directory(): ChannelDirectory {
     const { nodes, channels } = this.deps
-    const remote = this.remoteNodes(() => this.anyTransport())
+    const remote = this.remoteNodes((channel) => this.anyTransport(channel))
     return {
       endorsers: (channel) => nodes.endorsers(channel).concat(remote?.endorsers(channel) ?? []),
       stoppedPeers: (channel) => nodes.stoppedPeers(channel, channels.records.get(channel)?.peers ?? []),
@@ -237,8 +237,9 @@ export class NetworkGateways {
   }
 
   /** A gateway service reaches other processes under the identity of one of this process's nodes. */
-  private anyTransport(): Transport {
+  private anyTransport(channel: string): Transport {
     const { peers, orderers } = this.deps.nodes
+    for (const peer of peers.values()) if (peer.channel(channel) !== undefined) return peer.transport!
     for (const node of [...peers.values(), ...orderers.values()]) if (node.transport !== undefined) return node.transport
     throw new NodeError('NODE_STOPPED', 'no node of this process is running', {})
   }

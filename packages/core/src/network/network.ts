@@ -8,6 +8,7 @@ import { Tokens } from '../compose/tokens.ts'
 import type { NetworkConfig } from '../config/definition.ts'
 import type { Address } from '../model/address.ts'
 import type { Block } from '../model/block.ts'
+import { type BridgeHost } from '../node/rpc/bridge.ts'
 import { RemoteOrderer } from '../node/rpc/orderer-over-transport.ts'
 import type { CertificateExpiry } from '../pki/certificate-renewal.ts'
 import type { AuthorityEndpoint } from '../ports/certificate-authority.ts'
@@ -17,6 +18,7 @@ import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { ServedAuthority } from './authority-services.ts'
+import { bridgeHost } from './bridge-host.ts'
 import { NetworkChannel } from './channel-handle.ts'
 import type { JoinChannelOptions, JoinedChannel } from './consortium/join-channel.ts'
 import type { DeployedChaincode } from './deployment/network-chaincodes.ts'
@@ -250,6 +252,11 @@ export class Network<out N extends NetworkNames = NetworkNames> {
       orderers: this.orderers.map((orderer) => orderer.status()),
       authorities: [...this.services.authorities].map(([name, { failed }]) => ({ name, failed: failed() })),
     }
+  }
+
+  /** Returns what `@heddle/fabric` needs to connect a node to Fabric's nodes; undefined if the nodes have no addresses. */
+  bridgeHost(node: string): BridgeHost | undefined {
+    return bridgeHost(this.components, node)
   }
 
   /** The service that renews the certificates of this process's nodes before they expire; undefined for an in-memory network. */

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { tlsAuthoritiesOf } from '../channel/config/tls-authorities.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
 import { type NewKey, newKeyFor, requestFor } from '../pki/ca/own-key.ts'
@@ -12,7 +13,6 @@ import type { AuthorityClient, AuthorityService, RenewalRequest } from '../ports
 import { NetworkError } from '../ports/network-errors.ts'
 import { DataFolder } from '../storage/data-folder.ts'
 import { type AuthorityDeps, authorityService } from './authority-services.ts'
-import { memberGroups } from './consortium/config-block.ts'
 import type { NetworkCertificates, RenewableCertificate } from './network-certificates.ts'
 import type { NetworkComponents } from './open-network.ts'
 
@@ -111,10 +111,7 @@ export class NodeRenewals implements NetworkCertificates {
       const configs = directory.channels.flatMap((name) =>
         directory.isOnChannel(node, name) ? (directory.config(name) ?? []) : [],
       )
-      const msps = configs.flatMap((config) => memberGroups(config)).flatMap(({ msp }) => msp ?? [])
-      const roots = msps
-        .flatMap((msp) => [...msp.tlsRootCerts, ...msp.tlsIntermediateCerts])
-        .map((pem) => Buffer.from(pem).toString())
+      const roots = configs.flatMap((config) => config.membership.mspIds.flatMap((mspId) => tlsAuthoritiesOf(config, mspId)))
       listener([...new Set(roots)])
     }
     scope.own(`TLS roots of ${node}`, directory.onChange(report))
@@ -169,7 +166,9 @@ export class NodeRenewals implements NetworkCertificates {
         node: name,
       })
     }
-    if (member.isKeyExternal === true) next = { ...next, tls: await delegateTls(next, this.deps.organizations.signer(next)) }
+    const clusterKey = member.tlsKey && member.tls!.privateKey
+    if (member.isKeyExternal === true || clusterKey !== undefined)
+      next = { ...next, tls: await delegateTls(next, this.deps.organizations.signer(next), clusterKey) }
     // The certificate is persisted before it is used, so that a crash leaves the node with either the old or the new
     // one.
     await this.deps.organizations.store.persist(next)

@@ -24,9 +24,10 @@ export function openDirectory(
     const address = addressOf(config, name)
     // The data folder keeps the certificate of a node that was removed from the configuration.
     if (isDistributed && address === undefined) return undefined
+    const service = config.services.find((each) => each.name === name)?.address
     for (const identities of organizations.values()) {
       const { role, mspId, certificate } = identities.find(name) ?? {}
-      if (role === 'peer' || role === 'orderer') return { name, mspId: mspId!, role, certificate, address }
+      if (role === 'peer' || role === 'orderer') return { name, mspId: mspId!, role, certificate, address, service }
     }
     const node = nodesIn(config).find((each) => each.name === name)
     return node && { ...node, certificate: undefined, address }

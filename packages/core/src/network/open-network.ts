@@ -111,6 +111,8 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
     channels: channels.records,
     directory,
     isLocal: (node) => topology.isLocal(node),
+    tlsKeyOf: (node) => nodes.orderers.get(node)?.member.tlsKey,
+    fabricOf: (channel) => channels.fabricOf(channel),
     listeners: new LocalDirectory(),
     localOrderers: (channel) => nodes.deliverers(channel),
     consentersOf,
@@ -119,7 +121,7 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   }
   const launcher = new NodeLauncher({ ...shared, nodeDeps, chaincodes })
   const snapshots = new Snapshots({ ...shared, disks, chaincodes, gateways })
-  return { ...shared, plugins, disks, gateways, connect, chaincodes, launcher, snapshots }
+  return { ...shared, wire, plugins, disks, gateways, connect, chaincodes, launcher, snapshots }
 }
 
 /** Returns the configured chaincodes, with the local settings that they do not name as the peers of this process last had them. */

@@ -1,15 +1,15 @@
 import { Buffer } from 'node:buffer'
 import { acceptsBlocksOf } from '../channel/block/block-signers.ts'
 import type { ChannelConfig, ListedNode } from '../channel/config/channel-config.ts'
-import { consenterIdentity } from '../channel/config/consenters.ts'
-import { isNodeName } from '../channel/config/listed-nodes.ts'
-import { ETCDRAFT } from '../channel/genesis/consensus-metadata.ts'
+import { type OrdererOrganization } from '../channel/config/channel-config.ts'
+import { isAddress, isNodeName, MAX_LISTED_NODES } from '../channel/config/listed-nodes.ts'
+import { keyFingerprint, type RaftEntry, raftConsenters } from '../channel/config/raft-consenters.ts'
+import { tlsAuthoritiesOf } from '../channel/config/tls-authorities.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
 import type { Address } from '../model/address.ts'
+import { formatAddress, parseAddress } from '../model/address.ts'
 import { HeddleError } from '../model/errors.ts'
-import { EtcdRaftConfigMetadata } from '../model/messages/etcdraft.ts'
 import { SerializedIdentity, serializeIdentity } from '../model/messages/identities.ts'
-import { decoded } from '../model/protobuf/errors.ts'
 import { presentedCertificate } from '../pki/ca/presented-certificate.ts'
 
 /** A peer or orderer as a channel config describes it. */
@@ -30,6 +30,14 @@ export interface LedgerNode {
   readonly isConsenter: boolean
   /** Set for a Raft consenter if the config does not show which of several organizations has it. Each of them then has the node. */
   readonly isDisputed?: true
+  /** The fingerprint of a key that identifies the node, where its common name is not known or not unique. */
+  readonly key?: string | undefined
+  /** Set if `identity` has a TLS certificate. It then has the enrollment identity, if the node's organization lists the node. */
+  readonly enrollment?: { readonly identity?: Uint8Array }
+  /** Set if its organization does not list it. */
+  readonly isUnlisted?: true
+  /** Whether peers get blocks from it although it is not a consenter. */
+  readonly isBlockSource?: boolean
 }
 
 interface Organization {
@@ -40,6 +48,13 @@ interface Organization {
 
 /** Returns the nodes that the organizations of a channel list, and the consenters that they do not list. */
 export function nodesOf(config: ChannelConfig): readonly LedgerNode[] {
+  if (!cache.has(config)) cache.set(config, readNodes(config))
+  return cache.get(config)!
+}
+
+const cache = new WeakMap<ChannelConfig, readonly LedgerNode[]>()
+
+function readNodes(config: ChannelConfig): readonly LedgerNode[] {
   const { application, orderer } = config.organizations
   const all = [...application, ...orderer]
   const nodes = new Map<string, LedgerNode>()
@@ -62,13 +77,56 @@ export function nodesOf(config: ChannelConfig): readonly LedgerNode[] {
   const owners = Map.groupBy(consenters, ({ identity }) => publicKeyOf(identity))
   for (const [key, { role, identity, mspId }] of nodes)
     if (role === 'orderer' && owners.get(publicKeyOf(identity))?.every((each) => each.mspId !== mspId)) nodes.delete(key)
-  for (const consenter of consenters) {
-    const listed = nodes.get(nodeKey(consenter))
-    if (listed !== undefined)
-      nodes.set(nodeKey(listed), { ...consenter, ...listed, identity: consenter.identity, isConsenter: true })
-    else add(consenter)
+  const listedNodes = [...nodes.values()]
+  const hasList = ({ mspId }: LedgerNode): boolean => orderer.some((each) => each.mspId === mspId && each.nodes.length > 0)
+  for (const [i, distinct] of withDistinctNames(consenters).entries()) {
+    const consenter = hasList(distinct) && distinct.enrollment === undefined ? consenters[i]! : distinct
+    const listed = sameNodeIn(listedNodes, consenter)
+    const enrollment = listed && consenter.enrollment && { enrollment: { identity: listed.identity } }
+    if (listed === undefined) add({ ...consenter, isUnlisted: true, service: endpointOf(config, consenter, consenters) })
+    else nodes.set(nodeKey(listed), { ...consenter, ...listed, ...enrollment, identity: consenter.identity, isConsenter: true })
   }
   return [...nodes.values()]
+}
+
+/** Returns another description of a node: one with its common name or, if a key identifies the node, with its address. */
+export function sameNodeIn<
+  T extends Pick<LedgerNode, 'role' | 'mspId' | 'commonName' | 'service'> & { readonly address?: Address | undefined },
+>(others: readonly T[], node: LedgerNode): T | undefined {
+  const siblings = others.filter(({ role, mspId }) => role === node.role && mspId === node.mspId)
+  const isThere = ({ address, service }: T) =>
+    [address, service].some((each) => each && formatAddress(each) === formatAddress(node.address))
+  return (
+    siblings.find(({ commonName }) => commonName === node.commonName) ??
+    (node.key === undefined ? undefined : siblings.find(isThere))
+  )
+}
+
+/** Fabric lets an organization enroll all its nodes under one name. Each is then identified by its key. */
+export function withDistinctNames(nodes: readonly LedgerNode[]): LedgerNode[] {
+  const alike = Map.groupBy(nodes, nodeKey)
+  return nodes.map((node) => {
+    if (alike.get(nodeKey(node))!.length === 1) return node
+    const { host, port } = node.address
+    const key = keyFingerprint(SerializedIdentity.decode(node.identity).idBytes)
+    return { ...node, key, name: `${host}-${port}`.replace(/[^\w.-]/g, '_'), commonName: `${node.commonName} at ${host}:${port}` }
+  })
+}
+
+/** Fabric's config does not say which endpoint a consenter serves. Each gets the most similar one, and equals are handed out in order. */
+function endpointOf(config: ChannelConfig, node: LedgerNode, consenters: readonly LedgerNode[]): Address | undefined {
+  const own = config.organizations.orderer.find(({ mspId }) => mspId === node.mspId)?.endpoints ?? []
+  const endpoints = (own.length > 0 ? own : config.ordererAddresses)
+    .slice(0, MAX_LISTED_NODES)
+    .map(parseAddress)
+    .filter(isAddress)
+  const { host, port } = node.address
+  const onHost = endpoints.filter((each) => each.host === host)
+  const free = (onHost.length > 0 ? onHost : endpoints).filter(
+    (each) => !consenters.some(({ address }) => formatAddress(address) === formatAddress(each)),
+  )
+  const position = consenters.filter(({ mspId }) => mspId === node.mspId).findIndex(({ address }) => address === node.address)
+  return onHost.find((each) => each.port === port) ?? free[position % free.length]
 }
 
 /** Returns what identifies a node across channels and renewals of its certificate. */
@@ -110,21 +168,57 @@ function readable(certificate: string): ReturnType<typeof presentedCertificate> 
 }
 
 function consentersIn(config: ChannelConfig): LedgerNode[] {
-  const { consensusType, consensusMetadata } = config.ordering
-  const raft = consensusType === ETCDRAFT ? decoded(() => EtcdRaftConfigMetadata.decode(consensusMetadata)) : undefined
-  const raftEntries = (raft?.consenters ?? []).flatMap(({ host, port, clientTlsCert }) =>
-    raftIdentities(config, clientTlsCert).map((identity, _, all) => ({ host, port, identity, isDisputed: all.length > 1 })),
-  )
-  const mapped = config.ordering.quorum > 0 ? config.consenters : []
-  const entries = [...raftEntries, ...mapped.map((each) => ({ ...each, identity: consenterIdentity(each), isDisputed: false }))]
-  return entries.flatMap(({ identity, host, port, isDisputed }) => {
-    const { mspid: mspId, idBytes } = SerializedIdentity.decode(identity)
+  const raftEntries = raftConsenters(config.ordering).flatMap((consenter) => {
+    const { address, certificate, key } = consenter
+    const byTls = tlsIdentities(config, consenter)
+    const identities = byTls.length > 0 ? byTls : raftIdentities(config, certificate)
+    const flags = {
+      ...(byTls.length > 0 && { key, enrollment: {} }),
+      ...(identities.length > 1 && { isDisputed: true as const }),
+    }
+    return identities.map((identity) => ({ address, identity, ...flags }))
+  })
+  const mapped = config.ordering.consenters.map(({ host, port, identity }) => ({ address: { host, port }, identity }))
+  return [...raftEntries, ...mapped].flatMap((entry) => {
+    const { mspid: mspId, idBytes } = SerializedIdentity.decode(entry.identity)
     const commonName = commonNameOf(Buffer.from(idBytes).toString())
     if (commonName === undefined) return []
-    const name = isNodeName(commonName) ? commonName : 'orderer'
-    const node = { name, mspId, role: 'orderer' as const, commonName, identity, address: { host, port }, isConsenter: true }
-    return isDisputed ? { ...node, isDisputed } : node
+    return {
+      ...entry,
+      name: isNodeName(commonName) ? commonName : 'orderer',
+      mspId,
+      role: 'orderer',
+      commonName,
+      isConsenter: true,
+    }
   })
+}
+
+/** Like `raftIdentities`, for a TLS certificate. Organizations may share a TLS CA, and their endpoints then tell them apart. */
+function tlsIdentities(config: ChannelConfig, { certificate, address, key }: RaftEntry): Uint8Array[] {
+  const { orderer } = config.organizations
+  const parsed = readable(certificate)
+  const identityIn = ({ mspId }: Organization): Uint8Array => serializeIdentity(mspId, certificate)
+  const isIssuer = (pem: string): boolean => readable(pem) !== undefined && parsed?.isIssuedBy(pem) === true
+  const issuers = orderer.filter(({ mspId }) => tlsAuthoritiesOf(config, mspId).some(isIssuer))
+  // One CA may issue both kinds of certificate, and a member may add another's enrollment CA to its own TLS roots.
+  const isEnrolled = (each: OrdererOrganization): boolean =>
+    memberOf(config.membership, identityIn(each)) !== undefined &&
+    (!issuers.includes(each) || each.nodes.some((node) => keyFingerprint(node.certificate) === key))
+  if (issuers.length === 0 || orderer.some(isEnrolled)) return []
+  return narrowed(issuers, [
+    ({ endpoints }) => endpoints.some((each) => parseAddress(each).host === address.host),
+    ({ endpoints }) => endpoints.includes(formatAddress(address)),
+    ({ mspId }) => unchangedMsps(config).includes(mspId),
+  ]).map(identityIn)
+}
+
+/** Applies each preference in turn, unless it would leave no candidate. */
+function narrowed<T>(all: readonly T[], preferences: readonly ((each: T) => boolean)[]): readonly T[] {
+  return preferences.reduce(
+    (left, isPreferred) => (left.length > 1 && left.some(isPreferred) ? left.filter(isPreferred) : left),
+    all,
+  )
 }
 
 /**
@@ -132,8 +226,7 @@ function consentersIn(config: ChannelConfig): LedgerNode[] {
  * another's root to its own MSP and list any node, so what it cannot write alone decides among several. Returns the consenter's identity in
  * each organization that remains.
  */
-function raftIdentities(config: ChannelConfig, bytes: Uint8Array): Uint8Array[] {
-  const certificate = Buffer.from(bytes).toString()
+function raftIdentities(config: ChannelConfig, certificate: string): Uint8Array[] {
   const commonName = commonNameOf(certificate) ?? ''
   const identityIn = ({ mspId }: Organization): Uint8Array => serializeIdentity(mspId, certificate)
   const accepts = (each: Organization): boolean => memberOf(config.membership, identityIn(each)) !== undefined
@@ -143,12 +236,8 @@ function raftIdentities(config: ChannelConfig, bytes: Uint8Array): Uint8Array[] 
   const maySign = (each: Organization): boolean => acceptsBlocksOf(config, [identityIn(each)])
   const isUnchanged = ({ mspId }: Organization): boolean => unchangedMsps(config).includes(mspId)
   // No MSP accepts a certificate that was revoked after a renewal.
-  let candidates: readonly Organization[] = config.organizations.orderer.filter(
-    (each) => accepts(each) || isNamed(each) || lists(each),
-  )
-  for (const isPreferred of [maySign, accepts, isNamed, isInDomain, lists, isUnchanged])
-    if (candidates.length > 1 && candidates.some(isPreferred)) candidates = candidates.filter(isPreferred)
-  return candidates.map(identityIn)
+  const candidates = config.organizations.orderer.filter((each) => accepts(each) || isNamed(each) || lists(each))
+  return narrowed(candidates, [maySign, accepts, isNamed, isInDomain, lists, isUnchanged]).map(identityIn)
 }
 
 function endsWithName(node: string, { name }: Organization): boolean {

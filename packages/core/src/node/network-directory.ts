@@ -6,7 +6,7 @@ import { type Address, formatAddress } from '../model/address.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import type { Membership } from '../ports/identity.ts'
 import type { Logger } from '../ports/logger.ts'
-import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName, unchangedMsps } from './channel-nodes.ts'
+import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName, sameNodeIn, unchangedMsps } from './channel-nodes.ts'
 import type { ChannelRecord } from './channel-record.ts'
 import { MAX_FORMER_ADDRESSES } from './limits.ts'
 
@@ -20,6 +20,7 @@ export interface ConfiguredNode {
   /** PEM. Undefined if the data folder does not have it. */
   readonly certificate: string | undefined
   readonly address: Address | undefined
+  readonly service?: Address | undefined
 }
 
 /** A peer or orderer, in this process or in another. */
@@ -54,6 +55,8 @@ interface Entry extends DirectoryNode {
 interface ChannelView {
   /** The latest config of each local node by its name, and of any other source under the empty name. */
   readonly sources: Map<string, ChannelConfig>
+  /** By local node, the nodes that its bridge has found. */
+  readonly found: Map<string, readonly LedgerNode[]>
   current: ChannelConfig | undefined
   nodes: readonly Entry[]
   /** The configured nodes that a config has named. Those that the current config does not name were removed. */
@@ -93,6 +96,7 @@ export class NetworkDirectory {
     const { channel } = config
     const view: ChannelView = this.views.get(channel) ?? {
       sources: new Map(),
+      found: new Map(),
       current: undefined,
       nodes: [],
       everListed: new Set(),
@@ -115,6 +119,25 @@ export class NetworkDirectory {
     if (view.sources.get('')?.sequence !== 0) view.sources.delete('')
     this.update(channel, view)
     this.changed(channel)
+  }
+
+  /** Replaces the nodes that a local node has found on a channel by other means than its config. */
+  setFound(channel: string, finder: string, nodes: readonly LedgerNode[]): void {
+    const view = this.views.get(channel)
+    if (view === undefined) return
+    view.found.set(finder, nodes)
+    this.relist(channel, view)
+    this.changed(channel)
+  }
+
+  /** Returns what a channel's config says about a node, or else what was found of it. */
+  listing(name: string, channel: string): LedgerNode | undefined {
+    return this.byName.get(name)?.listings.get(channel)
+  }
+
+  /** Returns the name that a listed or found node has in this process. */
+  nameOf(node: LedgerNode): string {
+    return (this.byKey.get(nodeKey(this.asConfigured(node))) ?? node).name
   }
 
   /** Returns the newest config of a channel. Undefined in a network that has only one process. */
@@ -157,7 +180,7 @@ export class NetworkDirectory {
   /** Returns the names of the consenters in a config, which need not be in effect yet. Unknown ones have their listed names. */
   consenters(config: ChannelConfig): readonly string[] {
     this.addConfigured()
-    return nodesOf(config).flatMap((node) => (node.isConsenter ? (this.byKey.get(nodeKey(node)) ?? node).name : []))
+    return nodesOf(config).flatMap((node) => (node.isConsenter ? this.nameOf(node) : []))
   }
 
   get(name: string): DirectoryNode | undefined {
@@ -167,15 +190,19 @@ export class NetworkDirectory {
   /**
    * Returns the nodes that a certificate with this common name could identify, in order of precedence. No member can make a node a
    * consenter or a configured node alone, so those come first.
+   *
+   * @param keys the fingerprints of the keys that the certificate's owner has proved. A node that is known by one precedes all others.
    */
-  withCommonName(commonName: string, channel?: string): readonly DirectoryNode[] {
+  withCommonName(commonName: string, channel?: string, keys: readonly string[] = []): readonly DirectoryNode[] {
     this.addConfigured()
     const weight = ({ name, configured, listings }: Entry): number => {
       const relevant = [...listings].flatMap(([each, node]) => (each === (channel ?? each) ? node : []))
       if (configured !== undefined || relevant.some(({ isConsenter }) => isConsenter)) return 3
       return relevant.length === 0 ? 0 : name === commonName ? 2 : 1
     }
-    return [...this.byName.values()].filter((each) => each.commonName === commonName).sort((a, b) => weight(b) - weight(a))
+    const all = [...this.byName.values()]
+    const byKey = all.filter(({ listings }) => [...listings.values()].some(({ key }) => key !== undefined && keys.includes(key)))
+    return [...new Set([...byKey, ...all.filter((each) => each.commonName === commonName).sort((a, b) => weight(b) - weight(a))])]
   }
 
   /**
@@ -211,7 +238,9 @@ export class NetworkDirectory {
     const isListed = (address: Address): boolean =>
       [...listed, ...former].some((each) => formatAddress(each) === formatAddress(address))
     const override = configured === undefined || isListed(configured) ? undefined : configured
-    return distinct([override, ...entry.announced.values(), ...listed, configured, ...former])
+    // Peers may not reach the cluster port of a consenter from Fabric's config, whose service then passes the connection on.
+    const services = [...entry.listings.values()].map(({ isUnlisted, service }) => isUnlisted && service)
+    return distinct([override, ...entry.announced.values(), ...listed, configured, ...services, ...former])
   }
 
   /** Returns where a node serves Fabric's gRPC protocols, according to a channel config. */
@@ -269,23 +298,41 @@ export class NetworkDirectory {
     let newest: ChannelConfig | undefined
     for (const [source, config] of view.sources)
       if (config.sequence > (newest?.sequence ?? -1) || (source !== '' && config.sequence === newest?.sequence)) newest = config
-    const { current, nodes: before } = view
+    const { current } = view
     if (newest !== undefined && current !== undefined && Buffer.compare(newest.configBytes, current.configBytes) === 0)
       return false
-    this.cachedLists.clear()
-    this.addConfigured()
-    const listed = newest === undefined ? [] : nodesOf(newest)
+    view.current = newest
     for (const problem of newest === undefined ? [] : listProblems(newest.config))
       this.deps.logger.warn({ channel, ...problem }, 'ignoring part of the nodes that an organization lists')
-    const keys = new Set(listed.map(nodeKey))
-    for (const entry of before) if (!keys.has(nodeKey(entry))) this.unlist(entry, channel)
-    view.current = newest
-    view.nodes = listed.map((node) => this.list(node, channel))
-    // A consenter that is removed from the consensus may go on as a follower, unless its organization lists its nodes.
-    const lists = new Set(newest?.organizations.orderer.flatMap(({ mspId, nodes }) => (nodes.length > 0 ? mspId : [])))
-    for (const { name, mspId, role, configured } of view.nodes)
-      if (configured !== undefined && (role === 'peer' || lists.has(mspId))) view.everListed.add(name)
+    this.relist(channel, view)
     return true
+  }
+
+  private relist(channel: string, view: ChannelView): void {
+    const { current } = view
+    this.cachedLists.clear()
+    this.addConfigured()
+    const found = [...view.found.values()].flat().filter(({ mspId }) => current?.membership.mspIds.includes(mspId))
+    const nodes = Map.groupBy(
+      [...(current ? nodesOf(current) : []), ...found].map((node) => this.asConfigured(node)),
+      nodeKey,
+    )
+    for (const entry of view.nodes) if (!nodes.has(nodeKey(entry))) this.unlist(entry, channel)
+    view.nodes = [...nodes.values()].map(([node]) => this.list(node!, channel))
+    // A consenter that is removed from the consensus may go on as a follower, unless its organization lists its nodes.
+    const lists = new Set(current?.organizations.orderer.flatMap(({ mspId, nodes }) => (nodes.length > 0 ? mspId : [])))
+    for (const { name, mspId, role, configured, listings } of view.nodes)
+      if (configured !== undefined && (role === 'peer' ? !listings.get(channel)!.isUnlisted : lists.has(mspId)))
+        view.everListed.add(name)
+  }
+
+  /** Gives a node that a key identifies the common name of the configured node at its address. */
+  private asConfigured(node: LedgerNode): LedgerNode {
+    if (node.key === undefined) return node
+    const all = [...this.byName.values()].flatMap(({ configured, commonName }) =>
+      configured ? { ...configured, commonName } : [],
+    )
+    return { ...node, commonName: (sameNodeIn(all, node) ?? node).commonName }
   }
 
   private list(node: LedgerNode, channel: string): Entry {

@@ -61,14 +61,18 @@ export function statedIdentity({ membershipInfo }: PeerState): Uint8Array | unde
 
 /** Builds and signs a peer's state. `started` (the peer's start time) and `now` are in milliseconds since the epoch. */
 export async function signedPeerState(
-  facts: Pick<PeerState, 'height' | 'chaincodes'> & { readonly channel: string; readonly endpoint: PublicEndpoint | undefined },
+  facts: Pick<PeerState, 'height' | 'chaincodes'> & {
+    readonly channel: string
+    readonly endpoint: PublicEndpoint | undefined
+    readonly metadata?: Uint8Array
+  },
   signer: Signer,
   { started, now }: { readonly started: number; readonly now: number },
 ): Promise<PeerState> {
   const { height, chaincodes, channel, endpoint } = facts
   const pkiId = pkiIdOf(signer.identity)
   const timestamp = { incNum: BigInt(started) * 1_000_000n, seqNum: BigInt(now) * 1_000_000n }
-  const membership = { endpoint: endpoint?.address ?? '', pkiId }
+  const membership = { endpoint: endpoint?.address ?? '', pkiId, metadata: facts.metadata }
   const alive = AliveMessage.create({ membership, timestamp, identity: signer.identity })
   const properties = { ledgerHeight: height, chaincodes: chaincodes.map(({ name, version }) => ({ name, version })) }
   const channelMAC = sha256(pkiId, utf8Bytes(channel))
@@ -81,7 +85,7 @@ export async function signedPeerState(
 }
 
 /** Returns Fabric's PKI-ID: the SHA-256 hash of the MSP ID and certificate. */
-function pkiIdOf(identity: Uint8Array): Uint8Array {
+export function pkiIdOf(identity: Uint8Array): Uint8Array {
   const { mspid, idBytes } = SerializedIdentity.decode(identity)
   return sha256(utf8Bytes(mspid), idBytes)
 }

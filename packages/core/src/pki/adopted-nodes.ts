@@ -1,6 +1,8 @@
 // The node folders of organizations whose CA is elsewhere. Heddle issues nothing for them: it copies what their own folder has.
 
 import { X509Certificate } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
@@ -46,6 +48,8 @@ export async function installAdoptedNodes(
       }
       await writeFileAtomic(join(target, 'tls', 'ca.crt'), chain)
       await writeFileAtomic(join(target, 'tls', 'server.key'), pair.key, 0o600)
+      for (const file of ['client.crt', 'client.key'].filter((each) => existsSync(join(source, each))))
+        await writeFileAtomic(join(target, 'tls', file), await readFile(join(source, file)), 0o600)
       // Clients may have only the root.
       const certificates = [pair.certificate, ...(definition.tlsIntermediates ?? [])]
       await writeFileAtomic(join(target, 'tls', 'server.crt'), certificates.map((pem) => `${pem.trim()}\n`).join(''))

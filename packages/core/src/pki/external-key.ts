@@ -2,6 +2,7 @@
 
 import { DELEGATED_NAME, delegationStatement } from '../adapters/admission/delegation.ts'
 import { encodePem } from '../adapters/crypto/pem.ts'
+import { privateKeyFromPem } from '../adapters/crypto/private-key.ts'
 import { cryptoProvider } from '../adapters/crypto/providers.ts'
 import type { Credentials } from '../ports/admission.ts'
 import type { IdentityProvider, Signer } from '../ports/identity.ts'
@@ -34,12 +35,13 @@ export function signerOf(provider: IdentityProvider, member: Member): Signer {
 /**
  * Creates a TLS key that stands for a member's certificate, and thereby tests the signer.
  *
+ * @param existing the key to use instead of a new one, in PEM
  * @throws NetworkError NETWORK_BAD_CERTIFICATE if the signer's key does not match the certificate
  */
-export async function delegateTls({ name, certificate }: Member, signer: Signer): Promise<Credentials> {
+export async function delegateTls({ name, certificate }: Member, signer: Signer, existing?: string): Promise<Credentials> {
   const own = presentedCertificate(certificate)
   const crypto = cryptoProvider()
-  const key = crypto.generateKeyPair()
+  const key = existing === undefined ? crypto.generateKeyPair() : crypto.importPrivateKey(privateKeyFromPem(existing))
   const publicKey = key.publicKey.raw
   const statement = delegationStatement(own.raw, publicKey)
   const signature = await signer.sign(statement)

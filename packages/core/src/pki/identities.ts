@@ -34,6 +34,8 @@ export interface Member {
    * @internal
    */
   readonly tls?: Credentials
+  /** The fingerprint of the key in `tls`, if a Raft channel knows this orderer by it. */
+  readonly tlsKey?: string | undefined
   /** SerializedIdentity. */
   readonly identity: Uint8Array
 }

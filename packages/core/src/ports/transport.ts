@@ -9,6 +9,8 @@ export interface RemoteNode {
   readonly name: string
   /** The SerializedIdentity with which the node authenticated. */
   readonly identity: Uint8Array
+  /** The SHA-256, in hex, of a further public key (SubjectPublicKeyInfo) that the node has proved to hold. `Admission` supplies it. */
+  readonly tlsKey?: string | undefined
 }
 
 /** The address of a service for one channel on another node. */

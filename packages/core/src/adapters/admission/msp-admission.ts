@@ -1,6 +1,7 @@
 import { HeddleError } from '../../model/errors.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
+import { sha256Hex } from '../../model/sha256.ts'
 import type { Admission, Admitted, Claim } from '../../ports/admission.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
@@ -18,8 +19,8 @@ export interface KnownNode {
 
 export interface MspAdmissionDeps {
   readonly clock: Clock
-  /** Returns the nodes whose certificates have a common name, in order of precedence on a channel. */
-  readonly nodes: (commonName: string, channel: string | undefined) => readonly KnownNode[]
+  /** Returns the nodes whose certificates have a common name, or that are known by one of some keys, in order of precedence on a channel. */
+  readonly nodes: (commonName: string, channel: string | undefined, keys: readonly string[]) => readonly KnownNode[]
   /** The membership used before any channel is known, and for organizations that are in none of this node's channels. */
   readonly base: Membership
   /** Returns a membership that defines an MSP as it was when the channel admitted it, if that is known. */
@@ -69,10 +70,11 @@ export class MspAdmission implements Admission {
   }
 
   authenticate(der: Uint8Array, claim: Claim = {}): Admitted {
-    const certificate = parse(der)
+    const { presented, certificate } = parse(der)
+    const keys = [...new Set([certificate, presented])].map(({ publicKey }) => sha256Hex(publicKey.spki))
     const { commonName } = certificate.subject
     const subject = commonName.slice(0, 100)
-    const nodes = this.deps.nodes(commonName, claim.channel).filter(({ name }) => name === (claim.node ?? name))
+    const nodes = this.deps.nodes(commonName, claim.channel, keys).filter(({ name }) => name === (claim.node ?? name))
     const candidates = this.candidates(claim.node === undefined ? claim.mspId : nodes[0]?.mspId, claim.channel)
     const matches = matchesOf(certificate, candidates, nodes)
     const { mspId, identity, node } = this.best(matches, nodes)
@@ -87,7 +89,8 @@ export class MspAdmission implements Admission {
       isOrderer: node?.role === 'orderer',
       identity: identity.bytes,
       expiresAt: identity.expiresAt,
-      certificate: certificate.raw,
+      certificate: presented.raw,
+      tlsKey: keys[1],
       claim,
       channels: matches.flatMap((each) => (each.mspId === mspId ? (each.channel ?? []) : [])),
     }
@@ -169,7 +172,7 @@ function matchesOf(certificate: Certificate, candidates: readonly Candidate[], n
 }
 
 /** In an MSP without node OUs, the certificates of nodes have no role. */
-function mayHaveRole(membership: Membership, identity: Identity, role: KnownNode['role']): boolean {
+export function mayHaveRole(membership: Membership, identity: Identity, role: KnownNode['role']): boolean {
   const has = (type: number): boolean => membership.satisfies(identity, rolePrincipal(identity.mspId, type))
   return has(ROLES[role]) || !Object.values(ROLES).some(has)
 }
@@ -183,9 +186,10 @@ function identityIn(membership: Membership, serialized: Uint8Array): Identity | 
   }
 }
 
-function parse(der: Uint8Array): Certificate {
+function parse(der: Uint8Array): Record<'presented' | 'certificate', Certificate> {
   try {
-    return memberCertificate(parseCertificate(der))
+    const presented = parseCertificate(der)
+    return { presented, certificate: memberCertificate(presented) }
   } catch (cause) {
     throw refused('IDENTITY_MALFORMED', `malformed certificate: ${(cause as Error).message}`, {}, cause)
   }

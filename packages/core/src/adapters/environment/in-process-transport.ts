@@ -44,8 +44,8 @@ export class InProcessHub {
   }
 
   /** Makes a running node present another identity from now on, after its certificate was renewed. */
-  rotate({ name, identity }: RemoteNode): void {
-    this.nodes.get(name)?.rotate({ name, identity })
+  rotate({ name, identity, tlsKey }: RemoteNode): void {
+    this.nodes.get(name)?.rotate({ name, identity, tlsKey })
   }
 
   /** Partitions two nodes, for tests. Messages are lost, requests fail and streams end. */

@@ -42,8 +42,15 @@ export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => a === b || B
  * CAs must have been valid at that time.
  * - An extended key usage, if present, must allow server authentication or any usage.
  * - CAs may constrain the names below them.
+ *
+ * @param onTooLong called if a chain is given up for its length
  */
-export function findChains(certificate: Certificate, pool: TrustPool, crypto: CryptoProvider): Certificate[][] {
+export function findChains(
+  certificate: Certificate,
+  pool: TrustPool,
+  crypto: CryptoProvider,
+  onTooLong?: () => void,
+): Certificate[][] {
   const time = certificate.notBefore + 1000
   const chains: Certificate[][] = []
   if (pool.roots.some((root) => sameBytes(root.raw, certificate.raw)))
@@ -64,6 +71,7 @@ export function findChains(certificate: Certificate, pool: TrustPool, crypto: Cr
         const longer = [...chain, parent]
         if (isRoot) chains.push(longer)
         else if (longer.length < MAX_CHAIN_CERTIFICATES) extend(longer)
+        else onTooLong?.()
       }
     }
   }

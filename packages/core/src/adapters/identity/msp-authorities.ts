@@ -106,8 +106,8 @@ export class MspAuthorities {
     this.checkTlsAuthorities(config)
   }
 
-  private uniqueChain(certificate: Certificate, pool: TrustPool): Certificate[] | undefined {
-    const chains = findChains(certificate, pool, this.crypto)
+  private uniqueChain(certificate: Certificate, pool: TrustPool, onTooLong?: () => void): Certificate[] | undefined {
+    const chains = findChains(certificate, pool, this.crypto, onTooLong)
     return chains.length === 1 ? chains[0] : undefined
   }
 
@@ -120,15 +120,19 @@ export class MspAuthorities {
 
   /** Validates the chain of a member's certificate. Throws IdentityError (IDENTITY_NOT_TRUSTED). */
   chainOf(parsed: Certificate): TrustedCertificate {
+    const limit: { protocolLimit?: string } = {}
     const untrusted = (reason: string): IdentityError =>
       new IdentityError('IDENTITY_NOT_TRUSTED', `MSP ${this.mspId} does not trust ${describe(parsed)}: ${reason}`, {
         mspId: this.mspId,
         subject: parsed.subject.commonName,
         serialNumber: parsed.serialNumber,
         reason,
+        ...limit,
       })
     if (parsed.isCA) throw untrusted('a CA certificate cannot be used as an identity')
-    const chain = this.uniqueChain(parsed, this.pool)
+    const chain = this.uniqueChain(parsed, this.pool, () => {
+      limit.protocolLimit = 'MAX_CHAIN_CERTIFICATES'
+    })
     const issuer = chain?.[1]
     if (chain === undefined || issuer === undefined) throw untrusted('there is no unique valid chain to a root')
     if (this.internal.some((authority) => sameBytes(authority.raw, issuer.raw)))

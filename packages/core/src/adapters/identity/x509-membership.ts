@@ -108,6 +108,7 @@ export function decodeSerializedIdentity(bytes: Uint8Array): SerializedIdentity 
       `an identity of ${bytes.length} bytes is over the limit of ${MAX_IDENTITY_BYTES}`,
       {
         length: bytes.length,
+        protocolLimit: 'MAX_IDENTITY_BYTES',
       },
     )
   try {

@@ -91,7 +91,9 @@ export class X509Msp {
     } catch (error) {
       const { mspId } = this
       const message = `an identity of MSP ${mspId} cannot be parsed: ${messageOf(error)}`
-      throw new IdentityError('IDENTITY_MALFORMED', message, { mspId }, { cause: error })
+      // The ASN.1 library reports its limit only in words.
+      const limit = /node count exceeded/.test(message) && { protocolLimit: 'MAX_DER_ELEMENTS' }
+      throw new IdentityError('IDENTITY_MALFORMED', message, { mspId, ...limit }, { cause: error })
     }
   }
 

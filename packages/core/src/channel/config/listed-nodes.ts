@@ -1,5 +1,7 @@
 import { formatAddress, isWildcardAddress } from '../../model/address.ts'
+import { Block } from '../../model/block.ts'
 import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
+import { ConfigEnvelope } from '../../model/messages/configtx.ts'
 import { type NodeEntry, OrdererList, PeerList } from '../../model/messages/node-list.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import { ChannelError } from '../errors.ts'
@@ -106,4 +108,10 @@ export function isAddress(address: AnchorPeerAddress | undefined): boolean {
     address.port > 0 &&
     address.port < 65_536
   )
+}
+
+/** Returns whether a genesis block lists no orderer, which every consortium that Heddle founds does. */
+export function isFoundedByFabric(genesis: Block): boolean {
+  const groups = ConfigEnvelope.decode(genesis.envelope(0).data).config?.channelGroup?.groups.get('Orderer')?.groups
+  return [...(groups?.values() ?? [])].every((group) => readListedNodes(group, 'Endpoints').length === 0)
 }

@@ -14,3 +14,14 @@ function mspIdOf(msp: Uint8Array | undefined): string | undefined {
     return undefined
   }
 }
+
+/** Returns the name of an organization's group in one section of a config: the group with its MSP, whatever that is called. */
+export function groupNameOf(
+  { channelGroup }: Config,
+  section: 'Application' | 'Orderer',
+  { mspId, group }: { readonly mspId: string; readonly group: string },
+): string | undefined {
+  const groups = [...(channelGroup?.groups.get(section)?.groups ?? [])]
+  // An MSP in an identity plugin's own format does not show its ID.
+  return groups.find(([name, { values }]) => (mspIdOf(values.get('MSP')?.value) || (name === group && mspId)) === mspId)?.[0]
+}

@@ -12,7 +12,7 @@ export type PolicyShape =
       readonly threshold: number
       readonly parts: readonly PolicyShape[]
     }
-  | { readonly kind: 'reject'; readonly reason: string }
+  | { readonly kind: 'reject'; readonly reason: string; readonly limit?: string }
 
 /** An immutable policy, compiled for one channel configuration. */
 export interface Policy {
@@ -82,9 +82,10 @@ function same(a: Identity, b: Identity): boolean {
 export class RejectPolicy extends DistinctPolicy {
   readonly shape: PolicyShape
 
-  constructor(reason: string) {
+  /** @param limit the protocol limit that the real policy exceeds, if that is the reason */
+  constructor(reason: string, limit?: string) {
     super()
-    this.shape = { kind: 'reject', reason }
+    this.shape = { kind: 'reject', reason, ...(limit && { limit }) }
   }
 
   satisfied(): boolean {

@@ -31,3 +31,6 @@ export interface ConsenterNodes {
 export function isOutdated({ data }: HeddleError, configSequence: number): boolean {
   return typeof data.configSequence === 'number' && data.configSequence < configSequence
 }
+
+/** The answer of one of Fabric's orderers, which has queued the envelope and may still lose it. No envelope is ever in block 0. */
+export const QUEUED: Ordered = Object.freeze({ blockNumber: 0 })

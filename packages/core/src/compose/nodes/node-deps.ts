@@ -1,4 +1,5 @@
 import type { ConfigChain } from '../../channel/config/config-history.ts'
+import { type FabricChannelConfig } from '../../config/fabric-channel.ts'
 import { addressOf } from '../../config/node-address.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import type { NetworkDirectory } from '../../node/network-directory.ts'
@@ -23,6 +24,10 @@ export interface NodeDeps {
   readonly directory: NetworkDirectory
   /** Returns whether a node belongs to this process. */
   isLocal(node: string): boolean
+  /** Returns the `tlsKey` of an orderer in this process. */
+  tlsKeyOf(node: string): string | undefined
+  /** Returns the settings of a channel that is shared with Fabric; undefined for any other. */
+  fabricOf(channel: string): FabricChannelConfig | undefined
 }
 
 export const NodeDepsToken = coreToken<NodeDeps>('NodeDeps')
@@ -39,7 +44,8 @@ export function useDirectorySync<T>(token: Token<T>, chainOf: (component: T) => 
     [token, NodeDepsToken, Context.Config, NodeName, ChannelName, Environment, IdentityProvider],
     async (component, deps, config, node, channel, environment, provider) => {
       const address = addressOf(config, node)
-      if (address === undefined) return
+      // A follower may have the identity of a real peer, and must not take over its address.
+      if (address === undefined || deps.fabricOf(channel)?.follow === true) return
       const { DirectorySync } = await import('../../node/rpc/directory-sync.ts')
       const sync = new DirectorySync({ ...deps, channel, environment, provider, address, chain: chainOf(component) })
       sync.start()

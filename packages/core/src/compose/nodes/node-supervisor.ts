@@ -10,6 +10,7 @@ import type { ChannelObserver } from '../../node/status/channel-observer.ts'
 import { ChannelObserverToken } from '../../node/status/channel-observer.ts'
 import { delegateTls, signerOf } from '../../pki/external-key.ts'
 import type { Member } from '../../pki/identities.ts'
+import { type Signer } from '../../ports/identity.ts'
 import type { Transport } from '../../ports/transport.ts'
 import type { Container, NodeScope } from '../container.ts'
 import { Context } from '../context.ts'
@@ -76,6 +77,11 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   /** Undefined while the node is stopped. */
   get transport(): Transport | undefined {
     return this.current === undefined ? undefined : this.openedTransport
+  }
+
+  /** Undefined while the node is stopped. */
+  get signer(): Signer | undefined {
+    return this.scope?.find(Tokens.Signer)
   }
 
   /** The observers of the channels that the node serves. */

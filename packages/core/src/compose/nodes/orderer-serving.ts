@@ -2,10 +2,12 @@
 
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { ConfigChain } from '../../channel/config/config-history.ts'
+import { consensusIdentity } from '../../channel/config/raft-consenters.ts'
 import { ChainSupportToken, OrderingOptionsToken } from '../../flow/order/chain-support.ts'
 import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { OrderingHostToken } from '../../flow/order/ordering-host.ts'
+import { type RecoveryOptions } from '../../flow/order/recovery/channel-recovery.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
@@ -35,6 +37,9 @@ interface ServedChannel {
   /** Returns what a migration asks of this orderer, once it serves the channel. */
   takeover(): TakeoverEndpoint | undefined
   onConfig(config: ChannelConfig): void
+  /** Starts to use the TLS key by which a config names this orderer, if it does. */
+  adoptClusterKey(config: ChannelConfig): Promise<void>
+  readonly importProblem: NonNullable<RecoveryOptions['importProblem']>
 }
 
 export const ServedChannelToken = coreToken<ServedChannel>('ServedChannel')
@@ -92,7 +97,7 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
     OrderingOptionsToken,
     [ChannelName, ServedChannelToken, ChannelMigrationToken, Setups, ConsenterSetToken, NodeDepsToken, Tokens.Disk],
     {
-      async create(channel, { record, onConfig }, migration, setups, consenters, deps, disk) {
+      async create(channel, { record, onConfig, importProblem }, migration, setups, consenters, deps, disk) {
         const { directory } = deps
         return {
           // The configured orderers remain members after a handover drops them from the config, because they may alone have its block.
@@ -108,6 +113,9 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
           // An orderer in another process may follow the chain without this process knowing.
           acceptsMessagesFrom: (node) => ordererNames(setups).includes(node),
           identityOf: (member) => directory.identityOf(member, channel) ?? storedIdentity(deps, member),
+          tlsKeyOf: deps.tlsKeyOf,
+          isSharedWithFabric: deps.fabricOf(channel) !== undefined,
+          importProblem,
           migration,
           onConfig,
         }
@@ -118,6 +126,7 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
 
 /** Puts a channel to work, in this order, once its pipeline is open. */
 export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
+  useStep('AdoptClusterKey', [ServedChannelToken, OrderingHostToken], (channel, host) => channel.adoptClusterKey(host.config)),
   // The transport must know the members before the channel serves any request.
   useStep('FollowMembers', [ServedChannelToken, OrderingHostToken], (channel, host) => channel.onConfig(host.config)),
   useFactory(LocalTakeoverToken, [OrderingHostToken, ServedChannelToken, ChannelMigrationToken, IdentityProvider, Environment], {
@@ -135,7 +144,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
     ChannelObserverToken,
     [OrderingHostToken, ServedChannelToken, ConsenterSetToken, Context.Node, NodeDepsToken, Environment, IdentityProvider],
     {
-      create: (host, { identity }, consenters, self, { directory }, environment, provider) =>
+      create: (host, { identity }, consenters, self, { directory, tlsKeyOf }, environment, provider) =>
         new ChannelObserver({
           channel: host.channel,
           self,
@@ -147,11 +156,12 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
           report() {
             const status = host.status()
             const { ordering } = host.config
+            const known = consensusIdentity(ordering, identity(), tlsKeyOf(self.name))
             return {
               identity: identity(),
               problem: reportedProblem(status, false),
               isLeader: status.consensus.role === 'leader',
-              isFollower: !(consenters.runs(ordering.consensusType) && consenters.isConsenter(ordering, identity())),
+              isFollower: !(consenters.runs(ordering.consensusType) && consenters.isConsenter(ordering, known)),
             }
           },
         }),

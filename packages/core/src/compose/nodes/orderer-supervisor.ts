@@ -1,8 +1,11 @@
+import { type ChannelConfig } from '../../channel/config/channel-config.ts'
+import { keyFingerprint } from '../../channel/config/raft-consenters.ts'
 import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { OrdererChannels } from '../../node/orderer/orderer-channels.ts'
 import { type OrdererNode, OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import type { OrdererComponents } from '../../node/orderer/participation.ts'
+import { delegateTls } from '../../pki/external-key.ts'
 import type { Member } from '../../pki/identities.ts'
 import { Context } from '../context.ts'
 import { ORDERER_CHANNEL_PROVIDERS, ORDERER_PROVIDERS } from '../orderer.ts'
@@ -39,6 +42,8 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
       directory: deps.directory,
       running: () => this.current && this.components,
       identityOf: (node) => storedIdentity(deps, node),
+      tlsKey: () => this.member.tlsKey,
+      adoptClusterKey: (config) => this.adoptClusterKey(config),
       open: (channel) => this.openChannel(channel),
       close: (channel) => this.closeChannel(channel),
     })
@@ -84,6 +89,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
 
   protected async run(scope: Scope): Promise<void> {
     await this.openScope(scope, ORDERER_PROVIDERS)
+    await this.adoptClusterKey()
     const node = scope.get(OrdererNodeToken)
     this.ownNode(scope, node)
     await pluginStep(scope.get(Context.Setups).preferred, scope.get(Context.PluginContext), () => node.start())
@@ -115,6 +121,13 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
       record,
       identity: () => this.member.identity,
       takeover: () => this.takeover(channel),
+      adoptClusterKey: (config) => this.adoptClusterKey(config),
+      importProblem: async (source, height) => {
+        const bridge = parent.get(Context.Resources).wire?.bridges.get(this.name)
+        return bridge === undefined
+          ? "its services, which look for Fabric's orderers, are not running"
+          : bridge.importProblem(channel, source, height)
+      },
       onConfig: (config) => {
         this.channels.onConfig(components, config)
         this.deps.directory.follow(config, this.name)
@@ -128,6 +141,19 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
       if (this.scope !== parent) await scope.stop().catch(() => {})
       throw error
     }
+  }
+
+  /** Makes new connections prove the TLS key by which a channel names this orderer or, without a config, the stored one. */
+  private async adoptClusterKey(channel?: ChannelConfig): Promise<void> {
+    const network = this.deps.scope.get(Context.Config)
+    const { name, signer } = this
+    if (network.folder === undefined || signer === undefined) return
+    const { findClusterKey, readClusterKey, writeClusterKey } = await import('../../pki/cluster-key.ts')
+    const key = await (channel ? findClusterKey(network, name, channel.ordering) : readClusterKey(network.folder, name))
+    if (key === undefined || (channel && keyFingerprint(key) === this.member.tlsKey)) return
+    const tls = await delegateTls(this.member, signer, key)
+    if (channel) await writeClusterKey(network.folder, name, key)
+    this.rotate({ ...this.member, tls, tlsKey: keyFingerprint(key) })
   }
 
   private async closeChannel(channel: string): Promise<void> {

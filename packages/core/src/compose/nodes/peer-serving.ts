@@ -20,7 +20,7 @@ import type { DeliverEndpoint, NodeDirectory } from '../../ports/dissemination.t
 import { coreToken } from '../../ports/tokens.ts'
 import type { Transport } from '../../ports/transport.ts'
 import { Context } from '../context.ts'
-import { ChaincodePreloaderToken, PendingBlocksToken, PrivateDataOptionsToken } from '../peer.ts'
+import { ChaincodePreloaderToken, CommitSettingsToken, PrivateDataOptionsToken } from '../peer.ts'
 import { pluginStep } from '../plugins/plugin-step.ts'
 import type { Provider } from '../provider.ts'
 import { useFactory, useStep } from '../provider.ts'
@@ -50,7 +50,9 @@ const { Config } = Context
 /** What the pipeline of a channel needs to know of the configuration and of other nodes. */
 export const PEER_CHANNEL_INPUTS: readonly Provider[] = [
   useFactory(HoldLimitsToken, [Config], { create: ({ limits }) => limits }),
-  useFactory(PendingBlocksToken, [Config], { create: ({ limits }) => limits.pendingBlocks }),
+  useFactory(CommitSettingsToken, [Config, ChannelName, NodeDepsToken], {
+    create: ({ limits }, channel, { fabricOf }) => ({ pendingBlocks: limits.pendingBlocks, fabric: fabricOf(channel) }),
+  }),
   useFactory(BlockSourcesToken, [ChannelName, Config, Tokens.Transport, NodeDepsToken, OtherNodesToken], {
     create(channel, config, transport, deps, others) {
       const { directory } = deps
@@ -60,7 +62,7 @@ export const PEER_CHANNEL_INPUTS: readonly Provider[] = [
         ...directory.peers(channel).flatMap((peer) => directory.addressesOf(peer.name)),
       ]
       return {
-        orderers: () => [...others.localOrderers(channel), ...(remote?.preferredOrderers(channel) ?? [])],
+        orderers: () => [...others.localOrderers(channel), ...(remote?.blockSources(channel) ?? [])],
         consentersOf: others.consentersOf,
         directory: others.listeners,
         remotePeers: remote && (() => directory.peers(channel).filter((peer) => !deps.isLocal(peer.name))),

@@ -64,6 +64,8 @@ export interface EndorserChannel {
   distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void>
   /** Returns a rich query with the filter and order of the index that it names, among those of a definition's code. */
   readonly applyIndex?: ((definition: RunningDefinition, query: string, collection?: string) => string) | undefined
+  /** Returns why the peer must not endorse a serialized read-write set. */
+  readonly refusalOf?: ((rwset: Uint8Array) => string | undefined) | undefined
   /** Called for each rich query of a chaincode. */
   readonly onQuery?: ((namespace: string, query: string) => void) | undefined
   /** Yields the modifications of a key, by default newest first; absent if history is disabled. */

@@ -278,6 +278,8 @@ export class Endorser {
     try {
       const outcome = await this.simulate(proposal, { channel, simulator, creator, holder, isEvaluated: evaluate })
       const results = simulator?.results()
+      const refusal = results && !unsigned ? channel?.refusalOf?.(results.bytes) : undefined
+      if (refusal !== undefined) throw new EndorserError('ENDORSER_REFUSED_FOR_FABRIC', refusal)
       const answer = respond(proposal, outcome, results, unsigned)
       // Fabric's endorser adds no interest to a refusal.
       if (simulator === undefined || answer.payload.length === 0) return answer

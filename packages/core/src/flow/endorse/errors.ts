@@ -7,6 +7,11 @@ export class EndorserError extends errorFamily('EndorserError', {
     meaning: 'The proposal is malformed or inconsistent; `data.reason` has the details.',
   },
   ENDORSER_PROPOSAL_TOO_LARGE: { duty: 'fix-input', meaning: 'The proposal exceeds the size limit.' },
+  ENDORSER_REFUSED_FOR_FABRIC: {
+    duty: 'fix-input',
+    meaning:
+      'The channel is shared with Fabric, and the peer only follows it, or the results exceed a protocol limit that Fabric lacks.',
+  },
   ENDORSER_UNKNOWN_CHANNEL: { duty: 'fix-input', meaning: 'This peer has not joined the channel that the proposal names.' },
   ENDORSER_IDENTITY_REFUSED: { duty: 'fix-input', meaning: 'The creator of the proposal is not a valid member of the channel.' },
   ENDORSER_IDENTITY_EXPIRED: {

@@ -1,13 +1,18 @@
 import { isUnlistedSigner } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { consensusIdentity } from '../../channel/config/raft-consenters.ts'
+import { EnvelopeView } from '../../model/envelope-view.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider, Signer } from '../../ports/identity.ts'
 import type { ChannelHost, Consenter, OrderingService } from '../../ports/ordering-service.ts'
 import { coreToken } from '../../ports/tokens.ts'
+import { type RemoteNode } from '../../ports/transport.ts'
+import { limitRefusal } from '../validate/reached-limits.ts'
 import { CatchUp } from './catch-up.ts'
 import { ConfigProcessor } from './config-processor.ts'
+import { OrderError } from './errors.ts'
 import { FurthestPeerFinder } from './furthest-peer.ts'
 import { InFlightEnvelopes, type InFlightLimits } from './in-flight-envelopes.ts'
 import { IngressFilters } from './ingress-filters.ts'
@@ -31,6 +36,10 @@ export interface OrderingOptions extends RecoveryOptions {
   readonly acceptsMessagesFrom?: (node: string) => boolean
   /** Returns the SerializedIdentity of another orderer. Default: unknown until that orderer sends a message. */
   readonly identityOf?: (member: string) => Uint8Array | undefined
+  /** Returns the `tlsKey` of an orderer in this process. */
+  readonly tlsKeyOf?: (member: string) => string | undefined
+  /** Whether to refuse transactions beyond a protocol limit, which Fabric's peers would judge differently. Default: no. */
+  readonly isSharedWithFabric?: boolean
   /** Default: the orderer has one plugin, and rejects a change of consensus type. */
   readonly migration?: MigrationSupport
   readonly limits?: InFlightLimits
@@ -82,11 +91,10 @@ export class ChainSupport {
     const { clock, random } = deps.environment
     const filters = new IngressFilters(deps.channel, deps.provider, clock)
     const members = (): readonly string[] => this.members()
-    const identityOf = deps.identityOf ?? (() => undefined)
-    const guarded = {
-      ...deps,
-      members,
-      identityOf: (node: string) => (node === deps.environment.transport.self ? deps.signer.identity : identityOf(node)),
+    const { self } = deps.environment.transport
+    const identityOf = (node: string): Uint8Array | undefined => {
+      const identity = node === self ? deps.signer.identity : deps.identityOf?.(node)
+      return identity && consensusIdentity(chain.config.ordering, identity, deps.tlsKeyOf?.(node))
     }
     const configs = new ConfigProcessor({
       ...deps,
@@ -95,7 +103,7 @@ export class ChainSupport {
       filters,
       config: () => chain.config,
       divergence: () => this.divergence(),
-      checkQuorum: (current, next) => checkQuorumRemains(guarded, current, next),
+      checkQuorum: (current, next) => checkQuorumRemains({ ...deps, members, identityOf }, current, next),
     })
     const mspIdOf = (node: string): string | undefined => {
       const identity = identityOf(node)
@@ -113,7 +121,7 @@ export class ChainSupport {
       identityOf,
       mspIdOf,
       get identity() {
-        return deps.signer.identity
+        return identityOf(self)!
       },
       runs: (consensusType) => deps.migration?.runs(consensusType) ?? true,
     })
@@ -178,6 +186,16 @@ export class ChainSupport {
   /** Returns whether consensus receives the messages of a node. */
   acceptsMessagesFrom(node: string): boolean {
     return this.members().includes(node) || this.deps.acceptsMessagesFrom?.(node) === true
+  }
+
+  /** Returns the SerializedIdentity by which consensus knows the sender of a message. */
+  senderIdentity({ identity, tlsKey }: RemoteNode): Uint8Array {
+    return consensusIdentity(this.chain.config.ordering, identity, tlsKey)
+  }
+
+  /** Returns why the orderer refuses a transaction that has passed the filters. Orderers need not agree on this. */
+  refusalOf(envelope: EnvelopeView): OrderError | undefined {
+    return this.deps.isSharedWithFabric === true ? limitRefusal(envelope, this.chain.config) : undefined
   }
 
   /** Returns the names of the channel's orderers under the current config. */

@@ -30,6 +30,11 @@ export class OrderError extends errorFamily('OrderError', {
     meaning: "The payload and signature exceed the channel's AbsoluteMaxBytes. Send less data per transaction.",
   },
   ORDER_IDENTITY_EXPIRED: { duty: 'fix-input', meaning: "The sender's certificate has expired. Enroll again." },
+  ORDER_EXCEEDS_PROTOCOL_LIMIT: {
+    duty: 'fix-input',
+    meaning:
+      'The channel is shared with Fabric, and the transaction exceeds a protocol limit that only Heddle has. `data.limit` names it.',
+  },
   ORDER_FORBIDDEN: {
     duty: 'fix-input',
     meaning: 'The signature is invalid, or the sender is not a channel member or does not satisfy the required policy.',

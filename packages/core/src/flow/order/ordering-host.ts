@@ -122,7 +122,7 @@ export class OrderingHost {
 
   async start(): Promise<void> {
     this.environment.transport.onMessage('order', this.channel, (from, message) => {
-      if (this.support.acceptsMessagesFrom(from.name)) this.service.receive(from.name, message, from.identity)
+      if (this.support.acceptsMessagesFrom(from.name)) this.service.receive(from.name, message, this.support.senderIdentity(from))
     })
     this.environment.transport.onStream('deliver', this.channel, (from, message, signal) => this.encoded(from, message, signal))
     await this.service.start()
@@ -257,7 +257,8 @@ export class OrderingHost {
     })
   }
 
-  private afterFilters(entry: PendingEnvelope, config: ChannelConfig, error: Error | undefined): void {
+  private afterFilters(entry: PendingEnvelope, config: ChannelConfig, failure: Error | undefined): void {
+    const error = failure ?? this.support.refusalOf(entry.view)
     if (error !== undefined) this.fail(entry, error)
     else if (this.state !== 'serving' || this.halted !== undefined) this.fail(entry, this.unavailable())
     else if (entry.abandoned) this.fail(entry, new OrderError('ORDER_ABORTED', 'all callers stopped waiting for the envelope'))

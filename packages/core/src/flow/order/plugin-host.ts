@@ -1,7 +1,6 @@
 import { consenterNode } from '../../channel/config/consenters.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import type { Environment } from '../../ports/environment.ts'
-import type { Signer } from '../../ports/identity.ts'
 import type {
   Batch,
   BatchDigest,
@@ -34,7 +33,6 @@ export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {
   readonly catchUp: CatchUp
   readonly furthestPeer: FurthestPeerFinder
   readonly recovery: ChannelRecovery
-  readonly signer: Signer
   readonly environment: Environment
   readonly members: () => readonly string[]
   readonly identityOf: (member: string) => Uint8Array | undefined
@@ -44,7 +42,6 @@ export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {
 export class PluginHost implements ChannelHost {
   readonly channel: string
   readonly node: string
-  readonly identity: Uint8Array
   readonly environment: Environment
   readonly load: OrderingLoad
   private readonly deps: PluginHostDeps
@@ -53,9 +50,12 @@ export class PluginHost implements ChannelHost {
     this.deps = deps
     this.channel = deps.channel
     this.node = deps.environment.transport.self
-    this.identity = deps.signer.identity
     this.environment = deps.environment
     this.load = deps.load
+  }
+
+  get identity(): Uint8Array {
+    return this.deps.identityOf(this.node)!
   }
 
   get config(): OrderingConfig {
@@ -95,7 +95,7 @@ export class PluginHost implements ChannelHost {
   }
 
   identityOf(member: string): Uint8Array | undefined {
-    return member === this.node ? this.identity : this.deps.identityOf(member)
+    return this.deps.identityOf(member)
   }
 
   cutter<T>(): BlockCutter<T> {

@@ -26,6 +26,7 @@ import { forbiddenCall, LegacyLifecycleValidator } from './legacy-lifecycle.ts'
 import { type Conflict, findConflict } from './mvcc.ts'
 import { type OwnSignatures, OwnSignaturesToken } from './own-signatures.ts'
 import { RangeBudget } from './range-queries.ts'
+import { haltAtLimit, type LimitListener, transactionLimit } from './reached-limits.ts'
 import { SignatureChecks, type SignatureSlots, type SignatureVerdicts } from './signature-checks.ts'
 import { checkStructure, type EndorsedTransaction, type TransactionStructure } from './transaction-structure.ts'
 import { UpdateBatch } from './update-batch.ts'
@@ -52,6 +53,8 @@ export interface ValidationContext {
   readonly config: ChannelConfig
   /** The state after the previous block. */
   readonly state: StateReader
+  /** Whether to halt with VALIDATION_DIFFERS_FROM_FABRIC instead of giving a verdict that Fabric may not share. Default: false. */
+  readonly isSharedWithFabric?: boolean
   /** Returns those of the transaction IDs that are already in the ledger. */
   knownTransactions(txIds: readonly string[]): Awaitable<ReadonlySet<string>>
 }
@@ -150,6 +153,8 @@ class BlockValidation {
   private readonly isLegacy: boolean
   private readonly updates = new UpdateBatch()
   private readonly conflicts = new Map<number, Conflict>()
+  /** Halts at a limit. Undefined unless the channel is shared with Fabric. */
+  private readonly onLimit: LimitListener | undefined
 
   constructor(
     prepared: PreparedBlock,
@@ -160,6 +165,7 @@ class BlockValidation {
     large: LargeValueCache,
   ) {
     this.large = large
+    this.onLimit = context.isSharedWithFabric === true ? haltAtLimit(channel, prepared.block.number) : undefined
     this.prepared = prepared
     this.verdicts = verdicts
     this.context = context
@@ -204,7 +210,8 @@ class BlockValidation {
     const { structures, signatures } = this.prepared
     const candidates: Candidate[] = []
     for (let i = 0; i < structures.length; i++) {
-      const { header, body, endorsed } = structures[i]!
+      const { view, header, body, endorsed } = structures[i]!
+      this.onLimit?.(transactionLimit(view, this.context.config.membership))
       const code = header ?? (this.hasValidCreator(i) ? body : Code.BAD_CREATOR_SIGNATURE)
       if (code !== undefined) this.flags[i] = code
       else if (endorsed !== undefined) candidates.push({ index: i, endorsed, slots: signatures[i]!.endorsements })
@@ -249,6 +256,8 @@ class BlockValidation {
           throw new ValidationHalted('VALIDATION_CAPABILITY_UNKNOWN', message, { block: number, ...error.data }, { cause: error })
         }
         if (!isVerdict(error)) throw error
+        // Fabric's peers either apply a config block or exit.
+        this.onLimit?.(`what Heddle supports in a channel config (${error.message})`)
         this.flags[i] = Code.INVALID_CONFIG_TRANSACTION
       }
     }
@@ -269,7 +278,7 @@ class BlockValidation {
       if (this.flags[index] !== Code.NOT_VALIDATED) continue
       for (const name of endorsed.written) {
         if (found.has(name) || isLifecycle(name)) continue
-        const definition = missing.has(name) ? undefined : await definitions.get(this.context.state, name)
+        const definition = missing.has(name) ? undefined : await definitions.get(this.context.state, name, this.onLimit)
         if (definition !== undefined) found.set(name, definition)
         else {
           missing.add(name)
@@ -345,7 +354,9 @@ class BlockValidation {
   ): TxValidationCode {
     const policies = this.policiesOf(name, definitions)
     if (policies === undefined) return Code.INVALID_CHAINCODE
-    return isEndorsed(endorsers, rwset, policies, this.policies, state, changes) ? Code.VALID : Code.ENDORSEMENT_POLICY_FAILURE
+    return isEndorsed(endorsers, rwset, policies, this.policies, state, changes, this.onLimit)
+      ? Code.VALID
+      : Code.ENDORSEMENT_POLICY_FAILURE
   }
 
   /** Like `endorsementCode`, for a channel whose application capability is below V2_0. */
@@ -371,7 +382,8 @@ class BlockValidation {
       if (name === chaincode && !isSystem && definitions.get(name)!.version !== action.chaincodeAction.chaincodeId!.version)
         return Code.EXPIRED_CHAINCODE
       const rwset = namespaceOf(endorsed.rwset, name)
-      if (!isEndorsed(endorsers, rwset, policies, this.policies, state, changes)) return Code.ENDORSEMENT_POLICY_FAILURE
+      if (!isEndorsed(endorsers, rwset, policies, this.policies, state, changes, this.onLimit))
+        return Code.ENDORSEMENT_POLICY_FAILURE
       if (name === LEGACY_LIFECYCLE_NAMESPACE && !this.isDeployment(index, endorsed, deployments))
         return Code.ENDORSEMENT_POLICY_FAILURE
       if (rwset !== undefined) changes.record(rwset)
@@ -438,6 +450,7 @@ class BlockValidation {
     for (const { index, endorsed } of candidates) {
       if (this.flags[index] !== Code.VALID) continue
       const length = state.retainedBytes(endorsed.rwset)
+      if (length > left) this.onLimit?.('MAX_BLOCK_RETAINED_VALUE_BYTES')
       if (length <= left) left -= length
       else this.flags[index] = length > MAX_BLOCK_RETAINED_VALUE_BYTES ? Code.INVALID_WRITESET : Code.MVCC_READ_CONFLICT
     }
@@ -458,6 +471,7 @@ class BlockValidation {
       const conflict = found instanceof Promise ? await found : found
       if (conflict === undefined) applyWrites(endorsed.rwset, version, state, this.updates)
       else {
+        this.onLimit?.(ranges.limit)
         this.flags[i] = conflict.code
         this.conflicts.set(i, conflict)
       }

@@ -4,12 +4,13 @@ import { type Policy, RejectPolicy } from '../../channel/policy/policy.ts'
 import { anyOrganization, outOf, signaturePolicy, signedBy } from '../../channel/policy/policy-expression.ts'
 import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
 import { isVerdict } from '../../model/errors.ts'
-import type { ApplicationPolicy } from '../../model/messages/application-policy.ts'
+import { ApplicationPolicy } from '../../model/messages/application-policy.ts'
 import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
 import { implicitCollectionOwner, LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
 import type { Identity } from '../../ports/identity.ts'
 import type { ChaincodeDefinition } from '../lifecycle/definitions.ts'
+import { limitBehind } from './errors.ts'
 
 const LIFECYCLE_ENDORSEMENT = '/Channel/Application/LifecycleEndorsement'
 /** The capacity of the cache of compiled key-level policies. A compiled policy takes about 30 times its serialized size. */
@@ -90,7 +91,7 @@ export class EndorsementPolicies {
   }
 
   private compile(definition: ChaincodeDefinition): ChaincodePolicies {
-    const chaincode = this.compileApplication(definition.endorsementPolicy)
+    const chaincode = this.compileApplication(definition.endorsementPolicy, definition.validationParameter)
     if (definition.isLegacy) return { chaincode, collection: () => chaincode }
     const collections = new Map<string, Policy>()
     for (const { name, endorsementPolicy } of definition.collections) {
@@ -130,9 +131,14 @@ export class EndorsementPolicies {
     return policy ?? this.compileSignature(signaturePolicy(anyOrganization([owner], 'member')))
   }
 
-  private compileApplication(policy: ApplicationPolicy | undefined): Policy {
-    if (policy === undefined) return new RejectPolicy('the chaincode definition holds no endorsement policy')
-    return this.orReject(() => compileApplicationPolicy(policy, this.config))
+  /** @param bytes what the policy was read from */
+  private compileApplication(policy: ApplicationPolicy | undefined, bytes: Uint8Array = new Uint8Array(0)): Policy {
+    return this.orReject(() => {
+      if (policy !== undefined) return compileApplicationPolicy(policy, this.config)
+      // This throws the reason if the bytes cannot be decoded.
+      ApplicationPolicy.decode(bytes)
+      return new RejectPolicy('the chaincode definition holds no endorsement policy')
+    })
   }
 
   private compileSignature(envelope: SignaturePolicyEnvelope): Policy {
@@ -143,7 +149,7 @@ export class EndorsementPolicies {
     try {
       return compile()
     } catch (error) {
-      if (isVerdict(error)) return new RejectPolicy(error.message)
+      if (isVerdict(error)) return new RejectPolicy(error.message, limitBehind(error))
       throw error
     }
   }

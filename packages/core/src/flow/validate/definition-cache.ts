@@ -3,6 +3,8 @@ import { LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
 import type { StateReader } from '../../ports/state-db.ts'
 import { DefinitionError } from '../lifecycle/definition-errors.ts'
 import { type ChaincodeDefinition, LEGACY_LIFECYCLE_NAMESPACE, readDefinition } from '../lifecycle/definitions.ts'
+import { limitBehind } from './errors.ts'
+import { type LimitListener } from './reached-limits.ts'
 import type { UpdateBatch } from './update-batch.ts'
 
 /** The capacity of the cache. A channel has few chaincodes, and undefined names are not cached. */
@@ -16,8 +18,8 @@ export class DefinitionCache {
    * Returns the definition of a chaincode, or undefined if there is none or it is unreadable. Fabric's peer exits on an
    * unreadable definition; here all peers have the same state and therefore reach the same result.
    */
-  async get(state: StateReader, name: string): Promise<ChaincodeDefinition | undefined> {
-    return this.cache.get(name) ?? (await this.read(state, name))
+  async get(state: StateReader, name: string, onLimit?: LimitListener): Promise<ChaincodeDefinition | undefined> {
+    return this.cache.get(name) ?? (await this.read(state, name, onLimit))
   }
 
   /** Evicts what a block's updates change. Call it before the next block is validated. */
@@ -25,11 +27,12 @@ export class DefinitionCache {
     if (updates.touches(LIFECYCLE_NAMESPACE) || updates.touches(LEGACY_LIFECYCLE_NAMESPACE)) this.cache.clear()
   }
 
-  private async read(state: StateReader, name: string): Promise<ChaincodeDefinition | undefined> {
+  private async read(state: StateReader, name: string, onLimit?: LimitListener): Promise<ChaincodeDefinition | undefined> {
     let definition: ChaincodeDefinition | undefined
     try {
       definition = await readDefinition(state, name)
     } catch (error) {
+      onLimit?.(limitBehind(error))
       if (error instanceof DefinitionError) return undefined
       throw error
     }

@@ -7,6 +7,7 @@ import type { Identity } from '../../ports/identity.ts'
 import type { Namespace } from '../../ports/state-db.ts'
 import { type BlockState, keyOfHash } from './block-state.ts'
 import type { ChaincodePolicies, EndorsementPolicies } from './chaincode-policies.ts'
+import { type LimitListener, policyLimit } from './reached-limits.ts'
 
 /** Name of the metadata entry that holds a key's endorsement policy. */
 const VALIDATION_PARAMETER = 'VALIDATION_PARAMETER'
@@ -49,6 +50,7 @@ export class PolicyChanges {
  * Fabric: core/common/validation/statebased/validator_keylevel.go and v20.go.
  *
  * @param rwset undefined when the transaction does not touch the chaincode's namespace
+ * @param onLimit called with the protocol limit that each step reaches, if any
  */
 export function isEndorsed(
   endorsers: readonly Identity[],
@@ -57,10 +59,12 @@ export function isEndorsed(
   policies: EndorsementPolicies,
   state: BlockState,
   changes: PolicyChanges,
+  onLimit?: LimitListener,
 ): boolean {
-  const evaluator = new PolicyEvaluator(endorsers, policies)
+  const evaluator = new PolicyEvaluator(endorsers, policies, onLimit)
   const mayWrite = (namespace: Namespace, key: string, fallback: Policy): boolean => {
     const known = state.get(namespace, key)
+    if (known?.isMetadataSkipped) onLimit?.('MAX_BLOCK_METADATA_BYTES')
     if (changes.has(namespace, key) || known?.isMetadataSkipped) return false
     return evaluator.satisfiesKeyPolicy(known?.metadata) ?? evaluator.satisfies(fallback)
   }
@@ -122,7 +126,11 @@ class PolicyEvaluator {
   private byBytes: Map<string, boolean> | undefined
   private remainingBytes = MAX_KEY_POLICY_EVALUATION_BYTES
 
-  constructor(endorsers: readonly Identity[], policies: EndorsementPolicies) {
+  constructor(
+    endorsers: readonly Identity[],
+    policies: EndorsementPolicies,
+    private readonly onLimit?: LimitListener,
+  ) {
     this.endorsers = endorsers
     this.policies = policies
   }
@@ -135,7 +143,7 @@ class PolicyEvaluator {
     if (policy === this.first) return this.firstResult
     const known = this.byPolicy?.get(policy)
     if (known !== undefined) return known
-    const result = policy.evaluate(this.endorsers)
+    const result = this.evaluate(policy)
     if (this.first === undefined) {
       this.first = policy
       this.firstResult = result
@@ -157,13 +165,19 @@ class PolicyEvaluator {
     return result
   }
 
+  private evaluate(policy: Policy): boolean {
+    this.onLimit?.(policyLimit(policy.shape, this.endorsers.length))
+    return policy.evaluate(this.endorsers)
+  }
+
   private satisfiesSerialized(bytes: Uint8Array): boolean {
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
     this.byBytes ??= new Map()
     let result = this.byBytes.get(text)
     if (result === undefined) {
       this.remainingBytes -= bytes.length * this.endorsers.length
-      result = this.remainingBytes >= 0 && this.policies.ofKey(bytes).evaluate(this.endorsers)
+      if (this.remainingBytes < 0) this.onLimit?.('MAX_KEY_POLICY_EVALUATION_BYTES')
+      result = this.remainingBytes >= 0 && this.evaluate(this.policies.ofKey(bytes))
       this.byBytes.set(text, result)
     }
     return result

@@ -1,4 +1,4 @@
-import { errorFamily } from '../../model/errors.ts'
+import { errorFamily, HeddleError } from '../../model/errors.ts'
 
 /**
  * Validation cannot continue because the node failed, not a transaction. Nothing was marked invalid, and the same block
@@ -15,6 +15,11 @@ export class ValidationHalted extends errorFamily('ValidationHalted', {
     meaning:
       'The identity provider failed to verify signatures or to identify their signers; nothing was marked invalid. Repair the node.',
   },
+  VALIDATION_DIFFERS_FROM_FABRIC: {
+    duty: 'tell-operator',
+    meaning:
+      "On a channel that is shared with Fabric, a verdict depends on a protocol limit or a feature in which Heddle differs. The block was not committed. Continue from a later snapshot of one of Fabric's peers.",
+  },
   VALIDATION_PLUGIN_UNKNOWN: {
     duty: 'tell-operator',
     meaning: 'A chaincode definition names a validation plugin that this node does not have; only `vscc` is built in.',
@@ -25,3 +30,16 @@ export class ValidationHalted extends errorFamily('ValidationHalted', {
       'The channel requires a capability that this version does not support. Upgrade the node; it then validates the block.',
   },
 }) {}
+
+const LIMITS_BY_CODE: Readonly<Record<string, string>> = {
+  DECODE_TOO_LARGE: 'MAX_MESSAGE_BYTES',
+  DECODE_TOO_DEEP: 'MAX_MESSAGE_DEPTH',
+  DECODE_TOO_MANY: 'MAX_MESSAGE_ELEMENTS or MAX_RWSET_NAMES',
+  POLICY_TOO_COMPLEX: 'MAX_POLICY_RULES or MAX_POLICY_PRINCIPALS',
+}
+
+/** Returns the name of the protocol limit that caused an error, if one did. */
+export function limitBehind(error: unknown): string | undefined {
+  if (!(error instanceof HeddleError)) return undefined
+  return LIMITS_BY_CODE[error.code] ?? (error.data.protocolLimit as string | undefined) ?? limitBehind(error.cause)
+}

@@ -18,6 +18,8 @@ const PAGE_ENTRIES = 100
 
 /** The number of keys that the range queries of a transaction or block may still scan. */
 export class RangeBudget {
+  /** The protocol limit that a query under this budget has reached. */
+  limit: string | undefined
   private left: number
   private readonly parent: RangeBudget | undefined
 
@@ -34,7 +36,13 @@ export class RangeBudget {
   /** Charges the budget. Returns false if it is exceeded. */
   charge(keys: number): boolean {
     this.left -= keys
+    if (this.left < 0) this.reach(this.parent === undefined ? 'MAX_BLOCK_RANGE_KEYS' : 'MAX_TRANSACTION_RANGE_KEYS')
     return this.left >= 0 && this.parent?.charge(keys) !== false
+  }
+
+  reach(limit: string): void {
+    this.limit = limit
+    this.parent?.reach(limit)
   }
 }
 
@@ -106,6 +114,7 @@ async function compareSummary(
   range: CurrentRange,
   budget: RangeBudget,
 ): Promise<Phantom | undefined> {
+  if (recorded.maxDegree > MAX_RANGE_MERKLE_DEGREE) budget.reach('MAX_RANGE_MERKLE_DEGREE')
   if (recorded.maxDegree < 2 || recorded.maxDegree > MAX_RANGE_MERKLE_DEGREE) return UNNAMED
   const merkle = new RangeMerkle(recorded.maxDegree)
   let matched = 0

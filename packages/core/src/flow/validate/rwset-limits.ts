@@ -1,23 +1,25 @@
 import { MAX_METADATA_ENTRIES, MAX_PRIVATE_HASH_BYTES, MAX_RWSET_NAME_CHARS } from '../../model/protocol-limits.ts'
-import type { CollectionRwSet, NsRwSet } from '../../model/rwset-view.ts'
+import type { NsRwSet } from '../../model/rwset-view.ts'
 
 /**
- * Whether a read-write set has names, hashes or metadata larger than any simulation produces, which would cost every
- * peer many times their size. Fabric has none of these limits.
+ * Returns the name of a limit if a read-write set has names, hashes or metadata larger than any simulation produces, which would cost
+ * every peer many times their size. Fabric has none of these limits.
  */
-export function exceedsRwSetLimits({ namespace, kv, collections }: NsRwSet): boolean {
-  return (
-    namespace.length > MAX_RWSET_NAME_CHARS || kv.metadataWrites.some(hasManyEntries) || collections.some(exceedsCollectionLimits)
-  )
-}
-
-function exceedsCollectionLimits({ name, hashed }: CollectionRwSet): boolean {
-  return (
-    name.length > MAX_RWSET_NAME_CHARS ||
-    hashed.hashedReads.some(hasLongKey) ||
-    hashed.hashedWrites.some((write) => hasLongKey(write) || write.valueHash.length > MAX_PRIVATE_HASH_BYTES) ||
-    hashed.metadataWrites.some((write) => hasLongKey(write) || hasManyEntries(write))
-  )
+export function exceededRwSetLimit({ namespace, kv, collections }: NsRwSet): string | undefined {
+  if (namespace.length > MAX_RWSET_NAME_CHARS) return 'MAX_RWSET_NAME_CHARS'
+  if (kv.metadataWrites.some(hasManyEntries)) return 'MAX_METADATA_ENTRIES'
+  for (const { name, hashed } of collections) {
+    const { hashedReads, hashedWrites, metadataWrites } = hashed
+    if (name.length > MAX_RWSET_NAME_CHARS) return 'MAX_RWSET_NAME_CHARS'
+    if (metadataWrites.some(hasManyEntries)) return 'MAX_METADATA_ENTRIES'
+    if (
+      hashedReads.some(hasLongKey) ||
+      hashedWrites.some((write) => hasLongKey(write) || write.valueHash.length > MAX_PRIVATE_HASH_BYTES) ||
+      metadataWrites.some(hasLongKey)
+    )
+      return 'MAX_PRIVATE_HASH_BYTES'
+  }
+  return undefined
 }
 
 function hasLongKey({ keyHash }: { readonly keyHash: Uint8Array }): boolean {

@@ -7,7 +7,8 @@ import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
-import { exceedsRwSetLimits } from './rwset-limits.ts'
+import { limitBehind } from './errors.ts'
+import { exceededRwSetLimit } from './rwset-limits.ts'
 
 /**
  * The result of the checks that need only a transaction's bytes. Each check runs only if the previous ones passed; the
@@ -22,6 +23,8 @@ export interface TransactionStructure {
   readonly isConfig: boolean
   /** Set for a well-formed endorser transaction. */
   readonly endorsed: EndorsedTransaction | undefined
+  /** The protocol limit that made a check fail, if one did. */
+  readonly limit?: string
 }
 
 /** An endorser transaction whose outer structure is well-formed. */
@@ -48,7 +51,16 @@ const NO_RWSET: TxRwSet = Object.freeze({ namespaces: [] })
  * core/committer/txvalidator/v20/plugindispatcher/dispatcher.go.
  */
 export function checkStructure(view: EnvelopeView): TransactionStructure {
-  return view.once(structureOf)
+  return view.once(structureWithLimit)
+}
+
+/** The limit that the checks of the current transaction have reached. They are synchronous, and stop at the first failure. */
+let reachedLimit: string | undefined
+
+function structureWithLimit(view: EnvelopeView): TransactionStructure {
+  reachedLimit = undefined
+  const structure = structureOf(view)
+  return reachedLimit === undefined ? structure : { ...structure, limit: reachedLimit }
 }
 
 function structureOf(view: EnvelopeView): TransactionStructure {
@@ -123,7 +135,10 @@ function checkResults(view: EnvelopeView): EndorsedTransaction {
     action.hasExtension ? void action.chaincodeAction : Code.BAD_RESPONSE_PAYLOAD,
   )
   if (response !== undefined) return broken(response)
-  const rwset = decoded(Code.BAD_RWSET, () => (action.rwset().namespaces.some(exceedsRwSetLimits) ? Code.BAD_RWSET : undefined))
+  const rwset = decoded(Code.BAD_RWSET, () => {
+    for (const namespace of action.rwset().namespaces) reachedLimit ??= exceededRwSetLimit(namespace)
+    return reachedLimit && Code.BAD_RWSET
+  })
   if (rwset !== undefined) return broken(rwset)
   const called = calledChaincode(action, chaincode)
   if (typeof called === 'number') return broken(called)
@@ -168,7 +183,8 @@ function decoded(code: TxValidationCode, check: () => unknown): TxValidationCode
   try {
     return check() as TxValidationCode | undefined
   } catch (error) {
-    if (error instanceof DecodeError) return code
-    throw error
+    if (!(error instanceof DecodeError)) throw error
+    reachedLimit = limitBehind(error)
+    return code
   }
 }

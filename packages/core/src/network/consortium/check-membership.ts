@@ -17,10 +17,11 @@ import { type MemberGroup, memberGroups, modPoliciesOf, summarizeCertificate } f
 /**
  * Checks that a channel config lists an organization with its own CAs, roles and nodes, and that only the organization can change them.
  *
+ * @param isShared whether the channel is shared with Fabric. It then needs no list of nodes, and may have nodes that the bundle lacks.
  * @returns the differences that are no reason to refuse, as sentences
  * @throws ConsortiumError CONSORTIUM_FOREIGN_BLOCK, CONSORTIUM_CHANGED_ROOT, CONSORTIUM_CHANGED_MEMBER
  */
-export function checkMembership(config: ChannelConfig, own: OrganizationBundle): readonly string[] {
+export function checkMembership(config: ChannelConfig, own: OrganizationBundle, isShared = false): readonly string[] {
   const { channel } = config
   const { mspId } = own.msp
   const all = memberGroups(config)
@@ -34,7 +35,7 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle):
   for (const group of groups) {
     const [changedMsp, changedMember] = [
       mspChange(group.msp, ownMsp),
-      policyChange(config, group) ?? nodeChange(config, group, own),
+      policyChange(config, group) ?? (isShared ? undefined : nodeChange(config, group, own)),
     ]
     const message = `the block gives ${own.name} ${changedMsp ?? changedMember}`
     if (changedMsp !== undefined) throw new ConsortiumError('CONSORTIUM_CHANGED_ROOT', message, { channel, path: group.path })
@@ -46,7 +47,7 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle):
     groups[0]!.msp!.revocationList.some((each) => Buffer.compare(each, crl) === 0),
   )
   return [
-    ...own.nodes.filter(({ name }) => !listed.has(name)).map(({ name }) => `the block does not list ${name}`),
+    ...own.nodes.filter(({ name }) => !isShared && !listed.has(name)).map(({ name }) => `the block does not list ${name}`),
     ...(hasCrls ? [] : [`the block lacks the latest CRL of ${own.name}; add it with a config update`]),
   ]
 }

@@ -5,6 +5,8 @@ import { ConsortiumError } from '../../pki/errors.ts'
 import { findGenesis, readJoinBlock, storeJoined } from '../../pki/stored-genesis.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import { nodesIn } from '../channel-registry.ts'
+import { fabricSettings } from '../shared-channel.ts'
+import { checkServable, claimConsenters } from './check-fabric-channel.ts'
 import { checkMembership } from './check-membership.ts'
 import { validateConfigBlock } from './config-block.ts'
 import { exportBundle } from './export-bundle.ts'
@@ -89,7 +91,12 @@ export async function joinChannel(
   const stored = known && ((await readJoinBlock(folder, channel)) ?? known)
   // A block that was accepted once is not checked again, because nodes and certificates may have changed since.
   const isAccepted = stored !== undefined && stored.number >= given.number
-  const warnings = isAccepted ? [] : checkMembership(givenConfig, await exportBundle(config))
+  const isShared = fabricSettings(config, channel, genesis) !== undefined
+  const warnings = isAccepted ? [] : checkMembership(givenConfig, await exportBundle(config), isShared)
+  if (isShared && !isAccepted) {
+    checkServable(givenConfig)
+    await claimConsenters(config, givenConfig)
+  }
   checkSame(await storeJoined(folder, channel, genesis, isAccepted || given.number === 0 ? undefined : given))
   const nodes = nodesIn(config, isAccepted ? validateConfigBlock(stored) : givenConfig)
   return { channel, hash: hashOf(genesis), isNew: known === undefined, ...nodes, warnings }

@@ -54,7 +54,7 @@ export class ConsortiumScheme implements MigrationScheme {
 
   async consensusOf(to: OrderingSetup, current: ChannelConfig): Promise<ConsensusDefinition> {
     const plugin = await this.deps.setups.load(to)
-    const nodes = orderingNodes(current)
+    const nodes = orderingNodes(current).map(enrolled)
     checkOrderers({ orderers: [{ nodes: nodes.map(({ name }) => name) }] }, plugin, 'the channel')
     return { ...consensusOf(nodes, plugin, to.reference.options!), organizations: [] }
   }
@@ -77,4 +77,12 @@ export class ConsortiumScheme implements MigrationScheme {
 function orderingNodes(config: ChannelConfig): readonly LedgerNode[] {
   const orderers = nodesOf(config).filter(({ role }) => role === 'orderer')
   return orderers.some(({ isConsenter }) => isConsenter) ? orderers.filter(({ isConsenter }) => isConsenter) : orderers
+}
+
+/** The next consensus knows each orderer by its enrollment certificate. */
+function enrolled(node: LedgerNode): LedgerNode {
+  const { identity } = node.enrollment ?? node
+  if (identity !== undefined) return { ...node, identity }
+  const message = `the channel has only the TLS certificate of ${node.name}; ${node.mspId} must run \`heddle channel update --addresses\` first`
+  throw new NetworkError('NETWORK_BAD_ARGUMENT', message, { node: node.name })
 }

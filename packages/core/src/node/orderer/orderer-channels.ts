@@ -1,6 +1,7 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consenterKey } from '../../channel/config/consenters.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { consensusIdentity } from '../../channel/config/raft-consenters.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
@@ -31,6 +32,10 @@ export interface OrdererChannelsDeps {
   /** Undefined while the node is stopped. */
   running(): OrdererComponents | undefined
   identityOf(node: string): Uint8Array | undefined
+  /** Returns this orderer's `tlsKey`. */
+  tlsKey(): string | undefined
+  /** Starts to use the TLS key by which a config names this orderer, if it does. */
+  adoptClusterKey(config: ChannelConfig): Promise<void>
   open(channel: string): Promise<void>
   close(channel: string): Promise<void>
 }
@@ -129,11 +134,13 @@ export class OrdererChannels {
     return this.mutex.run(async () => {
       const components = this.running()
       const { node } = components
-      const { channel } = this.check(block, components)
+      const config = this.check(block, components)
+      const { channel } = config
       if (node.channel(channel) !== undefined || this.onboarding.info(channel)?.status === 'onboarding')
         throw new NetworkError('NETWORK_CHANNEL_KNOWN', `orderer ${this.deps.name} has joined channel ${channel} already`, {
           channel,
         })
+      await this.deps.adoptClusterKey(config)
       // Clears a failed earlier attempt.
       await this.onboarding.cancel(channel)
       const genesis = await this.findGenesis(components, channel, block)
@@ -297,7 +304,8 @@ export class OrdererChannels {
     const { consenter } = components
     if (!this.deps.runs(ordering.consensusType)) return 'follower'
     if (consenter.isConsenter(ordering, EMPTY_IDENTITY)) return 'other'
-    return consenter.isConsenter(ordering, components.signer.identity) ? 'consenter' : 'follower'
+    const identity = consensusIdentity(ordering, components.signer.identity, this.deps.tlsKey())
+    return consenter.isConsenter(ordering, identity) ? 'consenter' : 'follower'
   }
 
   private configOf(block: Block, components: OrdererComponents): ChannelConfig {

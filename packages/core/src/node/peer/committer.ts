@@ -4,6 +4,7 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { keepAlive } from '../../concurrency/keep-alive.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
 import { type Retrier, RetrierToken } from '../../concurrency/retrier.ts'
+import { type FabricChannelConfig } from '../../config/fabric-channel.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
 import { ChainTail } from '../../flow/deliver/chain-tail.ts'
 import { type PrivateDataExchange, PrivateDataExchangeToken, type WantedWriteSet } from '../../flow/private-data/exchange.ts'
@@ -12,7 +13,7 @@ import { ValidationHalted } from '../../flow/validate/errors.ts'
 import type { ValidatedBlock } from '../../flow/validate/validated-block.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
-import { isTransient, messageOf } from '../../model/errors.ts'
+import { HeddleError, isTransient, messageOf } from '../../model/errors.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { BlockVerdict, VerificationResult, VerifyBlockOptions } from '../../ports/dissemination.ts'
@@ -28,13 +29,19 @@ import { PeerChannelMetrics } from './peer-channel-metrics.ts'
 import { canEnqueue, type Pending } from './pending-blocks.ts'
 import { VerifiedBlockCache } from './verified-block-cache.ts'
 
-export interface CommitterOptions {
+/** What the network's configuration says about the commits of a channel. */
+export interface CommitSettings {
+  /** How many blocks may wait between acceptance and commit. */
+  readonly pendingBlocks: number
+  /** Set if the channel is shared with Fabric. */
+  readonly fabric?: FabricChannelConfig | undefined
+}
+
+export interface CommitterOptions extends CommitSettings {
   /** The channel config at the end of the ledger. */
   readonly config: ChannelConfig
   /** The number of the block that carried `config`. */
   readonly configBlock: number
-  /** How many blocks may wait between acceptance and commit. */
-  readonly pendingBlocks: number
   /** Lets the other nodes of this process run. Absent if none of them ever waits for a disk. */
   readonly yieldToEventLoop?: () => Promise<void>
 }
@@ -117,6 +124,11 @@ export class Committer {
   /** The number of the block that carried the current config. */
   get configBlock(): number {
     return this.current.blockNumber
+  }
+
+  /** Set if the channel is shared with Fabric. */
+  get fabric(): FabricChannelConfig | undefined {
+    return this.options.fabric
   }
 
   get running(): boolean {
@@ -202,9 +214,10 @@ export class Committer {
   halt(cause: unknown): Error {
     if (this.endedBy !== undefined) return this.endedBy
     const { channel, node, committed: block } = this
-    const isFork = cause instanceof NodeError && cause.code === 'PEER_CHANNEL_FORKED'
+    const keepsCode =
+      cause instanceof HeddleError && ['PEER_CHANNEL_FORKED', 'VALIDATION_DIFFERS_FROM_FABRIC'].includes(cause.code)
     const message = `channel ${channel} of ${node} halted before block ${block}: ${messageOf(cause)}`
-    const failure = isFork ? cause : new NodeError('PEER_CHANNEL_HALTED', message, { channel, node, block }, { cause })
+    const failure = keepsCode ? cause : new NodeError('PEER_CHANNEL_HALTED', message, { channel, node, block }, { cause })
     this.endedBy = failure
     this.logger.fatal({ err: cause, block }, 'channel halted; fix the cause and restart the node')
     this.metrics.halted()
@@ -298,7 +311,7 @@ export class Committer {
       for (let next = queue[0]; next !== undefined; next = queue[0]) {
         const started = this.clock.monotonic()
         const { block } = next
-        const context = ledger.context(this.config)
+        const context = { ...ledger.context(this.config), isSharedWithFabric: this.fabric !== undefined }
         let validated: ValidatedBlock
         try {
           validated = await this.validator.validate(next.prepared, context)

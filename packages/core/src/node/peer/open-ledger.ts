@@ -12,6 +12,7 @@ import type { IdentityProvider } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import { checkGenesis } from '../open-chain.ts'
 import type { CommitterOptions } from './committer.ts'
+import { type CommitSettings } from './committer.ts'
 import { retainedSnapshot } from './snapshots/base.ts'
 import type { SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
@@ -62,12 +63,12 @@ export async function committerOptions(
   ledger: PeerLedger,
   provider: IdentityProvider,
   { disk }: Environment,
-  pendingBlocks: number,
+  settings: CommitSettings,
 ): Promise<CommitterOptions> {
   return {
     config: await ledger.config(provider),
     configBlock: await lastConfigBlock(ledger),
-    pendingBlocks,
+    ...settings,
     ...(disk.realPath('') === undefined ? {} : { yieldToEventLoop }),
   }
 }

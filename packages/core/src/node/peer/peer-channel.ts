@@ -1,7 +1,9 @@
 import { applyNamedIndex } from '../../adapters/state-db/rich-query/named-index.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
+import { limitMessage, rwsetLimit } from '../../flow/validate/reached-limits.ts'
 import { inject, injectable } from '../../injection.ts'
+import { decodeTxRwSet } from '../../model/rwset-view.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Environment } from '../../ports/environment.ts'
@@ -115,6 +117,13 @@ export class PeerChannel {
     )
   }
 
+  /** Why the peer takes no transactions, if it only follows the channel. */
+  get readOnlyReason(): string | undefined {
+    return this.committer.fabric?.follow === true
+      ? `${this.node} only follows channel ${this.channel}; send transactions to another peer`
+      : undefined
+  }
+
   status(): PeerChannelStatus {
     const { committer, catchUpTarget } = this
     const failure: (Error & { code?: string }) | undefined = committer.failure
@@ -152,6 +161,7 @@ export class PeerChannel {
       packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
       distribute: (...parameters) => this.privateData.distribute(...parameters),
       applyIndex: (definition, query, collection) => applyNamedIndex(query, chaincodes.indexesOf(definition) ?? [], collection),
+      refusalOf: committer.fabric && ((rwset) => this.refusalOf(rwset)),
       onQuery: (namespace, query) => void this.indexes.check(namespace, query),
       history: (namespace, key, options) => ledger.history(namespace, key, options),
       blocks: {
@@ -174,6 +184,11 @@ export class PeerChannel {
       lastConfigBlock: () => committer.configBlock,
       mapError: (cause) => this.retryableIfBehind(cause),
     }
+  }
+
+  private refusalOf(rwset: Uint8Array): string | undefined {
+    const limit = rwsetLimit(() => decodeTxRwSet(rwset), this.config.membership)
+    return this.readOnlyReason ?? (limit && limitMessage(limit))
   }
 
   /** A peer that is behind may not have reached the block that defines the chaincode. */

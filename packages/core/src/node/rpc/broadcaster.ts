@@ -7,7 +7,7 @@ import { MAX_BATCH_BYTES, MAX_BATCH_ENVELOPES, UNBATCHED_ENVELOPE_BYTES } from '
 
 /** Serves batches of envelopes. The response is sent when every envelope of the batch has an outcome. */
 export function serveEnvelopes(
-  transport: Transport,
+  transport: Pick<Transport, 'onRequest'>,
   service: string,
   channel: string,
   broadcast: (envelope: Uint8Array) => Promise<Ordered>,

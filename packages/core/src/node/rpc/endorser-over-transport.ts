@@ -8,7 +8,6 @@ import type { Transport } from '../../ports/transport.ts'
 import type { EndorserEndpoint } from '../directory.ts'
 import { NodeError } from '../errors.ts'
 import { isFarBehind } from '../far-behind.ts'
-import type { PeerNode } from '../peer/peer-node.ts'
 import { decodePeerState, encodePeerState, type PeerState } from '../peer-state.ts'
 import { MAX_PEER_STATE_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
 import { Reachability } from './reachability.ts'
@@ -24,11 +23,16 @@ const WAIT_FOR_BACKEND = 0x80
 /** The size of an encoded height, which starts every response. */
 const HEIGHT_BYTES = 8
 
+interface ServedEndorser {
+  readonly name: string
+  endorserEndpoint(channel: string): Pick<EndorserEndpoint, 'endorse' | 'reach' | 'state' | 'height' | 'isUnresponsive'>
+}
+
 /**
  * Serves a channel's endorse and evaluate requests from remote nodes. As for any client, authorization is based on the
  * proposal's signature. Each response starts with the peer's height, so that gateways can wait for lagging peers.
  */
-export function serveEndorser(transport: Transport, channel: string, node: PeerNode): void {
+export function serveEndorser(transport: Pick<Transport, 'onRequest'>, channel: string, node: ServedEndorser): void {
   transport.onRequest(ENDORSE, channel, async (_from, request, signal) => {
     const endpoint = node.endorserEndpoint(channel)
     const [first] = request

@@ -12,8 +12,8 @@ import { NodeError } from '../errors.ts'
 import { Broadcaster, serveEnvelopes } from './broadcaster.ts'
 import { Reachability } from './reachability.ts'
 
-const BROADCAST = 'broadcast'
-const DELIVER = 'deliver'
+export const BROADCAST = 'broadcast'
+export const DELIVER = 'deliver'
 
 /**
  * Serves a channel's broadcast requests from remote nodes, and responds when the envelopes are durably ordered. As for

@@ -23,7 +23,7 @@ const Progress = message('heddle.NodeProgress', {
 
 /** Answers other nodes' requests for this one's progress, until the returned function is called. */
 export function serveProgress(
-  transport: Transport,
+  transport: Pick<Transport, 'onRequest' | 'withdraw'>,
   source: { readonly channel: string; progress(): Promise<NodeProgress> },
 ): () => void {
   transport.onRequest(SERVICE, source.channel, async () => Progress.encode(await source.progress()))

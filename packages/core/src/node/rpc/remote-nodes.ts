@@ -18,7 +18,7 @@ export interface RemoteNodesDeps {
 /** The endpoints on one channel. Each lives as long as its node's entry in the directory. */
 interface Endpoints {
   readonly orderers: WeakMap<DirectoryNode, RemoteOrderer>
-  readonly endorsers: WeakMap<DirectoryNode, { readonly config: unknown; readonly endorser: RemoteEndorser }>
+  readonly endorsers: WeakMap<DirectoryNode, { readonly peers: unknown; readonly endorser: RemoteEndorser }>
 }
 
 /** The endpoints of nodes in other processes, reached over the transport of a local node or client. */
@@ -27,7 +27,7 @@ export class RemoteNodes {
 
   constructor(
     private readonly deps: RemoteNodesDeps,
-    private readonly via: () => Transport,
+    private readonly via: (channel: string) => Transport,
   ) {}
 
   endorsers(channel: string): readonly EndorserEndpoint[] {
@@ -39,6 +39,15 @@ export class RemoteNodes {
     return this.remote(this.deps.directory.preferredOrderers(channel)).map((node) => this.orderer(node, channel))
   }
 
+  /** Returns the preferred orderers, and the other nodes from which a peer is configured to get blocks. */
+  blockSources(channel: string): readonly DeliverEndpoint[] {
+    const { directory } = this.deps
+    const sources = [...directory.peers(channel), ...directory.orderers(channel)].filter(
+      ({ name }) => directory.listing(name, channel)?.isBlockSource,
+    )
+    return [...sources.map((node) => this.orderer(node, channel)), ...this.preferredOrderers(channel)]
+  }
+
   private remote(nodes: readonly DirectoryNode[]): DirectoryNode[] {
     return nodes.filter(({ name }) => !this.deps.isLocal(name))
   }
@@ -48,7 +57,7 @@ export class RemoteNodes {
     if (!orderers.has(node))
       orderers.set(
         node,
-        new RemoteOrderer({ node: node.name, mspId: node.mspId, channel, via: this.via, clock: this.deps.clock }),
+        new RemoteOrderer({ node: node.name, mspId: node.mspId, channel, via: () => this.via(channel), clock: this.deps.clock }),
       )
     return orderers.get(node)!
   }
@@ -56,15 +65,15 @@ export class RemoteNodes {
   private endorser(node: DirectoryNode, channel: string): RemoteEndorser {
     const { directory, clock } = this.deps
     const { endorsers } = this.endpoints(channel)
-    const config = directory.config(channel)
+    const peers = directory.peers(channel)
     const known = endorsers.get(node)
-    if (known !== undefined && known.config === config) return known.endorser
+    if (known !== undefined && known.peers === peers) return known.endorser
     const identity = directory.identityOf(node.name, channel) ?? new Uint8Array(0)
     const endorser =
       known !== undefined && Buffer.compare(known.endorser.identity, identity) === 0
         ? known.endorser
-        : new RemoteEndorser({ node: node.name, mspId: node.mspId, identity, channel, via: this.via, clock })
-    endorsers.set(node, { config, endorser })
+        : new RemoteEndorser({ node: node.name, mspId: node.mspId, identity, channel, via: () => this.via(channel), clock })
+    endorsers.set(node, { peers, endorser })
     return endorser
   }
 

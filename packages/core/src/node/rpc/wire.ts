@@ -1,5 +1,6 @@
 import { MspAdmission } from '../../adapters/admission/msp-admission.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
+import { sharesPort } from '../../config/listeners.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
 import type { Credentials } from '../../ports/admission.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -9,7 +10,9 @@ import type { Metrics } from '../../ports/metrics.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import type { Random } from '../../ports/random.ts'
 import type { RemoteTransport, TransportProvider } from '../../ports/transport-provider.ts'
+import { wrapPort } from '../../ports/wrap-port.ts'
 import type { NetworkDirectory } from '../network-directory.ts'
+import { BridgeRoutes } from './bridge-routes.ts'
 
 /** The services that a transport needs from its node's environment. */
 export interface WireEnvironment {
@@ -25,9 +28,11 @@ function credentialsOf({ tls, certificate, privateKey }: Member): Credentials {
 
 /** Connects the nodes of a network through its transport plugin. The directory determines their addresses and which connections are admitted. */
 export class Wire {
+  /** By the name of a local node. They outlive its restarts. */
+  readonly bridges = new Map<string, BridgeRoutes>()
   /** By the name of a local node, or by the certificate of a client. */
   private readonly admissions = new Map<string, (channel: string) => void>()
-  private readonly transports = new Map<string, RemoteTransport>()
+  readonly transports = new Map<string, RemoteTransport>()
   private base: { readonly size: number; readonly membership: Membership } | undefined
 
   constructor(
@@ -54,9 +59,14 @@ export class Wire {
       throw new NetworkError('NETWORK_UNKNOWN_NAME', `the configuration has no address for ${name}`, { name })
     // The config of another channel may be out of date, and accept a certificate that the node's own channels have revoked.
     const admission = this.admission(name, environment.clock, (channel) => this.directory.isOnChannel(name, channel))
-    const transport = this.transport(name, member, environment, admission, { listen: entry.listen })
+    const listen = sharesPort(this.config, name) ? { host: '127.0.0.1', port: 0 } : entry.listen
+    const transport = this.transport(name, member, environment, admission, { listen })
     this.transports.set(name, transport)
-    return transport
+    if (member.role !== 'peer') return transport
+    return wrapPort(transport, {
+      request: (...call) => this.bridges.get(name)?.request(transport, ...call) ?? transport.request(...call),
+      stream: (...call) => this.bridges.get(name)?.stream(transport, ...call) ?? transport.stream(...call),
+    })
   }
 
   /** Creates a client's transport, which makes calls but does not listen. */
@@ -83,7 +93,7 @@ export class Wire {
       get base() {
         return wire.baseMembership()
       },
-      nodes: (commonName, channel) => directory.withCommonName(commonName, channel),
+      nodes: (...wanted) => directory.withCommonName(...wanted),
       admittedAs: (mspId, channel) => directory.admittedAs(mspId, channel),
     })
     const update = (channel: string): void =>

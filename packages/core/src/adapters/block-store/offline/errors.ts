@@ -2,6 +2,11 @@ import { errorFamily } from '../../../model/errors.ts'
 
 /** Errors in locating or reading a ledger offline. */
 export class VerifyError extends errorFamily('VerifyError', {
+  VERIFY_IMPORT_DIFFERS: {
+    duty: 'tell-operator',
+    meaning:
+      'A ledger cannot be imported: it is damaged, has another verdict than Heddle gives, or does not continue what the node has.',
+  },
   VERIFY_NO_LEDGER: {
     duty: 'fix-input',
     meaning: 'The folder contains no NNNN.block or CHANNEL_N.block files and no block files of a node.',

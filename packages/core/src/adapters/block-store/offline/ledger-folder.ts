@@ -120,6 +120,12 @@ async function* blockFiles(folder: string, names: readonly string[], pattern: Re
 async function* segments(folder: string, from: number): AsyncIterable<StoredBlock> {
   const names = (await list(folder)).map(({ name }) => name).filter((name) => SEGMENT_FILE.test(name))
   names.sort((a, b) => indexOf(a) - indexOf(b))
+  // The files before the one with block `from` need not be read.
+  for (let i = names.length - 1; from > 0 && i > 0; i--) {
+    if ((firstNumberIn(await read(join(folder, names[i]!)), names[i]!) ?? from + 1) > from) continue
+    names.splice(0, i)
+    break
+  }
   let number = from === 0 ? 0 : undefined
   for (let i = 0; i < names.length; i++) {
     const name = names[i]!
@@ -129,7 +135,7 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
     }
     const file = await read(join(folder, name))
     const isFabrics = SEGMENT_FILE.exec(name)?.[1] === 'blockfile_'
-    number ??= (isFabrics ? firstFabricNumber(file) : firstNumber(file, name)) ?? from
+    number ??= firstNumberIn(file, name) ?? from
     for (const stored of isFabrics ? fabricBlocks(file, name, number) : framesOf(file, name, number, i === names.length - 1)) {
       if (stored.number >= from || stored.bytes === undefined) yield stored
       number = stored.number + 1
@@ -139,7 +145,8 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
 }
 
 /** Returns undefined for a damaged header, which `framesOf` reports. */
-function firstNumber(file: Uint8Array, name: string): number | undefined {
+function firstNumberIn(file: Uint8Array, name: string): number | undefined {
+  if (name.startsWith('blockfile_')) return firstFabricNumber(file)
   try {
     return decodeSegmentHeader(BLOCK_FILE_FORMAT, file, name)?.base
   } catch {

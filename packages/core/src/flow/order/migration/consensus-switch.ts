@@ -184,7 +184,7 @@ export class ConsensusSwitch implements OrderingService {
     const { fence, service } = active
     if (fence.epoch.number > 0)
       this.base.environment.transport.onMessage(messageService(fence.epoch), this.base.channel, (from, message) => {
-        if (this.support.acceptsMessagesFrom(from.name)) service.receive(from.name, message, from.identity)
+        if (this.support.acceptsMessagesFrom(from.name)) service.receive(from.name, message, this.support.senderIdentity(from))
       })
     await service.start()
     active.isStarted = true

@@ -1,7 +1,9 @@
 import { bftQuorum, consenterNode, findConsenter } from '../../../channel/config/consenters.ts'
+import { sleep } from '../../../concurrency/sleep.ts'
 import type { Consenter, OrderingCapabilities } from '../../../ports/ordering-service.ts'
 import type { Recovery } from '../../../ports/recovery.ts'
 import { OrderError } from '../errors.ts'
+import { RECOVERY_FIRST_WARNING_MS, RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '../limits.ts'
 import { type LongestChainDeps, LongestChainSearch } from './longest-chain.ts'
 
 /**
@@ -9,6 +11,8 @@ import { type LongestChainDeps, LongestChainSearch } from './longest-chain.ts'
  * fetch the chain, and its plugin has not started since.
  */
 export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
+  /** The data folder of the Fabric orderer that the chain was imported from. */
+  readonly importedFrom?: string | undefined
   /** Removes the record durably. */
   clear(): Promise<void>
 }
@@ -19,11 +23,14 @@ export interface RecoveryOptions {
   readonly recovery?: RecoveryRecord | undefined
   /** Durably records that the orderer has found itself without blocks. Default: the record is kept in memory. */
   readonly recordRecovery?: (isRestored: boolean) => Promise<RecoveryRecord>
+  /** Returns why an imported chain of this height must not be continued yet. */
+  readonly importProblem?: (importedFrom: string, height: number) => Promise<string | undefined>
   /** Returns the capabilities of the plugin that this node runs for a consensus type. Default: unknown. */
   readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
 }
 
 export interface ChannelRecoveryDeps extends LongestChainDeps, RecoveryOptions {
+  readonly isSharedWithFabric?: boolean
   readonly consenter: Pick<Consenter, 'isConsenter'>
   /** The SerializedIdentity of this node. */
   readonly identity: Uint8Array
@@ -45,6 +52,7 @@ export class ChannelRecovery implements Recovery {
   private search: LongestChainSearch | undefined
   /** The epoch in which the last search ended. */
   private searchedEpoch: number | undefined
+  private fabricReason: string | undefined
   private completing: Promise<void> | undefined
 
   constructor(private readonly deps: ChannelRecoveryDeps) {
@@ -86,7 +94,7 @@ export class ChannelRecovery implements Recovery {
   }
 
   get notReadyReason(): string | undefined {
-    return this.search?.reason
+    return this.search?.reason ?? this.fabricReason
   }
 
   /**
@@ -104,7 +112,10 @@ export class ChannelRecovery implements Recovery {
       return this.mayEndWithout(silent)
     }
     const beforePull = async (): Promise<void> => (this.record === undefined ? this.begin(false) : undefined)
+    if (this.isPending) await this.waitForFabric(signal, onDelay)
     await this.runSearch(signal, isEnough, { beforePull, onDelay })
+    // The search may have waited for hours.
+    if (this.isPending) await this.waitForFabric(signal, onDelay)
     if (signal.aborted || chain.halted !== undefined) return
     this.searchedEpoch = chain.epoch.number
     if (chain.tip.number > start) this.deps.environment.logger.info({ block: chain.tip.number }, 'fetched the longest chain')
@@ -128,6 +139,28 @@ export class ChannelRecovery implements Recovery {
       this.completing = undefined
     })
     return this.completing
+  }
+
+  /** Waits while Fabric's nodes, which the search cannot ask, may have or make blocks that this orderer lacks. */
+  private async waitForFabric(signal: AbortSignal, onDelay: () => void): Promise<void> {
+    const { channel, environment } = this.deps
+    for (let waited = 0; !signal.aborted; waited += RECOVERY_RETRY_INTERVAL_MS) {
+      const problem = await this.fabricProblem()
+      this.fabricReason = problem && `this orderer does not order yet: ${problem}`
+      if (this.fabricReason === undefined) return
+      if (waited % RECOVERY_WARNING_INTERVAL_MS === RECOVERY_FIRST_WARNING_MS)
+        environment.logger.warn({ channel }, this.fabricReason)
+      onDelay()
+      await sleep(environment.clock, RECOVERY_RETRY_INTERVAL_MS, signal)
+    }
+  }
+
+  private async fabricProblem(): Promise<string | undefined> {
+    const { chain, channel, importProblem, isSharedWithFabric } = this.deps
+    const height = chain.tip.number + 1
+    if (this.record?.importedFrom !== undefined) return importProblem?.(this.record.importedFrom, height)
+    if (isSharedWithFabric !== true || this.record?.lost !== undefined || !this.isSoleOrderer()) return undefined
+    return `it was restored, and can ask only the peers that the channel lists for later blocks; if no other has more than ${height}, run \`heddle channel recover --channel ${channel}\``
   }
 
   private async begin(isRestored: boolean): Promise<void> {

@@ -57,10 +57,13 @@ async function sourceFiles(contents: ChaincodePackage): Promise<ReadonlyMap<stri
 
 function connectionOf(files: ReadonlyMap<string, Uint8Array>, node: string): ChaincodeConnection {
   const given = json(files.get('connection.json'), 'connection.json')
+  // Fabric's builder for such packages reads the same variable.
+  const variable = 'CHAINCODE_AS_A_SERVICE_BUILDER_CONFIG'
+  const fields = new Map(Object.entries({ peername: node, ...json(Buffer.from(process.env[variable] || '{}'), variable) }))
   const text = (name: string): string => {
     const value = given[name] ?? ''
     if (typeof value !== 'string') throw buildError(`connection.json: ${name} is not a string`)
-    return value.replaceAll(/\{\{\s*\.peername\s*\}\}/g, node)
+    return value.replaceAll(/\{\{\s*\.(\w+)\s*\}\}/g, (all, field) => String(fields.get(field) ?? all))
   }
   const address = text('address')
   if (address === '') throw buildError('chaincode address not provided')

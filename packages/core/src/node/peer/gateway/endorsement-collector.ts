@@ -72,9 +72,13 @@ export class EndorsementCollector {
   async gather(candidates: readonly Candidate[], choose: Choice, check?: EndorsementCheck): Promise<Gathered> {
     // In order of choice, so that error messages do not depend on timing.
     let chosenSoFar: readonly EndorserCall[] = []
+    // The last known height of a remote peer may be old, so only its response shows that it is behind.
+    const isBehind = (endpoint: EndorserEndpoint, other: EndorserEndpoint): boolean =>
+      (endpoint.isHeightLive || this.calls.get(endpoint)?.isFinished === true) &&
+      (endpoint.height ?? this.height) < Math.min(other.height ?? 0, this.height)
     for (;;) {
       const failures = failuresOf(chosenSoFar)
-      const usable = stillUsable(candidates, failures, [])
+      const usable = stillUsable(candidates, failures, [], isBehind)
       const troubled = chosenSoFar.filter((call) => this.isForeign(call) && call.isTroubled)
       const without = troubled.length === 0 ? undefined : choose(withoutOrganizationsOf(troubled, usable), failures)
       const calls = (without ?? choose(usable, failures))?.map((candidate) => this.start(candidate))
@@ -82,7 +86,8 @@ export class EndorsementCollector {
         // As a last resort, wait for the unresponsive peers, if they would be enough.
         const late = chosenSoFar.filter(({ isFinished }) => !isFinished)
         const finished = failuresOf(chosenSoFar.filter(({ isFinished }) => isFinished))
-        if (late.length === 0 || choose(stillUsable(candidates, finished, late), finished) === undefined) return { failures }
+        if (late.length === 0 || choose(stillUsable(candidates, finished, late, isBehind), finished) === undefined)
+          return { failures }
         await Promise.race(late.map((call) => call.finished))
         continue
       }
@@ -90,6 +95,7 @@ export class EndorsementCollector {
       await this.waitFor(calls, chosenSoFar)
       const endorsed = calls.map(({ outcome }) => outcome)
       if (!endorsed.every((outcome) => outcome !== undefined && 'response' in outcome)) continue
+      if (failures.length > 0 && stillUsable(usable, failures, [], isBehind).length < usable.length) continue
       const isReplaceable =
         check !== undefined && candidates.length > calls.length && withoutOrganizationsOf(calls, candidates).length > 0
       if (isReplaceable && !(await this.areValid(calls, endorsed, check))) continue
@@ -226,13 +232,14 @@ function stillUsable(
   candidates: readonly Candidate[],
   failures: readonly Failed[],
   late: readonly EndorserCall[],
+  isBehind: (endpoint: EndorserEndpoint, other: EndorserEndpoint) => boolean,
 ): readonly Candidate[] {
   if (failures.length === 0) return candidates
   const isRuledOut = (endpoint: EndorserEndpoint, { candidate: { endpoint: failed }, error }: Failed): boolean => {
     if (endpoint === failed) return true
     if (endpoint.mspId !== failed.mspId || canFailOver(error)) return false
     const isLate = endpoint.isUnresponsive === true || late.some(({ candidate }) => candidate.endpoint === endpoint)
-    return isLate || (endpoint.height ?? Number.POSITIVE_INFINITY) < (failed.height ?? 0)
+    return isLate || isBehind(endpoint, failed)
   }
   return candidates.filter(({ endpoint }) => !failures.some((failure) => isRuledOut(endpoint, failure)))
 }

@@ -2,7 +2,6 @@ import type {
   BlockWithWriteSets,
   ChaincodeEvent,
   CommitOutcome,
-  Conflict,
   EventsCall,
   GatewayConnection,
   PreparedTransaction,
@@ -10,23 +9,24 @@ import type {
   StatusCall,
   SubmitCall,
 } from '../../../client/connection.ts'
-import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, SubmitError } from '../../../client/errors.ts'
+import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError } from '../../../client/errors.ts'
 import { DEFAULT_TIMEOUTS } from '../../../client/options.ts'
+import { QUEUED } from '../../../client/orderers/broadcast-endpoint.ts'
 import type { Cancellation } from '../../../concurrency/cancellation.ts'
 import { Deadlines } from '../../../concurrency/deadlines.ts'
 import { checkAccess, validMember } from '../../../flow/endorse/access-control.ts'
 import { inject, injectable } from '../../../injection.ts'
 import type { Block } from '../../../model/block.ts'
-import { BlockMetadataIndex, Envelope, HeaderType } from '../../../model/messages/common.ts'
+import { BlockMetadataIndex, HeaderType } from '../../../model/messages/common.ts'
+import { decoded } from '../../../model/protobuf/errors.ts'
 import { MAX_ID_LENGTH } from '../../../model/transaction-id.ts'
 import { TxValidationCode } from '../../../model/validation-code.ts'
 import { PrunedError } from '../../../ports/block-store.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
-import type { Height } from '../../../ports/state-db.ts'
 import { coreToken } from '../../../ports/tokens.ts'
 import type { ChannelDirectory } from '../../directory.ts'
-import type { CommittedTransaction } from '../commit-notifier.ts'
 import type { PeerChannel } from '../peer-channel.ts'
+import { assertOrdered, awaitQueued, committedBefore, outcomeAt, queuedError, withWinner } from './commit-outcome.ts'
 import { EndorsementCoordinator } from './endorsement-coordinator.ts'
 import { laggingLast, untilOvertaken } from './lagging-peers.ts'
 import { OVERTAKE_CHECK_INTERVAL_MS } from './limits.ts'
@@ -84,6 +84,9 @@ export class GatewayService implements GatewayConnection {
       const peer = this.peer(call.channel)
       if (peer === undefined)
         throw new EndorseError('ENDORSE_UNAVAILABLE', ...this.noPeerError(call.channel, { transactionId: call.transactionId }))
+      const { readOnlyReason } = peer
+      if (readOnlyReason !== undefined)
+        throw new EndorseError('ENDORSE_REFUSED', readOnlyReason, { transactionId: call.transactionId, details: [] })
       const startedAt = peer.holds.clock.monotonic()
       try {
         return await this.service(call.channel).coordinator.endorse(peer, call, signal)
@@ -101,13 +104,16 @@ export class GatewayService implements GatewayConnection {
     checkId(transactionId)
     const peer = this.peer(channel)
     if (peer === undefined) {
-      await submitter.submit(call, signal, async () => false)
+      const answer = await submitter.submit(call, signal, async () => false)
+      if (answer?.blockNumber === QUEUED.blockNumber && call.acceptsQueued !== true) throw queuedError(transactionId)
       return
     }
     peer.committer.notifier.expect(transactionId)
     const claim = peer.holds.table.submitted(transactionId, call.payload)
     try {
       const ordered = await submitter.submit(call, signal, () => committedBefore(peer, transactionId), peer.config.sequence)
+      if (ordered?.blockNumber === QUEUED.blockNumber)
+        return call.acceptsQueued === true ? undefined : await awaitQueued(peer, call, signal)
       if (ordered !== undefined) peer.host.ordered = Math.max(peer.host.ordered, ordered.blockNumber + 1)
       // This check is rarely needed: the block is usually not committed yet, or was just committed.
       if (
@@ -173,8 +179,19 @@ export class GatewayService implements GatewayConnection {
     call: EventsCall & { readonly chaincode: string },
     signal: AbortSignal,
   ): AsyncGenerator<ChaincodeEvent, void, undefined> {
-    const { chaincode, startBlock, afterTransactionId } = call
-    for await (const block of this.read('gateway/ChaincodeEvents', call, signal, (block) => block)) {
+    const { chaincode, afterTransactionId } = call
+    // As in Fabric, the block of a known transaction takes precedence.
+    const known =
+      afterTransactionId === undefined || afterTransactionId.length > MAX_ID_LENGTH
+        ? undefined
+        : await this.peer(call.channel)?.ledger.transaction(afterTransactionId)
+    const startBlock = known?.blockNumber ?? call.startBlock
+    for await (const block of this.read(
+      'gateway/ChaincodeEvents',
+      startBlock === undefined ? call : { ...call, startBlock },
+      signal,
+      (block) => block,
+    )) {
       const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
       const resumes = afterTransactionId !== undefined && block.number === startBlock
       for (let i = resumes ? indexAfter(block, flags, afterTransactionId) : 0; i < block.data.length; i++) {
@@ -326,7 +343,7 @@ function indexAfter(block: Block, flags: Uint8Array, transactionId: string): num
   let first: number | undefined
   for (let i = 0; i < block.data.length; i++) {
     if (first !== undefined && flags[i] !== TxValidationCode.VALID) continue
-    if (safely(() => block.envelope(i).txId) !== transactionId) continue
+    if (decoded(() => block.envelope(i).txId) !== transactionId) continue
     if (flags[i] === TxValidationCode.VALID) return i + 1
     first = i
   }
@@ -336,101 +353,4 @@ function indexAfter(block: Block, flags: Uint8Array, transactionId: string): num
 function checkId(transactionId: string): void {
   if (transactionId.length <= MAX_ID_LENGTH) return
   throw new GatewayError('GATEWAY_BAD_ARGUMENT', `a transaction ID of ${transactionId.length} characters is too long`)
-}
-
-/**
- * Checks that the envelope is in the block that the orderer reported. If not, orderers and peers have different blocks
- * at that number.
- *
- * @throws SubmitError SUBMIT_CHAIN_DIFFERS
- */
-async function assertOrdered(peer: PeerChannel, call: SubmitCall, blockNumber: number): Promise<void> {
-  const block = await peer.ledger.block(blockNumber)
-  const envelope = Envelope.encode({ payload: call.payload, signature: call.signature })
-  if (block === undefined || block.data.some((each) => Buffer.compare(each, envelope) === 0)) return
-  const { channel, transactionId } = call
-  throw new SubmitError(
-    'SUBMIT_CHAIN_DIFFERS',
-    `transaction ${transactionId} was ordered in a block ${blockNumber} that differs from the peers' block: the orderers of ${channel} lost blocks or were restored from an older backup`,
-    { transactionId, channel, blockNumber, committed: peer.committed },
-  )
-}
-
-/**
- * Returns whether a transaction is in the ledger, and if so, notifies its waiters. Without waiters, the notifier's
- * entry is removed.
- */
-async function committedBefore(peer: PeerChannel, transactionId: string): Promise<boolean> {
-  const { notifier } = peer.committer
-  const known = peer.running ? await peer.ledger.transaction(transactionId) : undefined
-  if (known !== undefined && isNotified(peer, known)) notifier.outcome(transactionId)?.resolve(known)
-  notifier.forgetUnlessAwaited(transactionId)
-  return known !== undefined
-}
-
-/** Returns a transaction's commit outcome on a peer, waiting for it if necessary. */
-async function outcomeAt(
-  peer: PeerChannel,
-  transactionId: string,
-  cancellation: Cancellation | undefined,
-): Promise<CommittedTransaction> {
-  const { notifier } = peer.committer
-  // Register before reading the ledger, because the transaction may commit in between.
-  notifier.expect(transactionId)
-  const waiting = notifier.outcome(transactionId)!
-  // A resubmitted transaction may have been registered after it was committed, so no future block may report it.
-  if (!waiting.settled && (await peer.ledger.hasTransaction(transactionId))) {
-    const known = await peer.ledger.transaction(transactionId)
-    if (known === undefined && peer.ledger.base !== undefined) {
-      notifier.forgetUnlessAwaited(transactionId)
-      throw PrunedError.of(`the block of transaction ${transactionId}`, peer.ledger.first)
-    }
-    if (known !== undefined && isNotified(peer, known)) {
-      // Other callers may have started waiting meanwhile.
-      waiting.resolve(known)
-      notifier.forget(transactionId)
-      return known
-    }
-  }
-  let outcome: CommittedTransaction
-  try {
-    outcome = await waiting.wait(cancellation)
-  } catch (error) {
-    notifier.forgetUnlessAwaited(transactionId)
-    throw error
-  }
-  notifier.forget(transactionId)
-  // For a duplicate, report the status of the first occurrence.
-  if (outcome.code === TxValidationCode.DUPLICATE_TXID) return (await peer.ledger.transaction(transactionId)) ?? outcome
-  return outcome
-}
-
-/**
- * Returns whether a stored transaction's block is fully committed and its waiters were notified. The block store
- * receives a block shortly before the state does. Until then, the notifier is about to report the outcome, with more
- * detail.
- */
-function isNotified(peer: PeerChannel, { blockNumber }: CommittedTransaction): boolean {
-  return blockNumber < peer.committer.tail.height
-}
-
-/** Adds the ID of the winning transaction to a conflict. */
-async function withWinner(
-  peer: PeerChannel,
-  loser: Height,
-  { namespace, key, range, read, current }: NonNullable<CommittedTransaction['conflict']>,
-): Promise<Conflict> {
-  // A deleted key has no version that identifies the deleting transaction.
-  const at = current ?? (key === '' ? undefined : await peer.ledger.changedBefore(namespace, key, loser))
-  const block = at && (await peer.ledger.block(at.blockNumber))
-  const transactionId = at && block && safely(() => block.envelope(at.txNumber).txId)
-  return { namespace, key, ...(range && { range }), read, committed: current, transactionId }
-}
-
-function safely<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
 }

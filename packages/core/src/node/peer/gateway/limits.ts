@@ -50,3 +50,6 @@ export const MAX_SUBMIT_BACKOFF_MS = 400
  * available.
  */
 export const SUBMIT_RETRY_TIMEOUT_MS = 3000
+
+/** How long a transaction that Fabric's orderers have queued may take to commit, beyond the batch timeout. */
+export const QUEUED_TIMEOUT_MS = 15_000

@@ -17,7 +17,7 @@ export const PrivateDataServiceToken = coreToken<PrivateDataService>('PrivateDat
 
 /** The side of private data distribution that follows a channel's commits: it serves peers and readers, cleans up and reconciles. */
 export class PrivateDataService {
-  private readonly server: PrivateDataServer
+  readonly server: PrivateDataServer
   private readonly reconciler: Reconciler
 
   constructor(

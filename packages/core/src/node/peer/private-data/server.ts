@@ -1,3 +1,4 @@
+import { mayHaveRole } from '../../../adapters/admission/msp-admission.ts'
 import { sleep } from '../../../concurrency/sleep.ts'
 import { type Collection, isCollectionMember } from '../../../flow/private-data/collections.ts'
 import { HeddleError, isVerdict } from '../../../model/errors.ts'
@@ -8,6 +9,7 @@ import { sha256 } from '../../../model/sha256.ts'
 import type { Environment } from '../../../ports/environment.ts'
 import type { Identity } from '../../../ports/identity.ts'
 import type { BlockWriteSet } from '../../../ports/private-data.ts'
+import { type PrivateWriteSet } from '../../../ports/private-data.ts'
 import type { RemoteNode } from '../../../ports/transport.ts'
 import { NodeError } from '../../errors.ts'
 import { channelMember } from '../channel-member.ts'
@@ -15,7 +17,17 @@ import type { Committer } from '../committer.ts'
 import { PrivateDataError } from './errors.ts'
 import { MAX_BATCH_SETS, MAX_EXAMINED_BYTES, MAX_NAME_LENGTH, MAX_REQUESTS_PER_PEER, MAX_RESPONSE_BYTES } from './limits.ts'
 import type { PeerExchange } from './peer-exchange.ts'
-import { type Answer, type AnswerInput, OFFER, PULL, type Reference, Request, Response, Status } from './protocol.ts'
+import {
+  type Answer,
+  type AnswerInput,
+  OFFER,
+  PULL,
+  type Reference,
+  type ReferenceInput,
+  Request,
+  Response,
+  Status,
+} from './protocol.ts'
 
 const REQUEST_LIMITS = { ...defaultDecodeLimits, maxElements: MAX_BATCH_SETS }
 
@@ -34,15 +46,41 @@ export class PrivateDataServer {
 
   constructor(
     private readonly exchange: PeerExchange,
-    private readonly committer: Pick<Committer, 'config' | 'committed' | 'reach'>,
+    private readonly committer: Pick<Committer, 'config' | 'committed' | 'reach' | 'fabric'>,
     private readonly environment: Pick<Environment, 'clock' | 'transport'>,
   ) {}
 
   start(): void {
     const { transport } = this.environment
     const { channel } = this.exchange.ledger
-    transport.onRequest(OFFER, channel, (from, bytes, signal) => this.serve(from, bytes, signal, (call) => this.accept(call)))
-    transport.onRequest(PULL, channel, (from, bytes, signal) => this.serve(from, bytes, signal, (call) => this.supply(call)))
+    const handle = (service: string, answer: (call: Call) => Promise<AnswerInput[]>): void =>
+      transport.onRequest(service, channel, async (from, bytes, signal) =>
+        Response.encode({
+          answers: await this.serve(from, () => decoded(() => Request.decode(bytes, REQUEST_LIMITS)), signal, answer),
+        }),
+      )
+    handle(OFFER, (call) => this.accept(call))
+    handle(PULL, (call) => this.supply(call))
+  }
+
+  /** Answers a pull that did not come over the transport. The answers may end early, after at least one. */
+  pullFor(from: RemoteNode, references: readonly ReferenceInput[]): Promise<AnswerInput[]> {
+    return this.serve(
+      from,
+      () => Request.create({ references }),
+      this.stopping.signal,
+      (call) => this.supply(call),
+    )
+  }
+
+  /** Answers an offer that came with its write sets, from a peer at a height. */
+  pushFrom(
+    from: RemoteNode,
+    sets: readonly (PrivateWriteSet & { readonly txId: string })[],
+    height: number,
+  ): Promise<AnswerInput[]> {
+    const request = () => Request.create({ height, references: sets.map((set) => ({ ...set, hash: sha256(set.rwset) })) })
+    return this.serve(from, request, this.stopping.signal, (call) => this.accept(call, sets))
   }
 
   /** Resolves when no request uses the stores anymore. */
@@ -60,7 +98,12 @@ export class PrivateDataServer {
     done.abort()
   }
 
-  private async serve(from: RemoteNode, bytes: Uint8Array, signal: AbortSignal, answer: (call: Call) => Promise<AnswerInput[]>) {
+  private async serve(
+    from: RemoteNode,
+    read: () => Request | undefined,
+    signal: AbortSignal,
+    answer: (call: Call) => Promise<AnswerInput[]>,
+  ) {
     const { callers, exchange } = this
     this.authenticate(from)
     const inFlight = callers.get(from.name) ?? 0
@@ -68,7 +111,7 @@ export class PrivateDataServer {
       exchange.metrics.refused('busy', from.name)
       throw new PrivateDataError('PRIVATE_DATA_PEER_BUSY', `${from.name} has ${inFlight} requests in flight`, { node: from.name })
     }
-    const request = decoded(() => Request.decode(bytes, REQUEST_LIMITS))
+    const request = read()
     if (request === undefined || !request.references.every(isWellFormed)) {
       exchange.metrics.refused('malformed', from.name)
       throw new NodeError('NODE_BAD_CALL', 'malformed request for private data')
@@ -77,7 +120,7 @@ export class PrivateDataServer {
     const answering = answer({ ...request, from, signal })
     this.running.add(answering)
     try {
-      return Response.encode({ answers: await answering })
+      return await answering
     } finally {
       this.running.delete(answering)
       const left = callers.get(from.name)! - 1
@@ -94,6 +137,8 @@ export class PrivateDataServer {
       channelMember(from.identity, config, this.environment.clock.now())
       const identity = config.membership.identity(from.identity)
       if (config.membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.PEER))) return identity
+      // Fabric's networks often have MSPs without roles, in which any member may act as a peer.
+      if (this.committer.fabric !== undefined && mayHaveRole(config.membership, identity, 'peer')) return identity
     } catch (error) {
       if (!isVerdict(error)) throw error
       reason = error.message
@@ -155,7 +200,7 @@ export class PrivateDataServer {
   }
 
   /** Answers an offer. As in Fabric, the sender need not be a member: any peer may endorse a transaction that only writes. */
-  private async accept(call: Call): Promise<AnswerInput[]> {
+  private async accept(call: Call, pushed?: readonly PrivateWriteSet[]): Promise<AnswerInput[]> {
     const { exchange } = this
     const { store, metrics } = exchange
     const sender = this.authenticate(call.from)
@@ -175,7 +220,7 @@ export class PrivateDataServer {
       const creator = mspIds.includes(reference.creator) ? reference.creator : sender.mspId
       return durable === undefined ? [{ ...reference, creator, index }] : []
     })
-    const receive = (reference: (typeof wanted)[number], { rwset }: Answer): void => {
+    const receive = (reference: (typeof wanted)[number], { rwset }: Pick<Answer, 'rwset'>): void => {
       const { index } = reference
       if (Buffer.compare(sha256(rwset), reference.hash) !== 0) {
         metrics.refused('hash_mismatch', call.from.name)
@@ -190,7 +235,8 @@ export class PrivateDataServer {
       }
     }
     try {
-      if (wanted.length > 0) await exchange.peers.pull(call.from.name, wanted, this.stopping.signal, receive)
+      if (pushed !== undefined) for (const reference of wanted) receive(reference, pushed[reference.index]!)
+      else if (wanted.length > 0) await exchange.peers.pull(call.from.name, wanted, this.stopping.signal, receive)
     } finally {
       await Promise.all([...writes, exchange.sweeper.releaseCommitted(wanted.map(({ txId }) => txId))])
     }

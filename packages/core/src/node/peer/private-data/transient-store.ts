@@ -99,9 +99,12 @@ export class TransientStore {
     }
   }
 
-  /** @param height omits a write set that was offered at a greater height */
+  /**
+   * @param id without a hash, as Fabric's peers ask, it names the transaction's latest set in the collection
+   * @param height omits a write set that was offered at a greater height
+   */
   get(id: WriteSetId, height = Number.POSITIVE_INFINITY): Uint8Array | undefined {
-    const entry = this.entry(id)
+    const entry = id.hash.length > 0 ? this.entry(id) : this.latest(id)
     return (entry?.offeredAtHeight ?? 0) <= height ? entry?.rwset : undefined
   }
 
@@ -182,6 +185,12 @@ export class TransientStore {
 
   private entry(id: WriteSetId): Entry | undefined {
     return this.byTransaction.get(id.txId)?.get(keyOf(id))
+  }
+
+  private latest({ txId, namespace, collection }: WriteSetId): Entry | undefined {
+    return [...(this.byTransaction.get(txId)?.values() ?? [])].findLast(
+      (each) => each.namespace === namespace && each.collection === collection,
+    )
   }
 
   private add(set: TransientWriteSet, record: TransientRecord): Entry {

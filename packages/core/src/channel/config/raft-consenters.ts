@@ -1,0 +1,62 @@
+// Raft's metadata names each consenter by a certificate: Heddle writes the enrollment certificate there, and Fabric the TLS certificate.
+
+import { createPublicKey } from 'node:crypto'
+import { type Address } from '../../model/address.ts'
+import { EtcdRaftConfigMetadata } from '../../model/messages/etcdraft.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
+import { decoded } from '../../model/protobuf/errors.ts'
+import { sha256Hex } from '../../model/sha256.ts'
+import { type OrderingConfig } from '../../ports/ordering-service.ts'
+import { ETCDRAFT } from '../genesis/consensus-metadata.ts'
+
+/** An entry of Raft's metadata. */
+export interface RaftEntry {
+  readonly address: Address
+  /** PEM. */
+  readonly certificate: string
+  /** See `keyFingerprint`. */
+  readonly key: string | undefined
+}
+
+const lists = new WeakMap<OrderingConfig, readonly RaftEntry[]>()
+/** Plugins cache what they parse by the identity's array, so each must stay the same object. */
+const identities = new WeakMap<RaftEntry, Uint8Array>()
+
+/** Returns the consenters of a Raft channel; none for another consensus type or malformed metadata. */
+export function raftConsenters(ordering: OrderingConfig): readonly RaftEntry[] {
+  if (!lists.has(ordering)) {
+    const isRaft = ordering.consensusType === ETCDRAFT
+    const metadata = isRaft ? decoded(() => EtcdRaftConfigMetadata.decode(ordering.consensusMetadata)) : undefined
+    const consenters = metadata?.consenters.map(({ host, port, clientTlsCert }) => {
+      const certificate = Buffer.from(clientTlsCert).toString()
+      return { address: { host, port }, certificate, key: keyFingerprint(certificate) }
+    })
+    lists.set(ordering, consenters ?? [])
+  }
+  return lists.get(ordering)!
+}
+
+/**
+ * Returns the SerializedIdentity by which consensus knows an orderer: one with its TLS certificate if the channel names it by that, and
+ * otherwise its own.
+ *
+ * @param tlsKey the fingerprint of a key that the orderer has proved to hold
+ */
+export function consensusIdentity(ordering: OrderingConfig, identity: Uint8Array, tlsKey: string | undefined): Uint8Array {
+  const consenter = tlsKey === undefined ? undefined : raftConsenters(ordering).find(({ key }) => key === tlsKey)
+  if (consenter === undefined) return identity
+  if (!identities.has(consenter)) {
+    const { mspid } = SerializedIdentity.decode(identity)
+    identities.set(consenter, SerializedIdentity.encode({ mspid, idBytes: Buffer.from(consenter.certificate) }))
+  }
+  return identities.get(consenter)!
+}
+
+/** Returns the SHA-256, in hex, of the SubjectPublicKeyInfo of a certificate or private key in PEM; undefined if it is neither. */
+export function keyFingerprint(pem: string | Uint8Array): string | undefined {
+  try {
+    return sha256Hex(createPublicKey(Buffer.from(pem)).export({ type: 'spki', format: 'der' }))
+  } catch {
+    return undefined
+  }
+}

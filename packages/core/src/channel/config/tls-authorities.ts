@@ -1,0 +1,15 @@
+import { fabricMspOf } from '../genesis/default-policies.ts'
+import { type ChannelConfig } from './channel-config.ts'
+
+/** Returns the TLS root and intermediate certificates of a channel's member, in PEM. */
+export function tlsAuthoritiesOf({ config, organizations }: ChannelConfig, mspId: string): string[] {
+  for (const [section, members] of [
+    ['Application', organizations.application],
+    ['Orderer', organizations.orderer],
+  ] as const) {
+    const name = members.find((each) => each.mspId === mspId)?.name
+    const msp = name && fabricMspOf(config.channelGroup!.groups.get(section)!.groups.get(name)!.values.get('MSP')!.value, name)
+    if (msp) return [...msp.tlsRootCerts, ...msp.tlsIntermediateCerts].map((pem) => Buffer.from(pem).toString())
+  }
+  return []
+}

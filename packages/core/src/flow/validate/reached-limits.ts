@@ -1,0 +1,136 @@
+// Finds the protocol limits that bear on a verdict. Fabric has none of them, so on a channel that is shared with it such a verdict could
+// split the peers. Each function returns the name of a limit, or undefined.
+
+import { type ChannelConfig } from '../../channel/config/channel-config.ts'
+import { type PolicyShape } from '../../channel/policy/policy.ts'
+import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
+import { EnvelopeView } from '../../model/envelope-view.ts'
+import { isVerdict } from '../../model/errors.ts'
+import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
+import { CombinedPrincipal, MSPPrincipal, MSPPrincipalClassification } from '../../model/messages/msp-principal.ts'
+import { SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
+import {
+  MAX_COMBINED_PRINCIPAL_DEPTH,
+  MAX_COMBINED_PRINCIPALS,
+  MAX_ENDORSED_BYTES,
+  MAX_ENDORSEMENTS,
+  MAX_PEM_CHARS,
+  MAX_POLICY_CHECKS,
+  MAX_RANGE_MERKLE_DEGREE,
+} from '../../model/protocol-limits.ts'
+import { type TxRwSet } from '../../model/rwset-view.ts'
+import { type Membership } from '../../ports/identity.ts'
+import { OrderError } from '../order/errors.ts'
+import { limitBehind, ValidationHalted } from './errors.ts'
+import { exceededRwSetLimit } from './rwset-limits.ts'
+import { checkStructure } from './transaction-structure.ts'
+
+export type LimitListener = (limit: string | undefined) => void
+
+/** Returns a listener that throws ValidationHalted for any limit. */
+export function haltAtLimit(channel: string, block: number): LimitListener {
+  return (limit) => {
+    if (limit === undefined) return
+    const message = `channel ${channel} stopped before block ${block}, which Fabric's peers may judge differently: a transaction exceeds ${limit}`
+    throw new ValidationHalted('VALIDATION_DIFFERS_FROM_FABRIC', message, { channel, block, limit })
+  }
+}
+
+/** Returns the limit that a transaction reaches whatever the state is. */
+export function transactionLimit(view: EnvelopeView, membership: Membership): string | undefined {
+  const { limit, header, endorsed } = checkStructure(view)
+  if (limit !== undefined || header !== undefined) return limit
+  const ofCreator = identityLimit(view.creator, membership)
+  if (ofCreator !== undefined || endorsed === undefined || endorsed.results !== undefined) return ofCreator
+  const { endorsements, proposalResponsePayload: payload } = endorsed.action
+  if (endorsements.length > MAX_ENDORSEMENTS) return 'MAX_ENDORSEMENTS'
+  if (endorsements.reduce((sum, { endorser }) => sum + payload.length + endorser.length, 0) > MAX_ENDORSED_BYTES)
+    return 'MAX_ENDORSED_BYTES'
+  return firstOf(endorsements, ({ endorser }) => identityLimit(endorser, membership))
+}
+
+/** Returns the limit that a read-write set reaches, or that the next write to one of its keys would. */
+export function rwsetLimit(read: () => TxRwSet, membership: Membership): string | undefined {
+  const ofMetadata = ({ entries }: Pick<KVMetadataWrite, 'entries'>) =>
+    firstOf(entries, ({ name, value }) =>
+      name === 'VALIDATION_PARAMETER'
+        ? orThrownLimit(() =>
+            policyLimit(compileSignaturePolicy(decodeSignaturePolicy(value), membership).shape, MAX_ENDORSEMENTS),
+          )
+        : undefined,
+    )
+  return orThrownLimit(() =>
+    firstOf(read().namespaces, (namespace) => {
+      const { kv, collections } = namespace
+      if (kv.rangeQueriesInfo.some(({ readsMerkleHashes }) => (readsMerkleHashes?.maxDegree ?? 0) > MAX_RANGE_MERKLE_DEGREE))
+        return 'MAX_RANGE_MERKLE_DEGREE'
+      return (
+        exceededRwSetLimit(namespace) ??
+        firstOf([...kv.metadataWrites, ...collections.flatMap(({ hashed }) => hashed.metadataWrites)], ofMetadata)
+      )
+    }),
+  )
+}
+
+/** Returns the error with which a gateway or orderer keeps such a transaction out of a shared channel. */
+export function limitRefusal(view: EnvelopeView, { membership }: ChannelConfig): OrderError | undefined {
+  const { endorsed } = checkStructure(view)
+  const limit = transactionLimit(view, membership) ?? (endorsed && rwsetLimit(() => endorsed.rwset, membership))
+  return limit === undefined ? undefined : new OrderError('ORDER_EXCEEDS_PROTOCOL_LIMIT', limitMessage(limit), { limit })
+}
+
+export function limitMessage(limit: string): string {
+  return `the transaction exceeds ${limit}, so Heddle's peers and Fabric's could disagree about it`
+}
+
+const measured = new WeakMap<SignaturePolicyEnvelope, { readonly rules: number; readonly limit: string | undefined }>()
+
+/** Returns the limit that the evaluation of a policy reaches for a number of endorsers. */
+export function policyLimit(shape: PolicyShape, endorsers: number): string | undefined {
+  if (shape.kind === 'reject') return shape.limit
+  if (shape.kind === 'implicit-meta') return firstOf(shape.parts, (part) => policyLimit(part, endorsers))
+  const { envelope } = shape
+  if (!measured.has(envelope)) {
+    const limit = firstOf(envelope.identities, (each) => orThrownLimit(() => principalLimit(each, 0, { count: 0 })))
+    measured.set(envelope, { rules: ruleCount(envelope.rule), limit })
+  }
+  const { rules, limit } = measured.get(envelope)!
+  return rules * endorsers > MAX_POLICY_CHECKS ? 'MAX_POLICY_CHECKS' : limit
+}
+
+function ruleCount(rule: SignaturePolicy | undefined): number {
+  return rule?.nOutOf?.rules.reduce((sum, each) => sum + ruleCount(each), 1) ?? 1
+}
+
+function principalLimit(
+  { principalClassification: kind, principal }: MSPPrincipal,
+  depth: number,
+  seen: { count: number },
+): string | undefined {
+  if (depth > MAX_COMBINED_PRINCIPAL_DEPTH) return 'MAX_COMBINED_PRINCIPAL_DEPTH'
+  if (++seen.count > MAX_COMBINED_PRINCIPALS) return 'MAX_COMBINED_PRINCIPALS'
+  if (kind === MSPPrincipalClassification.IDENTITY && principal.length > MAX_PEM_CHARS) return 'MAX_PEM_CHARS'
+  if (kind !== MSPPrincipalClassification.COMBINED) return undefined
+  return firstOf(CombinedPrincipal.decode(principal).principals, (part) => principalLimit(part, depth + 1, seen))
+}
+
+function identityLimit(serialized: Uint8Array, membership: Membership): string | undefined {
+  return orThrownLimit(() => void membership.identity(serialized))
+}
+
+function orThrownLimit(check: () => string | undefined): string | undefined {
+  try {
+    return check()
+  } catch (error) {
+    if (isVerdict(error)) return limitBehind(error)
+    throw error
+  }
+}
+
+function firstOf<T>(items: Iterable<T>, limitOf: (item: T) => string | undefined): string | undefined {
+  for (const item of items) {
+    const limit = limitOf(item)
+    if (limit !== undefined) return limit
+  }
+  return undefined
+}

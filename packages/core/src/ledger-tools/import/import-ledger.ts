@@ -1,0 +1,256 @@
+import { VerifyError } from '../../adapters/block-store/offline/errors.ts'
+import { openHistory } from '../../adapters/history/open-history.ts'
+import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
+import { PrivateFileStore } from '../../adapters/private-data/private-file-store.ts'
+import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
+import { ThreadedSignaturePool } from '../../adapters/signature-pool/threaded-signature-pool.ts'
+import { acceptBlock, isConfigBlock } from '../../channel/block/block-acceptance.ts'
+import { type ChannelConfig } from '../../channel/config/channel-config.ts'
+import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { type NetworkConfig } from '../../config/definition.ts'
+import { commitHash, commitHashIn } from '../../flow/commit/commit-hash.ts'
+import { PeerLedger } from '../../flow/commit/peer-ledger.ts'
+import { PackageStore } from '../../flow/lifecycle/packages/package-store.ts'
+import { BlockValidator, type PreparedBlock } from '../../flow/validate/block-validator.ts'
+import { Block } from '../../model/block.ts'
+import { messageOf } from '../../model/errors.ts'
+import { BlockMetadataIndex } from '../../model/messages/common.ts'
+import { sha256, sha256Hex } from '../../model/sha256.ts'
+import { validationCodeName } from '../../model/validation-code.ts'
+import { writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { PeerExchange } from '../../node/peer/private-data/peer-exchange.ts'
+import { type BlockStore } from '../../ports/block-store.ts'
+import { type BlockWriteSet, type PrivateWriteSet } from '../../ports/private-data.ts'
+import { type StateDB } from '../../ports/state-db.ts'
+import { ledgerFolder } from '../../storage/data-folder.ts'
+import { configuredNodes, openStoppedNode, type StoppedNode, stateDbOf } from '../stopped-node.ts'
+
+/** One channel of a node of another implementation. Nothing in it is trusted but the genesis block. */
+export interface LedgerSource {
+  readonly channel: string
+  /** Yields the blocks from a number on. */
+  blocks(from: number): AsyncIterable<Block>
+  /** Returns a peer's private write sets of a block. */
+  privateSets(block: number): Promise<readonly BlockWriteSet[]>
+  /** Yields a peer's private write sets of transactions that it has not committed. */
+  transientSets(): AsyncIterable<PrivateWriteSet & { readonly txId: string }>
+}
+
+/** The end of a chain. */
+export interface ImportedLedger {
+  readonly height: number
+  /** A peer's commit hash in hex. */
+  readonly commitHash?: string
+  /** The first block at which the source has another commit hash, although it has the same verdicts. */
+  readonly otherCommitHashFrom?: number
+  /** The private write sets that this run has copied. */
+  readonly privateSets?: number
+}
+
+/** The options of {@link importLedgers}. */
+export interface ImportLedgersOptions {
+  /** Where the ledgers come from. An orderer does not order until its bridge has confirmed that nothing continues there. */
+  readonly origin: string
+  /** A peer's chaincode packages. */
+  readonly packages: AsyncIterable<Uint8Array>
+  /** Whether the source may have other commit hashes, as a peer on CouchDB may. */
+  readonly allowsOtherCommitHashes: boolean
+  readonly onBlock: (channel: string, height: number) => void
+}
+
+/** The blocks that an orderer syncs together. */
+const BATCH_BYTES = 8 * 1024 * 1024
+
+const differs = (channel: string, block: number, what: string, cause?: unknown) =>
+  new VerifyError(
+    'VERIFY_IMPORT_DIFFERS',
+    `block ${block} of channel ${channel} does not verify: ${what}`,
+    { channel, block },
+    { cause },
+  )
+
+/**
+ * Checks the hash chain, the orderers' signatures and every config of a ledger, without writing anything.
+ *
+ * @throws VerifyError VERIFY_IMPORT_DIFFERS; ChannelError for a config that Heddle does not support
+ */
+export async function checkChain(source: LedgerSource, onBlock: ImportLedgersOptions['onBlock']) {
+  const { channel } = source
+  const provider = new X509IdentityProvider(new InlineSignaturePool())
+  let chain: { genesis: Block; configBlock: Block; config: ChannelConfig } | undefined
+  let end: { height: number; lastHash: Uint8Array } = { height: 0, lastHash: new Uint8Array(0) }
+  for await (const block of source.blocks(0)) {
+    try {
+      if (chain !== undefined) await acceptBlock(block, end, chain.config, provider)
+      else if (block.number !== 0 || !block.hasDataHash() || block.envelope(0).channelId !== channel)
+        throw new Error('it is not its genesis block')
+    } catch (cause) {
+      throw differs(channel, end.height, messageOf(cause), cause)
+    }
+    if (chain === undefined || isConfigBlock(block))
+      chain = { genesis: chain?.genesis ?? block, configBlock: block, config: channelConfigFromBlock(block, provider) }
+    end = { height: block.number + 1, lastHash: block.hash() }
+    onBlock(channel, end.height)
+  }
+  if (chain === undefined) throw differs(channel, 0, 'it is missing')
+  return { ...chain, height: end.height }
+}
+
+/**
+ * Adds to the folder of a stopped node the blocks that it lacks of ledgers that have passed `checkChain`. A peer validates each block
+ * again before it commits it. It can be interrupted and repeated.
+ *
+ * @throws VerifyError VERIFY_IMPORT_DIFFERS; DiskError DISK_LOCKED if the node is running; ValidationHalted
+ */
+export async function importLedgers(
+  config: NetworkConfig,
+  name: string,
+  sources: readonly LedgerSource[],
+  options: ImportLedgersOptions,
+): Promise<ImportedLedger[]> {
+  await using node = await openStoppedNode(config, configuredNodes(config).find((each) => each.name === name)!)
+  const stores = await node.blockStores()
+  const states = node.context.role === 'peer' ? node.own(await (await stateDbOf(config, name)).create(node.context)) : undefined
+  const imported: ImportedLedger[] = []
+  for (const source of sources) {
+    const open: { close(): Promise<void> }[] = []
+    const own: StoppedNode['own'] = (resource) => open[open.push(resource) - 1] as typeof resource
+    try {
+      const blocks = own(await stores.open(source.channel))
+      await checkPrefix(blocks, source)
+      const target = { ...node, own, blocks }
+      imported.push(
+        await (states
+          ? commitBlocks(target, own(await states.open(source.channel)), config, source, options)
+          : copyBlocks(target, source, options)),
+      )
+    } finally {
+      for (const resource of open.reverse()) await resource.close()
+    }
+  }
+  for await (const bytes of options.packages) await new PackageStore(node.disk).put(sha256Hex(bytes), bytes)
+  return imported
+}
+
+type Target = StoppedNode & { readonly blocks: BlockStore }
+
+async function checkPrefix({ height, lastHash }: BlockStore, source: LedgerSource): Promise<void> {
+  if (height === 0) return
+  for await (const block of source.blocks(height - 1)) {
+    if (Buffer.compare(block.hash(), lastHash!) === 0) return
+    break
+  }
+  const message = `the node already has ${height} blocks of channel ${source.channel}, and the source lacks the last of them; the node has continued since its import, or belongs to another chain`
+  throw new VerifyError('VERIFY_IMPORT_DIFFERS', message, { channel: source.channel, block: height - 1 })
+}
+
+/** The orderers then agree on the longest of their chains and start a new log from it, as after the loss of a majority. */
+async function copyBlocks(
+  { disk, blocks }: Target,
+  source: LedgerSource,
+  { origin, onBlock }: ImportLedgersOptions,
+): Promise<ImportedLedger> {
+  await writeRecovery(disk, source.channel, { isRestored: true, lost: [], importedFrom: origin })
+  const batch: Block[] = []
+  let bytes = 0
+  for await (const block of source.blocks(blocks.height)) {
+    batch.push(block)
+    bytes += block.encode().length
+    if (bytes < BATCH_BYTES) continue
+    await blocks.appendAll(batch.splice(0))
+    bytes = 0
+    onBlock(source.channel, blocks.height)
+  }
+  if (batch.length > 0) await blocks.appendAll(batch)
+  return { height: blocks.height }
+}
+
+async function commitBlocks(
+  target: Target,
+  state: StateDB,
+  network: NetworkConfig,
+  source: LedgerSource,
+  options: ImportLedgersOptions,
+): Promise<ImportedLedger> {
+  const { disk, blocks, own, context } = target
+  const { channel } = source
+  const { clock, logger, random } = context.environment
+  await state.open?.()
+  await disk.makeFolder(`${ledgerFolder(channel)}/private`)
+  const privateStore = own(new PrivateFileStore(disk, `${ledgerFolder(channel)}/private`, random))
+  const history = own(await openHistory(disk, channel))
+  const ledger = await PeerLedger.open({ channel, blocks, state, history, privateStore, clock, logger })
+  own({ close: () => ledger.privateData.stop() })
+  const provider = new X509IdentityProvider(own(new ThreadedSignaturePool()))
+  const validator = new BlockValidator(channel, provider)
+  const found: { otherCommitHashFrom?: number; privateSets: number } = { privateSets: 0 }
+  let config: ChannelConfig | undefined
+  const commit = async (prepared: PreparedBlock): Promise<void> => {
+    const { block } = prepared
+    if (block.number === 0) return void (await ledger.commitGenesis(block))
+    config ??= await ledger.config(provider)
+    const validated = await validator.validate(prepared, ledger.context(config))
+    const { flags, updates, nextConfig = config } = validated
+    const stored = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+    const other = flags.findIndex((code, i) => code !== stored[i])
+    if (other >= 0)
+      throw differs(
+        channel,
+        block.number,
+        `transaction ${other} is ${validationCodeName(flags[other]!)}, but the source has the code ${stored[other]}`,
+      )
+    const theirs = commitHashIn(block)
+    if (theirs.length > 0 && Buffer.compare(theirs, commitHash(flags, updates, ledger.commitHash)) !== 0) {
+      if (!options.allowsOtherCommitHashes) throw differs(channel, block.number, 'the source has another commit hash')
+      found.otherCommitHashFrom ??= block.number
+    }
+    await ledger.privateData.prepare(block, flags, async () => {
+      const sets = await source.privateSets(block.number)
+      found.privateSets += sets.length
+      return sets
+    })
+    await ledger.commit(validated)
+    config = nextConfig
+    options.onBlock(channel, ledger.height)
+  }
+  // The signatures of the next block are verified while one commits.
+  let previous: PreparedBlock | undefined
+  for await (const block of source.blocks(ledger.height)) {
+    const prepared = validator.prepare(block)
+    if (previous !== undefined) await commit(previous)
+    previous = prepared
+  }
+  if (previous !== undefined) await commit(previous)
+  await keepTransientSets(target, ledger, network, source)
+  return { height: ledger.height, commitHash: Buffer.from(ledger.commitHash).toString('hex'), ...found }
+}
+
+/** The source may have endorsed a transaction just before it stopped, and have the only copy of its values. */
+async function keepTransientSets(
+  { own, context }: Target,
+  ledger: PeerLedger,
+  { limits }: NetworkConfig,
+  source: LedgerSource,
+): Promise<void> {
+  const { mspId, environment } = context
+  const folder = `${ledgerFolder(ledger.channel)}/transient`
+  const exchange = own(
+    await PeerExchange.open({
+      ...limits,
+      timeoutMs: limits.privateDataTimeout,
+      peers: () => [],
+      mspId,
+      environment,
+      ledger,
+      folder,
+    }),
+  )
+  for await (const set of source.transientSets())
+    if (!(await ledger.hasTransaction(set.txId)))
+      await exchange.keep(
+        { ...set, hash: sha256(set.rwset), creator: mspId },
+        set.rwset,
+        await exchange.collections.get(set),
+        mspId,
+      )
+}
