@@ -12,6 +12,7 @@ import { configCommand } from './commands/config.ts'
 import { deployCommand } from './commands/deploy.ts'
 import { devCommand } from './commands/dev.ts'
 import { exploreCommands } from './commands/explore.ts'
+import { fabricCommands } from './commands/fabric.ts'
 import { initCommand } from './commands/init.ts'
 import { orgCommand } from './commands/org.ts'
 import { pluginCommand } from './commands/plugin.ts'
@@ -52,6 +53,7 @@ export function commandLine(output: Output): Command {
   caCommand(program, output)
   snapshotCommand(program, output)
   backupCommands(program, output)
+  fabricCommands(program, output)
   verifyCommand(program, output)
   benchCommand(program, output)
   configCommand(program, output)

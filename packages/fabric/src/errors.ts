@@ -34,3 +34,23 @@ export class ConnectError extends errorFamily('ConnectError', {
   },
   CONNECT_NO_IDENTITY: { duty: 'fix-input', meaning: "The user's certificate or key is missing or unusable." },
 }) {}
+
+/** A node of Fabric cannot be imported, or its channel cannot be followed. Fabric's files are unchanged. */
+export class AdoptionError extends errorFamily('AdoptionError', {
+  ADOPT_BAD_SOURCE: {
+    duty: 'fix-input',
+    meaning: "A file, key or setting of Fabric's node is missing, damaged or not supported.",
+  },
+  ADOPT_SOURCE_RUNNING: {
+    duty: 'fix-input',
+    meaning: "Fabric's node is running, or ran during the import. Stop it and import again.",
+  },
+  ADOPT_BAD_TARGET: {
+    duty: 'fix-input',
+    meaning: 'The network file or its data folder belongs to another organization, node or chain.',
+  },
+  ADOPT_NO_ACCESS: {
+    duty: 'fix-input',
+    meaning: 'The node to follow is unreachable, cannot be verified, or does not deliver the channel.',
+  },
+}) {}

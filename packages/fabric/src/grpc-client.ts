@@ -6,4 +6,5 @@ export { nodeIdentityCheck, reachableAddress, type UserTls, userTls } from './cl
 export { findOrganization, hasUsers, mspFolderOf, peerOf, tlsRootIn } from './client/network-files.ts'
 export { isRefusal } from './client/step-errors.ts'
 export { ConnectError } from './errors.ts'
+export { type CallLimits, type DuplexCall, GrpcConnection } from './grpc/client-connection.ts'
 export { type ClientStreamDeps, type ClientTarget, GrpcClientStream } from './grpc/client-stream.ts'

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { type Network, NetworkError } from '@heddle/core'
-import { type NetworkCertificates, serviceHosts } from '@heddle/core/host'
+import { type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/core/host'
 import { newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { ServiceError } from './errors.ts'
 import { type FabricServices, type ServeOptions, serveFabric } from './serve.ts'
@@ -81,7 +81,7 @@ class ServiceCertificate {
   private readonly files: CertificateFiles
   private readonly node: string
   private readonly hosts: readonly string[]
-  private readonly trust: Pick<ServerTls, 'clientAuthorities' | 'authority'>
+  private readonly trust: Pick<ServerTls, 'clientAuthorities' | 'authority' | 'client'>
   private current: ServerTls | undefined
 
   private constructor(
@@ -89,7 +89,7 @@ class ServiceCertificate {
     files: CertificateFiles,
     node: string,
     hosts: readonly string[],
-    trust: Pick<ServerTls, 'clientAuthorities' | 'authority'>,
+    trust: Pick<ServerTls, 'clientAuthorities' | 'authority' | 'client'>,
   ) {
     this.certificates = certificates
     this.files = files
@@ -110,9 +110,11 @@ class ServiceCertificate {
     const organization = [...organizations, ...orderers].find((each) => each.mspId === mspId)!.name
     const authority = await certificates.tlsRoot(organization)
     const clientAuthorities = service.mutualTls ? await authoritiesOf(network, certificates, service) : undefined
-    const files = new CertificateFiles(await certificates.tlsFolder(name))
+    const folder = await certificates.tlsFolder(name)
+    const files = new CertificateFiles(folder)
     const hosts = serviceHosts(service)
     const found = new ServiceCertificate(certificates, files, name, hosts, {
+      client: await readTlsPair(folder, 'client'),
       ...(authority === undefined ? {} : { authority }),
       ...(clientAuthorities === undefined ? {} : { clientAuthorities }),
     })

@@ -1,6 +1,7 @@
 import type { Address, Network, Orderer, Peer } from '@heddle/core'
 import { formatAddress, isLoopbackAddress, isWildcardAddress, type PublicEndpoint } from '@heddle/core/host'
 import type { Logger } from '@heddle/core/plugin/utilities'
+import { BridgeSlot } from './bridge/bridge-slot.ts'
 import { type DiscoveryOptions, discoveryService, type ServedOrderers } from './discovery/discovery.ts'
 import { ServiceError } from './errors.ts'
 import type { ServerLimits } from './grpc/limits.ts'
@@ -48,7 +49,11 @@ export class FabricServices {
   private readonly admins: ReadonlyMap<string, { readonly host: string; readonly server: AdminServer }>
 
   /** @internal */
-  constructor(servers: FabricServices['servers'], admins: FabricServices['admins']) {
+  constructor(
+    servers: FabricServices['servers'],
+    admins: FabricServices['admins'],
+    private readonly bridges: ReadonlyMap<string, BridgeSlot>,
+  ) {
     this.servers = servers
     this.admins = admins
   }
@@ -72,11 +77,13 @@ export class FabricServices {
    */
   rotate(node: string, tls: ServerTls): void {
     this.servers.get(node)?.server.rotate(tls)
+    this.bridges.get(node)?.rotate(tls)
     this.admins.get(node)?.server.rotate(administratorsOnly(tls))
   }
 
   /** Closes the listeners of the named nodes, or by default all. */
   async stop(nodes?: readonly string[]): Promise<void> {
+    for (const [node, bridge] of this.bridges) if (nodes?.includes(node) ?? true) await bridge.stop()
     const listeners = [...this.servers, ...this.admins].filter(([node]) => nodes?.includes(node) ?? true)
     await Promise.all(listeners.map(([, { server }]) => server.stop()))
   }
@@ -88,7 +95,8 @@ export class FabricServices {
 
 /**
  * Serves gateway.Gateway, protos.Endorser, protos.Deliver, protos.Snapshot and discovery.Discovery for each peer. Serves
- * orderer.AtomicBroadcast for each orderer, and channel participation if the orderer has an admin address.
+ * orderer.AtomicBroadcast for each orderer, and channel participation if the orderer has an admin address. A node with TLS also
+ * works with Fabric's nodes on the channels that it shares with them.
  *
  * @throws ServiceError if any node cannot listen, in which case all listeners are closed
  */
@@ -96,7 +104,8 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
   const { endpoint = defaultEndpoint, now = Date.now, logger = network.logger, limits = {} } = options
   const servers = new Map<string, { host: string; server: GrpcServer }>()
   const admins = new Map<string, { host: string; server: AdminServer }>()
-  const services = new FabricServices(servers, admins)
+  const bridges = new Map<string, BridgeSlot>()
+  const services = new FabricServices(servers, admins, bridges)
   const served: ServedEndpoint[] = []
   const advertised = new Map<string, string>()
   const listen = async (
@@ -111,19 +120,25 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
       const message = `${node} would listen on ${host}, but 'seed' produces keys that anyone can compute; use a loopback address`
       throw new ServiceError('SERVICE_OPEN_TO_ALL', message, { address: formatAddress({ host, port }) })
     }
-    const methods = methodsOf(tls?.clientAuthorities !== undefined)
+    const transport = network.bridgeHost(node)
+    const bridge = transport && tls && new BridgeSlot(transport, tls)
+    const methods = { ...methodsOf(tls?.clientAuthorities !== undefined), ...bridge?.methods() }
     const server = await GrpcServer.listen({
       host,
       port,
       methods,
       limits,
       logger,
+      transport,
+      requestsCertificate: bridge !== undefined && role === 'peer',
       metrics: network.metricsOf(node),
       ...(tls === undefined ? {} : { tls }),
     })
     servers.set(node, { host, server })
     const address = advertisedAddress(node, { host: given.host, port: given.port || server.port })
     advertised.set(node, address)
+    if (bridge !== undefined) bridges.set(node, bridge)
+    await bridge?.start(address)
     const open = { address, ...(tls?.authority === undefined ? {} : { tlsAuthority: tls.authority }) }
     if (role === 'orderer') served.push({ node, mspId, ...open })
     return open

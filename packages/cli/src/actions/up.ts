@@ -33,8 +33,14 @@ export async function prepare({ config: file, json }: UpOptions, output: Output)
  * Runs nodes until interrupted.
  *
  * @param selection their names, `local` for those whose keys are on this machine, or undefined for the whole network
+ * @param whileRunning starts something that ends before the nodes do
  */
-export async function up(options: UpOptions, selection: readonly string[] | 'local' | undefined, output: Output): Promise<void> {
+export async function up(
+  options: UpOptions,
+  selection: readonly string[] | 'local' | undefined,
+  output: Output,
+  whileRunning?: (network: Network) => Disposable,
+): Promise<void> {
   const { config: file, json } = options
   const started = performance.now()
   setUpEngine()
@@ -82,6 +88,7 @@ export async function up(options: UpOptions, selection: readonly string[] | 'loc
     const migrate: Migrate = (channel, each) => network.channel(channel).migrate(each)
     await (await import('./migrate.ts')).migrateChannels(network.channels, migrate, { ...options, yes: true }, output)
   }
+  using _task = whileRunning?.(network)
   // Nodes without addresses have no socket to keep the process alive.
   const keepAlive = setInterval(() => {}, 2 ** 30)
   await stopped

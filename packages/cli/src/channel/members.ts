@@ -10,6 +10,7 @@ import {
 } from '@heddle/core'
 import {
   channelAddresses,
+  groupNameOf,
   listedNodes,
   nodesOnChannel,
   type OrdererOrganizationConfig,
@@ -36,7 +37,7 @@ export async function withMember(config: Config, name: string, channel: string, 
   const organization = network.organizations.find((each) => each.name === name)
   if (organization !== undefined) {
     const { group, mspId } = organization
-    if (config.channelGroup?.groups.get('Application')?.groups.has(group)) throw bad('add', name, 'it is already a member')
+    if (groupNameOf(config, 'Application', organization) !== undefined) throw bad('add', name, 'it is already a member')
     const maker = network.nodes.length > 0 ? '`heddle node prepare`' : 'the next start of the network'
     const { definition } = await storedMsp(network, 'peer', { name, mspId }).catch((cause: Error) =>
       Promise.reject(bad('add', name, `${cause.message}; ${maker} creates its certificates`, cause)),
@@ -135,7 +136,9 @@ export async function withAddressesOf(config: Config, name: string, channel: str
 /** Returns the orderer organizations whose addresses in the channel differ from those in network.yaml. */
 export function outdatedOrdererAddresses({ channel, organizations }: ChannelConfig, network: NetworkConfig): readonly string[] {
   const isOutdated = ({ name, mspId }: OrdererOrganizationConfig): boolean => {
-    const published = organizations.orderer.find((each) => each.mspId === mspId)?.endpoints
+    const { endpoints: published, nodes = [] } = organizations.orderer.find((each) => each.mspId === mspId) ?? {}
+    // The endpoints in a config from Fabric may include orderers that this folder does not have.
+    if (network.consortium && nodes.length === 0) return false
     return (
       published !== undefined && published.join() !== channelAddresses(nodesOnChannel(network, channel), name).endpoints.join()
     )

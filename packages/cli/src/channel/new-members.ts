@@ -1,12 +1,12 @@
 import type { NetworkConfig } from '@heddle/core'
+import { groupNameOf } from '@heddle/core/host'
 import type { Config } from '@heddle/core/model'
 import { blockAt, type Chain } from '../network/chain.ts'
 import { type JoinOutcome, joinPeers } from '../network/join-running.ts'
 
 /** Returns the organizations in network.yaml that are members of the channel. */
 export function membersIn(config: Config, { organizations }: NetworkConfig): readonly string[] {
-  const groups = config.channelGroup?.groups.get('Application')?.groups
-  return organizations.filter(({ group }) => groups?.has(group) === true).map(({ name }) => name)
+  return organizations.filter((each) => groupNameOf(config, 'Application', each) !== undefined).map(({ name }) => name)
 }
 
 /** Returns the organizations in network.yaml that a config update added to the channel. */

@@ -1,17 +1,11 @@
-import { once } from 'node:events'
 import net from 'node:net'
-import { addAbortSignal, Readable } from 'node:stream'
-import tls from 'node:tls'
-import { formatAddress } from '@heddle/core/host'
 import { BroadcastResponse } from '@heddle/core/model'
-import { GrpcClientStream, nodeIdentityCheck, type UserTls } from '@heddle/fabric/grpc-client'
+import { GrpcConnection, nodeIdentityCheck, type UserTls } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import { printable } from '../output.ts'
 
-const GRPC_OK = 0
-/** Fabric's orderers close the connection of a client that pings more often. */
-const KEEPALIVE_MS = 60_000
+const KEEPALIVE_MS = 30_000
 const MAX_BROADCAST_RESPONSE_BYTES = 1024 * 1024
 
 /** An orderer's gRPC service. */
@@ -42,8 +36,7 @@ export async function callBroadcast(
 }
 
 /**
- * Sends one envelope to a method of orderer.AtomicBroadcast and yields the responses. It does not use grpc-js, which cannot close a
- * socket during the TLS handshake: one hung orderer would keep the command from ever exiting.
+ * Sends one envelope to a method of orderer.AtomicBroadcast and yields the responses.
  *
  * @throws CommandError COMMAND_UNREACHABLE if the envelope was not sent
  */
@@ -55,35 +48,17 @@ export async function* callOrderer(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const name = net.isIP(node) === 0 ? { servername: node } : {}
   const checkServerIdentity = nodeIdentityCheck(node, advertisedHost)
-  const socket = tls.connect({ ...address, ...user, ...name, checkServerIdentity, ca: authority, ALPNProtocols: ['h2'] })
-  let call: GrpcClientStream | undefined
+  const connecting = AbortSignal.any([signal, AbortSignal.timeout(NODE_REQUEST_TIMEOUT_MS)])
+  using connection = await GrpcConnection.dial(
+    { ...address, ...user, ...name, checkServerIdentity, ca: authority },
+    connecting,
+  ).catch((cause: Error) => {
+    throw new CommandError('COMMAND_UNREACHABLE', `cannot connect to ${node}: ${cause.message}`, { node }, { cause })
+  })
+  connection.keepAlive(KEEPALIVE_MS)
   try {
-    const connecting = AbortSignal.any([signal, AbortSignal.timeout(NODE_REQUEST_TIMEOUT_MS)])
-    await once(socket, 'secureConnect', { signal: connecting }).catch((cause: Error) => {
-      const reason = connecting.aborted ? 'timed out' : cause.message
-      throw new CommandError('COMMAND_UNREACHABLE', `cannot connect to ${node}: ${reason}`, { node }, { cause })
-    })
-    let failure: Error | undefined
-    const responses = addAbortSignal(signal, new Readable({ objectMode: true, highWaterMark: 1, read: () => call?.resume() }))
-    call = new GrpcClientStream({
-      target: { address: formatAddress(address), socket },
-      path: `/orderer.AtomicBroadcast/${method}`,
-      messageBytes: maxBytes,
-      keepalive: KEEPALIVE_MS,
-      keepaliveTimeout: NODE_REQUEST_TIMEOUT_MS,
-      message: (message) => void (responses.push(message) || call?.pause()),
-      closed(status) {
-        if (status.status !== GRPC_OK) failure = new Error(`${node}: ${printable(status.message)}`, { cause: status })
-        responses.push(null)
-      },
-    })
-    call.hold(true)
-    call.send(envelope)
-    call.finishSending()
-    yield* responses as AsyncIterable<Uint8Array>
-    if (failure !== undefined) throw failure
-  } finally {
-    call?.end()
-    socket.destroy()
+    yield* connection.stream(`/orderer.AtomicBroadcast/${method}`, envelope, { signal, maxBytes })
+  } catch (cause) {
+    throw signal.aborted ? cause : new Error(`${node}: ${printable((cause as Error).message)}`, { cause })
   }
 }

@@ -1,7 +1,7 @@
 import type { ChannelConfig, EnvelopeView, NetworkConfig } from '@heddle/core'
 import { HeddleError, systemClock, systemRandom } from '@heddle/core'
 import type { BroadcastEndpoint, ChannelConnection, ConsenterNodes, LifecycleCalls } from '@heddle/core/host'
-import { ConfigHistory, LifecycleClient, QuorumBroadcaster, readChannelConfig } from '@heddle/core/host'
+import { ConfigHistory, LifecycleClient, QUEUED, QuorumBroadcaster, readChannelConfig } from '@heddle/core/host'
 import { bftQuorum } from '@heddle/core/plugin/ordering-tools'
 import { type UserTls, userTls } from '@heddle/fabric/grpc-client'
 import { consentersOf } from '../channel/channel-members.ts'
@@ -121,8 +121,7 @@ function endpointOf(network: NetworkConfig, { node, mspId, service }: ServedOrde
       bytes,
       AbortSignal.any([signal, closed]),
     )
-    // Fabric's response names no block.
-    if (status === SUCCESS) return { blockNumber: 0 }
+    if (status === SUCCESS) return QUEUED
     const isUnknown = info.startsWith('ORDER_OUTCOME_UNKNOWN')
     const code = status < 500 ? 'COMMAND_REFUSED' : isUnknown ? 'COMMAND_OUTCOME_UNKNOWN' : 'COMMAND_UNREACHABLE'
     // Another organization's node wrote this text.

@@ -1,5 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2'
-import { isIP, type Socket } from 'node:net'
+import { isIP } from 'node:net'
 import { FrameReader, frame } from './frame-reader.ts'
 import { CONNECTION_WINDOW_BYTES, MAX_HEADER_BYTES, SESSION_MEMORY_MB, STREAM_WINDOW_BYTES } from './limits.ts'
 import { GrpcStatus, Status } from './status.ts'
@@ -8,8 +8,8 @@ import { GrpcStatus, Status } from './status.ts'
 export interface ClientTarget {
   /** host:port */
   readonly address: string
-  /** A TLS connection to the address that is already open. It is used instead of `tls`. */
-  readonly socket?: Socket
+  /** A connection to the address that its owner shares between calls and keeps alive. It is used instead of `tls`. */
+  readonly session?: ClientHttp2Session
   /** If absent, the connection uses plain text. */
   readonly tls?: {
     readonly rootCertificate: string
@@ -25,22 +25,24 @@ export interface ClientStreamDeps {
   readonly path: string
   readonly messageBytes: number
   /** The idle time before a keepalive ping is sent, and the time allowed for its response, in milliseconds. */
-  readonly keepalive: number
-  readonly keepaliveTimeout: number
+  readonly keepalive?: number
+  readonly keepaliveTimeout?: number
+  /** Called with the size of the incomplete message. It may throw a GrpcStatus to end the call. */
+  readonly onBuffered?: (bytes: number) => void
   message(message: Buffer): void
   /** Called once when the stream ends. The status is OK if the server ended it normally. */
   closed(status: GrpcStatus): void
 }
 
 /**
- * One bidirectional gRPC call on a dedicated HTTP/2 connection, for a peer that talks to a chaincode server and for the CLI. It reuses
+ * One bidirectional gRPC call, by default on a dedicated HTTP/2 connection, as a peer has to a chaincode server. It reuses
  * the framing of the gRPC server instead of a library.
  */
 export class GrpcClientStream {
   private readonly deps: ClientStreamDeps
   private readonly session: ClientHttp2Session
   private readonly stream: ClientHttp2Stream
-  private readonly timer: NodeJS.Timeout
+  private timer: NodeJS.Timeout | undefined
   private alive = true
   private ended = false
   private waiting: (() => void)[] = []
@@ -48,25 +50,14 @@ export class GrpcClientStream {
   /** Starts connecting. Failures are reported through `closed`. */
   constructor(deps: ClientStreamDeps) {
     this.deps = deps
-    this.session = open(deps.target)
-    this.session.on('error', (error) => this.finish(unavailable(error)))
-    this.session.on('close', () => this.finish(unavailable(new Error('the connection was closed'))))
-    // A graceful GOAWAY only forbids new calls, so this one continues. Java's chaincode server sends one after five
-    // seconds.
-    this.session.on('goaway', (code, lastStream) => {
-      if (code !== constants.NGHTTP2_NO_ERROR || lastStream < (this.stream.id ?? 0))
-        this.finish(unavailable(new Error('the server is going away')))
-    })
-    this.session.on('connect', () => {
-      if (!this.ended) this.session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
-    })
+    this.session = deps.target.session ?? open(deps.target)
     this.stream = this.session.request({
       ':method': 'POST',
       ':path': deps.path,
       'content-type': 'application/grpc',
       te: 'trailers',
     })
-    const reader = new FrameReader(deps.messageBytes)
+    const reader = new FrameReader(deps.messageBytes, deps.onBuffered)
     this.stream.on('response', (headers) => this.responded(headers))
     this.stream.on('trailers', (headers) => {
       // They arrive ahead of the messages that a paused stream still holds.
@@ -86,7 +77,22 @@ export class GrpcClientStream {
     this.stream.on('error', (error) => this.finish(unavailable(error)))
     this.stream.on('close', () => this.finish(unavailable(new Error('the stream was closed'))))
     this.stream.on('drain', () => this.wake())
-    this.timer = setInterval(() => this.keepaliveTick(), deps.keepalive)
+    if (deps.target.session === undefined) this.watchSession()
+  }
+
+  private watchSession(): void {
+    this.session.on('error', (error) => this.finish(unavailable(error)))
+    this.session.on('close', () => this.finish(unavailable(new Error('the connection was closed'))))
+    // A graceful GOAWAY only forbids new calls, so this one continues. Java's chaincode server sends one after five
+    // seconds.
+    this.session.on('goaway', (code, lastStream) => {
+      if (code !== constants.NGHTTP2_NO_ERROR || lastStream < (this.stream.id ?? 0))
+        this.finish(unavailable(new Error('the server is going away')))
+    })
+    this.session.on('connect', () => {
+      if (!this.ended) this.session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
+    })
+    this.timer = setInterval(() => this.keepaliveTick(), this.deps.keepalive ?? DEFAULT_KEEPALIVE_MS)
     this.timer.unref()
     // An idle connection must not keep the process alive. A running transaction does so through its timeout.
     this.session.unref()
@@ -141,7 +147,7 @@ export class GrpcClientStream {
     }
     const timeout = setTimeout(
       () => this.finish(unavailable(new Error('the server did not answer a keepalive ping'))),
-      this.deps.keepaliveTimeout,
+      this.deps.keepaliveTimeout ?? DEFAULT_KEEPALIVE_MS,
     )
     timeout.unref()
     const sent = this.session.ping((error) => {
@@ -157,7 +163,7 @@ export class GrpcClientStream {
     clearInterval(this.timer)
     this.wake()
     if (!this.stream.destroyed) this.stream.close(constants.NGHTTP2_CANCEL)
-    this.session.destroy()
+    if (this.deps.target.session === undefined) this.session.destroy()
     this.deps.closed(status)
   }
 
@@ -166,17 +172,20 @@ export class GrpcClientStream {
   }
 }
 
-function open({ address, socket, tls }: ClientTarget): ClientHttp2Session {
-  const settings = {
-    settings: { initialWindowSize: STREAM_WINDOW_BYTES, maxHeaderListSize: MAX_HEADER_BYTES, enablePush: false },
-    maxSessionMemory: SESSION_MEMORY_MB,
-  }
-  if (socket !== undefined) return connect(`https://${address}`, { ...settings, createConnection: () => socket })
-  if (tls === undefined) return connect(`http://${address}`, settings)
+/** Fabric's servers close the connection of a client that pings more often. */
+const DEFAULT_KEEPALIVE_MS = 60_000
+
+export const SESSION_OPTIONS = {
+  settings: { initialWindowSize: STREAM_WINDOW_BYTES, maxHeaderListSize: MAX_HEADER_BYTES, enablePush: false },
+  maxSessionMemory: SESSION_MEMORY_MB,
+}
+
+function open({ address, tls }: ClientTarget): ClientHttp2Session {
+  if (tls === undefined) return connect(`http://${address}`, SESSION_OPTIONS)
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '')
   const name = tls.serverName ?? host
   return connect(`https://${address}`, {
-    ...settings,
+    ...SESSION_OPTIONS,
     ca: [tls.rootCertificate],
     minVersion: 'TLSv1.2',
     ...(isIP(name) === 0 ? { servername: name } : {}),

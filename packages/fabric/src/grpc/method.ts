@@ -4,6 +4,9 @@ import type { Tenant } from '@heddle/core/plugin/utilities'
 /** With this header, the gateway neither holds a proposal nor holds others for its sake. Its value is ignored. */
 export const ALLOW_CONFLICTS = 'heddle-allow-conflicts'
 
+/** A node answers this method with an empty message if it also serves Heddle's transport on the same port. */
+export const IDENTIFY = '/heddle.Node/Identify'
+
 /** A call, as seen by its handler. */
 export interface Call {
   /** Aborted when the client cancels, its deadline passes, its connection breaks, or the server stops. */
@@ -12,9 +15,11 @@ export interface Call {
   readonly cancellation: Cancellation
   /** Whether the request has the header {@link ALLOW_CONFLICTS}. */
   readonly allowsConflicts: boolean
+  /** Whether the client is Heddle's own, which asks for the exact form of errors. */
+  readonly wantsExactError: boolean
   /** The milliseconds until the client's deadline, or Infinity. */
   readonly timeLeft: number
-  /** The client's verified certificate in DER, or undefined without mutual TLS. */
+  /** The certificate whose key the client has proved to hold, in DER. Its issuer is verified only under mutual TLS. */
   readonly clientCertificate: Uint8Array | undefined
   /** The client's address, used for logs and limits. */
   readonly remoteAddress: string

@@ -32,7 +32,7 @@ export class ServerCall implements StreamCall {
   readonly allowsConflicts: boolean
   private readonly stream: ServerHttp2Stream
   private readonly path: string
-  private readonly wantsExactError: boolean
+  readonly wantsExactError: boolean
   private readonly context: CallContext
   private reader: FrameReader
   private readonly method: Method

@@ -10,11 +10,12 @@ import {
 } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { countRefusal, requestScheduler } from '@heddle/core/host'
+import { type BridgeHost, countRefusal, requestScheduler } from '@heddle/core/host'
 import { anonymous, FairPool, type InFlightHandle, InFlightSet, type Logger, type Metrics } from '@heddle/core/plugin/utilities'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { type Caller, CallerPools, CallLimiter } from './call-limiter.ts'
+import { peekClientHello } from './client-hello.ts'
 import {
   CONNECTION_WINDOW_BYTES,
   DEFAULT_LIMITS,
@@ -41,6 +42,10 @@ export interface GrpcServerOptions {
   readonly limits?: Partial<ServerLimits>
   readonly logger: Logger
   readonly metrics?: Metrics
+  /** Whether to ask for a client certificate without requiring one, as Fabric's gossip needs. */
+  readonly requestsCertificate?: boolean
+  /** Takes the connections of other nodes. */
+  readonly transport?: Pick<BridgeHost, 'sharesPort' | 'adopt'> | undefined
 }
 
 /**
@@ -62,6 +67,7 @@ export class GrpcServer {
   private readonly countRefusal = (limit: string): void => this.options.metrics && countRefusal(this.options.metrics, limit)
   private delayedRefusals = 0
   private stopping = false
+  private onNoSockets: (() => void) | undefined
 
   private constructor(options: GrpcServerOptions) {
     this.options = options
@@ -86,13 +92,17 @@ export class GrpcServer {
         ? createServer(settings)
         : createSecureServer({
             ...settings,
+            ...(options.requestsCertificate === true && { requestCert: true, rejectUnauthorized: false }),
             ...secureOptions(tls),
             ALPNProtocols: ['h2'],
             handshakeTimeout: this.limits.handshake,
           })
     this.server.maxConnections = this.limits.connections
     // Limit TCP connections before the handshake, so that a flood is rejected cheaply.
-    this.server.on('connection', (socket: Socket) => this.admit(socket))
+    const [serve] = this.server.listeners('connection')
+    this.server
+      .removeAllListeners('connection')
+      .on('connection', (socket: Socket) => this.admit(socket, () => serve!.call(this.server, socket)))
     this.server.on('session', (session) => this.opened(session))
     this.server.on('stream', (stream, headers) => this.received(stream, headers))
     this.server.on('tlsClientError', (error) => this.logger.debug({ err: error }, 'TLS handshake failed'))
@@ -145,7 +155,10 @@ export class GrpcServer {
   async stop(): Promise<void> {
     if (this.stopping) return
     this.stopping = true
-    const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
+    const { promise: closed, resolve } = Promise.withResolvers<void>()
+    this.server.close()
+    this.onNoSockets = resolve
+    if (this.sockets.size === 0) setImmediate(resolve)
     // Sends GOAWAY, and closes when the last call has ended.
     for (const session of this.sessions.keys()) session.close()
     let timer = setTimeout(() => {
@@ -163,7 +176,7 @@ export class GrpcServer {
     clearTimeout(timer)
   }
 
-  private admit(socket: Socket): void {
+  private admit(socket: Socket, serve: () => void): void {
     const address = socket.remoteAddress ?? ''
     const open = this.sockets.get(address) ?? new Set()
     if (open.size >= this.limits.connectionsPerAddress) {
@@ -172,9 +185,18 @@ export class GrpcServer {
     }
     this.sockets.set(address, open.add(socket))
     socket.setNoDelay(true)
-    socket.once('close', () => {
-      open.delete(socket)
-      if (open.size === 0) this.sockets.delete(address)
+    const forget = (): void => {
+      if (open.delete(socket) && open.size === 0) this.sockets.delete(address)
+      if (this.sockets.size === 0) this.onNoSockets?.()
+    }
+    socket.once('close', forget)
+    const { transport } = this.options
+    if (transport?.sharesPort !== true) return void serve()
+    peekClientHello(socket, this.limits.handshake, (isNode) => {
+      if (!isNode) return serve()
+      // The transport has limits of its own, and closes the connection when its node stops.
+      forget()
+      transport.adopt(socket)
     })
   }
 

@@ -132,7 +132,10 @@ class GatewayHandler {
     const { payload, signature } = envelope
     // An envelope does not identify the connection, because every member can copy one from a block.
     const submitting = this.signals.run(call.cancellation, (signal) =>
-      this.peer.gateway.submit({ channel: channelId, transactionId, payload, signature }, signal),
+      this.peer.gateway.submit(
+        { channel: channelId, transactionId, payload, signature, acceptsQueued: !call.wantsExactError },
+        signal,
+      ),
     )
     await inTime(this.submitDeadlines, submitting, 'submit timeout expired while broadcasting to ordering service').catch(
       (error) => Promise.reject(withExactError(submitStatus(error, channelId, this.addressOf), error)),

@@ -10,6 +10,8 @@ export interface ServerTls {
   readonly clientAuthorities?: readonly (string | Uint8Array)[]
   /** The certificate of the issuing CA, which the discovery service reports to clients. */
   readonly authority?: string
+  /** What the node presents when it calls Fabric's nodes. Default: `key` and `certificate`. */
+  readonly client?: { readonly key: string; readonly certificate: string } | undefined
 }
 
 /**
