@@ -12,6 +12,8 @@ const chaincodeTests = ['packages/*/test/**/*.chaincode.test.ts']
 const browserTests = ['test/browser/*.browser.test.ts']
 /** Files that start processes or servers. `npm run test:system` runs these. */
 const systemTests = ['test/system/**/*.system.test.ts']
+/** Files that need Fabric's programs in FABRIC_BIN. `npm run test:fabric` runs these. */
+const fabricTests = ['test/system/fabric/*.fabric.test.ts']
 /** `npm run soak` runs this alone, because it measures the capacity of the machine. */
 const soakTests = ['test/system/soak/*.soak.test.ts']
 /** Fabric's libraries register their messages in global variables, so two versions cannot share a process. */
@@ -58,7 +60,7 @@ export default defineConfig({
         replacement: source('$1/src/index.ts'),
       },
       { find: /^@heddle\/fabric\/(chaincode|processes)$/, replacement: source('fabric/src/$1/plugin.ts') },
-      { find: /^@heddle\/fabric\/client$/, replacement: source('fabric/src/client/index.ts') },
+      { find: /^@heddle\/fabric\/(adopt|client)$/, replacement: source('fabric/src/$1/index.ts') },
       { find: /^@heddle\/fabric\/grpc-client$/, replacement: source('fabric/src/grpc-client.ts') },
       { find: /^@heddle\/testkit\/simulator$/, replacement: source('testkit/src/simulator.ts') },
       { find: /^@heddle\/testkit$/, replacement: source('testkit/src/index.ts') },
@@ -75,13 +77,14 @@ export default defineConfig({
         test: {
           name: 'isolated',
           include: [...withFabric, 'packages/*/test/**/*.test.ts', 'examples/*/test/**/*.test.ts', 'test/**/*.test.ts'],
-          exclude: [...slowTests, ...chaincodeTests, ...browserTests, ...systemTests, ...soakTests],
+          exclude: [...slowTests, ...chaincodeTests, ...browserTests, ...systemTests, ...soakTests, ...fabricTests],
         },
       },
       { extends: true, test: { name: 'slow', include: slowTests } },
       { extends: true, test: { name: 'chaincode', include: chaincodeTests } },
       { extends: true, test: { name: 'browser', include: browserTests, globalSetup: 'test/browser/chromium.ts' } },
       onTheBuild('system', systemTests),
+      onTheBuild('fabric', fabricTests),
       onTheBuild('soak', soakTests),
     ],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.

@@ -111,6 +111,16 @@ const tasks = {
     about: 'run the tests that start processes or servers: npm run test:system -- [FOLDER] [-t TITLE] [--full]',
     steps: () => vitest('--project=system'),
   },
+  'test:fabric': {
+    about: "run mixed networks with Fabric's programs, which are in the folder FABRIC_BIN",
+    steps() {
+      if (process.env.FABRIC_BIN) return vitest('--project=fabric', '--no-file-parallelism')
+      log(
+        "test:fabric was not run: set FABRIC_BIN to the folder with Fabric's peer, orderer, cryptogen, configtxgen and osnadmin",
+      )
+      return []
+    },
+  },
 }
 
 if (task === undefined || !(task in tasks)) {

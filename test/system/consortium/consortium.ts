@@ -1,13 +1,11 @@
-import { randomInt } from 'node:crypto'
-import { once } from 'node:events'
 import { appendFileSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
+import { freePortRange } from '../support/ports.ts'
 import { readGuide, type Step } from './guide.ts'
 
 const GUIDE = new URL('../../../docs/guides/deploy-a-consortium.md', import.meta.url)
@@ -125,16 +123,5 @@ export class Consortium {
     log(`$ ${command}`)
     child.onLine(log)
     return child
-  }
-}
-
-/** Returns the first of some consecutive free ports. They are below those that Linux and macOS give to outgoing connections. */
-async function freePortRange(count: number): Promise<number> {
-  for (;;) {
-    const first = randomInt(20_000, 32_000 - count)
-    const servers = Array.from({ length: count }, (_, index) => createServer().listen(first + index, '127.0.0.1'))
-    const results = await Promise.allSettled(servers.map((server) => once(server, 'listening')))
-    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-    if (results.every(({ status }) => status === 'fulfilled')) return first
   }
 }

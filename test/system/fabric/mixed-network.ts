@@ -1,0 +1,204 @@
+import { createHash } from 'node:crypto'
+import { appendFileSync } from 'node:fs'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { ImportReport } from '@heddle/fabric/adopt'
+import { stringify } from 'yaml'
+import { Child } from '../../../packages/testkit/src/child.ts'
+import { eventually } from '../support/eventually.ts'
+import { freePortRange } from '../support/ports.ts'
+import { at, CHANNEL, Layout, type NodeLayout, ORGANIZATIONS, type Shape } from './layout.ts'
+import { COLLECTION } from './records.ts'
+import { StockClient } from './stock-client.ts'
+
+const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
+const START_TIMEOUT_MS = 240_000
+
+/** A network of Fabric's programs, in which Heddle can replace any node. Set HEDDLE_KEEP to keep its folders and logs. */
+export class MixedNetwork extends Layout {
+  /** The first of ten ports that no node has. */
+  readonly sparePort: number
+  private readonly running = new Map<string, Child>()
+  private readonly clients: StockClient[] = []
+
+  private constructor(root: string, shape: Shape, port: number) {
+    super(root, shape, port + 11)
+    this.sparePort = port + 1
+  }
+
+  static async create(shape: Shape): Promise<MixedNetwork> {
+    return new MixedNetwork(await mkdtemp(join(tmpdir(), 'heddle-fabric-')), shape, await freePortRange(50))
+  }
+
+  /** Starts Fabric with the chaincode `records`, which any one peer may endorse unless a policy is given. */
+  async found(policy = "OR('Org1MSP.member','Org2MSP.member')"): Promise<void> {
+    await this.write('crypto.yaml', stringify(this.cryptoConfig()))
+    await this.write('configtx.yaml', stringify(this.configtx()))
+    await this.write('builder/bin/detect', '#!/bin/sh\n')
+    await this.write('builder/bin/build', '#!/bin/sh\ncp "$1"/connection.json "$3"\n')
+    await this.write(
+      'builder/bin/release',
+      '#!/bin/sh\nmkdir -p "$2"/chaincode/server && cp "$1"/connection.json "$2"/chaincode/server\n',
+    )
+    await this.fabric('cryptogen generate --config crypto.yaml --output keys').output()
+    await this.fabric(`configtxgen -profile Test -channelID ${CHANNEL} -outputBlock genesis.block`).output()
+    for (const node of [...this.orderers, ...this.peers]) {
+      await this.write(settingsFile(node), stringify(this.settings(node)))
+      this.startFabric(node)
+    }
+    for (const { name, port } of this.orderers)
+      await eventually(`${name} joins`, () =>
+        this.fabric(`osnadmin channel join -o ${at(port + 2)} --channelID ${CHANNEL} --config-block genesis.block`).output(),
+      )
+    for (const peer of this.peers) await this.joinFabric(peer)
+    await this.deploy(policy)
+  }
+
+  async joinFabric(peer: NodeLayout): Promise<void> {
+    await eventually(`${peer.name} joins`, () => this.peerCommand(peer, 'channel join -b genesis.block'))
+  }
+
+  startFabric({ name, role, home }: NodeLayout, env: NodeJS.ProcessEnv = {}): void {
+    this.running.set(name, this.fabric(role === 'peer' ? 'peer node start' : 'orderer', { FABRIC_CFG_PATH: home, ...env }, name))
+  }
+
+  /** Kills nodes of either kind. */
+  async kill(...nodes: readonly Pick<NodeLayout, 'name'>[]): Promise<void> {
+    await Promise.all(nodes.map(({ name }) => this.running.get(name)?.kill()))
+  }
+
+  /** Imports a node into its organization's folder. */
+  async import(node: NodeLayout, options = ''): Promise<ImportReport> {
+    const { organization } = node
+    const output = await this.heddle(
+      organization,
+      `import ${settingsFile(node)} --admin ${this.user(organization, 'Admin')}/msp --json ${options}`,
+    )
+    return JSON.parse(output.split('\n').findLast((line) => line.startsWith('{'))!)
+  }
+
+  startHeddle({ name, organization }: NodeLayout): Promise<Child> {
+    return this.serve(name, organization, `node start --node ${name}`)
+  }
+
+  /** Kills nodes of Fabric, imports them, and starts them as Heddle's. */
+  async replace(...nodes: readonly NodeLayout[]): Promise<void> {
+    await this.kill(...nodes)
+    for (const node of nodes) await this.import(node)
+    await Promise.all(nodes.map((node) => this.startHeddle(node)))
+  }
+
+  /** Runs a command of Heddle in a folder, and returns its output. */
+  async heddle(folder: string, command: string): Promise<string> {
+    return (await this.spawnHeddle(folder, command, 'commands')).output()
+  }
+
+  /** Starts a command of Heddle that runs until it is interrupted. */
+  async serve(name: string, folder: string, command: string): Promise<Child> {
+    const child = await this.spawnHeddle(folder, command, `${name}.heddle`)
+    this.running.set(name, child)
+    await child.waitForLine((line) => line.includes('Ctrl-C'), START_TIMEOUT_MS)
+    return child
+  }
+
+  /** Runs Fabric's `peer` against a peer, as its administrator. */
+  peerCommand({ organization, home }: NodeLayout, command: string): Promise<string> {
+    const admin = this.user(organization, 'Admin')
+    const tls = {
+      CORE_PEER_TLS_CLIENTCERT_FILE: `${admin}/tls/client.crt`,
+      CORE_PEER_TLS_CLIENTKEY_FILE: `${admin}/tls/client.key`,
+    }
+    const [{ address, keys }] = this.orderers as [NodeLayout]
+    const orderer = `-o ${address} --tls --cafile ${keys}/tls/ca.crt --clientauth --certfile ${admin}/tls/client.crt --keyfile ${admin}/tls/client.key`
+    return this.fabric(`peer ${command.replace('ORDERER', orderer)}`, {
+      FABRIC_CFG_PATH: home,
+      CORE_PEER_MSPCONFIGPATH: `${admin}/msp`,
+      ...tls,
+    }).output()
+  }
+
+  client({ address, organization }: NodeLayout, user: 'Admin' | 'User1' = 'User1'): StockClient {
+    const client = new StockClient(address, `${organization}MSP`, this.user(organization, user))
+    this.clients.push(client)
+    return client
+  }
+
+  async write(path: string, content: string): Promise<void> {
+    await mkdir(dirname(resolve(this.root, path)), { recursive: true })
+    await writeFile(resolve(this.root, path), content, { mode: 0o755 })
+  }
+
+  async close(): Promise<void> {
+    for (const client of this.clients) client.grpc.close()
+    await Promise.all([...this.running.values()].map((child) => child.kill()))
+    if (process.env.HEDDLE_KEEP) process.stdout.write(`the folders and logs are in ${this.root}\n`)
+    else await rm(this.root, { recursive: true, force: true })
+  }
+
+  private async deploy(policy: string): Promise<void> {
+    const address = at(this.sparePort - 1)
+    const collection = {
+      name: COLLECTION,
+      policy: "OR('Org1MSP.member','Org2MSP.member')",
+      requiredPeerCount: 1,
+      maxPeerCount: 2,
+      memberOnlyRead: true,
+    }
+    await this.write('collections.json', JSON.stringify([collection]))
+    await this.write('connection.json', JSON.stringify({ address, dial_timeout: '30s', tls_required: false }))
+    await this.write('metadata.json', JSON.stringify({ type: 'ccaas', label: 'records' }))
+    await this.spawn('commands', [
+      'sh',
+      '-c',
+      'tar czf code.tar.gz connection.json && tar czf records.tgz metadata.json code.tar.gz',
+    ]).output()
+    const id = `records:${createHash('sha256')
+      .update(await readFile(join(this.root, 'records.tgz')))
+      .digest('hex')}`
+    const server = [process.execPath, join(import.meta.dirname, 'chaincode-server.ts'), id, address]
+    this.running.set('chaincode', this.spawn('chaincode', server, { CORE_CHAINCODE_LOGGING_LEVEL: 'ERROR' }))
+    for (const peer of this.peers) await this.peerCommand(peer, 'lifecycle chaincode install records.tgz')
+    const definition = `ORDERER -C ${CHANNEL} -n records -v 1 --sequence 1 --collections-config collections.json --signature-policy ${policy}`
+    const anchors = ORGANIZATIONS.map((name) => this.anchorOf(name))
+    for (const peer of anchors)
+      await eventually('the approval commits', () =>
+        this.peerCommand(peer, `lifecycle chaincode approveformyorg ${definition} --package-id ${id}`),
+      )
+    const endorsers = anchors
+      .map(({ address, keys }) => `--peerAddresses ${address} --tlsRootCertFiles ${keys}/tls/ca.crt`)
+      .join(' ')
+    await eventually('the definition commits', () =>
+      this.peerCommand(anchors[0]!, `lifecycle chaincode commit ${definition} ${endorsers}`),
+    )
+  }
+
+  private fabric(command: string, env: NodeJS.ProcessEnv = {}, log = 'commands'): Child {
+    const [program = '', ...args] = command.split(' ')
+    const defaults = { FABRIC_CFG_PATH: this.root, FABRIC_LOGGING_SPEC: process.env.FABRIC_LOGGING_SPEC ?? 'warn' }
+    return this.spawn(log, [resolve(process.env.FABRIC_BIN!, program), ...args], { ...defaults, ...env })
+  }
+
+  private async spawnHeddle(folder: string, command: string, log: string): Promise<Child> {
+    await mkdir(join(this.root, folder), { recursive: true })
+    return this.spawn(log, [process.execPath, HEDDLE, ...command.trim().split(' ')], {}, folder)
+  }
+
+  private spawn(log: string, [program = '', ...args]: readonly string[], env: NodeJS.ProcessEnv = {}, folder = ''): Child {
+    const name = [program, ...args].join(' ')
+    const child = new Child(name, program, args, {
+      cwd: join(this.root, folder),
+      env: { TMPDIR: this.root, ...env },
+      stderr: 'lines',
+    })
+    const append = (line: string): void => appendFileSync(join(this.root, `${log}.log`), `${line}\n`)
+    append(`$ ${name}`)
+    child.onLine(append)
+    return child
+  }
+}
+
+function settingsFile({ home, role }: NodeLayout): string {
+  return join(home, role === 'peer' ? 'core.yaml' : 'orderer.yaml')
+}
