@@ -130,11 +130,11 @@ describe('peer discovery', () => {
     expect(nodesOf(result)).toEqual(['peer0.org1'])
   })
 
-  it("lists the peers of all channels for members of the peer's own organization", async () => {
-    const [own] = await ask([localPeers()])
+  it("lists the peers of all channels for administrators of the peer's own organization", async () => {
+    const [own] = await ask([localPeers()], memberOf(network, 'Org1', 'admin'))
     expect(nodesOf(own)).toEqual(['peer0.org1', 'peer0.org2', 'peer0.org3', 'peer1.org3'])
-    const [other] = await ask([localPeers()], member('Org2'))
-    expect(errorOf(other)).toBe('access denied')
+    for (const other of [member(), memberOf(network, 'Org2', 'admin')])
+      expect(errorOf((await ask([localPeers()], other))[0])).toBe('access denied')
   })
 
   it('omits a stopped peer', async () => {

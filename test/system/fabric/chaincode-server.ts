@@ -12,3 +12,4 @@ const chaincode: shim.ChaincodeInterface = {
   },
 }
 await Shim.server(chaincode, { ccid, address } as shim.ChaincodeServerOpts).start()
+process.stdout.write('listening\n')

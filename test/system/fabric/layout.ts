@@ -48,6 +48,10 @@ export class Layout {
     this.orderers = Array.from({ length: shape.orderers }, (_, index) => node('orderer', index, 'Orderer'))
   }
 
+  get nodes(): NodeLayout[] {
+    return [...this.orderers, ...this.peers]
+  }
+
   folderOf(organization: string): string {
     return join(this.root, 'keys', `${organization === 'Orderer' ? 'orderer' : 'peer'}Organizations`, domainOf(organization))
   }
@@ -213,6 +217,6 @@ export class Layout {
   }
 }
 
-function domainOf(organization: string): string {
+export function domainOf(organization: string): string {
   return `${organization.toLowerCase()}.example.com`
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { appendFileSync } from 'node:fs'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -28,32 +28,49 @@ export class MixedNetwork extends Layout {
     this.sparePort = port + 1
   }
 
-  static async create(shape: Shape): Promise<MixedNetwork> {
-    return new MixedNetwork(await mkdtemp(join(tmpdir(), 'heddle-fabric-')), shape, await freePortRange(50))
+  /** @param port the first of 50. Default: free ones */
+  static async create(shape: Shape, port?: number): Promise<MixedNetwork> {
+    const network = new MixedNetwork(await mkdtemp(join(tmpdir(), 'heddle-fabric-')), shape, port ?? (await freePortRange(50)))
+    await network.write('builder/bin/detect', '#!/bin/sh\n')
+    await network.write('builder/bin/build', '#!/bin/sh\ncp "$1"/connection.json "$3"\n')
+    await network.write(
+      'builder/bin/release',
+      '#!/bin/sh\nmkdir -p "$2"/chaincode/server && cp "$1"/connection.json "$2"/chaincode/server\n',
+    )
+    for (const node of network.nodes) await network.write(settingsFile(node), stringify(network.settings(node)))
+    return network
   }
 
   /** Starts Fabric with the chaincode `records`, which any one peer may endorse unless a policy is given. */
   async found(policy = "OR('Org1MSP.member','Org2MSP.member')"): Promise<void> {
     await this.write('crypto.yaml', stringify(this.cryptoConfig()))
     await this.write('configtx.yaml', stringify(this.configtx()))
-    await this.write('builder/bin/detect', '#!/bin/sh\n')
-    await this.write('builder/bin/build', '#!/bin/sh\ncp "$1"/connection.json "$3"\n')
-    await this.write(
-      'builder/bin/release',
-      '#!/bin/sh\nmkdir -p "$2"/chaincode/server && cp "$1"/connection.json "$2"/chaincode/server\n',
-    )
-    await this.fabric('cryptogen generate --config crypto.yaml --output keys').output()
+    if (!existsSync(join(this.root, 'keys'))) await this.fabric('cryptogen generate --config crypto.yaml --output keys').output()
     await this.fabric(`configtxgen -profile Test -channelID ${CHANNEL} -outputBlock genesis.block`).output()
-    for (const node of [...this.orderers, ...this.peers]) {
-      await this.write(settingsFile(node), stringify(this.settings(node)))
-      this.startFabric(node)
-    }
+    for (const node of this.nodes) this.startFabric(node)
     for (const { name, port } of this.orderers)
       await eventually(`${name} joins`, () =>
         this.fabric(`osnadmin channel join -o ${at(port + 2)} --channelID ${CHANNEL} --config-block genesis.block`).output(),
       )
     for (const peer of this.peers) await this.joinFabric(peer)
     await this.deploy(policy)
+  }
+
+  get packageId(): string {
+    return `records:${createHash('sha256')
+      .update(readFileSync(join(this.root, 'records.tgz')))
+      .digest('hex')}`
+  }
+
+  async startChaincode(): Promise<void> {
+    const server = [process.execPath, join(import.meta.dirname, 'chaincode-server.ts'), this.packageId, at(this.sparePort - 1)]
+    const child = this.spawn('chaincode', server, { CORE_CHAINCODE_LOGGING_LEVEL: 'ERROR' })
+    this.running.set('chaincode', child)
+    await child.waitForLine((line) => line === 'listening', START_TIMEOUT_MS)
+  }
+
+  async tar(...args: string[]): Promise<void> {
+    await this.spawn('commands', ['tar', ...args]).output()
   }
 
   async joinFabric(peer: NodeLayout): Promise<void> {
@@ -119,8 +136,12 @@ export class MixedNetwork extends Layout {
     }).output()
   }
 
-  client({ address, organization }: NodeLayout, user: 'Admin' | 'User1' = 'User1'): StockClient {
-    const client = new StockClient(address, `${organization}MSP`, this.user(organization, user))
+  client(node: NodeLayout, user: 'Admin' | 'User1' = 'User1'): StockClient {
+    return this.clientAs(node, node.organization, this.user(node.organization, user))
+  }
+
+  clientAs({ address, keys }: NodeLayout, organization: string, folder: string): StockClient {
+    const client = new StockClient(address, `${organization}MSP`, folder, join(keys, 'tls', 'ca.crt'))
     this.clients.push(client)
     return client
   }
@@ -149,22 +170,15 @@ export class MixedNetwork extends Layout {
     await this.write('collections.json', JSON.stringify([collection]))
     await this.write('connection.json', JSON.stringify({ address, dial_timeout: '30s', tls_required: false }))
     await this.write('metadata.json', JSON.stringify({ type: 'ccaas', label: 'records' }))
-    await this.spawn('commands', [
-      'sh',
-      '-c',
-      'tar czf code.tar.gz connection.json && tar czf records.tgz metadata.json code.tar.gz',
-    ]).output()
-    const id = `records:${createHash('sha256')
-      .update(await readFile(join(this.root, 'records.tgz')))
-      .digest('hex')}`
-    const server = [process.execPath, join(import.meta.dirname, 'chaincode-server.ts'), id, address]
-    this.running.set('chaincode', this.spawn('chaincode', server, { CORE_CHAINCODE_LOGGING_LEVEL: 'ERROR' }))
+    await this.tar('czf', 'code.tar.gz', 'connection.json')
+    await this.tar('czf', 'records.tgz', 'metadata.json', 'code.tar.gz')
+    await this.startChaincode()
     for (const peer of this.peers) await this.peerCommand(peer, 'lifecycle chaincode install records.tgz')
     const definition = `ORDERER -C ${CHANNEL} -n records -v 1 --sequence 1 --collections-config collections.json --signature-policy ${policy}`
     const anchors = ORGANIZATIONS.map((name) => this.anchorOf(name))
     for (const peer of anchors)
       await eventually('the approval commits', () =>
-        this.peerCommand(peer, `lifecycle chaincode approveformyorg ${definition} --package-id ${id}`),
+        this.peerCommand(peer, `lifecycle chaincode approveformyorg ${definition} --package-id ${this.packageId}`),
       )
     const endorsers = anchors
       .map(({ address, keys }) => `--peerAddresses ${address} --tlsRootCertFiles ${keys}/tls/ca.crt`)
@@ -199,6 +213,6 @@ export class MixedNetwork extends Layout {
   }
 }
 
-function settingsFile({ home, role }: NodeLayout): string {
+export function settingsFile({ home, role }: NodeLayout): string {
   return join(home, role === 'peer' ? 'core.yaml' : 'orderer.yaml')
 }

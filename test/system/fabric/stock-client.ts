@@ -1,17 +1,23 @@
-import { createPrivateKey } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Client, credentials } from '@grpc/grpc-js'
-import { Block, BlockchainInfo, ProposalResponse } from '@heddle/core/model'
+import { Block, BlockchainInfo, ProposalResponse, SerializedIdentity, sha256 } from '@heddle/core/model'
 import { type Contract, connect, type Gateway, type Network, type Signer, signers } from '@hyperledger/fabric-gateway'
 import { gateway } from '@hyperledger/fabric-protos'
 import { CHANNEL } from './layout.ts'
 
 const CALL_TIMEOUT_MS = 30_000
 
+/** In place of a codec. */
+export const same = (bytes: Buffer) => bytes
+
 /** Fabric's gateway client on one peer. */
 export class StockClient {
   readonly mspId: string
+  /** Serialized. */
+  readonly identity: Uint8Array
+  readonly certificateHash: Uint8Array
   readonly grpc: Client
   readonly signer: Signer
   readonly gateway: Gateway
@@ -19,9 +25,9 @@ export class StockClient {
   readonly records: Contract
 
   /** @param user the folder with a user's `msp` and `tls` */
-  constructor(address: string, mspId: string, user: string) {
+  constructor(address: string, mspId: string, user: string, tlsRoot: string) {
     const first = (folder: string) => readFileSync(join(user, 'msp', folder, readdirSync(join(user, 'msp', folder))[0]!))
-    const [root, key, certificate] = ['ca.crt', 'client.key', 'client.crt'].map((file) => readFileSync(join(user, 'tls', file)))
+    const [key, certificate] = ['client.key', 'client.crt'].map((file) => readFileSync(join(user, 'tls', file)))
     const options = {
       'grpc.max_reconnect_backoff_ms': 1_000,
       'grpc.ssl_target_name_override': 'localhost',
@@ -29,7 +35,9 @@ export class StockClient {
     }
     const limit = () => ({ deadline: Date.now() + CALL_TIMEOUT_MS })
     this.mspId = mspId
-    this.grpc = new Client(address, credentials.createSsl(root, key, certificate), options)
+    this.certificateHash = sha256(new X509Certificate(certificate!).raw)
+    this.identity = SerializedIdentity.encode({ mspid: mspId, idBytes: first('signcerts') })
+    this.grpc = new Client(address, credentials.createSsl(readFileSync(tlsRoot), key, certificate), options)
     this.signer = signers.newPrivateKeySigner(createPrivateKey(first('keystore')))
     this.gateway = connect({
       client: this.grpc,
@@ -44,8 +52,11 @@ export class StockClient {
     this.records = this.channel.getContract('records')
   }
 
+  sign(message: Uint8Array): Promise<Uint8Array> {
+    return this.signer(sha256(message))
+  }
+
   call(method: string, request: Uint8Array): Promise<Buffer> {
-    const same = (bytes: Buffer) => bytes
     return new Promise((resolve, reject) =>
       this.grpc.makeUnaryRequest(method, same, same, Buffer.from(request), (error, response) =>
         error ? reject(error) : resolve(response!),

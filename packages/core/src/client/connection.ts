@@ -92,7 +92,7 @@ export interface StatusCall {
 export interface EventPosition {
   /** The first block. If undefined, the stream starts with the next block to be committed. */
   readonly startBlock?: number | undefined
-  /** The events of the start block up to and including this transaction are skipped. */
+  /** The stream starts after this transaction, whichever block it is in. If the peer does not have it yet, the stream waits for it. */
   readonly afterTransactionId?: string | undefined
 }
 

@@ -103,6 +103,27 @@ describe('a network whose nodes have addresses', () => {
     expect(text(await contract.evaluate('get', 'a'))).toBe('1')
   })
 
+  it("asks an idle peer of the organization when the chaincode refuses on the gateway's", async () => {
+    const { 'peer0.org2': spare, ...nodes } = (await definition()).nodes
+    const given = await definition({ organizations: [{ name: 'Org1', peers: 2 }], nodes: { ...nodes, 'peer1.org1': spare! } })
+    const config = (answer: () => Promise<string>) => {
+      const chaincode = defineChaincode({ put: (stub) => stub.putState('k', 'v'), answer })
+      return resolveConfig({ ...given, chaincodes: { store: { chaincode } } }, { from: 'code', base: import.meta.url })
+    }
+    const [lacking, having] = [config(() => Promise.reject(new Error('no value'))), config(async () => 'value')]
+    await prepareNetwork(having)
+    const first = await start(lacking, ['orderer0.orderer', 'peer0.org1'])
+    const second = await start(having, ['peer1.org1'])
+    const operator = await start(having, [])
+    await operator.deploy()
+    const store = first.gateway(operator.organization('Org1').identity('admin')).contract('store')
+    for (let round = 0; round < 2; round++) {
+      await store.submit('put')
+      await second.peer('peer1.org1').reach('main', first.status().peers[0]!.channels[0]!.height)
+      expect(text(await store.submit('answer'))).toBe('value')
+    }
+  })
+
   it("holds a remote client's proposal, unless the call turns that off or its deadline is near", async () => {
     const chaincode = defineChaincode({ add: async (stub) => stub.putState('k', `${await stub.getState('k')}+`) })
     const given = await definition({ chaincodes: { counter: { chaincode } }, limits: { holdLease: 600_000 } })

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
 import { CertificateAuthority, HeddleError, mspConfig, serializeIdentity, systemRandom } from '@heddle/core'
 import type { RemoteTransport, TransportOptions } from '@heddle/core/plugin/transport'
 import { MspAdmission, systemClock, X509IdentityProvider } from '@heddle/core/testing'
@@ -119,6 +121,29 @@ const admissionRules: Rules<Subject> = {
     subject.revoke(certificate)
     await assert.rejects(transport.request(ROUTE, EMPTY), HeddleError)
     assert.deepEqual(callers, ['a'])
+  },
+
+  'admits the callers of an adopted connection like any other, if it has adopt': async (subject) => {
+    const { b } = subject
+    if (b.adopt === undefined) return
+    const callers = serve(subject)
+    const shared = createServer((socket) =>
+      socket.once('data', (bytes) => {
+        socket.pause().unshift(bytes)
+        b.adopt!(socket)
+      }),
+    )
+    await once(shared.listen(0, '127.0.0.1'), 'listening')
+    const addressesOf = () => [{ host: '127.0.0.1', port: (shared.address() as AddressInfo).port }]
+    const call = async (name: string, issuer?: CertificateAuthority) =>
+      (await subject.start(name, issuer, (options) => ({ ...options, addressesOf }))).transport.request(ROUTE, EMPTY)
+    try {
+      await call('a')
+      await assert.rejects(call('c', subject.newAuthority()), HeddleError)
+      assert.deepEqual(callers, ['a'])
+    } finally {
+      shared.close()
+    }
   },
 
   'connects with the new certificate after rotate': async (subject) => {

@@ -149,6 +149,7 @@ describe('writes', () => {
       version,
     )
     const change = (...names: string[]) => transaction({ cc: { metadata: Object.fromEntries(names.map((key) => [key, ORG1])) } })
+    expect(await ledger.haltingLimit(change(...keys))).toBe('MAX_BLOCK_RETAINED_VALUE_BYTES')
     expect(await ledger.codes(change(...keys))).toEqual(['INVALID_WRITESET'])
     const values = Object.fromEntries(keys.map((key) => [key, 'short']))
     const metadata = Object.fromEntries(keys.map((key) => [key, ORG1]))

@@ -61,6 +61,7 @@ describe('expensive key-level policies', () => {
     const large = ['a', 'b'].map((name) => policy({ bytes: 3_000_000, name }))
     const ledger = await ledgerWith(large)
     const write = (...keys: string[]) => by({ cc: { writes: Object.fromEntries(keys.map((key) => [key, 'w'])) } }, ...endorsers)
+    expect(await ledger.haltingLimit(write('k0', 'k1'))).toBe('MAX_KEY_POLICY_EVALUATION_BYTES')
     expect(await ledger.codes(write('k0'), write('k1'), write('k0', 'k1'))).toEqual(['VALID', 'VALID', FAILURE])
   })
 })
@@ -106,6 +107,8 @@ describe("a chaincode's endorsement policy", () => {
         },
       })
     expect(await new TestLedger().codes(after(998), after(999))).toEqual(['VALID', FAILURE])
+    expect(await new TestLedger().haltingLimit(after(998))).toBeUndefined()
+    expect(await new TestLedger().haltingLimit(after(999))).toBe('MAX_ENDORSEMENTS')
   })
 
   it('may be a policy of the channel', async () => {

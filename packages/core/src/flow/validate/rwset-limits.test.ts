@@ -12,6 +12,7 @@ it('a namespace or collection name of more than 512 characters is BAD_RWSET', as
     transaction({ cc: { collections: { ['c'.repeat(length)]: { reads: { a: null } } } } }),
   ]
   expect(await new TestLedger().codes(...named(512), ...named(513))).toEqual(['VALID', 'VALID', 'BAD_RWSET', 'BAD_RWSET'])
+  for (const each of named(513)) expect(await new TestLedger().haltingLimit(each)).toBe('MAX_RWSET_NAME_CHARS')
 })
 
 it('an unendorsed namespace of megabytes with thousands of collections causes no state reads', async () => {
@@ -33,6 +34,7 @@ it('a block loads up to 256 MiB of large metadata; keys beyond that are read-onl
   )
   const write = (key: string) => transaction({ cc: { writes: { [key]: 'w' } } })
   const writes = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`large${i}`, 'w']))
+  expect(await ledger.haltingLimit(transaction({ cc: { writes } }))).toBe('MAX_BLOCK_METADATA_BYTES')
   expect(
     await ledger.codes(
       transaction({ cc: { writes } }, { endorsers: [] }),
@@ -66,4 +68,6 @@ it.each<[string, number, (size: number) => Promise<Uint8Array>]>([
   ['collections', 9_999, (size) => withCollections(new Array(size).fill({ pvtRwsetHash: bytes(32) }))],
 ])('%s: the limit is %i, and more is BAD_RWSET', async (_, most, sized) => {
   expect(await new TestLedger().codes(sized(most), sized(most + 1))).toEqual(['VALID', 'BAD_RWSET'])
+  expect(await new TestLedger().haltingLimit(sized(most))).toBeUndefined()
+  expect(await new TestLedger().haltingLimit(sized(most + 1))).toMatch(/^MAX_/)
 })

@@ -255,9 +255,22 @@ export class TestLedger {
     return Block.create(this.next, this.lastHash, envelopes)
   }
 
-  async validate(block: Block): Promise<ValidatedBlock> {
+  async validate(block: Block, isSharedWithFabric = false): Promise<ValidatedBlock> {
     const knownTransactions = (txIds: readonly string[]) => new Set(txIds.filter((txId) => this.txIds.has(txId)))
-    return this.validator.validate(this.validator.prepare(block), { config: this.config, state: this.state, knownTransactions })
+    return this.validator.validate(this.validator.prepare(block), {
+      config: this.config,
+      state: this.state,
+      knownTransactions,
+      isSharedWithFabric,
+    })
+  }
+
+  /** Returns the limit at which a channel that is shared with Fabric would halt instead of committing the next block. */
+  async haltingLimit(...envelopes: readonly Promise<Uint8Array>[]): Promise<unknown> {
+    return this.validate(this.makeBlock(await Promise.all(envelopes)), true).then(
+      () => undefined,
+      (error) => (error.code === 'VALIDATION_DIFFERS_FROM_FABRIC' ? error.data.limit : Promise.reject(error)),
+    )
   }
 
   /** Validates the next block and commits it. */

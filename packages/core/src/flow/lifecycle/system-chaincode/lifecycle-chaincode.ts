@@ -17,6 +17,7 @@ import {
   QueryInstalledChaincodeResult,
   QueryInstalledChaincodesResult,
 } from '../../../model/messages/lifecycle.ts'
+import { Empty } from '../../../model/messages/well-known.ts'
 import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
 import { DecodeError } from '../../../model/protobuf/errors.ts'
 import { requestDecodeLimits } from '../../../model/protobuf/limits.ts'
@@ -89,6 +90,8 @@ export class LifecycleChaincode implements SystemChaincode {
     if (called === undefined) return failure(500, `failed to invoke backing implementation of '${name}': no such function`)
     try {
       invocation.checkAccess(`${LIFECYCLE_NAMESPACE}/${name}`)
+      // Fabric refuses a malformed argument even if the function does not read it.
+      Empty.decode(args[1]!)
       return success(await called(args[1]!, invocation))
     } catch (error) {
       if (error instanceof EndorserError)
@@ -185,14 +188,13 @@ export class LifecycleChaincode implements SystemChaincode {
     if (chaincodeInstallPackage === undefined)
       throw new LifecycleRefusal(
         `chaincode install package '${found.packageId}' not found: the code was not installed as a package`,
-        404,
       )
     return GetInstalledChaincodePackageResult.encode({ chaincodeInstallPackage })
   }
 
   private find(packageId: string): InstalledPackage {
     const found = this.packages.get(packageId)
-    if (found === undefined) throw new LifecycleRefusal(`chaincode install package '${packageId}' not found`, 404)
+    if (found === undefined) throw new LifecycleRefusal(`chaincode install package '${packageId}' not found`)
     return found
   }
 

@@ -372,15 +372,15 @@ describe('_lifecycle', () => {
     expect(both[1]?.response?.message).toContain(`chaincode already successfully installed (package ID 'cc:${sha256Hex(bytes)}')`)
     const args = QueryInstalledChaincodeArgs.encode({ packageId: 'no:thing' })
     expect(await installed(peer, 'QueryInstalledChaincode', args)).toMatchObject({
-      status: 404,
-      message: "chaincode install package 'no:thing' not found",
+      status: 500,
+      message: expect.stringContaining("chaincode install package 'no:thing' not found"),
     })
     const got = await installed(
       peer,
       'GetInstalledChaincodePackage',
       GetInstalledChaincodePackageArgs.encode({ packageId: 'x:y' }),
     )
-    expect(got.status).toBe(404)
+    expect(got.status).toBe(500)
   })
 
   it('stores packages on disk, and lets a damaged one be installed again', async () => {

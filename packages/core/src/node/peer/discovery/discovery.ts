@@ -53,7 +53,7 @@ export class Discovery {
 
   /**
    * Checks that the signer may use discovery, and returns it. A channel query requires a writer of the channel. A local query, which
-   * has an empty channel name, requires a member of the peer's organization.
+   * has an empty channel name, requires an administrator of the peer's organization.
    *
    * @throws NodeError NODE_UNKNOWN_CHANNEL, EndorserError, IdentityError
    */
@@ -66,7 +66,7 @@ export class Discovery {
     const { mspId } = caller
     const allowed =
       config === undefined
-        ? membership.mspIds.some((own) => membership.satisfies(caller, rolePrincipal(own, MSPRoleType.MEMBER)))
+        ? membership.mspIds.some((own) => membership.satisfies(caller, rolePrincipal(own, MSPRoleType.ADMIN)))
         : config.policies.policy(WRITERS)?.evaluate([caller]) === true
     if (!allowed)
       throw new EndorserError('ENDORSER_ACCESS_DENIED', `${mspId} is not authorized to use discovery`, { mspId, channel })

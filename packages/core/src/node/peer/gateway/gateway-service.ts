@@ -185,6 +185,7 @@ export class GatewayService implements GatewayConnection {
       afterTransactionId === undefined || afterTransactionId.length > MAX_ID_LENGTH
         ? undefined
         : await this.peer(call.channel)?.ledger.transaction(afterTransactionId)
+    let awaited = afterTransactionId
     const startBlock = known?.blockNumber ?? call.startBlock
     for await (const block of this.read(
       'gateway/ChaincodeEvents',
@@ -193,8 +194,10 @@ export class GatewayService implements GatewayConnection {
       (block) => block,
     )) {
       const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
-      const resumes = afterTransactionId !== undefined && block.number === startBlock
-      for (let i = resumes ? indexAfter(block, flags, afterTransactionId) : 0; i < block.data.length; i++) {
+      const first = awaited === undefined ? 0 : indexAfter(block, flags, awaited)
+      if (first === undefined) continue
+      awaited = undefined
+      for (let i = first; i < block.data.length; i++) {
         const view = block.envelope(i)
         if (flags[i] !== TxValidationCode.VALID || view.type !== HeaderType.ENDORSER_TRANSACTION) continue
         const action = view.transaction.actions[0]
@@ -336,10 +339,10 @@ export class GatewayService implements GatewayConnection {
 }
 
 /**
- * Returns the index at which events resume after a transaction. Its ID may appear in a block several times, but is
+ * Returns the index at which events resume after a transaction, if the block has it. Its ID may appear several times, but is
  * valid at most once, and that occurrence produced the event.
  */
-function indexAfter(block: Block, flags: Uint8Array, transactionId: string): number {
+function indexAfter(block: Block, flags: Uint8Array, transactionId: string): number | undefined {
   let first: number | undefined
   for (let i = 0; i < block.data.length; i++) {
     if (first !== undefined && flags[i] !== TxValidationCode.VALID) continue
@@ -347,7 +350,7 @@ function indexAfter(block: Block, flags: Uint8Array, transactionId: string): num
     if (flags[i] === TxValidationCode.VALID) return i + 1
     first = i
   }
-  return first === undefined ? block.data.length : first + 1
+  return first === undefined ? undefined : first + 1
 }
 
 function checkId(transactionId: string): void {

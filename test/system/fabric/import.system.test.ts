@@ -1,0 +1,169 @@
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { openLedgerFolder } from '@heddle/core/host'
+import {
+  Block,
+  BlockMetadataIndex,
+  ConfigEnvelope,
+  type ConfigGroup,
+  Envelope,
+  MSPConfig,
+  Payload,
+  sha256Hex,
+  varint,
+} from '@heddle/core/model'
+import { type ImportOptions, importNode } from '@heddle/fabric/adopt'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { CHANNEL, type NodeLayout } from './layout.ts'
+import { type MixedNetwork, settingsFile } from './mixed-network.ts'
+import { restoreNetwork } from './recorded-network.ts'
+
+let network: MixedNetwork
+let peer: NodeLayout
+let target: string
+let blocks: Block[]
+
+const commitHashIn = (block: Block) => block.metadataAt(BlockMetadataIndex.COMMIT_HASH).subarray(-32)
+const chain = () => join(peer.home, 'data/ledgersData/chains/chains', CHANNEL)
+const run = (options: Partial<ImportOptions> = {}) =>
+  importNode({ source: settingsFile(peer), file: join(target, 'network.yaml'), env: {}, ...options })
+const whole = () => ({
+  channels: [{ height: blocks.length, commitHash: Buffer.from(commitHashIn(blocks.at(-1)!)).toString('hex') }],
+  packages: [network.packageId],
+})
+const filesIn = (folder: string) =>
+  readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((each) => each.isFile())
+    .map((each) => join(each.parentPath, each.name))
+const hashesIn = (folder: string) => filesIn(folder).map((path) => `${path} ${sha256Hex(readFileSync(path))}`)
+
+beforeEach(async () => {
+  ;({ network } = await restoreNetwork())
+  peer = network.peers[0]!
+  target = join(network.root, 'target')
+  mkdirSync(target)
+  blocks = []
+  for await (const { bytes } of await openLedgerFolder(chain())) blocks.push(Block.decode(Uint8Array.from(bytes!)))
+})
+afterEach(() => network.close())
+
+/** Writes blocks in the format of Fabric's files. */
+function writeChain(all: readonly Block[], tail = Buffer.alloc(0)): void {
+  const sized = (bytes: Uint8Array) => Buffer.concat([Buffer.from(varint(bytes.length)), bytes])
+  const list = (items: readonly Uint8Array[]) => [Buffer.from(varint(items.length)), ...items.map(sized)]
+  const records = all.map(({ number, header, data, metadata }) =>
+    sized(
+      Buffer.concat([
+        Buffer.from(varint(number)),
+        sized(header.dataHash),
+        sized(header.previousHash),
+        ...list(data),
+        ...list(metadata),
+      ]),
+    ),
+  )
+  writeFileSync(join(chain(), 'blockfile_000000'), Buffer.concat([...records, tail]))
+}
+
+function damage(part: (block: Block) => Uint8Array): void {
+  const bytes = part(blocks[5]!)
+  bytes[bytes.length - 1]! ^= 1
+  writeChain(blocks)
+}
+
+function editGenesis(edit: (application: ConfigGroup) => void): void {
+  const payload = Payload.decode(blocks[0]!.envelope(0).payload)
+  const config = ConfigEnvelope.decode(payload.data)
+  edit(config.config!.channelGroup!.groups.get('Application')!)
+  writeChain([
+    Block.create(0, new Uint8Array(0), [
+      Envelope.encode({ payload: Payload.encode({ ...payload, data: ConfigEnvelope.encode(config) }) }),
+    ]),
+  ])
+}
+
+it("a dry run leaves nothing, and no run changes Fabric's files or copies a purged value", async () => {
+  const before = [peer.home, peer.keys].map(hashesIn)
+  expect(await run({ dryRun: true })).toMatchObject(whole())
+  expect(readdirSync(target)).toEqual([])
+  expect(await run()).toMatchObject(whole())
+  expect([peer.home, peer.keys].map(hashesIn)).toEqual(before)
+  const isCopied = (value: string) => filesIn(target).some((path) => readFileSync(path).includes(value))
+  expect(['secret of pending', 'secret of purged'].map(isCopied)).toEqual([true, false])
+})
+
+it('an interrupted import cannot be started, and continues where it stopped', async () => {
+  const imported: number[] = []
+  const onProgress: ImportOptions['onProgress'] = ({ stage, blocks }) => {
+    if (stage === 'importing' && imported.push(blocks) === 4) throw new Error('interrupted')
+  }
+  await expect(run({ onProgress })).rejects.toThrow('interrupted')
+  expect(existsSync(join(target, 'network.yaml'))).toBe(false)
+  expect(await run({ onProgress })).toMatchObject(whole())
+  expect(imported).toEqual([2, 3, 4, 5, 6, 7, 8])
+})
+
+it('a block that the source was writing when it was killed is left out', async () => {
+  writeChain(blocks, Buffer.of(100, blocks.length, 32))
+  expect(await run()).toMatchObject(whole())
+})
+
+it("variables and mounts locate the folders of a node's container", async () => {
+  const volume = join(network.root, 'volume')
+  renameSync(join(peer.home, 'data'), volume)
+  const env = { CORE_PEER_FILESYSTEMPATH: '/var/hyperledger/production', CORE_PEER_GOSSIP_EXTERNALENDPOINT: 'localhost:1' }
+  await expect(run({ env })).rejects.toThrow('/var/hyperledger/production, which does not exist')
+  expect(await run({ env, mounts: { '/var/hyperledger/production': volume } })).toMatchObject({
+    ...whole(),
+    address: 'localhost:1',
+  })
+})
+
+it.each<[string, string, RegExp, () => void]>([
+  ['a changed transaction', 'VERIFY_IMPORT_DIFFERS', /block 5/, () => damage((block) => block.data[0]!)],
+  [
+    'a forged block signature',
+    'VERIFY_IMPORT_DIFFERS',
+    /block 5/,
+    () => damage((block) => block.metadataAt(BlockMetadataIndex.SIGNATURES)),
+  ],
+  [
+    'a changed verdict',
+    'VERIFY_IMPORT_DIFFERS',
+    /transaction 4 is VALID/,
+    () => damage((block) => block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)),
+  ],
+  ['a changed commit hash', 'VERIFY_IMPORT_DIFFERS', /another commit hash/, () => damage(commitHashIn)],
+  ['missing blocks', 'ADOPT_BAD_SOURCE', /block 6 of 8/, () => writeChain(blocks.slice(0, 6))],
+  [
+    'an unknown capability',
+    'CHANNEL_CAPABILITY_UNSUPPORTED',
+    /V9_5/,
+    () =>
+      editGenesis(({ values }) => {
+        const { value } = values.get('Capabilities')!
+        value.set(Buffer.from('V9'), Buffer.from(value).indexOf('V2'))
+      }),
+  ],
+  [
+    'an Idemix MSP',
+    'CHANNEL_BAD_CONFIG',
+    /Idemix/i,
+    () =>
+      editGenesis(
+        ({ groups }) => void Object.assign(groups.get('Org2Group')!.values.get('MSP')!, { value: MSPConfig.encode({ type: 1 }) }),
+      ),
+  ],
+  ['no signing key', 'ADOPT_BAD_SOURCE', /keystore/, () => rmSync(join(peer.keys, 'msp/keystore'), { recursive: true })],
+  [
+    "another node's TLS key",
+    'ADOPT_BAD_SOURCE',
+    /server.key/,
+    () => cpSync(join(network.peers[1]!.keys, 'tls/server.key'), join(peer.keys, 'tls/server.key')),
+  ],
+  ['a damaged package', 'ADOPT_BAD_SOURCE', /package/, () => writeFileSync(filesIn(join(peer.home, 'data/lifecycle'))[0]!, 'x')],
+])('a source with %s is refused with %s, and nothing is left', async (_, code, message, prepare) => {
+  prepare()
+  await expect(run()).rejects.toMatchObject({ code, message: expect.stringMatching(message) })
+  expect(readdirSync(target)).toEqual([])
+})
