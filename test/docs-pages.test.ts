@@ -7,9 +7,11 @@ import { PROBLEM_KINDS } from '../packages/core/src/network/health/problems.ts'
 import { filesBelow, root, sourcesBelow } from './source-tree.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const shipped = ['packages/core/src', 'packages/transport-tcp/src'].flatMap(sourcesBelow).filter((file) => !file.isTest)
+const shipped = ['packages/core/src', 'packages/transport-tcp/src', 'packages/fabric/src/bridge']
+  .flatMap(sourcesBelow)
+  .filter((file) => !file.isTest)
 
-/** Returns the sorted, distinct captures of a pattern in the sources of core and its default transport. */
+/** Returns the sorted, distinct captures of a pattern in the sources of core, its default transport and its bridge to Fabric. */
 function inSources(pattern: RegExp): string[] {
   return [...new Set(shipped.flatMap(({ path }) => [...read(path).matchAll(pattern)].map(([, found]) => found!)))].sort()
 }
@@ -83,6 +85,7 @@ it('every error code in the docs exists', () => {
     ...Object.keys(TxValidationCode),
     // Environment variables, and an error code of Node.js.
     ...['HTTPS_PROXY', 'JAVA_HOME', 'CORE_CHAINCODE_ID_NAME', 'CORE_CHAINCODE_LOGGING_LEVEL', 'HEDDLE_HOST'],
+    'CHAINCODE_AS_A_SERVICE_BUILDER_CONFIG',
     'ERR_ACCESS_DENIED',
   ])
   const named = ['README.md', ...docs.filter((path) => path !== 'docs/errors.md')].flatMap((page) =>

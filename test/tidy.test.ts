@@ -335,7 +335,7 @@ describe('style', () => {
     }
     for (const file of packages)
       if (
-        /\/src\/(index|plugin|plugin\/[a-z-]+|host|inspect|testing|worker|benchmark|simulator|(model|client)\/index|grpc-client|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
+        /\/src\/(index|plugin|plugin\/[a-z-]+|host|inspect|testing|worker|benchmark|simulator|(model|client|adopt)\/index|grpc-client|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
           file.path,
         )
       )

@@ -36,6 +36,7 @@ const MISSING = {
   truncate: 'the provider has no truncate',
   issued: 'the service has no issued',
   build: 'the runtime has no build',
+  adopt: 'the transport has no adopt',
   forget: 'the consenter has no forget',
   externalKeys: 'the provider has no external keys',
   contents: 'no contents hook was given',

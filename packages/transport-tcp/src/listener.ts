@@ -1,5 +1,5 @@
 import { constants } from 'node:crypto'
-import net from 'node:net'
+import net, { type Socket } from 'node:net'
 import tls, { type TLSSocket } from 'node:tls'
 import { type Credentials, TransportError } from '@heddle/core/plugin/transport'
 import type { Clock } from '@heddle/core/plugin/utilities'
@@ -116,7 +116,7 @@ export class Listener {
     })
   }
 
-  accept(raw: net.Socket): void {
+  accept(raw: Socket): void {
     const { limits, clock, connected, dropped } = this.deps
     const address = raw.remoteAddress ?? ''
     raw.on('error', () => {})

@@ -103,6 +103,16 @@ it('an interrupted import cannot be started, and continues where it stopped', as
   expect(imported).toEqual([2, 3, 4, 5, 6, 7, 8])
 })
 
+it('a backup cannot be started, and the private values that it lacks are reported and added later', async () => {
+  const [data, backup] = [join(peer.home, 'data'), join(network.root, 'backup')]
+  cpSync(data, backup, { recursive: true })
+  for (const path of filesIn(join(backup, 'ledgersData/pvtdataStore'))) if (path.endsWith('.log')) writeFileSync(path, '')
+  const gap = expect.stringContaining('private values of 1 transaction in mychannel/records/shared')
+  expect((await run({ backup: true, mounts: { [data]: backup } })).warnings).toContainEqual(gap)
+  expect(readdirSync(target)).toEqual(['data'])
+  expect(await run()).toMatchObject({ channels: [{ missing: [] }] })
+})
+
 it('a block that the source was writing when it was killed is left out', async () => {
   writeChain(blocks, Buffer.of(100, blocks.length, 32))
   expect(await run()).toMatchObject(whole())
@@ -134,10 +144,11 @@ it.each<[string, string, RegExp, () => void]>([
     () => damage((block) => block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)),
   ],
   ['a changed commit hash', 'VERIFY_IMPORT_DIFFERS', /another commit hash/, () => damage(commitHashIn)],
+  ['a missing channel', 'ADOPT_BAD_SOURCE', /lacks.* mychannel/, () => renameSync(chain(), `${chain()}2`)],
   ['missing blocks', 'ADOPT_BAD_SOURCE', /block 6 of 8/, () => writeChain(blocks.slice(0, 6))],
   [
     'an unknown capability',
-    'CHANNEL_CAPABILITY_UNSUPPORTED',
+    'CHANNEL_UNKNOWN_CAPABILITY',
     /V9_5/,
     () =>
       editGenesis(({ values }) => {
@@ -147,7 +158,7 @@ it.each<[string, string, RegExp, () => void]>([
   ],
   [
     'an Idemix MSP',
-    'CHANNEL_BAD_CONFIG',
+    'CHANNEL_BAD_MSP',
     /Idemix/i,
     () =>
       editGenesis(

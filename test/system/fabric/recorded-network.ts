@@ -66,6 +66,8 @@ async function populate(network: MixedNetwork): Promise<Contents> {
     }
     for (const client of clients) await eventually('a peer commits', async () => (await client.height()) === height)
   }
+  // Fabric keeps the value of an abandoned endorsement even after its key is purged.
+  await endorse('put', 'purged', true)
   await block({ kept: ['put', 'kept', true], purged: ['put', 'purged', true] })
   await block({
     first: ['put', 'first'],

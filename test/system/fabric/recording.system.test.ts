@@ -43,6 +43,7 @@ describe('Heddle, in the place of the recorded network of Fabric', () => {
     await Promise.all([network.startChaincode(), network.replace(...network.nodes)])
     await acquainted(network)
     await expect(network.import(peer)).rejects.toThrow('ADOPT_SOURCE_RUNNING')
+    await network.import(peer, '--backup --dry-run')
   })
 
   compare('discovery')
@@ -122,7 +123,7 @@ describe('Heddle, in the place of the recorded network of Fabric', () => {
     await eventually('it has the value', async () =>
       (await network.heddle('follower', `state get records kept --collection ${COLLECTION}`)).includes('secret of kept'),
     )
-    await expect(network.heddle('follower', 'invoke records put a b')).rejects.toThrow('only follows')
+    await expect(network.heddle('follower', 'submit records put a b')).rejects.toThrow(/COMMAND_REFUSED.*only follows/s)
     await follower.kill()
   })
 

@@ -19,7 +19,7 @@ export interface FollowCommandOptions extends Pick<FollowOptions, 'channel' | 'm
   readonly json?: true
 }
 
-export interface ImportCommandOptions extends Pick<ImportOptions, 'admin' | 'name' | 'address' | 'dryRun'> {
+export interface ImportCommandOptions extends Pick<ImportOptions, 'admin' | 'name' | 'address' | 'dryRun' | 'backup'> {
   readonly config: string
   readonly variables?: string
   readonly mount?: readonly string[]
@@ -105,7 +105,10 @@ export async function importFabricNode(source: string, options: ImportCommandOpt
   )
   for (const warning of warnings) output.log(`warning: ${warning}`)
   const when = role === 'orderer' ? ", once all of the channel's orderers are stopped and imported" : ''
-  if (!options.dryRun) output.print(`next   heddle node start --node ${node}${when}\n`)
+  const next = options.backup
+    ? 'stop the node, and import its own folder without --backup'
+    : `heddle node start --node ${node}${when}`
+  if (!options.dryRun) output.print(`next   ${next}\n`)
 }
 
 function pairsOf(option: string, given: readonly string[] = []): Record<string, string> {

@@ -34,6 +34,7 @@ export function fabricCommands(program: Command, output: Output): void {
     .option('--admin <folder>', 'MSP folder of an administrator, to copy for commands such as `heddle status`')
     .option('--name <name>', 'name of the node (default: the first label of its common name)')
     .option('--address <host:port>', 'where it serves clients (default: from its settings and channels)')
+    .option('--backup', 'the data folder is a copy, and the node may be running; complete the import later without this option')
     .option('--dry-run', 'import into a temporary folder, and remove that')
     .option(...CONFIG)
     .option('--json', 'print the report as one JSON object')

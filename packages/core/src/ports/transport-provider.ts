@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import type { Address } from '../model/address.ts'
 import type { Admission, Credentials } from './admission.ts'
 import type { Environment } from './environment.ts'
@@ -23,8 +23,8 @@ export interface TransportOptions extends Pick<Environment, 'clock' | 'random' |
 export interface RemoteTransport extends Transport {
   /** Uses a new certificate for new connections. Established connections continue. */
   rotate(credentials: Credentials): void
-  /** Serves a connection that another listener has accepted, and whose first bytes it has put back. It lets a node use a single port. */
-  adopt?(socket: Socket): void
+  /** Serves a `net.Socket` that another listener has accepted, and whose first bytes it has put back. It lets a node use a single port. */
+  adopt?(socket: Duplex): void
 }
 
 /** What a transport plugin creates, once in each process. */

@@ -42,12 +42,7 @@ it('a transaction that an orderer has only queued counts as submitted once it is
   const broadcast = orderer.broadcast.bind(orderer)
   const submit = async (timeouts = {}) =>
     (
-      await network
-        .gateway('Org1', { timeouts })
-        .channel('main')
-        .contract('asset')
-        .newProposal('put', 'a', '1')
-        .endorse()
+      await network.gateway('Org1', { timeouts }).channel('main').contract('asset').newProposal('put', 'a', '1').endorse()
     ).submit()
   using queue = vi.spyOn(orderer, 'broadcast').mockImplementation((...call) => broadcast(...call).then(() => QUEUED))
   await submit()

@@ -2,8 +2,7 @@
 // core/transientstore in Fabric 2 and 3.
 
 import { constants, existsSync } from 'node:fs'
-import { chmod, copyFile, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { chmod, copyFile, mkdtemp, readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type LedgerSource, openLedgerFolder } from '@heddle/core/host'
 import {
@@ -30,14 +29,14 @@ const Varints = message('heddle.Varints', { values: repeated(uint64(1)) })
 
 /** A LevelDB of Fabric, in which each key starts with a channel's name. Opening one changes it, so this opens a copy. */
 export class FabricStore implements AsyncDisposable {
-  private constructor(
-    private readonly copy: string,
-    private readonly db: ClassicLevel<Buffer, Buffer>,
-  ) {}
+  private constructor(private readonly db: ClassicLevel<Buffer, Buffer>) {}
 
-  /** @throws AdoptionError ADOPT_BAD_SOURCE */
-  static async open(folder: string): Promise<FabricStore> {
-    const copy = await mkdtemp(join(tmpdir(), 'heddle-import-'))
+  /**
+   * @param scratch the folder for the copy, which the caller removes
+   * @throws AdoptionError ADOPT_BAD_SOURCE
+   */
+  static async open(folder: string, scratch: string): Promise<FabricStore> {
+    const copy = await mkdtemp(join(scratch, 'store-'))
     try {
       // Links would not do: LevelDB overwrites a table that a killed node has left unfinished.
       for (const name of await readdir(folder))
@@ -51,9 +50,8 @@ export class FabricStore implements AsyncDisposable {
         createIfMissing: false,
       })
       await db.open()
-      return new FabricStore(copy, db)
+      return new FabricStore(db)
     } catch (cause) {
-      await rm(copy, { recursive: true })
       throw badSource(`${folder} cannot be read: ${messageOf((cause as Error).cause ?? cause)}`, cause)
     }
   }
@@ -65,9 +63,19 @@ export class FabricStore implements AsyncDisposable {
       yield [key.subarray(gte.length), value]
   }
 
+  /** Yields the channels that have keys. */
+  async *channels(): AsyncGenerator<string> {
+    // The store's own keys start with an underscore.
+    const keys = this.db.keys({ gte: Buffer.from('a') })
+    for await (const key of keys) {
+      const channel = key.toString('utf8', 0, key.indexOf(0))
+      yield channel
+      if (channel !== '') keys.seek(Buffer.from(`${channel}\u0001`))
+    }
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.db.close()
-    await rm(this.copy, { recursive: true })
   }
 }
 
@@ -112,10 +120,9 @@ export function ledgerSource(
       // After the block's number come that of the transaction, the chaincode, a zero and the collection.
       for await (const [key, value] of stores.committed?.entries(channel, Buffer.concat([Buffer.of(2), orderedNumber(block)])) ??
         []) {
-        const size = key[0]!
-        const [namespace = '', collection = ''] = key.toString('utf8', 1 + size).split('\0')
+        const [namespace = '', collection = ''] = key.toString('utf8', 1 + key[0]!).split('\0')
         sets.push({
-          txNumber: size === 0 ? 0 : key.readUIntBE(1, size),
+          txNumber: numberAt(key, 0),
           namespace,
           collection,
           rwset: CollectionPvtReadWriteSet.decode(value).rwset,
@@ -124,9 +131,14 @@ export function ledgerSource(
       return sets
     },
     async *transientSets() {
+      // The key has the transaction's ID, a zero, a UUID, a zero and the height of the simulation.
       for await (const [key, value] of stores.transient?.entries(channel, Buffer.from('P\0')) ?? [])
         for (const set of writeSetsIn(decoded(() => TransientSets.decode(value.subarray(1)))?.sets))
-          yield { ...set, txId: key.toString('utf8', 0, key.indexOf(0)) }
+          yield {
+            ...set,
+            txId: key.toString('utf8', 0, key.indexOf(0)),
+            height: numberAt(key, key.indexOf(0, key.indexOf(0) + 1) + 1),
+          }
     },
   }
 }
@@ -136,6 +148,10 @@ function orderedNumber(value: number): Buffer {
   const digits: number[] = []
   for (let rest = value; rest > 0; rest = Math.floor(rest / 256)) digits.unshift(rest % 256)
   return Buffer.of(digits.length, ...digits)
+}
+
+function numberAt(key: Buffer, offset: number): number {
+  return key.subarray(offset + 1, offset + 1 + key[offset]!).reduce((value, digit) => value * 256 + digit, 0)
 }
 
 /** Yields the chaincode packages that are installed on a peer. */

@@ -1,9 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readdirSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join, relative } from 'node:path'
+import { mkdir, rm } from 'node:fs/promises'
+import { join, relative, resolve } from 'node:path'
 import { connect } from 'node:tls'
 import { builtin } from '@heddle/core'
 import {
@@ -48,6 +47,8 @@ export interface ImportOptions extends TargetOptions {
   readonly address?: string | undefined
   /** Imports into a temporary folder, which is then removed. */
   readonly dryRun?: boolean | undefined
+  /** Whether the data folder is a copy, whose node may run meanwhile. The new node cannot start until a further import without this option. */
+  readonly backup?: boolean | undefined
   readonly onProgress?: (progress: {
     readonly stage: 'checking' | 'importing'
     readonly channel: string
@@ -91,11 +92,14 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
     mspId,
     nameFrom(options.name ?? commonNameOf(own.certificate)?.split('.')[0] ?? role),
   )
-  await checkStopped(settings, own.server)
+  await checkStopped(settings, options.backup ? undefined : own.server)
+  checkOutside(data, options.file)
+  await using scratch = await scratchFolder(resolve(options.file, '..', `.import-${file.node}`))
 
-  const heights = await recordedHeights(blocks)
-  await using committed = role === 'peer' ? await FabricStore.open(join(data, 'ledgersData', 'pvtdataStore')) : undefined
-  await using transient = role === 'peer' ? await FabricStore.open(join(data, 'transientstore')) : undefined
+  const heights = await recordedHeights(blocks, scratch.path)
+  await using committed =
+    role === 'peer' ? await FabricStore.open(join(data, 'ledgersData', 'pvtdataStore'), scratch.path) : undefined
+  await using transient = role === 'peer' ? await FabricStore.open(join(data, 'transientstore'), scratch.path) : undefined
   const sources = [...heights].map(([channel, height]) => ledgerSource(blocks, channel, height, { committed, transient }))
   const progress = (stage: 'checking' | 'importing') => (channel: string, done: number) =>
     options.onProgress?.({ stage, channel, blocks: done, height: Math.max(done, heights.get(channel)!) })
@@ -110,12 +114,10 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
   const address = describeNode(file, settings, own, channels, options.address)
   const network = await file.load()
   await file.checkFits(network, own, channels)
-  if (!relative(data, network.folder!).startsWith('..'))
-    throw badTarget(`${network.folder} is inside Fabric's data folder; use another one`)
+  checkOutside(data, network.folder!)
 
-  const folder = options.dryRun ? await mkdtemp(join(tmpdir(), 'heddle-import-')) : network.folder!
-  const created = [folder, new DataFolder(folder).node(file.node)].find((path) => options.dryRun || !existsSync(path))
-  const discard = async () => created && rm(created, { recursive: true, force: true })
+  const folder = options.dryRun ? join(scratch.path, 'data') : network.folder!
+  const created = [folder, new DataFolder(folder).node(file.node)].find((path) => !existsSync(path))
   const target = options.dryRun
     ? { ...network, folder, stateDb: builtin.level(), stateDbByPeer: {}, blockStore: builtin.files() }
     : network
@@ -127,26 +129,39 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
   }
   const ledgers = await importLedgers(target, file.node, sources, how).catch(async (error: HeddleError) => {
     // After any other failure, such as a full disk, the import can continue.
-    if (options.dryRun || /^(VERIFY_|VALIDATION_PLUGIN)/.test(error.code)) await discard()
+    if (created && /^(VERIFY_|VALIDATION_PLUGIN)/.test(error.code)) await rm(created, { recursive: true, force: true })
     throw error
   })
-  if (options.dryRun) await discard()
   const imported = ledgers.map((ledger, i) => ({ name: sources[i]!.channel, ...ledger }))
   for (const { name, height } of imported) {
     const problem = await continuedSince(blocks, name, height)
     if (problem !== undefined) throw new AdoptionError('ADOPT_SOURCE_RUNNING', problem)
   }
-  if (!options.dryRun) await file.save(network, withTlsAuthorities(own, channels), admin, channels)
+  if (!options.dryRun && !options.backup) await file.save(network, withTlsAuthorities(own, channels), admin, channels)
   const warnings = warningsOf(settings, imported, new Set(packages.map(({ type }) => type)))
   if (admin === undefined && !hasUsers(network, role, file.organization))
     warnings.push('commands such as `heddle status` need a user; import again with --admin')
   return { node: file.node, role, address, channels: imported, packages: packages.map(({ id }) => id), warnings }
 }
 
+function checkOutside(data: string, path: string): void {
+  if (!relative(data, path).startsWith('..')) throw badTarget(`${path} is inside Fabric's data folder; use another one`)
+}
+
+/** The folder gets private values. Its name is fixed, so that the next import removes what a killed one has left. */
+async function scratchFolder(path: string) {
+  const remove = () => rm(path, { recursive: true, force: true })
+  await remove()
+  await mkdir(path, { recursive: true, mode: 0o700 })
+  return { path, [Symbol.asyncDispose]: remove }
+}
+
 /** The lock is not visible from another container, so this also looks for the node's certificate at its addresses. */
-async function checkStopped({ blocks, listen, address = listen }: FabricSettings, server: KeyPair): Promise<void> {
-  const running = (sign: string) => new AdoptionError('ADOPT_SOURCE_RUNNING', `the node is running: ${sign}; stop it first`)
+async function checkStopped({ blocks, listen, address = listen }: FabricSettings, server: KeyPair | undefined): Promise<void> {
+  const running = (sign: string) =>
+    new AdoptionError('ADOPT_SOURCE_RUNNING', `the node is running: ${sign}; stop it first, or import a copy with --backup`)
   if (await isLocked(blocks)) throw running(`a process has locked ${blocks}`)
+  if (server === undefined) return
   for (const each of new Set([listen, address])) {
     const socket = connect({
       ...parseAddress(each),
@@ -164,9 +179,11 @@ async function checkStopped({ blocks, listen, address = listen }: FabricSettings
   }
 }
 
-async function recordedHeights(blocks: string): Promise<Map<string, number>> {
+async function recordedHeights(blocks: string, scratch: string): Promise<Map<string, number>> {
   const names = await channelsIn(blocks)
-  await using index = await FabricStore.open(join(blocks, 'index'))
+  await using index = await FabricStore.open(join(blocks, 'index'), scratch)
+  for await (const name of index.channels())
+    if (!names.includes(name)) throw badSource(`${join(blocks, 'chains')} lacks the blocks of channel ${name}`)
   return new Map(await Promise.all(names.map(async (name) => [name, await recordedHeight(index, name)] as const)))
 }
 
@@ -254,6 +271,12 @@ function warningsOf(
     hasLegacy && "the packages of Fabric 1.4's lifecycle were left behind",
     isHidden === true && 'the peer had no external endpoint, but other organizations will now learn of it',
     usesCouchDb === true && "the state was built from the blocks; Fabric's databases in CouchDB are no longer updated",
+    ...channels.flatMap(({ name, missing = [] }) =>
+      missing.map(
+        ({ chaincode, collection, transactions: count }) =>
+          `the source lacks the private values of ${count} transaction${count === 1 ? '' : 's'} in ${name}/${chaincode}/${collection}; keep its files until \`heddle private-data missing\` lists none`,
+      ),
+    ),
     ...channels.map(
       ({ name, otherCommitHashFrom: block }) =>
         block !== undefined &&

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { addAbortSignal, Readable } from 'node:stream'
-import tls from 'node:tls'
+import tls, { type ConnectionOptions } from 'node:tls'
 import { type Address } from '@heddle/core'
 import { formatAddress } from '@heddle/core/host'
 import { type Lease } from '@heddle/core/plugin/utilities'
@@ -52,7 +52,7 @@ export class GrpcConnection {
   }
 
   /** Rejects with the error of Node's TLS client, or when the signal aborts. */
-  static async dial(options: tls.ConnectionOptions & Address, signal: AbortSignal): Promise<GrpcConnection> {
+  static async dial(options: ConnectionOptions & Address, signal: AbortSignal): Promise<GrpcConnection> {
     const socket = tls.connect({ ...options, ALPNProtocols: ['h2'] }).on('error', () => {})
     try {
       await once(socket, 'secureConnect', { signal })

@@ -6,7 +6,7 @@ import type { RemoteTransport, TransportOptions } from '@heddle/core/plugin/tran
 import { MspAdmission, systemClock, X509IdentityProvider } from '@heddle/core/testing'
 import { retrying } from '../backend.ts'
 import { freePorts } from '../free-ports.ts'
-import { type Rules, registerSuite, type TestApi } from '../test-api.ts'
+import { NotTested, needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import { transportConformance } from '../transport-conformance/suite.ts'
 import { type Fixture, subjectOn, type Target } from './fixture.ts'
 
@@ -123,9 +123,9 @@ const admissionRules: Rules<Subject> = {
     assert.deepEqual(callers, ['a'])
   },
 
-  'admits the callers of an adopted connection like any other, if it has adopt': async (subject) => {
+  'admits the callers of an adopted connection like any other': needs('adopt', async (subject) => {
     const { b } = subject
-    if (b.adopt === undefined) return
+    if (b.adopt === undefined) throw NotTested.without('adopt')
     const callers = serve(subject)
     const shared = createServer((socket) =>
       socket.once('data', (bytes) => {
@@ -144,7 +144,7 @@ const admissionRules: Rules<Subject> = {
     } finally {
       shared.close()
     }
-  },
+  }),
 
   'connects with the new certificate after rotate': async (subject) => {
     const callers = serve(subject)

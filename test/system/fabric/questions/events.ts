@@ -34,7 +34,7 @@ export async function askEvents(network: MixedNetwork, { height, transactions }:
     eventually(`the event ${key} arrives`, async () => control.some((each) => each.startsWith(key)))
   await received('newest')
   for (const key of ['next', 'later', 'end']) {
-    await client.records.submitTransaction('put', key, key)
+    await eventually('the orderer is ready', () => client.records.submitTransaction('put', key, key))
     await received(key)
   }
   return Object.fromEntries(

@@ -119,6 +119,12 @@ export class PrivateLedger {
     return visible
   }
 
+  /** Returns whether a write set that was simulated at a height has a value whose key has been purged since. */
+  async isPurgedSince(set: CollectionName & { readonly rwset: Uint8Array }, height: number): Promise<boolean> {
+    const keys = [...(decodeWriteSet(set.rwset) ?? [])].flatMap(([keyHash, { value }]) => (value === undefined ? [] : keyHash))
+    return (await this.privateState.purged({ ...set, blockNumber: height, txNumber: 0 }, keys)).length > 0
+  }
+
   /** Returns the collections of which the peer lacks data, whether or not it is a member. */
   async incompleteCollections(): Promise<CollectionName[]> {
     const found: CollectionName[] = []

@@ -11,16 +11,19 @@ import { type NetworkConfig } from '../../config/definition.ts'
 import { commitHash, commitHashIn } from '../../flow/commit/commit-hash.ts'
 import { PeerLedger } from '../../flow/commit/peer-ledger.ts'
 import { PackageStore } from '../../flow/lifecycle/packages/package-store.ts'
-import { BlockValidator, type PreparedBlock } from '../../flow/validate/block-validator.ts'
+import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
+import { BlockValidator } from '../../flow/validate/block-validator.ts'
 import { Block } from '../../model/block.ts'
-import { messageOf } from '../../model/errors.ts'
+import { type HeddleError, messageOf } from '../../model/errors.ts'
 import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { sha256, sha256Hex } from '../../model/sha256.ts'
 import { validationCodeName } from '../../model/validation-code.ts'
 import { writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { PeerExchange } from '../../node/peer/private-data/peer-exchange.ts'
+import { type MissingPrivateData, Reconciler } from '../../node/peer/private-data/reconciler.ts'
+import type { PushedWriteSet } from '../../node/rpc/bridge.ts'
 import { type BlockStore } from '../../ports/block-store.ts'
-import { type BlockWriteSet, type PrivateWriteSet } from '../../ports/private-data.ts'
+import { type BlockWriteSet } from '../../ports/private-data.ts'
 import { type StateDB } from '../../ports/state-db.ts'
 import { ledgerFolder } from '../../storage/data-folder.ts'
 import { configuredNodes, openStoppedNode, type StoppedNode, stateDbOf } from '../stopped-node.ts'
@@ -33,7 +36,7 @@ export interface LedgerSource {
   /** Returns a peer's private write sets of a block. */
   privateSets(block: number): Promise<readonly BlockWriteSet[]>
   /** Yields a peer's private write sets of transactions that it has not committed. */
-  transientSets(): AsyncIterable<PrivateWriteSet & { readonly txId: string }>
+  transientSets(): AsyncIterable<PushedWriteSet>
 }
 
 /** The end of a chain. */
@@ -43,8 +46,8 @@ export interface ImportedLedger {
   readonly commitHash?: string
   /** The first block at which the source has another commit hash, although it has the same verdicts. */
   readonly otherCommitHashFrom?: number
-  /** The private write sets that this run has copied. */
-  readonly privateSets?: number
+  /** The private data to which a peer is entitled, and which the source does not have. */
+  readonly missing?: readonly MissingPrivateData[]
 }
 
 /** The options of {@link importLedgers}. */
@@ -183,7 +186,7 @@ async function commitBlocks(
   own({ close: () => ledger.privateData.stop() })
   const provider = new X509IdentityProvider(own(new ThreadedSignaturePool()))
   const validator = new BlockValidator(channel, provider)
-  const found: { otherCommitHashFrom?: number; privateSets: number } = { privateSets: 0 }
+  const found: { otherCommitHashFrom?: number } = {}
   let config: ChannelConfig | undefined
   const commit = async (prepared: PreparedBlock): Promise<void> => {
     const { block } = prepared
@@ -204,11 +207,7 @@ async function commitBlocks(
       if (!options.allowsOtherCommitHashes) throw differs(channel, block.number, 'the source has another commit hash')
       found.otherCommitHashFrom ??= block.number
     }
-    await ledger.privateData.prepare(block, flags, async () => {
-      const sets = await source.privateSets(block.number)
-      found.privateSets += sets.length
-      return sets
-    })
+    await ledger.privateData.prepare(block, flags, () => source.privateSets(block.number))
     await ledger.commit(validated)
     config = nextConfig
     options.onBlock(channel, ledger.height)
@@ -221,17 +220,17 @@ async function commitBlocks(
     previous = prepared
   }
   if (previous !== undefined) await commit(previous)
-  await keepTransientSets(target, ledger, network, source)
-  return { height: ledger.height, commitHash: Buffer.from(ledger.commitHash).toString('hex'), ...found }
+  const missing = await completePrivateData(target, ledger, network, source)
+  return { height: ledger.height, commitHash: Buffer.from(ledger.commitHash).toString('hex'), missing, ...found }
 }
 
-/** The source may have endorsed a transaction just before it stopped, and have the only copy of its values. */
-async function keepTransientSets(
+/** Copies the private data that does not come with new blocks, and returns what is still missing. */
+async function completePrivateData(
   { own, context }: Target,
   ledger: PeerLedger,
   { limits }: NetworkConfig,
   source: LedgerSource,
-): Promise<void> {
+): Promise<MissingPrivateData[]> {
   const { mspId, environment } = context
   const folder = `${ledgerFolder(ledger.channel)}/transient`
   const exchange = own(
@@ -245,12 +244,34 @@ async function keepTransientSets(
       folder,
     }),
   )
-  for await (const set of source.transientSets())
-    if (!(await ledger.hasTransaction(set.txId)))
+  // The source may have endorsed a transaction just before it stopped, and have the only copy of its values.
+  try {
+    for await (const set of source.transientSets()) {
+      if ((await ledger.hasTransaction(set.txId)) || (await ledger.privateData.isPurgedSince(set, set.height))) continue
       await exchange.keep(
         { ...set, hash: sha256(set.rwset), creator: mspId },
         set.rwset,
         await exchange.collections.get(set),
         mspId,
       )
+    }
+  } catch (err) {
+    // Any member can fill the source's store with endorsements that it never submits.
+    if ((err as HeddleError).code !== 'TRANSIENT_STORE_FULL') throw err
+    environment.logger.warn(
+      { channel: ledger.channel },
+      'values of pending transactions were left out; to copy them, raise limits.transientStoreBytes and import again',
+    )
+  }
+  // Since an earlier run, the source may have filled gaps of its own.
+  const reconciler = new Reconciler(exchange, environment.clock)
+  for (const { chaincode, collection } of await reconciler.missing()) {
+    let last = -1
+    for await (const { blockNumber } of ledger.privateData.missing(chaincode, collection)) {
+      if (blockNumber > last)
+        await ledger.privateData.restore((await source.privateSets(blockNumber)).map((set) => ({ ...set, blockNumber })))
+      last = blockNumber
+    }
+  }
+  return reconciler.missing()
 }

@@ -1,4 +1,4 @@
-import type { PreparedBlock } from '../../flow/validate/block-validator.ts'
+import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
 import type { Block } from '../../model/block.ts'
 import { MAX_PENDING_BLOCK_BYTES } from '../limits.ts'
 

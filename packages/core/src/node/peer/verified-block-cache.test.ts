@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import type { PreparedBlock } from '../../flow/validate/block-validator.ts'
+import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
 import type { Block } from '../../model/block.ts'
 import { VerifiedBlockCache } from './verified-block-cache.ts'
 

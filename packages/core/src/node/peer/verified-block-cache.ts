@@ -1,5 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import type { PreparedBlock } from '../../flow/validate/block-validator.ts'
+import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
 import type { Block } from '../../model/block.ts'
 import { MAX_VERIFIED_BLOCKS } from '../limits.ts'
 

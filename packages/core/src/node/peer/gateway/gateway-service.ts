@@ -86,7 +86,11 @@ export class GatewayService implements GatewayConnection {
         throw new EndorseError('ENDORSE_UNAVAILABLE', ...this.noPeerError(call.channel, { transactionId: call.transactionId }))
       const { readOnlyReason } = peer
       if (readOnlyReason !== undefined)
-        throw new EndorseError('ENDORSE_REFUSED', readOnlyReason, { transactionId: call.transactionId, details: [] })
+        throw new EndorseError('ENDORSE_REFUSED', readOnlyReason, {
+          transactionId: call.transactionId,
+          stage: 'first',
+          details: [{ node: peer.node, mspId: peer.mspId, message: readOnlyReason }],
+        })
       const startedAt = peer.holds.clock.monotonic()
       try {
         return await this.service(call.channel).coordinator.endorse(peer, call, signal)
