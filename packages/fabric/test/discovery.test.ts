@@ -213,7 +213,7 @@ describe('endorser discovery', () => {
       'unknown or missing',
     ],
   ])('reports an error for %s', async (_name, asked, message) => {
-    const [result] = await ask([asked()])
+    const [result] = await ask([asked()], memberOf(network, 'Org1', 'admin'))
     expect(errorOf(result)).toContain(message)
   })
 })

@@ -359,7 +359,8 @@ export class TcpTransport implements RemoteTransport {
     } catch (error) {
       if (!(error instanceof TransportError)) throw error
       const reason = String(error.data.reason)
-      this.refused('living', reason, { node: link.peer.name, err: error })
+      // A caller that has turned out to be a node has done nothing wrong, and connects again.
+      if (link.peer.isNode || reason !== 'WRONG_NAME') this.refused('living', reason, { node: link.peer.name, err: error })
       link.close(error as TransportError, reason)
     }
   }

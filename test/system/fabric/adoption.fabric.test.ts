@@ -1,7 +1,7 @@
 import { afterAll, describe, expect } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { sequence } from '../support/sequence.ts'
-import { CHANNEL, type NodeLayout, type Shape } from './layout.ts'
+import { at, CHANNEL, type NodeLayout, type Shape } from './layout.ts'
 import { BOTH, Load } from './load.ts'
 import { MixedNetwork } from './mixed-network.ts'
 
@@ -44,6 +44,20 @@ describe.each(Object.entries(SHAPES))('a Fabric network under load: %s', (_, sha
       expect(await network.heddle(folder, `state get records ${key} --json`)).toContain(key)
       await follower.stop('SIGINT')
     }
+  })
+
+  step('gets a new peer, which fetches the private values and endorses', async () => {
+    const added = { ...first, name: 'peer1.org2', address: at(network.sparePort) }
+    await network.joinHeddle(added, 'added')
+    await network.heddle('added', 'chaincode install ../records.tgz')
+    const [client, key] = [network.client(added), load.committed[0]!]
+    expect(
+      `${await eventually('it has a value', async () => (await client.height()) > 10 && client.query('records', 'reveal', key))}`,
+    ).toBe(key)
+    await eventually('a write commits', () =>
+      client.records.submit('put', { arguments: ['a', 'b'], endorsingOrganizations: BOTH }),
+    )
+    await network.kill(added)
   })
 
   step('replaces one peer', async () => {
@@ -112,11 +126,17 @@ describe.each(Object.entries(SHAPES))('a Fabric network under load: %s', (_, sha
   if (shape === SHAPES.Raft)
     step("migrates to Heddle's BFT", async () => {
       for (const folder of ['Orderer', 'Org1', 'Org2']) await network.heddle(folder, `channel update --addresses ${folder} --yes`)
-      await network.heddle('Orderer', 'channel migrate --to bft --output ../migration.yaml')
+      const plan = () => network.heddle('Orderer', 'channel migrate --to bft --output ../migration.yaml')
+      await expect(plan()).rejects.toThrow('is shared with Fabric')
+      for (const folder of ['Orderer', 'Org1', 'Org2']) await network.configure(folder, ['channels', CHANNEL, 'fabric'], false)
+      for (const node of network.nodes) await network.kill(node).then(() => network.startHeddle(node))
+      await load.check()
+      await plan()
       for (const folder of ['Org1', 'Org2'])
         await network.heddle(folder, 'channel migrate --file ../migration.yaml --output ../migration.yaml --yes')
-      await network.heddle('Orderer', 'channel migrate --file ../migration.yaml --yes')
-      expect(await network.heddle('Org1', 'status')).toMatch(/bft/i)
+      expect(await network.heddle('Orderer', 'channel migrate --file ../migration.yaml --yes')).toContain(
+        'is ordered by @heddle/consensus-bft',
+      )
       return load.check()
     })
 

@@ -7,6 +7,7 @@ import {
   ConfigEnvelope,
   type ConfigGroup,
   Envelope,
+  IdemixMSPConfig,
   MSPConfig,
   Payload,
   sha256Hex,
@@ -162,7 +163,10 @@ it.each<[string, string, RegExp, () => void]>([
     /Idemix/i,
     () =>
       editGenesis(
-        ({ groups }) => void Object.assign(groups.get('Org2Group')!.values.get('MSP')!, { value: MSPConfig.encode({ type: 1 }) }),
+        ({ groups }) =>
+          void Object.assign(groups.get('Org2Group')!.values.get('MSP')!, {
+            value: MSPConfig.encode({ type: 1, config: IdemixMSPConfig.encode({ name: 'Org2MSP' }) }),
+          }),
       ),
   ],
   ['no signing key', 'ADOPT_BAD_SOURCE', /keystore/, () => rmSync(join(peer.keys, 'msp/keystore'), { recursive: true })],

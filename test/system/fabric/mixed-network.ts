@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ImportReport } from '@heddle/fabric/adopt'
-import { stringify } from 'yaml'
+import { parseDocument, stringify } from 'yaml'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePortRange } from '../support/ports.ts'
@@ -98,6 +98,35 @@ export class MixedNetwork extends Layout {
 
   startHeddle({ name, organization }: NodeLayout): Promise<Child> {
     return this.serve(name, organization, `node start --node ${name}`)
+  }
+
+  /** Starts a new node of Heddle from its organization's MSP folders and the genesis block. */
+  async joinHeddle({ name, role, organization, address }: NodeLayout, folder: string): Promise<void> {
+    const labels = name.split('.').slice(0, 1)
+    const members =
+      role === 'peer'
+        ? { organizations: [{ name: organization, peers: labels }] }
+        : { organizations: [], orderers: { organization, nodes: labels }, ordering: 'raft' }
+    await this.write(
+      `${folder}/network.yaml`,
+      stringify({ consortium: true, ...members, nodes: { [name]: address }, services: { [name]: address } }),
+    )
+    await cp(
+      this.folderOf(organization),
+      join(this.root, folder, `data/organizations/${role}Organizations`, organization.toLowerCase()),
+      { recursive: true },
+    )
+    await this.heddle(folder, 'node prepare')
+    await this.heddle(folder, 'channel join ../genesis.block')
+    await this.serve(name, folder, 'node start')
+  }
+
+  /** Changes a setting in a folder's network.yaml. */
+  async configure(folder: string, path: readonly string[], value: unknown): Promise<void> {
+    const file = join(this.root, folder, 'network.yaml')
+    const document = parseDocument(readFileSync(file, 'utf8'))
+    document.setIn(path, value)
+    await writeFile(file, document.toString())
   }
 
   /** Kills nodes of Fabric, imports them, and starts them as Heddle's. */

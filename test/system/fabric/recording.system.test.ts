@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { pkiIdOf } from '@heddle/core/host'
+import { pkiIdOf, validateConfigBlock } from '@heddle/core/host'
 import { KVRWSet } from '@heddle/core/model'
 import { afterAll, describe, expect } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -121,11 +121,26 @@ describe('Heddle, in the place of the recorded network of Fabric', () => {
     const follower = await network.serve('follower', 'follower', command)
     await follower.waitForLine((line) => /height \d\d+; same commit hash as/.test(line), 120_000)
     await eventually('it has the value', async () =>
-      (await network.heddle('follower', `state get records kept --collection ${COLLECTION}`)).includes('secret of kept'),
+      (await network.heddle('follower', `state get records kept --collection ${COLLECTION} --json`)).includes('secret of kept'),
     )
     await expect(network.heddle('follower', 'submit records put a b')).rejects.toThrow(/COMMAND_REFUSED.*only follows/s)
     await follower.kill()
   })
 
   compare('failover')
+
+  step("runs a new channel from nothing but MSP folders and configtxgen's block", async () => {
+    await network.kill(...network.nodes)
+    const nodes = network.nodes.filter(({ organization }) => organization !== 'Org2')
+    await Promise.all(nodes.map((node) => network.joinHeddle(node, `new-${node.name}`)))
+    await expect(network.heddle('new-orderer0.orderer', 'channel migrate --to bft --dry-run')).rejects.toThrow(
+      'is shared with Fabric',
+    )
+    await network.configure('new-peer1.org1', ['channels', CHANNEL, 'fabric'], false)
+    for (const folder of ['new-peer0.org1', 'new-peer1.org1'])
+      await eventually('an update commits', () => network.heddle(folder, 'channel update --addresses Org1 --yes'))
+    await expect.poll(() => network.client(peer).height()).toBe(3)
+    const { organizations } = validateConfigBlock(await network.client(peer).block(2))
+    expect(organizations.application.flatMap((each) => each.nodes.map(({ name }) => name))).toEqual(['peer0.org1', 'peer1.org1'])
+  })
 })

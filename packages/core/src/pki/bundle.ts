@@ -177,7 +177,7 @@ function checkNodes({ name: organization, sections, msp, nodes }: OrganizationBu
     if (!name.endsWith(suffix)) throw new Error(`the name of node ${name} does not end with ${suffix}`)
     const section = role === 'peer' ? 'application' : 'orderer'
     if (!sections.includes(section)) throw new Error(`${name} is a ${role}, but sections lacks '${section}'`)
-    const addresses = service === undefined ? [address] : [address, service]
+    const addresses = [...new Set([address, service ?? address])]
     for (const each of addresses) {
       const { host, port } = parseAddress(each)
       if (isWildcardAddress(host) || port < 1 || port > 65_535) throw new Error(`other machines cannot reach ${name} at ${each}`)

@@ -33,7 +33,8 @@ export class X509Membership implements Membership {
     const msps = new Map<string, { readonly config: Uint8Array; readonly msp: X509Msp }>()
     for (const bytes of configs) {
       const { type, config } = decodeMspConfig(bytes)
-      if (type !== FABRIC_MSP) throw badConfig('', `MSP type ${type} is not supported, only X.509 (0)`)
+      if (type !== FABRIC_MSP)
+        throw badConfig('', `MSP type ${type}${type === 1 ? ' (Idemix)' : ''} is not supported, only X.509 (0)`)
       const msp = known.read(config, rules)
       const same = msps.get(msp.mspId)
       // An organization that both orders and endorses appears in the config twice.

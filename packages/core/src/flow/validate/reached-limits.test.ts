@@ -28,7 +28,12 @@ it.each<[string, Input<SignaturePolicyEnvelope>]>([
   const ledger = new TestLedger()
   const value = SignaturePolicyEnvelope.encode({ identities: [member], rule: { signedBy: 0 }, ...policy })
   const protect = transaction({
-    cc: { ...put.cc, kv: { metadataWrites: [{ key: 'k', entries: [{ name: 'VALIDATION_PARAMETER', value }] }] } },
+    cc: {
+      kv: {
+        writes: [{ key: 'k', value: Uint8Array.of(1) }],
+        metadataWrites: [{ key: 'k', entries: [{ name: 'VALIDATION_PARAMETER', value }] }],
+      },
+    },
   })
   expect(limitRefusal(new EnvelopeView(await protect), ledger.config)?.data.limit).toContain(limit)
   expect(await ledger.haltingLimit(protect)).toBeUndefined()

@@ -16,7 +16,7 @@ import { chooseOrganization, nodeCertificates } from './export-bundle.ts'
 /**
  * Returns an edit for `channel.update` that publishes an organization's peers and orderers, with their addresses and certificates, as
  * the configuration and its prepared data folder have them. If the nodes have no addresses, it sets only the anchor peers and endpoints.
- * On a channel that is shared with Fabric, it only adds and updates: the organization may have nodes that this folder does not know.
+ * On a channel that Fabric has founded or shares, it only adds and updates: the organization may have nodes that this folder does not know.
  * The update needs only that organization's administrator.
  *
  * @param organization needed only if the configuration lists several
@@ -33,8 +33,9 @@ export async function nodeListEdit(
   const { folder, nodes } = network
   const certificateOf = nodes.length > 0 && folder !== undefined ? await nodeCertificates(folder, mspId) : undefined
   const { anchorPeers, endpoints } = channelAddresses(chosen, name)
-  const isShared =
-    fabricSettings(network, channel, folder === undefined ? undefined : await findGenesis(folder, channel)) !== undefined
+  const genesis = folder === undefined ? undefined : await findGenesis(folder, channel)
+  // Imported nodes keep their separate folders after the last of Fabric's has gone.
+  const isShared = [network, { ...network, fabric: {} }].some((each) => fabricSettings(each, channel, genesis) !== undefined)
   const list = (config: Config, section: 'application' | 'orderer', at: string, own: readonly ListedNode[]): Config => {
     if (!isShared) return setNodes(config, section, at, own)
     const before = readChannelConfig(channel, config).organizations[section].find((each) => each.name === at)!

@@ -53,8 +53,14 @@ export class ConsortiumScheme implements MigrationScheme {
   }
 
   async consensusOf(to: OrderingSetup, current: ChannelConfig): Promise<ConsensusDefinition> {
+    const { channel } = current
+    // Nothing shows whether a member still has a peer of Fabric, so the operator must say it.
+    if (this.deps.channels.fabricOf(channel) !== undefined) {
+      const message = `channel ${channel} is shared with Fabric, whose peers can crash at a migration and never start again; once no member has one, set channels.${channel}.fabric to false`
+      throw new NetworkError('NETWORK_BAD_ARGUMENT', message, { channel })
+    }
     const plugin = await this.deps.setups.load(to)
-    const nodes = orderingNodes(current).map(enrolled)
+    const nodes = orderingNodes(current).map((node) => enrolled(node, channel))
     checkOrderers({ orderers: [{ nodes: nodes.map(({ name }) => name) }] }, plugin, 'the channel')
     return { ...consensusOf(nodes, plugin, to.reference.options!), organizations: [] }
   }
@@ -80,9 +86,9 @@ function orderingNodes(config: ChannelConfig): readonly LedgerNode[] {
 }
 
 /** The next consensus knows each orderer by its enrollment certificate. */
-function enrolled(node: LedgerNode): LedgerNode {
+function enrolled(node: LedgerNode, channel: string): LedgerNode {
   const { identity } = node.enrollment ?? node
   if (identity !== undefined) return { ...node, identity }
-  const message = `the channel has only the TLS certificate of ${node.name}; ${node.mspId} must run \`heddle channel update --addresses\` first`
+  const message = `channel ${channel} has only the TLS certificate of ${node.name}; ${node.mspId} must run \`heddle channel update --channel ${channel} --addresses ORGANIZATION\` first`
   throw new NetworkError('NETWORK_BAD_ARGUMENT', message, { node: node.name })
 }
