@@ -95,10 +95,7 @@ describe.each(Object.entries(SHAPES))('a Fabric network under load: %s', (_, sha
   step("does not order while one of Fabric's orderers answers, and goes back to Fabric", async () => {
     const [, ...others] = network.orderers
     await network.replace(...others)
-    for (const { name, port } of others)
-      await eventually(`${name} says what it waits for`, async () =>
-        /Fabric's orderer at \S+ still answers/.test(await (await fetch(`http://127.0.0.1:${port + 1}/readyz`)).text()),
-      )
+    for (const each of others) await expect.poll(() => network.readiness(each)).toMatch(/Fabric's orderer at .+ still answers/)
     await network.kill(...others)
     for (const orderer of others) network.startFabric(orderer)
     return load.check()

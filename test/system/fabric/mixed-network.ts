@@ -136,6 +136,12 @@ export class MixedNetwork extends Layout {
     await Promise.all(nodes.map((node) => this.startHeddle(node)))
   }
 
+  /** Returns `ready`, or why a node of Heddle is not. */
+  async readiness({ port }: NodeLayout): Promise<string> {
+    const response = await fetch(`http://${at(port + 1)}/readyz`)
+    return response.ok ? 'ready' : response.text()
+  }
+
   /** Runs a command of Heddle in a folder, and returns its output. */
   async heddle(folder: string, command: string): Promise<string> {
     return (await this.spawnHeddle(folder, command, 'commands')).output()

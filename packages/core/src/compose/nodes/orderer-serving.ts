@@ -10,7 +10,7 @@ import { OrderingHostToken } from '../../flow/order/ordering-host.ts'
 import { type RecoveryOptions } from '../../flow/order/recovery/channel-recovery.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
-import { readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { readImport, readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { LocalTakeover } from '../../node/orderer/takeover.ts'
 import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-transport.ts'
 import { progressAsker, serveProgress } from '../../node/rpc/progress-over-transport.ts'
@@ -115,6 +115,7 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
           identityOf: (member) => directory.identityOf(member, channel) ?? storedIdentity(deps, member),
           tlsKeyOf: deps.tlsKeyOf,
           isSharedWithFabric: deps.fabricOf(channel) !== undefined,
+          imported: await readImport(disk, channel),
           importProblem,
           migration,
           onConfig,

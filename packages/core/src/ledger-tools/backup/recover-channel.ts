@@ -118,12 +118,10 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     }
     await options.confirm(plan)
     for (const { disk, stores, read, setAside } of orderers) {
-      const pending = await readRecovery(disk, channel)
       // The plugin's own log may have the blocks that are set aside, and must be discarded as after a restore.
-      const isRestored = from !== undefined || pending?.isRestored === true
+      const isRestored = from !== undefined || (await readRecovery(disk, channel))?.isRestored === true
       if (setAside !== undefined) await read((store) => copySetAside(disk, store, channel, from!, setAside))
-      if (isRestored || options.lost !== undefined)
-        await writeRecovery(disk, channel, { ...pending, isRestored, lost: options.lost })
+      if (isRestored || options.lost !== undefined) await writeRecovery(disk, channel, { isRestored, lost: options.lost })
       else await clearRecovery(disk, channel)
       if (setAside !== undefined) await stores.truncate!(channel, from!)
     }

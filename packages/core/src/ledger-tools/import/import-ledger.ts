@@ -18,7 +18,7 @@ import { type HeddleError, messageOf } from '../../model/errors.ts'
 import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { sha256, sha256Hex } from '../../model/sha256.ts'
 import { validationCodeName } from '../../model/validation-code.ts'
-import { writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { writeImport, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { PeerExchange } from '../../node/peer/private-data/peer-exchange.ts'
 import { type MissingPrivateData, Reconciler } from '../../node/peer/private-data/reconciler.ts'
 import type { PushedWriteSet } from '../../node/rpc/bridge.ts'
@@ -153,7 +153,8 @@ async function copyBlocks(
   source: LedgerSource,
   { origin, onBlock }: ImportLedgersOptions,
 ): Promise<ImportedLedger> {
-  await writeRecovery(disk, source.channel, { isRestored: true, lost: [], importedFrom: origin })
+  await writeImport(disk, source.channel, origin)
+  await writeRecovery(disk, source.channel, { isRestored: true, lost: [] })
   const batch: Block[] = []
   let bytes = 0
   for await (const block of source.blocks(blocks.height)) {

@@ -1,4 +1,4 @@
-import type { RecoveryRecord } from '../../flow/order/recovery/channel-recovery.ts'
+import type { ImportRecord, RecoveryRecord } from '../../flow/order/recovery/channel-recovery.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import { readFile } from '../../storage/read-file.ts'
@@ -6,6 +6,7 @@ import { displayPath } from '../../storage/segment-file.ts'
 import { writeAtomic } from '../../storage/write-atomic.ts'
 
 const FOLDER = 'recovery'
+const IMPORT_FOLDER = 'imported'
 const VERSION = 1
 
 /**
@@ -16,29 +17,51 @@ const VERSION = 1
 export async function readRecovery(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
   const path = `${FOLDER}/${channel}`
   if (!(await disk.exists(path))) return undefined
-  const { version, isRestored, lost, importedFrom } = parse((await readFile(disk, path)).toString())
+  const { version, isRestored, lost } = parse((await readFile(disk, path)).toString())
   if (version !== VERSION || typeof isRestored !== 'boolean' || !(lost === undefined || Array.isArray(lost)))
-    throw new NetworkError('NETWORK_DATA_CORRUPT', `${displayPath(disk, path)} is damaged, or from another release`, { path })
-  return { isRestored, lost, importedFrom: importedFrom?.toString(), clear: () => clearRecovery(disk, channel) }
+    throw damaged(disk, path)
+  return { isRestored, lost, clear: () => clearRecovery(disk, channel) }
 }
 
 /** Durably records what a channel must recover from. */
 export async function writeRecovery(
   disk: Disk,
   channel: string,
-  { isRestored, lost, importedFrom }: Omit<RecoveryRecord, 'clear'>,
+  { isRestored, lost }: Omit<RecoveryRecord, 'clear'>,
 ): Promise<RecoveryRecord> {
-  await writeAtomic(
-    disk,
-    `${FOLDER}/${channel}`,
-    Buffer.from(`${JSON.stringify({ version: VERSION, isRestored, lost, importedFrom })}\n`),
-  )
-  return { isRestored, lost, importedFrom, clear: () => clearRecovery(disk, channel) }
+  await writeAtomic(disk, `${FOLDER}/${channel}`, Buffer.from(`${JSON.stringify({ version: VERSION, isRestored, lost })}\n`))
+  return { isRestored, lost, clear: () => clearRecovery(disk, channel) }
 }
 
 export async function clearRecovery(disk: Disk, channel: string): Promise<void> {
   await disk.remove(`${FOLDER}/${channel}`)
   if (await disk.exists(FOLDER)) await disk.syncFolder(FOLDER)
+}
+
+/**
+ * Returns where a channel was imported from, if it was.
+ *
+ * @throws NetworkError NETWORK_DATA_CORRUPT
+ */
+export async function readImport(disk: Disk, channel: string): Promise<ImportRecord | undefined> {
+  const path = `${IMPORT_FOLDER}/${channel}`
+  if (!(await disk.exists(path))) return undefined
+  const { version, source, height } = parse((await readFile(disk, path)).toString())
+  if (version !== VERSION || typeof source !== 'string' || !(height === undefined || typeof height === 'number'))
+    throw damaged(disk, path)
+  return { source, height, setHeight: (agreed) => writeImport(disk, channel, source, agreed) }
+}
+
+export function writeImport(disk: Disk, channel: string, source: string, height?: number): Promise<void> {
+  return writeAtomic(
+    disk,
+    `${IMPORT_FOLDER}/${channel}`,
+    Buffer.from(`${JSON.stringify({ version: VERSION, source, height })}\n`),
+  )
+}
+
+function damaged(disk: Disk, path: string): NetworkError {
+  return new NetworkError('NETWORK_DATA_CORRUPT', `${displayPath(disk, path)} is damaged, or from another release`, { path })
 }
 
 function parse(text: string): Record<string, unknown> {

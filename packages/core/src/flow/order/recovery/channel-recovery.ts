@@ -11,10 +11,17 @@ import { type LongestChainDeps, LongestChainSearch } from './longest-chain.ts'
  * fetch the chain, and its plugin has not started since.
  */
 export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
-  /** The data folder of the Fabric orderer that the chain was imported from. */
-  readonly importedFrom?: string | undefined
   /** Removes the record durably. */
   clear(): Promise<void>
+}
+
+/** Says that a chain comes from one of Fabric's orderers. */
+export interface ImportRecord {
+  /** That orderer's data folder. */
+  readonly source: string
+  /** The height at which the orderers have taken over, once they agree on it. */
+  readonly height: number | undefined
+  setHeight(height: number): Promise<void>
 }
 
 /** What an orderer's channel knows about recovery. */
@@ -23,8 +30,9 @@ export interface RecoveryOptions {
   readonly recovery?: RecoveryRecord | undefined
   /** Durably records that the orderer has found itself without blocks. Default: the record is kept in memory. */
   readonly recordRecovery?: (isRestored: boolean) => Promise<RecoveryRecord>
+  readonly imported?: ImportRecord | undefined
   /** Returns why an imported chain of this height must not be continued yet. */
-  readonly importProblem?: (importedFrom: string, height: number) => Promise<string | undefined>
+  readonly importProblem?: (source: string, height: number) => Promise<string | undefined>
   /** Returns the capabilities of the plugin that this node runs for a consensus type. Default: unknown. */
   readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
 }
@@ -83,6 +91,17 @@ export class ChannelRecovery implements Recovery {
 
   /** Whether `fetch` must run before a plugin starts. */
   get isDue(): boolean {
+    return this.isSearchDue || (this.mayHaveGoneBack && this.searchedEpoch === undefined)
+  }
+
+  /** Until Heddle has ordered a block, the operators may start Fabric's orderers again. */
+  private get mayHaveGoneBack(): boolean {
+    const { imported, chain, isSharedWithFabric } = this.deps
+    if (imported === undefined) return false
+    return imported.height === undefined ? this.isPending : isSharedWithFabric === true && chain.tip.number < imported.height
+  }
+
+  private get isSearchDue(): boolean {
     const { chain } = this.deps
     if (this.searchedEpoch !== undefined) return this.isPending && this.searchedEpoch !== chain.epoch.number
     // Nothing but the peers can tell a sole orderer that an old copy of its folder was put back.
@@ -112,12 +131,14 @@ export class ChannelRecovery implements Recovery {
       return this.mayEndWithout(silent)
     }
     const beforePull = async (): Promise<void> => (this.record === undefined ? this.begin(false) : undefined)
-    if (this.isPending) await this.waitForFabric(signal, onDelay)
-    await this.runSearch(signal, isEnough, { beforePull, onDelay })
+    const involvesFabric = this.deps.isSharedWithFabric === true || this.mayHaveGoneBack
+    if (involvesFabric) await this.waitForFabric(signal, onDelay)
+    if (this.isSearchDue) await this.runSearch(signal, isEnough, { beforePull, onDelay })
     // The search may have waited for hours.
-    if (this.isPending) await this.waitForFabric(signal, onDelay)
+    if (involvesFabric) await this.waitForFabric(signal, onDelay)
     if (signal.aborted || chain.halted !== undefined) return
     this.searchedEpoch = chain.epoch.number
+    if (this.mayHaveGoneBack) await this.deps.imported!.setHeight(chain.tip.number + 1)
     if (chain.tip.number > start) this.deps.environment.logger.info({ block: chain.tip.number }, 'fetched the longest chain')
     // A node that only follows the newest chain has forgotten no vote in any later epoch.
     const isFollower = !runs(chain.config.ordering.consensusType)
@@ -156,10 +177,10 @@ export class ChannelRecovery implements Recovery {
   }
 
   private async fabricProblem(): Promise<string | undefined> {
-    const { chain, channel, importProblem, isSharedWithFabric } = this.deps
+    const { chain, channel, imported, importProblem } = this.deps
     const height = chain.tip.number + 1
-    if (this.record?.importedFrom !== undefined) return importProblem?.(this.record.importedFrom, height)
-    if (isSharedWithFabric !== true || this.record?.lost !== undefined || !this.isSoleOrderer()) return undefined
+    if (this.mayHaveGoneBack) return importProblem?.(imported!.source, height)
+    if (!this.isRestored || this.record?.lost !== undefined || !this.isSoleOrderer()) return undefined
     return `it was restored, and can ask only the peers that the channel lists for later blocks; if no other has more than ${height}, run \`heddle channel recover --channel ${channel}\``
   }
 
