@@ -11,6 +11,7 @@ export interface RecoverCommandOptions {
   readonly node?: readonly string[]
   readonly lost?: readonly string[]
   readonly setAside?: number
+  readonly peerHeight?: number
   readonly cancel?: true
   readonly yes?: true
   readonly json?: true
@@ -27,6 +28,7 @@ export async function recover(options: RecoverCommandOptions, output: Output): P
     orderers: options.node,
     lost: cancel ? undefined : (options.lost ?? []).flatMap((names) => names.split(',')),
     setAside: options.setAside,
+    peerHeight: options.peerHeight,
     async confirm(plan) {
       if (cancel) return
       if (!json) output.print(consequences(plan))

@@ -178,6 +178,7 @@ ${example(
       "give up the orderer's blocks from this number on, because the other nodes have another chain",
       Number,
     )
+    .option('--peer-height <blocks>', 'on a channel that is shared with Fabric, the greatest height of any peer', Number)
     .option('--cancel', 'withdraw a recovery that has not completed')
     .option('-y, --yes', 'do not ask for confirmation')
     .option('--json', 'print one JSON object')

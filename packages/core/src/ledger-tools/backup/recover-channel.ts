@@ -7,8 +7,10 @@ import { awaitAll } from '../../concurrency/await-all.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
 import type { Block } from '../../model/block.ts'
-import { nodesOf, qualifiedName } from '../../node/channel-nodes.ts'
+import { commonNameOf, nodesOf, qualifiedName } from '../../node/channel-nodes.ts'
 import { clearRecovery, readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { fabricSettings } from '../../node/shared-channel.ts'
+import { readMspFolder } from '../../pki/ca/msp-folder.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -44,6 +46,8 @@ export interface RecoverOptions {
   readonly lost: readonly string[] | undefined
   /** The number of the first block that the orderers give up, because their chain contradicts the one that is to continue. */
   readonly setAside?: number | undefined
+  /** The greatest height of any peer, below which ordering does not resume. A channel that is shared with Fabric needs it. */
+  readonly peerHeight?: number | undefined
   /** Called before anything is written. It throws to abort. */
   readonly confirm: (plan: RecoveryPlan) => Promise<void>
 }
@@ -55,13 +59,16 @@ export interface RecoverOptions {
  * @throws BackupError RECOVERY_NOT_POSSIBLE, DiskError DISK_LOCKED if one of the orderers is running
  */
 export async function recoverChannel(config: NetworkConfig, channel: string, options: RecoverOptions): Promise<RecoveryPlan> {
-  const { lost = [], setAside: from } = options
+  const { lost = [], setAside: from, peerHeight } = options
   const impossible = (reason: string) => new BackupError('RECOVERY_NOT_POSSIBLE', reason, { channel })
   const configured = config.orderers.flatMap(({ nodes }) => nodes)
   const isLost = (name: string, mspId = config.orderers.find(({ nodes }) => nodes.includes(name))?.mspId): boolean =>
     lost.includes(name) || lost.includes(`@${mspId}`)
   const present = config.folder === undefined ? [] : await fileDisk(new DataFolder(config.folder).nodes).list('')
-  const names = [...new Set(options.orderers ?? configured.filter((name) => present.includes(name) && !isLost(name)))]
+  const localName = await localNames(config, configured)
+  const names = [
+    ...new Set(options.orderers?.map(localName) ?? configured.filter((name) => present.includes(name) && !isLost(name))),
+  ]
   if (names.length === 0) throw impossible('no remaining orderer has its folder on this machine')
   for (const name of names) {
     if (!configured.includes(name))
@@ -97,6 +104,13 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       throw impossible(
         `the orderers of ${channel} recover from the log of ${plugin.name} by themselves; if that log is lost, replace it as the plugin's documentation says`,
       )
+    const isShared = fabricSettings(config, channel, await findGenesis(config.folder!, channel)) !== undefined
+    if (!isShared && peerHeight !== undefined)
+      throw impossible(`the orderers of ${channel} ask its peers themselves; omit --peer-height`)
+    if (isShared && options.lost !== undefined && !(Number.isSafeInteger(peerHeight) && peerHeight! > 0))
+      throw impossible(
+        `orderers cannot ask Fabric's peers for later blocks; run \`peer channel getinfo\` on every peer of ${channel}, and give the greatest height with --peer-height`,
+      )
     const nodes = nodesOf(channelConfig)
     const known = new Set([
       ...nodes.flatMap(({ name, mspId }) => [name, `@${mspId}`]),
@@ -113,7 +127,7 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       orderers: orderers.map(({ name, height, setAside }) => ({ name, height, ...(setAside && { setAside }) })),
       lost,
       otherConsenters: nodes.flatMap(({ name, mspId, isConsenter }) =>
-        isConsenter && !names.includes(name) && !isLost(name, mspId) ? name : [],
+        isConsenter && !names.includes(localName(name)) && !isLost(name, mspId) ? name : [],
       ),
     }
     await options.confirm(plan)
@@ -121,7 +135,8 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       // The plugin's own log may have the blocks that are set aside, and must be discarded as after a restore.
       const isRestored = from !== undefined || (await readRecovery(disk, channel))?.isRestored === true
       if (setAside !== undefined) await read((store) => copySetAside(disk, store, channel, from!, setAside))
-      if (isRestored || options.lost !== undefined) await writeRecovery(disk, channel, { isRestored, lost: options.lost })
+      if (isRestored || options.lost !== undefined)
+        await writeRecovery(disk, channel, { isRestored, lost: options.lost, peerHeight })
       else await clearRecovery(disk, channel)
       if (setAside !== undefined) await stores.truncate!(channel, from!)
     }
@@ -129,6 +144,15 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
   } finally {
     await awaitAll(stopped.map(async (node) => node[Symbol.asyncDispose]()))
   }
+}
+
+/** A channel that does not list an orderer calls it by its common name, and so does the advice of `heddle status`. */
+async function localNames({ folder = '' }: NetworkConfig, orderers: readonly string[]): Promise<(name: string) => string> {
+  const msps = await Promise.all(
+    orderers.map((name) => readMspFolder(new DataFolder(folder).msp(name), '').catch(() => undefined)),
+  )
+  const commonNames = msps.map((msp) => commonNameOf(msp?.certificate ?? ''))
+  return (name) => (orderers.includes(name) ? name : (orderers[commonNames.indexOf(name)] ?? name))
 }
 
 /** Returns undefined if the node has no ledger of the channel. */

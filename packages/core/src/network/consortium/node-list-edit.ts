@@ -7,10 +7,10 @@ import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import type { Config } from '../../model/messages/configtx.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
+import { fabricSettings } from '../../node/shared-channel.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import { channelAddresses, listedNodes } from '../channel-definition.ts'
-import { fabricSettings } from '../shared-channel.ts'
 import { chooseOrganization, nodeCertificates } from './export-bundle.ts'
 
 /**

@@ -17,20 +17,29 @@ const VERSION = 1
 export async function readRecovery(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
   const path = `${FOLDER}/${channel}`
   if (!(await disk.exists(path))) return undefined
-  const { version, isRestored, lost } = parse((await readFile(disk, path)).toString())
-  if (version !== VERSION || typeof isRestored !== 'boolean' || !(lost === undefined || Array.isArray(lost)))
+  const { version, isRestored, lost, peerHeight = 0 } = parse((await readFile(disk, path)).toString())
+  if (
+    version !== VERSION ||
+    typeof isRestored !== 'boolean' ||
+    typeof peerHeight !== 'number' ||
+    !(lost === undefined || Array.isArray(lost))
+  )
     throw damaged(disk, path)
-  return { isRestored, lost, clear: () => clearRecovery(disk, channel) }
+  return { isRestored, lost, peerHeight, clear: () => clearRecovery(disk, channel) }
 }
 
 /** Durably records what a channel must recover from. */
 export async function writeRecovery(
   disk: Disk,
   channel: string,
-  { isRestored, lost }: Omit<RecoveryRecord, 'clear'>,
+  { isRestored, lost, peerHeight }: Omit<RecoveryRecord, 'clear'>,
 ): Promise<RecoveryRecord> {
-  await writeAtomic(disk, `${FOLDER}/${channel}`, Buffer.from(`${JSON.stringify({ version: VERSION, isRestored, lost })}\n`))
-  return { isRestored, lost, clear: () => clearRecovery(disk, channel) }
+  await writeAtomic(
+    disk,
+    `${FOLDER}/${channel}`,
+    Buffer.from(`${JSON.stringify({ version: VERSION, isRestored, lost, peerHeight })}\n`),
+  )
+  return { isRestored, lost, peerHeight, clear: () => clearRecovery(disk, channel) }
 }
 
 export async function clearRecovery(disk: Disk, channel: string): Promise<void> {

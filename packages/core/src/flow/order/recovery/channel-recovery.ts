@@ -11,6 +11,8 @@ import { type LongestChainDeps, LongestChainSearch } from './longest-chain.ts'
  * fetch the chain, and its plugin has not started since.
  */
 export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
+  /** The greatest height of Fabric's peers, according to the operator. */
+  readonly peerHeight?: number | undefined
   /** Removes the record durably. */
   clear(): Promise<void>
 }
@@ -135,7 +137,7 @@ export class ChannelRecovery implements Recovery {
     if (involvesFabric) await this.waitForFabric(signal, onDelay)
     if (this.isSearchDue) await this.runSearch(signal, isEnough, { beforePull, onDelay })
     // The search may have waited for hours.
-    if (involvesFabric) await this.waitForFabric(signal, onDelay)
+    if (involvesFabric) await this.waitForFabric(signal, onDelay, this.record?.peerHeight)
     if (signal.aborted || chain.halted !== undefined) return
     this.searchedEpoch = chain.epoch.number
     if (this.mayHaveGoneBack) await this.deps.imported!.setHeight(chain.tip.number + 1)
@@ -163,10 +165,10 @@ export class ChannelRecovery implements Recovery {
   }
 
   /** Waits while Fabric's nodes, which the search cannot ask, may have or make blocks that this orderer lacks. */
-  private async waitForFabric(signal: AbortSignal, onDelay: () => void): Promise<void> {
+  private async waitForFabric(signal: AbortSignal, onDelay: () => void, peerHeight = 0): Promise<void> {
     const { channel, environment } = this.deps
     for (let waited = 0; !signal.aborted; waited += RECOVERY_RETRY_INTERVAL_MS) {
-      const problem = await this.fabricProblem()
+      const problem = await this.fabricProblem(peerHeight)
       this.fabricReason = problem && `this orderer does not order yet: ${problem}`
       if (this.fabricReason === undefined) return
       if (waited % RECOVERY_WARNING_INTERVAL_MS === RECOVERY_FIRST_WARNING_MS)
@@ -176,12 +178,14 @@ export class ChannelRecovery implements Recovery {
     }
   }
 
-  private async fabricProblem(): Promise<string | undefined> {
+  private async fabricProblem(peerHeight: number): Promise<string | undefined> {
     const { chain, channel, imported, importProblem } = this.deps
     const height = chain.tip.number + 1
+    if (height < peerHeight)
+      return `it has ${height} blocks, but a peer has ${peerHeight}; stop it, and import that peer's blocks`
     if (this.mayHaveGoneBack) return importProblem?.(imported!.source, height)
     if (!this.isRestored || this.record?.lost !== undefined || !this.isSoleOrderer()) return undefined
-    return `it was restored, and can ask only the peers that the channel lists for later blocks; if no other has more than ${height}, run \`heddle channel recover --channel ${channel}\``
+    return `it was restored, and can ask only the peers that the channel lists for later blocks; stop it, and run \`heddle channel recover --channel ${channel}\``
   }
 
   private async begin(isRestored: boolean): Promise<void> {
