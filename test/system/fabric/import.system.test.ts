@@ -114,6 +114,12 @@ it('a backup cannot be started, and the private values that it lacks are reporte
   expect(await run()).toMatchObject({ channels: [{ missing: [] }] })
 })
 
+it('settings that are not taken over are reported', async () => {
+  const env = { CORE_CHAINCODE_EXECUTETIMEOUT: '300s', CORE_LEDGER_STATE_TOTALQUERYLIMIT: '100000' }
+  const { warnings } = await run({ env, admin: join(network.user('Org1', 'Admin'), 'msp'), dryRun: true })
+  expect(warnings).toEqual([expect.stringContaining('chaincode.executetimeout is 300s')])
+})
+
 it('a block that the source was writing when it was killed is left out', async () => {
   writeChain(blocks, Buffer.of(100, blocks.length, 32))
   expect(await run()).toMatchObject(whole())
@@ -150,7 +156,7 @@ it.each<[string, string, RegExp, () => void]>([
   [
     'an unknown capability',
     'CHANNEL_UNKNOWN_CAPABILITY',
-    /V9_5/,
+    /block 0 of channel mychannel.*V9_5/,
     () =>
       editGenesis(({ values }) => {
         const { value } = values.get('Capabilities')!

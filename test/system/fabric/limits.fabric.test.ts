@@ -28,4 +28,6 @@ it("Heddle's peer and follower stop before a transaction that only Fabric finds 
   await fabric.records.submit('protect', by('Org1MSP', policy))
   await fabric.records.submit('put', by('Org1MSP', 'second'))
   for (const line of await Promise.all(halts)) expect(line).toContain(`stopped before block ${(await fabric.height()) - 1}`)
+  await network.kill(ofFabric)
+  await expect(network.import(ofFabric)).rejects.toThrow('MAX_POLICY_PRINCIPALS')
 })

@@ -68,7 +68,7 @@ function reportComparisons(network: Network, { channel, json }: FollowCommandOpt
     if (json === true) output.json({ event: 'compared', channel, height, problem, equal, different })
     else output.print(`${line}\n`)
   }
-  return setInterval(() => report().catch((error: Error) => output.log(error.message)), REPORT_INTERVAL_MS)
+  return setInterval(() => void report().catch((error: Error) => output.log(error.message)), REPORT_INTERVAL_MS)
 }
 
 /** Imports a node, and prints what it has now. */

@@ -27,7 +27,24 @@ export interface FabricSettings {
   readonly bootstrap?: readonly string[]
   readonly addressOverrides?: Readonly<Record<string, string>>
   readonly usesCouchDb?: boolean
+  /** The settings that change what a node does, and that Heddle does not take over, as sentences. */
+  readonly dropped: readonly string[]
 }
+
+/** Those settings, with Fabric's default and what Heddle does. */
+const DROPPED = [
+  ['operations.tls.enabled', /^false$/i, "Heddle's endpoint has no TLS, and stays off until you set 'operations' for the node"],
+  ['metrics.provider', /^(disabled|prometheus)$/, 'Heddle serves metrics to Prometheus only'],
+  ['chaincode.executetimeout', /^30s$/, 'an installed package gets 30 s'],
+  ['ledger.state.totalQueryLimit', /^100000$/, "Heddle's limit is 100,000, so its endorsements of longer queries can differ"],
+  [
+    'peer.gossip.pvtData.implicitCollectionDisseminationPolicy.requiredPeerCount',
+    /^0$/,
+    'Heddle endorses a write to an implicit collection even if no other peer has stored it',
+  ],
+  ['peer.handlers.endorsers.escc.library', /^$/, 'Heddle runs no Go plugins'],
+  ['peer.handlers.validators.vscc.library', /^$/, 'Heddle runs no Go plugins, so its verdicts can differ'],
+] as const
 
 export const badSource = (message: string, cause?: unknown) => new AdoptionError('ADOPT_BAD_SOURCE', message, {}, { cause })
 
@@ -78,6 +95,9 @@ export async function readFabricSettings(
   if (!flag(`${tls}.enabled`)) throw missing(`${tls}.enabled`, "is off, but Heddle's nodes need TLS")
   // Heddle's endpoint has no TLS, so it must not take the place of one that has.
   const common = {
+    dropped: DROPPED.flatMap(([name, usual, instead]) =>
+      text(name) === '' || usual.test(text(name)) ? [] : `${name} is ${text(name)}, but ${instead}`,
+    ),
     mutualTls: flag(`${tls}.clientAuthRequired`),
     operations: flag('operations.tls.enabled') ? undefined : text('operations.listenAddress') || undefined,
   }

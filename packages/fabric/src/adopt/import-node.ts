@@ -129,7 +129,7 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
   }
   const ledgers = await importLedgers(target, file.node, sources, how).catch(async (error: HeddleError) => {
     // After any other failure, such as a full disk, the import can continue.
-    if (created && /^(VERIFY_|VALIDATION_PLUGIN)/.test(error.code)) await rm(created, { recursive: true, force: true })
+    if (created && /^(VERIFY_|VALIDATION_(PLUGIN|DIFFERS))/.test(error.code)) await rm(created, { recursive: true, force: true })
     throw error
   })
   const imported = ledgers.map((ledger, i) => ({ name: sources[i]!.channel, ...ledger }))
@@ -258,19 +258,22 @@ function withTlsAuthorities(own: Credentials, channels: readonly KnownChannel[])
 }
 
 function warningsOf(
-  { isHidden, usesCouchDb, data }: FabricSettings,
+  { isHidden, usesCouchDb, data, dropped }: FabricSettings,
   channels: ImportReport['channels'],
   types: ReadonlySet<string>,
 ): string[] {
   const unknown = [...types].filter((type) => !['golang', 'java', 'node', 'ccaas', 'external'].includes(type))
   const hasLegacy = existsSync(join(data, 'chaincodes')) && readdirSync(join(data, 'chaincodes')).length > 0
   return [
+    ...dropped,
     (types.has('golang') || types.has('java')) &&
       "Go and Java packages run only with their toolchains and 'processChaincode: { options: { unconfined: true } }'",
     unknown.length > 0 && `packages of type ${unknown.join(', ')} need an external builder, and will not run`,
     hasLegacy && "the packages of Fabric 1.4's lifecycle were left behind",
     isHidden === true && 'the peer had no external endpoint, but other organizations will now learn of it',
     usesCouchDb === true && "the state was built from the blocks; Fabric's databases in CouchDB are no longer updated",
+    usesCouchDb === true &&
+      'chaincode now reads JSON as it was written, not as CouchDB reorders it; endorsements that copy such bytes differ from those of CouchDB peers',
     ...channels.flatMap(({ name, missing = [] }) =>
       missing.map(
         ({ chaincode, collection, transactions: count }) =>

@@ -100,6 +100,7 @@ function problemAt(entries: readonly NodeEntry[], index: number): string | undef
   return undefined
 }
 
+/** Returns whether an address has a well-formed host and port. */
 export function isAddress(address: AnchorPeerAddress | undefined): boolean {
   return (
     address !== undefined &&

@@ -18,7 +18,7 @@ export class ValidationHalted extends errorFamily('ValidationHalted', {
   VALIDATION_DIFFERS_FROM_FABRIC: {
     duty: 'tell-operator',
     meaning:
-      "On a channel that is shared with Fabric, a verdict depends on a protocol limit or a feature in which Heddle differs. The block was not committed. Continue from a later snapshot of one of Fabric's peers.",
+      "On a channel that is shared with Fabric, a verdict depends on a protocol limit or a feature in which Heddle differs. The block was not committed. Use one of Fabric's peers.",
   },
   VALIDATION_PLUGIN_UNKNOWN: {
     duty: 'tell-operator',

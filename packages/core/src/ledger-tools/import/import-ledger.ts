@@ -7,6 +7,7 @@ import { ThreadedSignaturePool } from '../../adapters/signature-pool/threaded-si
 import { acceptBlock, isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import { type ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { ChannelError } from '../../channel/errors.ts'
 import { type NetworkConfig } from '../../config/definition.ts'
 import { commitHash, commitHashIn } from '../../flow/commit/commit-hash.ts'
 import { PeerLedger } from '../../flow/commit/peer-ledger.ts'
@@ -82,6 +83,15 @@ export async function checkChain(source: LedgerSource, onBlock: ImportLedgersOpt
   const provider = new X509IdentityProvider(new InlineSignaturePool())
   let chain: { genesis: Block; configBlock: Block; config: ChannelConfig } | undefined
   let end: { height: number; lastHash: Uint8Array } = { height: 0, lastHash: new Uint8Array(0) }
+  const configIn = (block: Block): ChannelConfig => {
+    try {
+      return channelConfigFromBlock(block, provider)
+    } catch (cause) {
+      if (!(cause instanceof ChannelError)) throw cause
+      const message = `Heddle cannot apply block ${block.number} of channel ${channel}: ${cause.message}`
+      throw new ChannelError(cause.code, message, { ...cause.data, channel, block: block.number }, { cause })
+    }
+  }
   for await (const block of source.blocks(0)) {
     try {
       if (chain !== undefined) await acceptBlock(block, end, chain.config, provider)
@@ -91,7 +101,7 @@ export async function checkChain(source: LedgerSource, onBlock: ImportLedgersOpt
       throw differs(channel, end.height, messageOf(cause), cause)
     }
     if (chain === undefined || isConfigBlock(block))
-      chain = { genesis: chain?.genesis ?? block, configBlock: block, config: channelConfigFromBlock(block, provider) }
+      chain = { genesis: chain?.genesis ?? block, configBlock: block, config: configIn(block) }
     end = { height: block.number + 1, lastHash: block.hash() }
     onBlock(channel, end.height)
   }
@@ -197,6 +207,8 @@ async function commitBlocks(
     const { flags, updates, nextConfig = config } = validated
     const stored = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
     const other = flags.findIndex((code, i) => code !== stored[i])
+    // If a protocol limit is the reason, this names it.
+    if (other >= 0) await validator.validate(prepared, { ...ledger.context(config), isSharedWithFabric: true })
     if (other >= 0)
       throw differs(
         channel,

@@ -17,6 +17,7 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
     case 'listed_certificate_invalid':
       return `run \`heddle node prepare\` and \`${update} --addresses ORGANIZATION\` at its organization`
     case 'halted':
+      if (node.problem?.includes('VALIDATION_DIFFERS_FROM_FABRIC')) return "it cannot pass that block; use one of Fabric's peers"
       if (!hasFoundFork(node)) return 'fix the cause in its log, and restart it'
       return node.role === 'peer' || node.chain !== undefined
         ? 'it has met another chain; repair the orderers that have that, and restart it'

@@ -184,7 +184,9 @@ export class ChannelRecovery implements Recovery {
     if (height < peerHeight)
       return `it has ${height} blocks, but a peer has ${peerHeight}; stop it, and import that peer's blocks`
     if (this.mayHaveGoneBack) return importProblem?.(imported!.source, height)
-    if (!this.isRestored || this.record?.lost !== undefined || !this.isSoleOrderer()) return undefined
+    // Raft itself asks for the command if a majority was restored, whereas BFT would continue.
+    const mayContinue = this.isSoleOrderer() || chain.config.ordering.consenters.length > 0
+    if (!this.isRestored || this.record?.lost !== undefined || !mayContinue) return undefined
     return `it was restored, and can ask only the peers that the channel lists for later blocks; stop it, and run \`heddle channel recover --channel ${channel}\``
   }
 
