@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import {
   existsSync,
   globSync,
@@ -11,9 +12,11 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 
 const DEBIAN_POSTGRES = '/usr/lib/postgresql'
+const KUBERNETES_VERSION = '1.34'
+const OR_CLUSTER = 'or name a cluster in HEDDLE_TEST_KUBE_CONTEXT'
 const LOCK_POLL_INTERVAL_MS = 200
 const CONDA_CLIENTS = ['micromamba', 'mamba', 'conda']
 
@@ -45,6 +48,29 @@ export function dockerCompose(): string {
   return join(condaPackage('docker-compose', '5', 'or put docker-compose 2 or later on the PATH'), 'bin/docker-compose')
 }
 
+/** Returns the path of Helm: the one on the PATH, or else conda-forge's. */
+export function helm(): string {
+  return onPath('helm') ?? join(condaPackage('kubernetes-helm', '4', 'or put helm on the PATH'), 'bin/helm')
+}
+
+/** Returns the path of the kubectl that matches `kubernetesPrograms`. */
+export function kubectl(): string {
+  return join(condaPackage('kubernetes-client', KUBERNETES_VERSION, OR_CLUSTER), 'bin/kubectl')
+}
+
+/** Returns the folders with Kubernetes' servers, etcd and CoreDNS. */
+export function kubernetesPrograms(): string[] {
+  return Object.entries({ 'kubernetes-server': KUBERNETES_VERSION, etcd: '3.4', coredns: '1.8' }).map(([name, version]) =>
+    join(condaPackage(name, version, OR_CLUSTER), 'bin'),
+  )
+}
+
+function onPath(program: string): string | undefined {
+  return process.env.PATH?.split(delimiter)
+    .map((folder) => join(folder, program))
+    .find(existsSync)
+}
+
 const orServer = (variable: string): string => `or set ${variable} to the URL of a running server`
 
 /** Installs packages with apt-get, which needs root. */
@@ -60,30 +86,48 @@ export function installDebianPackages(...names: string[]): void {
   if (status !== 0) throw new Error(`run \`apt-get install ${names.join(' ')}\` as root\n${error?.message ?? stderr}`)
 }
 
+/** Unpacks Debian's packages, without their dependencies, and returns the root of their files. Installing them would start their services. */
+export function unpackDebianPackages(...names: string[]): string {
+  return cachedInstallation(`debian-${createHash('sha256').update(names.join()).digest('hex').slice(0, 12)}`, (prefix) => {
+    process.stderr.write(`unpacking ${names.join(', ')} into ${prefix}\n`)
+    mkdirSync(prefix)
+    const script = `apt-get -q download "$@" || { apt-get -q update; apt-get -q download "$@"; }
+      for file in *.deb; do dpkg -x "$file" .; rm "$file"; done`
+    const { status, stderr } = spawnSync('sh', ['-ec', script, 'sh', ...names], { cwd: prefix, encoding: 'utf8' })
+    if (status !== 0) throw new ServerUnavailableError(`these tests need apt-get and the packages of Debian 12\n${stderr}`)
+  })
+}
+
 /** Installs a package from conda-forge unless it is cached, and returns its prefix. */
 function condaPackage(name: string, version: string, advice: string): string {
-  const prefix = join(cacheFolder(), `${name}-${version}`)
+  return cachedInstallation(`${name}-${version}`, (prefix) => installFromConda(prefix, name, version, advice))
+}
+
+/** Returns a folder in the cache. Unless it is complete, `install` creates it first. */
+export function cachedInstallation(name: string, install: (prefix: string) => void): string {
+  const prefix = join(cacheFolder(), name)
+  // A prefix cannot be renamed, so a stamp tells a complete installation from an interrupted one.
+  const stamp = join(prefix, '.complete')
   installOnce(
     prefix,
-    () => existsSync(stampOf(prefix)),
-    () => installFromConda(prefix, name, version, advice),
+    () => existsSync(stamp),
+    () => {
+      rmSync(prefix, { recursive: true, force: true })
+      install(prefix)
+      writeFileSync(stamp, '')
+    },
   )
   return prefix
 }
-
-/** A prefix cannot be renamed, so a stamp tells a complete installation from an interrupted one. */
-const stampOf = (prefix: string): string => join(prefix, '.complete')
 
 function installFromConda(prefix: string, name: string, version: string, advice: string): void {
   const client = CONDA_CLIENTS.find((each) => spawnSync(each, ['--version']).status === 0)
   if (client === undefined) throw new ServerUnavailableError(`${name} comes from conda-forge: install micromamba, ${advice}`)
   process.stderr.write(`installing ${name} ${version} from conda-forge into ${prefix}\n`)
-  rmSync(prefix, { recursive: true, force: true })
   const args = ['create', '-y', '-q', '-p', prefix, '--override-channels', '-c', 'conda-forge', `${name}=${version}`]
   const { status, stdout, stderr } = spawnSync(client, args, { encoding: 'utf8' })
   if (status !== 0)
     throw new ServerUnavailableError(`${client} could not install ${name}; fix that, ${advice}\n${stdout}${stderr}`)
-  writeFileSync(stampOf(prefix), '')
 }
 
 /** Installs into a folder unless that is done. It holds a lock, because test files that run in parallel may need the same server. */
@@ -116,7 +160,7 @@ function tryLock(lock: string): boolean {
 }
 
 /** The cache is outside the clone because root runs PostgreSQL as another user, which may be unable to enter root's home. */
-function cacheFolder(): string {
+export function cacheFolder(): string {
   const uid = process.getuid?.() ?? 0
   const folder = join(tmpdir(), `heddle-servers-${uid}`)
   mkdirSync(folder, { recursive: true, mode: 0o755 })
