@@ -14,6 +14,8 @@ const browserTests = ['test/browser/*.browser.test.ts']
 const systemTests = ['test/system/**/*.system.test.ts']
 /** Files that need Fabric's programs in FABRIC_BIN. `npm run test:fabric` runs these. */
 const fabricTests = ['test/system/fabric/*.fabric.test.ts']
+/** Files that start a Docker engine or Kubernetes. `npm run test:cluster` runs these. */
+const clusterTests = ['test/system/cluster/*.cluster.test.ts']
 /** `npm run soak` runs this alone, because it measures the capacity of the machine. */
 const soakTests = ['test/system/soak/*.soak.test.ts']
 /** Fabric's libraries register their messages in global variables, so two versions cannot share a process. */
@@ -23,7 +25,11 @@ const withFabric = [
 ]
 
 /** Defines a project whose files Node loads itself, so that they use the build, as the processes that they start do. */
-const onTheBuild = (name: string, include: string[]): TestProjectInlineConfiguration => ({
+const onTheBuild = (
+  name: string,
+  include: string[],
+  overrides: TestProjectInlineConfiguration['test'] = {},
+): TestProjectInlineConfiguration => ({
   extends: true,
   // Vitest would start Node with the condition `development`, under which some libraries resolve to their TypeScript sources.
   // Options can only add conditions.
@@ -38,6 +44,7 @@ const onTheBuild = (name: string, include: string[]): TestProjectInlineConfigura
     testTimeout: 600_000,
     hookTimeout: 900_000,
     expect: { poll: { timeout: 120_000, interval: 20 } },
+    ...overrides,
   },
 })
 
@@ -77,7 +84,15 @@ export default defineConfig({
         test: {
           name: 'isolated',
           include: [...withFabric, 'packages/*/test/**/*.test.ts', 'examples/*/test/**/*.test.ts', 'test/**/*.test.ts'],
-          exclude: [...slowTests, ...chaincodeTests, ...browserTests, ...systemTests, ...soakTests, ...fabricTests],
+          exclude: [
+            ...slowTests,
+            ...chaincodeTests,
+            ...browserTests,
+            ...systemTests,
+            ...soakTests,
+            ...fabricTests,
+            ...clusterTests,
+          ],
         },
       },
       { extends: true, test: { name: 'slow', include: slowTests } },
@@ -85,6 +100,8 @@ export default defineConfig({
       { extends: true, test: { name: 'browser', include: browserTests, globalSetup: 'test/browser/chromium.ts' } },
       onTheBuild('system', systemTests),
       onTheBuild('fabric', fabricTests),
+      // A hook may have to build two images.
+      onTheBuild('cluster', clusterTests, { fileParallelism: false, hookTimeout: 1_800_000 }),
       onTheBuild('soak', soakTests),
     ],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.

@@ -111,6 +111,10 @@ const tasks = {
     about: 'run the tests that start processes or servers: npm run test:system -- [FOLDER] [-t TITLE] [--full]',
     steps: () => vitest('--project=system'),
   },
+  'test:cluster': {
+    about: 'run the image on a Docker engine and on Kubernetes, which needs root on Linux',
+    steps: () => vitest('--project=cluster'),
+  },
   'test:fabric': {
     about: "run mixed networks with Fabric's programs, which are in the folder FABRIC_BIN",
     steps() {

@@ -19,7 +19,7 @@ it('runs every test file exactly once: in the test:* script that its suffix name
   const taskOf = (path: string): string =>
     path.endsWith('.soak.test.ts')
       ? 'soak'
-      : ['test', ...(/\.(slow|chaincode|browser|system|fabric)\.test\.ts$/.exec(path)?.slice(1) ?? [])].join(':')
+      : ['test', ...(/\.(slow|chaincode|browser|system|fabric|cluster)\.test\.ts$/.exec(path)?.slice(1) ?? [])].join(':')
   await Promise.all(
     [...Map.groupBy(files, taskOf)].map(async ([task, expected]) => expect(await filesRunBy(task), task).toEqual(expected)),
   )
