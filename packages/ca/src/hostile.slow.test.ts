@@ -434,7 +434,7 @@ describe('resource limits', () => {
   })
 
   it('closes a thousand silent connections and keeps serving other clients', async () => {
-    const service = await serve({ limits: { head: 300, connectionsPerAddress: 100 } })
+    const service = await serve({ limits: { head: 300, connections: 100 } })
     const silent: Promise<void>[] = []
     for (let i = 0; i < 1000; i++) {
       const socket = connectTcp({ host: '127.0.0.1', port: service.port })

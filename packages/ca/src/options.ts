@@ -47,6 +47,7 @@ export interface BootstrapIdentity {
 /** Limits on the resources that clients can use. Times are in milliseconds. */
 export interface Limits {
   readonly connections: number
+  /** @deprecated It has no effect: behind a proxy, all clients have one address. */
   readonly connectionsPerAddress: number
   readonly requests: number
   readonly bodyBytes: number

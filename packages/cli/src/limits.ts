@@ -35,3 +35,6 @@ export const MAX_BLOCK_FILE_BYTES = 100 * 1024 * 1024
 
 /** How many of the transactions that a recovery sets aside are printed. A file has them all. */
 export const MAX_LISTED_TRANSACTIONS = 20
+
+/** How long a stopping node waits for the calls of its clients. Supervisors usually kill after 30 s. */
+export const DRAIN_TIMEOUT_MS = 15_000

@@ -23,6 +23,7 @@ export async function serveConfigured(
 ): Promise<FabricServices> {
   const serviceOf = (node: string): Service | undefined =>
     options.nodes?.includes(node) === false ? undefined : network.config.services.find(({ name }) => name === node)
+  using _ = network.markUnready('starting', 'starting its gRPC services')
   const { certificates } = network
   const listeners = new Map<string, ServiceCertificate>()
   for (const { name, mspId } of [...network.peers, ...network.orderers]) {
@@ -54,6 +55,9 @@ export async function serveConfigured(
       node,
       kind: 'tls',
       current: () => String(listener.tls.certificate),
+      async reload() {
+        if (await listener.reload(serviceOf(node)!.address.host, (options.now ?? Date.now)())) services.rotate(node, listener.tls)
+      },
       async renew(signal) {
         await listener.renew(signal)
         services.rotate(node, listener.tls)
@@ -150,6 +154,23 @@ class ServiceCertificate {
     }
     await files.write({ key: privateKey, certificate }, trust.authority)
     this.use(privateKey, certificate)
+  }
+
+  /** Returns whether the files have another certificate, which is then in use. */
+  async reload(host: string, now: number): Promise<boolean> {
+    const { node, files, trust, current } = this
+    const stored = await files.read()
+    if (stored?.certificate === current!.certificate) return false
+    // Clients that trust the organization's root would refuse a certificate from another CA.
+    const isFromRoot = files.isValid({ key: '', certificate: String(current!.certificate) }, [], trust.authority, 0, 0)
+    if (stored === undefined || !files.isValid(stored, [host], isFromRoot ? trust.authority : undefined, now, 0))
+      throw new ServiceError(
+        'SERVICE_BAD_CERTIFICATE',
+        `server.crt of ${node} is expired, or is not for its key, its CA and ${host}`,
+        { node },
+      )
+    this.use(stored.key, stored.certificate)
+    return true
   }
 
   private use(key: string, certificate: string): void {

@@ -41,7 +41,10 @@ const election = {
 const limits = {
   connections: count(300, 'The maximum number of connections.'),
   unauthenticated: count(32, 'The maximum number of connections from peers that have not yet proved their membership.'),
-  handshakesPerSecond: count(50, 'The maximum number of new connections per second from one host.'),
+  handshakesPerSecond: count(
+    1_000_000,
+    'The maximum number of new connections per second from one host. Do not lower it behind a proxy.',
+  ),
   pendingBlocks: count(64, 'The maximum number of verified blocks waiting to be committed.'),
   pendingBytes: count(64 * 1024 * 1024, 'The maximum total size of those blocks, in bytes.'),
   ban: count(600_000, 'How long a misbehaving peer is banned, in milliseconds.', 0),

@@ -130,7 +130,7 @@ export function resolveOptions(options: GossipOptions, node: string, peers?: rea
       total: limits.connections ?? 300,
       unauthenticated: limits.unauthenticated ?? limits.unproven ?? 32,
       handshakes: 32,
-      perSecond: limits.handshakesPerSecond ?? 50,
+      perSecond: limits.handshakesPerSecond ?? 1_000_000,
       handshakeTimeout: 5_000,
       streams: 64,
     },

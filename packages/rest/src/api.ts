@@ -1,4 +1,5 @@
 import type { ClientIdentity, PeerHost } from '@heddle/core'
+import type { ConnectionLimit } from '@heddle/core/plugin/utilities'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { shareCapacity } from './budgets.ts'
 import { type Caller, type CallerOf, MemberCaller } from './caller.ts'
@@ -61,7 +62,9 @@ export async function addRoutes(
   app.setSerializerCompiler(() => (data) => JSON.stringify(data))
   app.addHook('onRequest', async (request, reply) => {
     reply.header('cache-control', 'no-store')
-    callers.set(request, await authenticate(request))
+    const caller = await authenticate(request)
+    callers.set(request, caller)
+    if (app.hasDecorator('connections')) app.getDecorator<ConnectionLimit>('connections').identify(request.socket, caller.tenant)
   })
   shareCapacity(app, callerOf)
   await openApiRoute(app, callerOf)

@@ -4,6 +4,7 @@ import cors from '@fastify/cors'
 import helmet from '@fastify/helmet'
 import type { PeerHost } from '@heddle/core'
 import { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/core/host'
+import { ConnectionLimit } from '@heddle/core/plugin/utilities'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { RestError } from './errors.ts'
 import { MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
@@ -68,7 +69,7 @@ export async function startServer(
     clientErrorHandler: refuseConnection,
   }
   const app = (tls === undefined ? Fastify(settings) : await withTls(settings, tls, base)) as FastifyInstance
-  app.server.maxConnections = MAX_CONNECTIONS
+  app.decorate('connections', ConnectionLimit.of(app.server, MAX_CONNECTIONS))
   app.setErrorHandler(fail)
   app.setNotFoundHandler(({ method, url }) => {
     throw new RestError('REST_NOT_FOUND', `there is no route ${method} ${url.slice(0, 300)}`)

@@ -1,6 +1,6 @@
 import tls, { type TLSSocket } from 'node:tls'
 import { type Admission, type Admitted, type Credentials, TransportError } from '@heddle/core/plugin/transport'
-import { backoffDelay, type Clock, microtask, type Random, withJitter } from '@heddle/core/plugin/utilities'
+import { backoffDelay, type Clock, microtask, type Random, serverNameOf, withJitter } from '@heddle/core/plugin/utilities'
 import type { FrameReader, Hello, Lane } from './frame.ts'
 import { handshake } from './handshake.ts'
 import { type TcpLimits, UNRESPONSIVE_AFTER_INTERVALS } from './limits.ts'
@@ -219,7 +219,7 @@ export class Dialer {
         ...tlsOptions(credentials()),
         host: address.host,
         port: address.port,
-        servername: '',
+        servername: serverNameOf(address.host),
         checkServerIdentity: () => undefined,
       })
       socket.setNoDelay(true)

@@ -104,13 +104,12 @@ describe("when a member adds another's CA to its MSP and lists that organization
     for (const stated of ['MalloryMSP', undefined]) expect(await callAs(mallory, stated, 'private')).toBe('NO_MEMBER')
   })
 
-  it("a call to its entry does not reach the other's node, and does not count against the caller's address", async () => {
+  it("a call to its entry does not reach the other's node", async () => {
     const membership = trusting({ MalloryMSP: ['MalloryMSP', 'HostMSP'], VictimMSP: ['VictimMSP'] })
     const nodes = { server: [SERVER, claim('server@MalloryMSP')] }
     const server = await network.node('server', {
       mspId: 'HostMSP',
       admission: admissionOf({ shared: membership }, nodes),
-      limits: { maxFailuresPerAddress: 1 },
     })
     server.onRequest('who', 'shared', async () => EMPTY)
     const caller = await network.node('a', {

@@ -110,21 +110,8 @@ describe('unauthenticated clients of a TCP transport', () => {
     expect(await raw.byeReason()).toBe('PROTOCOL')
   })
 
-  it('are limited per address', async () => {
-    const { address, metrics } = await server({ limits: { maxPendingPerAddress: 3 } })
-    const sockets = await Promise.all(Array.from({ length: 3 }, () => plain(address)))
-    const fourth = await plain(address)
-    await closed(fourth)
-    const labels = { node: 'b', side: 'incoming', reason: 'TOO_MANY_FROM_ADDRESS' }
-    expect(metrics.value('heddle_transport_refused_total', labels)).toBe(1)
-    const freed = closed(sockets[0]!)
-    sockets[0]!.destroy()
-    await freed
-    await expect.poll(async () => await serves().then(() => true)).toBe(true)
-  })
-
   it('are evicted, oldest first, when there are too many', async () => {
-    const { address } = await server({ limits: { maxPending: 5, maxPendingPerAddress: 100 } })
+    const { address } = await server({ limits: { maxPending: 5 } })
     const first = await plain(address)
     const onSent = closed(first)
     first.resume()
@@ -133,25 +120,20 @@ describe('unauthenticated clients of a TCP transport', () => {
     await serves()
   })
 
-  it('are blocked temporarily after repeated failures', async () => {
-    const clock = manualClock(Date.now())
-    const { address, metrics } = await server({ clock, limits: { maxFailuresPerAddress: 5 } })
-    for (let i = 0; i < 5; i++) {
+  it('do not lock out a member at their address by failing', async () => {
+    const { address } = await server()
+    for (let i = 0; i < 250; i++) {
       const socket = await plain(address)
       socket.write('GET / HTTP/1.1\r\n\r\n')
       await closed(socket)
     }
-    const refused = await plain(address)
-    await closed(refused)
-    expect(metrics.value('heddle_transport_refused_total', { node: 'b', side: 'incoming', reason: 'TOO_MANY_FAILURES' })).toBe(1)
-    clock.advance(10_001)
     await serves()
   })
 })
 
 describe('a TCP transport under connection churn', () => {
   it('keeps serving while members and unauthenticated clients connect and disconnect at random', async () => {
-    const { b, address } = await server({ limits: { maxFailuresPerAddress: 1e9, maxPendingPerAddress: 1e6, maxPending: 20 } })
+    const { b, address } = await server({ limits: { maxPending: 20 } })
     const who = network.enroll('Org1MSP', 'good', 'client')
     const { certificates: cert, privateKey: key } = who.credentials
     const random = seededRandom('crowd')

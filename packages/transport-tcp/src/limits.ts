@@ -45,11 +45,8 @@ export interface TcpLimits {
   readonly maxConnections: number
   /** Maximum number of connections per client identity. */
   readonly maxConnectionsPerClient: number
-  /** Maximum number of unauthenticated connections, in total and per address. */
+  /** Maximum number of unauthenticated connections. Beyond it, the address that has the most loses its oldest. */
   readonly maxPending: number
-  readonly maxPendingPerAddress: number
-  /** Maximum number of failed connections from one address in ten seconds. Further connections are dropped unread. */
-  readonly maxFailuresPerAddress: number
 }
 
 /** The default limits. */
@@ -90,9 +87,7 @@ export const TCP_LIMITS: TcpLimits = {
   maxBackoff: 2000,
   maxConnections: 2048,
   maxConnectionsPerClient: 64,
-  maxPending: 256,
-  maxPendingPerAddress: 64,
-  maxFailuresPerAddress: 200,
+  maxPending: 1024,
 }
 
 /** How long a closing connection stays open so that its last frames can arrive. */
@@ -110,10 +105,6 @@ export const UNRESPONSIVE_AFTER_INTERVALS = 3
  * known to be dead.
  */
 export const MAX_CONNECTIONS_PER_NODE_LANE = 3
-
-/** The window in which connection failures are counted per address, and the maximum number of addresses tracked. */
-export const FAILURE_WINDOW_MS = 10_000
-export const MAX_TRACKED_ADDRESSES = 10_000
 
 /** Maximum number of queued pongs. A well-behaved remote side pings only every few seconds. */
 export const MAX_QUEUED_PONGS = 1000

@@ -3,8 +3,9 @@ import net, { type Socket } from 'node:net'
 import tls, { type TLSSocket } from 'node:tls'
 import { type Credentials, TransportError } from '@heddle/core/plugin/transport'
 import type { Clock } from '@heddle/core/plugin/utilities'
+import { ConnectionLimit } from '@heddle/core/plugin/utilities'
 import { ALPN } from './frame.ts'
-import { FAILURE_WINDOW_MS, LINGER_MS, MAX_TRACKED_ADDRESSES, type TcpLimits } from './limits.ts'
+import { LINGER_MS, type TcpLimits } from './limits.ts'
 
 /** The address at which a node listens or can be reached. */
 export interface Endpoint {
@@ -20,7 +21,7 @@ export interface ListenerDeps {
   readonly limits: TcpLimits
   /** Called when the TLS handshake is complete but the remote side is not yet authenticated. Call `authenticated` once it is. */
   readonly connected: (socket: TLSSocket, authenticated: () => void) => void
-  /** Called when a connection is rejected, or closes before it is authenticated. */
+  /** Called when a connection closes before it is authenticated. */
   readonly dropped: (reason: string, address: string) => void
 }
 
@@ -42,22 +43,21 @@ export function tlsOptions({ certificates, privateKey }: Credentials) {
   } as const
 }
 
-/** Accepts connections, and limits the number, lifetime and cost of unauthenticated ones. */
+/** Accepts connections, and limits the number and lifetime of unauthenticated ones. */
 export class Listener {
   private readonly deps: ListenerDeps
   private readonly server: net.Server
   private context: tls.SecureContext
-  /** The unauthenticated connections, oldest first. */
-  private readonly pending = new Map<TLSSocket, string>()
+  /** The unauthenticated connections. */
+  private readonly pending = new Set<TLSSocket>()
   private readonly sockets = new Set<TLSSocket>()
-  private readonly perAddress = new Map<string, number>()
-  private failures = new Map<string, number>()
-  private failuresSince = 0
+  private readonly limit: ConnectionLimit
   /** Resolves when the attempt to listen has succeeded or failed. */
   private starting: Promise<void> = Promise.resolve()
 
   constructor(deps: ListenerDeps) {
     this.deps = deps
+    this.limit = new ConnectionLimit(deps.limits.maxPending)
     this.context = serverContext(deps.credentials)
     this.server = net.createServer({ noDelay: true }, (socket) => this.accept(socket))
   }
@@ -102,7 +102,7 @@ export class Listener {
   async stop(): Promise<void> {
     // Wait for a pending start, which would otherwise keep listening and hold the port.
     await this.starting
-    for (const socket of this.pending.keys()) socket.destroy()
+    for (const socket of this.pending) socket.destroy()
     if (!this.server.listening) return
     await new Promise<void>((resolve) => {
       // Established connections were already asked to close. Destroy those that do not.
@@ -120,18 +120,6 @@ export class Listener {
     const { limits, clock, connected, dropped } = this.deps
     const address = raw.remoteAddress ?? ''
     raw.on('error', () => {})
-    const before = this.perAddress.get(address) ?? 0
-    const isFailing = this.failuresOf(address) >= limits.maxFailuresPerAddress
-    if (isFailing || before >= limits.maxPendingPerAddress) {
-      dropped(isFailing ? 'TOO_MANY_FAILURES' : 'TOO_MANY_FROM_ADDRESS', address)
-      raw.destroy()
-      return
-    }
-    if (this.pending.size >= limits.maxPending) {
-      // Members authenticate within milliseconds, so the oldest pending connection is probably not one.
-      const [oldest] = this.pending.keys()
-      oldest?.destroy()
-    }
     // From here on, use only the TLS socket, which owns the raw one.
     const socket = new tls.TLSSocket(raw, {
       isServer: true,
@@ -141,43 +129,21 @@ export class Listener {
       ALPNProtocols: [ALPN],
     })
     this.sockets.add(socket)
-    this.pending.set(socket, address)
-    this.perAddress.set(address, before + 1)
+    this.pending.add(socket)
+    const release = this.limit.add(socket)
     const timer = clock.setTimer(limits.handshakeTimeout, () => socket.destroy())
     socket.on('error', () => socket.destroy())
     socket.once('close', () => {
       timer.cancel()
       this.sockets.delete(socket)
-      if (!this.forget(socket)) return
-      this.failed(address)
-      dropped('NOT_GREETED', address)
+      if (this.pending.delete(socket)) dropped('NOT_GREETED', address)
     })
     socket.once('secure', () => {
       timer.cancel()
-      connected(socket, () => this.forget(socket))
+      connected(socket, () => {
+        this.pending.delete(socket)
+        release()
+      })
     })
-  }
-
-  private forget(socket: TLSSocket): boolean {
-    const address = this.pending.get(socket)
-    if (address === undefined) return false
-    this.pending.delete(socket)
-    const left = (this.perAddress.get(address) ?? 1) - 1
-    if (left === 0) this.perAddress.delete(address)
-    else this.perAddress.set(address, left)
-    return true
-  }
-
-  private failuresOf(address: string): number {
-    const now = this.deps.clock.monotonic()
-    if (now - this.failuresSince > FAILURE_WINDOW_MS || this.failures.size > MAX_TRACKED_ADDRESSES) {
-      this.failures = new Map()
-      this.failuresSince = now
-    }
-    return this.failures.get(address) ?? 0
-  }
-
-  private failed(address: string): void {
-    this.failures.set(address, this.failuresOf(address) + 1)
   }
 }

@@ -36,8 +36,6 @@ const REASONS: ReadonlySet<string> = new Set([
   'SESSION_REUSED',
   'EXPIRED',
   'NOT_GREETED',
-  'TOO_MANY_FAILURES',
-  'TOO_MANY_FROM_ADDRESS',
   'BUSY',
   'PROTOCOL',
   ...[...errorCatalog.keys()].filter((code) => code.startsWith('IDENTITY_')),

@@ -4,7 +4,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { AuthorityEndpoint } from '@heddle/core/plugin/certificate-authority'
-import { FairPool, type Logger, type Metrics } from '@heddle/core/plugin/utilities'
+import { ConnectionLimit, FairPool, type Lease, type Logger, type Metrics } from '@heddle/core/plugin/utilities'
 import { type CaContext, Call } from '../endpoints/call.ts'
 import type { Reply } from '../endpoints/reply.ts'
 import { CaServiceError } from '../errors.ts'
@@ -38,7 +38,6 @@ interface ListenerDeps {
 export class Listener {
   private readonly deps: ListenerDeps
   private readonly server: Server
-  private readonly sockets = new Map<string, number>()
   /** Connections that are still in the TLS handshake, which node:http does not track. */
   private readonly handshakes = new Map<string, Socket>()
   /** Requests in flight, shared between addresses and then between connections. */
@@ -59,23 +58,17 @@ export class Listener {
       noDelay: true,
     })
     const { server } = this
-    server.maxConnections = limits.connections
+    ConnectionLimit.of(server, limits.connections)
     server.maxRequestsPerSocket = 10_000
-    // Connections are limited before the handshake, which is the expensive step.
     server.on('connection', (socket: Socket) => this.admit(socket))
     server.on('secureConnection', (socket) => this.handshakes.delete(socketKey(socket)))
     // Closes connections that stay silent for this long.
     server.setTimeout(limits.request + limits.idle)
     server.on('request', (request: IncomingMessage, response: ServerResponse) => {
-      const { socket } = request
-      // The slot is held until a listing has been read.
-      const slot = this.requests.take({ mspId: socket.remoteAddress ?? '', id: socketKey(socket) })
-      this.handle(request, response, slot !== undefined)
-        .finally(() => slot?.release())
-        .catch((error: unknown) => {
-          logger.error({ err: error }, 'unexpected error while handling a request')
-          response.destroy()
-        })
+      this.handle(request, response).catch((error: unknown) => {
+        logger.error({ err: error }, 'unexpected error while handling a request')
+        response.destroy()
+      })
     })
     server.on('tlsClientError', (error) => logger.debug({ err: error }, 'a TLS handshake failed'))
   }
@@ -120,38 +113,32 @@ export class Listener {
   }
 
   private admit(socket: Socket): void {
-    const address = socket.remoteAddress ?? ''
-    const open = (this.sockets.get(address) ?? 0) + 1
-    if (open > this.deps.limits.connectionsPerAddress) {
-      socket.destroy()
-      return
-    }
-    this.sockets.set(address, open)
     const key = socketKey(socket)
     this.handshakes.set(key, socket)
-    socket.once('close', () => {
-      this.handshakes.delete(key)
-      const left = this.sockets.get(address)! - 1
-      if (left === 0) this.sockets.delete(address)
-      else this.sockets.set(address, left)
-    })
+    socket.once('close', () => this.handshakes.delete(key))
   }
 
-  private async handle(request: IncomingMessage, response: ServerResponse, isAdmitted: boolean): Promise<void> {
+  private async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { context, limits, logger, metrics, name } = this.deps
     const { method = '', url: uri = '/' } = request
     const url = parseUrl(uri)
     const route = url === undefined ? undefined : routeOf(url.pathname)
     let failure: Failure | undefined
     let reply: Reply | undefined
+    let slot: Lease | undefined
+    // The slot is held until a listing has been read.
+    using _ = { [Symbol.dispose]: () => slot?.release() }
     try {
-      if (!isAdmitted) throw new Failure(503, Code.UNKNOWN, 'too many concurrent requests (limits.requests), try again later')
       if (route === undefined || url === undefined) throw new Failure(404, Code.UNKNOWN, 'no such endpoint')
       const endpoint = ROUTES.get(route.path)![method]
       if (endpoint === undefined) throw new Failure(405, Code.METHOD_NOT_ALLOWED, `Method ${method} is not allowed`)
       const body = await readBody(request, limits.bodyBytes)
       const { authorization = '' } = request.headers
       const address = request.socket.remoteAddress ?? ''
+      // Anyone can send slowly, or keep the service busy with wrong secrets. Neither must hold up a renewal from the same address.
+      slot = this.requests.take({ mspId: `${address} ${/^basic /i.test(authorization)}`, id: socketKey(request.socket) })
+      if (slot === undefined)
+        throw new Failure(503, Code.UNKNOWN, 'too many concurrent requests (limits.requests), try again later')
       await context.hostRegistry.sync()
       reply = await endpoint(
         new Call(context, { method, uri, name: route.name, query: url.searchParams, address, authorization, body }),

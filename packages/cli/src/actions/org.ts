@@ -26,6 +26,7 @@ export interface OrgInitOptions {
   readonly orderers?: string
   readonly ordering?: string
   readonly brokers?: string
+  readonly ca?: true
   readonly mspId?: string
   readonly msp?: string
   readonly identity?: string
@@ -90,7 +91,8 @@ async function answersOf(name: string, options: OrgInitOptions): Promise<Organiz
   return {
     name,
     mspId,
-    hostsOf: hostLookup(options, [...members.orderers, ...members.peers]),
+    hostsOf: hostLookup(options, [...members.orderers, ...members.peers, ...(options.ca ? ['ca'] : [])]),
+    hasCa: options.ca === true,
     port: integer('port', 7050, 1, 65_535),
     ...members,
     ordering: brokers === undefined ? ordering : { use: ordering, options: { brokers: brokers.split(',') } },

@@ -1,11 +1,13 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/core'
 import { DataFolder, formatAddress, openSnapshotFolder, organizationPath } from '@heddle/core/host'
 import { type FabricServices, serveConfigured } from '@heddle/fabric'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
+import { DRAIN_TIMEOUT_MS } from '../limits.ts'
 import type { Migrate } from '../network/control-socket.ts'
 import { serveMigrations } from '../network/control-socket.ts'
 import { setUpEngine } from '../network/engine.ts'
@@ -15,6 +17,8 @@ import { type Output, signaled } from '../output.ts'
 export interface UpOptions {
   readonly config: string
   readonly snapshot?: readonly string[]
+  /** In seconds. */
+  readonly shutdownDelay?: number
   readonly migrate?: true
   readonly allowWeaker?: true
   readonly json?: true
@@ -41,7 +45,9 @@ export async function up(
   output: Output,
   whileRunning?: (network: Network) => Disposable,
 ): Promise<void> {
-  const { config: file, json } = options
+  const { config: file, json, shutdownDelay = 0 } = options
+  if (!(shutdownDelay >= 0 && shutdownDelay <= 3_600))
+    throw new CommandError('COMMAND_BAD_ARGUMENT', '--shutdown-delay: expected 0 to 3600 seconds')
   const started = performance.now()
   setUpEngine()
   const loaded = await loadNetwork(file)
@@ -59,7 +65,7 @@ export async function up(
     process.exit(Exit.INTERRUPTED)
   }
   await using network = await starting
-  await using services = await serveConfigured(network)
+  await using services = await serveConfigured(network, only && { limits: { drain: DRAIN_TIMEOUT_MS } })
   // The members of a consortium migrate together, through their nodes' addresses.
   await using _control = only === undefined && !config.consortium ? await acceptMigrations(network, services, output) : undefined
   const milliseconds = Math.round(performance.now() - started)
@@ -94,6 +100,8 @@ export async function up(
   await stopped
   clearInterval(keepAlive)
   output.log('stopping')
+  network.markUnready('stopped', 'stopping')
+  await sleep(shutdownDelay * 1_000)
 }
 
 /** Lets `heddle channel migrate` move the channels to the ordering of an edited file, and serves the orderers that this adds. */

@@ -13,7 +13,7 @@ export function orgCommand(program: Command, output: Output): void {
     .option(...CONFIG)
     .option(
       '--host <host>',
-      'name or IP address at which other organizations reach the nodes, or NODE=HOST for one node; repeatable (default: 127.0.0.1)',
+      'name or IP address at which other organizations reach the nodes, or NODE=HOST for one node; *.DOMAIN gives each node its own name and all one port; repeatable (default: 127.0.0.1)',
       collect,
     )
     .option('--listen <host>', 'local address to listen on (default: 0.0.0.0, or the host if that is a loopback address)')
@@ -22,6 +22,7 @@ export function orgCommand(program: Command, output: Output): void {
     .option('--orderers <count>', 'number of orderers (default: 0)')
     .option('--ordering <plugin>', "the orderers' plugin, such as raft, bft, kafka or solo (default: raft)")
     .option('--brokers <addresses>', 'with --ordering kafka, the brokers, such as kafka1:9092,kafka2:9092')
+    .option('--ca', 'add a CA service, at which the nodes renew their certificates')
     .option('--msp-id <id>', 'MSP ID (default: the name followed by MSP)')
     .option('--msp <folder>', 'adopt the folder of an organization from cryptogen or Fabric CA, with the nodes in it')
     .option('--identity <file>', "YAML or JSON file with the 'identity' section, such as the PKCS#11 plugin and its options")
@@ -30,6 +31,7 @@ export function orgCommand(program: Command, output: Output): void {
       'after',
       example(
         'heddle org init Buyer --host buyer.example.com --peers 2 --orderers 1',
+        "heddle org init Buyer --host '*.buyer.example.com' --port 443 --peers 2 --orderers 3 --ca",
         'heddle org init Notary --host notary.example.com --peers 0 --orderers 1',
         'heddle org init Org1 --host peer0=peer0.org1.example.com --msp organizations/peerOrganizations/org1.example.com',
       ),

@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import type { RebuildCommandOptions } from '../actions/rebuild.ts'
 import type { UpOptions } from '../actions/up.ts'
 import type { Output } from '../output.ts'
@@ -25,6 +25,14 @@ export function upCommands(program: Command, output: Output): void {
       '--snapshot <folder>',
       'snapshot that a peer starts a channel from if it has no ledger of it yet (repeatable)',
       collect,
+    )
+    .addOption(
+      new Option(
+        '--shutdown-delay <seconds>',
+        'after SIGTERM, be unready but keep serving for this long, until load balancers have noticed',
+      )
+        .env('HEDDLE_SHUTDOWN_DELAY')
+        .argParser(Number),
     )
     .option('--json', 'print one JSON object per line')
     .addHelpText('after', example('heddle node start', 'heddle node start -c network.yaml --node peer0.org1'))

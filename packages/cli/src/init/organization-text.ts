@@ -12,6 +12,8 @@ export interface OrganizationAnswers {
   readonly orderers: readonly string[]
   /** Undefined for the default client. */
   readonly clients: readonly string[] | undefined
+  /** Whether the organization runs a CA service. */
+  readonly hasCa: boolean
   readonly ordering: unknown
   readonly identity: unknown
 }
@@ -25,11 +27,13 @@ const COMMENTS: Readonly<Record<string, string>> = {
 /** Returns the commented network.yaml of one organization. */
 export function organizationText(answers: OrganizationAnswers): string {
   const { name, mspId, hostsOf, peers, orderers, clients, ordering, identity } = answers
-  let { port } = answers
-  const next = (label: string) => {
+  const isByName = (label: string): boolean => hostsOf(label).host.includes('*')
+  let port = isByName('') && answers.port < 1024 ? 7050 : answers.port
+  /** With a wildcard, the listeners differ in their hosts and all advertise the first port. */
+  const next = (label: string, suffix = '') => {
     const { host, listen } = hostsOf(label)
     const at = port++
-    const address = formatAddress({ host, port: at })
+    const address = formatAddress({ host: host.replace('*', label + suffix), port: isByName(label) ? answers.port : at })
     return listen === host ? { address } : { address, listen: formatAddress({ host: listen, port: at }) }
   }
   const short = <T extends { address: string }>(listener: T) => (Object.keys(listener).length === 1 ? listener.address : listener)
@@ -37,16 +41,24 @@ export function organizationText(answers: OrganizationAnswers): string {
   const services: Record<string, unknown> = {}
   for (const [index, label] of [...orderers, ...peers].entries()) {
     const node = `${label}.${name.toLowerCase()}`
-    nodes[node] = short(next(label))
-    services[node] = short({ ...next(label), ...(index < orderers.length ? { admin: short(next(label)) } : {}) })
+    const first = next(label)
+    const isPeer = index >= orderers.length
+    const aliases = isPeer && isByName(label) && { aliases: [hostsOf(label).host.replace('*', 'gateway')] }
+    nodes[node] = isByName(label) ? first.address : short(first)
+    services[node] = short({
+      ...(isByName(label) ? first : next(label)),
+      ...aliases,
+      ...(!isPeer && { admin: short(next(label, '-admin')) }),
+    })
   }
   const hasOrderers = orderers.length > 0
   const isOrdererOnly = hasOrderers && peers.length === 0
+  const ca = answers.hasCa ? short(next('ca')) : undefined
   const document = new Document({
     name: name.toLowerCase(),
     consortium: true,
-    organizations: isOrdererOnly ? [] : [{ name, mspId, peers: peers.length === 0 ? 0 : peers, clients }],
-    orderers: hasOrderers ? { organization: name, mspId, nodes: orderers } : undefined,
+    organizations: isOrdererOnly ? [] : [{ name, mspId, peers: peers.length === 0 ? 0 : peers, clients, ca }],
+    orderers: hasOrderers ? { organization: name, mspId, nodes: orderers, ca: isOrdererOnly ? ca : undefined } : undefined,
     ordering: hasOrderers ? ordering : undefined,
     identity,
     nodes,

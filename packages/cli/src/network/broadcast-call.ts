@@ -1,5 +1,5 @@
-import net from 'node:net'
 import { BroadcastResponse } from '@heddle/core/model'
+import { serverNameOf } from '@heddle/core/plugin/utilities'
 import { GrpcConnection, nodeIdentityCheck, type UserTls } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
@@ -46,11 +46,10 @@ export async function* callOrderer(
   envelope: Uint8Array,
   { signal, maxBytes }: { readonly signal: AbortSignal; readonly maxBytes: number },
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const name = net.isIP(node) === 0 ? { servername: node } : {}
   const checkServerIdentity = nodeIdentityCheck(node, advertisedHost)
   const connecting = AbortSignal.any([signal, AbortSignal.timeout(NODE_REQUEST_TIMEOUT_MS)])
   using connection = await GrpcConnection.dial(
-    { ...address, ...user, ...name, checkServerIdentity, ca: authority },
+    { ...address, ...user, servername: serverNameOf(advertisedHost), checkServerIdentity, ca: authority },
     connecting,
   ).catch((cause: Error) => {
     throw new CommandError('COMMAND_UNREACHABLE', `cannot connect to ${node}: ${cause.message}`, { node }, { cause })

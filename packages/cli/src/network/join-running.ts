@@ -1,6 +1,7 @@
 import { request as httpsRequest } from 'node:https'
 import type { NetworkConfig } from '@heddle/core'
 import type { Listener } from '@heddle/core/host'
+import { serverNameOf } from '@heddle/core/plugin/utilities'
 import { nodeIdentityCheck, reachableAddress, userTls } from '@heddle/fabric/grpc-client'
 import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import type { Output } from '../output.ts'
@@ -73,8 +74,8 @@ async function joinOrderer(
   genesis: Uint8Array,
 ): Promise<void> {
   const ca = await tlsRootOf(folder, 'orderer', organization, node)
-  const tls = { ...(await userTls(folder, 'orderer', organization, 'admin')), servername: node, ca }
-  const address = await reachableAddress(admin, tls)
+  const tls = { ...(await userTls(folder, 'orderer', organization, 'admin')), ca }
+  const address = await reachableAddress(node, admin, tls)
   const form = new FormData()
   form.append('config-block', new Blob([genesis as Uint8Array<ArrayBuffer>]), 'config-block')
   const encoded = new Response(form)
@@ -83,6 +84,7 @@ async function joinOrderer(
     const call = httpsRequest({
       ...address,
       ...tls,
+      servername: serverNameOf(admin.address.host),
       checkServerIdentity: nodeIdentityCheck(node, admin.address.host),
       method: 'POST',
       path: '/participation/v1/channels',

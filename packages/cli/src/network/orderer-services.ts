@@ -30,7 +30,7 @@ export async function localOrderer(
   if (service === undefined || network.folder === undefined)
     throw new CommandError('COMMAND_NO_SERVICE', `${node} serves no clients: give it an address under 'services'`, { node })
   const authority = await tlsRootOf(network.folder, 'orderer', organization, node)
-  const address = await reachableAddress(service, { ...user, servername: node, ca: authority })
+  const address = await reachableAddress(node, service, { ...user, ca: authority })
   return { node, address, advertisedHost: service.address.host, authority, user }
 }
 

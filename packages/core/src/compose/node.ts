@@ -35,7 +35,7 @@ export const NODE_PROVIDERS: readonly Provider[] = [
   useFactory(RetrierToken, [BaseEnvironment], { create: (base) => new Retrier(base) }),
   useFactory(Disk, [Resources, NodeName], { create: ({ disks }, name) => disks.open(name) }),
   // Two processes that write the same ledger would corrupt it.
-  useFactory(DiskLock, [Disk], { create: lockNodeFolder, stop: (lock) => lock.release() }),
+  useFactory(DiskLock, [Disk, NodeName], { create: lockNodeFolder, stop: (lock) => lock.release() }),
   useFactory(Transport, [Resources, Hub, Member, BaseEnvironment], {
     create: ({ wire }, hub, member, base) =>
       wire?.node(member, { ...base, logger: base.logger.child({ subsystem: 'transport' }) }) ??

@@ -190,6 +190,8 @@ export type ServiceDefinition =
   | {
       readonly address: string
       readonly listen?: string
+      /** Further host names in its TLS certificate, such as that of a load balancer for several peers. */
+      readonly aliases?: readonly string[]
       readonly mutualTls?: boolean
       readonly clientAuthorities?: readonly string[]
       /** For an orderer: the address of the channel participation API, which Fabric's osnadmin uses. */
@@ -394,6 +396,7 @@ export interface NodeAddressConfig extends Listener {
 /** The settings with which a node serves Fabric clients. */
 export interface ServiceConfig extends Listener {
   readonly name: string
+  readonly aliases?: readonly string[]
   /** Whether clients must present a TLS certificate. */
   readonly mutualTls: boolean
   /** Absolute paths of additional CA certificates for client TLS certificates. */

@@ -47,8 +47,8 @@ export function resolveNode(name: string, given: NodeDefinition, shared: Listene
 }
 
 /** Returns the names in the TLS certificate with which a node serves clients and administrators. */
-export function serviceHosts({ name, address, admin }: ServiceConfig): string[] {
-  return [...new Set([name, 'localhost', '127.0.0.1', address.host, admin?.address.host ?? name])]
+export function serviceHosts({ name, address, admin, aliases = [] }: ServiceConfig): string[] {
+  return [...new Set([name, 'localhost', '127.0.0.1', address.host, admin?.address.host ?? name, ...aliases])]
 }
 
 /** Returns the problems that any listener can have. */

@@ -334,6 +334,7 @@ function absolute(path: string, { base }: ConfigOrigin): string {
 
 function service(name: string, given: ServiceDefinition, origin: ConfigOrigin): ServiceConfig {
   const {
+    aliases,
     mutualTls,
     clientAuthorities = [],
     admin,
@@ -342,6 +343,7 @@ function service(name: string, given: ServiceDefinition, origin: ConfigOrigin): 
   return {
     name,
     ...listener,
+    ...(aliases && { aliases }),
     mutualTls: mutualTls ?? DEFAULTS['services.mutualTls'].value,
     clientAuthorities: clientAuthorities.map((path) => absolute(path, origin)),
     admin: admin === undefined ? undefined : resolveListener(admin, listener.address.host),

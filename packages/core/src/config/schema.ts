@@ -269,6 +269,11 @@ export const NETWORK_SCHEMA: Schema = {
           type: 'boolean',
           description: 'Clients must present a TLS certificate, and deliver requests are bound to it.',
         }),
+        aliases: {
+          type: 'array',
+          items: { type: 'string', pattern: '^[A-Za-z0-9.-]+$' },
+          description: 'Further host names in the TLS certificate, such as that of a load balancer.',
+        },
         clientAuthorities: {
           type: 'array',
           items: { type: 'string', minLength: 1 },

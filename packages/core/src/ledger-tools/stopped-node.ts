@@ -79,7 +79,7 @@ export async function openStoppedNode(config: NetworkConfig, { name, role, mspId
     [RETRIER]: retrier,
     ...(config.base !== undefined && { base: config.base }),
   }
-  const lock = await lockNodeFolder(disk)
+  const lock = await lockNodeFolder(disk, name)
   const resources: { close(): Promise<void> }[] = []
   const own: StoppedNode['own'] = (resource) => {
     resources.unshift(resource)

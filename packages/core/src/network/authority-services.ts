@@ -2,6 +2,7 @@ import { Context } from '../compose/context.ts'
 import { loadPlugin } from '../compose/plugins/load-plugin.ts'
 import type { AuthorityConfig } from '../config/definition.ts'
 import { isWildcardAddress } from '../model/address.ts'
+import { lockNodeFolder } from '../node/staged-restore.ts'
 import { newTlsAuthority, openTlsAuthority } from '../pki/tls-authority.ts'
 import type { AuthorityEndpoint, AuthorityKeys, AuthorityServer, AuthorityService } from '../ports/certificate-authority.ts'
 import type { NetworkComponents } from './open-network.ts'
@@ -60,7 +61,7 @@ async function serve(
   const identities = deps.organizations.get(organization)
   const disk = await disks.open(name)
   // Like a ledger, a registry is written by one process only.
-  const lock = await disk.lock('')
+  const lock = await lockNodeFolder(disk, name)
   scope.own(`lock of ${name}`, () => lock.release())
   const storedTls =
     config.folder === undefined ? undefined : await openTlsAuthority(config.folder, kind, organization, environment)

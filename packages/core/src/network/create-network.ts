@@ -150,34 +150,36 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
   checkRuntime()
   checkCodeOptions(options)
   return openNetwork(config, overridesOf(options), options.only, async (components) => {
-    const services: NetworkServices = { authorities: new Map() }
+    const services: NetworkServices = { authorities: new Map(), activities: new Set() }
     const network = new Network(components, services)
-    let step: string | undefined = 'starting'
+    const step = { kind: 'starting' as const, activity: 'starting' }
+    services.activities.add(step)
     // First, because a node may replay its blocks or wait for its database for longer than a liveness probe would.
-    const health = await watchHealth(components, network, services, () => step)
-    await startNodes(components, options.allowMigration === true, (next) => (step = next))
-    step = 'starting its services'
+    const health = await watchHealth(components, network, services)
+    await startNodes(components, options.allowMigration === true, (next) => (step.activity = next))
+    step.activity = 'starting its services'
     await startServices(components, services)
     if (health !== undefined) components.scope.own('health monitor', () => health.stop())
     health?.start()
-    step = undefined
+    services.activities.delete(step)
     return network
   })
 }
 
 /** Opens the operations endpoint, and returns the monitor behind it, which is not started yet. */
 async function watchHealth(
-  { config, topology: { operations }, scope, environment, nodes }: NetworkComponents,
+  { config, topology, scope, environment, nodes }: NetworkComponents,
   network: Network,
   services: NetworkServices,
-  starting: () => string | undefined,
 ): Promise<HealthMonitor | undefined> {
+  const { operations } = topology
   // A network in memory without an operations endpoint is a test, which stops its nodes on purpose.
   if (config.folder === undefined && operations === undefined) return undefined
   const health = new (await import('./health/health-monitor.ts')).HealthMonitor({
     ...environment,
     status: () => network.status(),
-    starting,
+    activities: services.activities,
+    awaitsOrderers: !topology.hasAllNodes,
     peerChannels: () =>
       [...nodes.peers.values()].flatMap(({ node }) => node?.channelNames.map((name) => node.channel(name)!.host) ?? []),
     observers: () => [...nodes.peers.values(), ...nodes.orderers.values()].flatMap(({ observers }) => observers),

@@ -8,6 +8,8 @@ export interface RenewableCertificate {
   readonly current: () => string
   /** Obtains and installs a new certificate, or throws and changes nothing. */
   readonly renew: (signal: AbortSignal) => Promise<void>
+  /** Installs the stored certificate if it has been replaced, or throws and changes nothing. It is called every ten seconds. */
+  readonly reload?: (() => Promise<void>) | undefined
 }
 
 /** Renews the certificates of this process's nodes before they expire. */

@@ -60,6 +60,8 @@ export interface NetworkStatus {
 export interface NetworkServices {
   authorities: ReadonlyMap<string, ServedAuthority>
   renewals?: NetworkCertificates & { readonly expiries: readonly CertificateExpiry[] }
+  /** What keeps the whole process from being ready. */
+  readonly activities: Set<{ readonly kind: 'starting' | 'stopped'; readonly activity: string }>
   operations?: { readonly port: number; readonly url: string }
 }
 
@@ -280,6 +282,17 @@ export class Network<out N extends NetworkNames = NetworkNames> {
   /** The advertised URL of the operations endpoint, such as `http://127.0.0.1:9443`, if this process serves one. */
   get operationsUrl(): string | undefined {
     return this.services.operations?.url
+  }
+
+  /**
+   * Makes `/readyz` fail until the result is disposed of, for services that run alongside the network.
+   *
+   * @param activity what the process is doing, such as `stopping`
+   */
+  markUnready(kind: 'starting' | 'stopped', activity: string): Disposable {
+    const mark = { kind, activity }
+    this.services.activities.add(mark)
+    return { [Symbol.dispose]: () => void this.services.activities.delete(mark) }
   }
 
   /** The network's logger, for services that run alongside it. */

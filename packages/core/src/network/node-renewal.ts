@@ -1,7 +1,7 @@
 import { join } from 'node:path'
+import { mayHaveRole } from '../adapters/admission/msp-admission.ts'
 import { tlsAuthoritiesOf } from '../channel/config/tls-authorities.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
-import { MSPRoleType, rolePrincipal } from '../model/messages/msp-principal.ts'
 import { type NewKey, newKeyFor, requestFor } from '../pki/ca/own-key.ts'
 import { presentedCertificate } from '../pki/ca/presented-certificate.ts'
 import { type CertificateExpiry, CertificateRenewal, type RenewalDeps } from '../pki/certificate-renewal.ts'
@@ -53,6 +53,7 @@ export class NodeRenewals implements NetworkCertificates {
         kind: 'member',
         current: () => node.member.certificate,
         renew: (signal) => this.renewMember(node, signal),
+        reload: this.deps.organizations.store.reread && (() => this.reloadMember(node)),
         pinned: () => this.notRenewableReason(node.member),
       })
     }
@@ -149,7 +150,7 @@ export class NodeRenewals implements NetworkCertificates {
 
   private async renewMember(node: RenewableNode, signal: AbortSignal): Promise<void> {
     const { member } = node
-    const { name, mspId } = member
+    const { mspId } = member
     const { privateKey, request } = await this.nextKey(member)
     const identities = this.deps.organizations.get(this.organizationOf(mspId))
     const hasService = this.deps.config.authorities.some((each) => each.mspId === mspId)
@@ -157,23 +158,39 @@ export class NodeRenewals implements NetworkCertificates {
       hasService && !identities.hasCaKey
         ? await this.reenroll(member, { request, purpose: 'member' }, signal)
         : await this.issueHere(member, request)
-    let next: Member = { ...member, certificate, privateKey, identity: serializeIdentity(mspId, certificate) }
-    this.check(member, next)
+    const next: Member = { ...member, certificate, privateKey, identity: serializeIdentity(mspId, certificate) }
+    this.check(member, next, presentedCertificate(member.certificate).notAfter)
+    // The certificate is persisted before it is used, so that a crash leaves the node with either the old or the new one.
+    await this.install(node, next, () => this.deps.organizations.store.persist(next))
+  }
+
+  private async reloadMember(node: RenewableNode): Promise<void> {
+    const { member } = node
+    const next = { ...member, ...(await this.deps.organizations.store.reread!(member)) }
+    if (next.certificate === member.certificate) return
+    const { publicKey, notBefore, notAfter } = presentedCertificate(next.certificate)
+    const now = this.deps.environment.clock.now()
+    if (now < notBefore || now > notAfter) throw rejected(member, 'it is not valid now')
+    if (member.role === 'orderer' && publicKey !== presentedCertificate(member.certificate).publicKey)
+      throw rejected(member, 'an orderer takes a new key only when it starts')
+    this.check(member, next, 0)
+    await this.install(node, next)
+  }
+
+  private async install(node: RenewableNode, next: Member, persist?: () => Promise<void>): Promise<void> {
+    const { member } = node
+    const { organizations } = this.deps
     const reason = node.pinned?.(next.identity)
     if (reason !== undefined) {
-      this.pinned.set(member.certificate, reason)
-      throw new NetworkError('NETWORK_BAD_CERTIFICATE', `the new certificate of ${name} was rejected: ${reason}`, {
-        node: name,
-      })
+      if (persist !== undefined) this.pinned.set(member.certificate, reason)
+      throw rejected(member, reason)
     }
     const clusterKey = member.tlsKey && member.tls!.privateKey
-    if (member.isKeyExternal === true || clusterKey !== undefined)
-      next = { ...next, tls: await delegateTls(next, this.deps.organizations.signer(next), clusterKey) }
-    // The certificate is persisted before it is used, so that a crash leaves the node with either the old or the new
-    // one.
-    await this.deps.organizations.store.persist(next)
-    node.rotate(next)
-    identities.add(next)
+    const delegates = member.isKeyExternal === true || clusterKey !== undefined
+    const installed = delegates ? { ...next, tls: await delegateTls(next, organizations.signer(next), clusterKey) } : next
+    await persist?.()
+    node.rotate(installed)
+    organizations.get(this.organizationOf(member.mspId)).add(installed)
   }
 
   /** @throws NetworkError NETWORK_BAD_CERTIFICATE if the current certificate is revoked */
@@ -206,23 +223,19 @@ export class NodeRenewals implements NetworkCertificates {
    *
    * @throws NetworkError NETWORK_BAD_CERTIFICATE
    */
-  private check(old: Member, next: Member): void {
+  private check(old: Member, next: Member, oldEnd: number): void {
     const before = presentedCertificate(old.certificate)
     const issued = presentedCertificate(next.certificate)
-    const refuse = (why: string, cause?: unknown) => {
-      const message = `the new certificate of ${old.name} was rejected: ${why}`
-      return new NetworkError('NETWORK_BAD_CERTIFICATE', message, { node: old.name }, { cause })
-    }
+    const refuse = (why: string, cause?: unknown) => rejected(old, why, cause)
     const isOwnKey = old.isKeyExternal === true ? issued.publicKey === before.publicKey : issued.belongsTo(next.privateKey)
     if (!isOwnKey) throw refuse('it is for another key')
     if (issued.commonName !== before.commonName) throw refuse(`it was issued to '${issued.commonName}'`)
-    if (issued.notAfter <= before.notAfter) throw refuse('it does not last longer than the old one')
+    if (issued.notAfter <= oldEnd) throw refuse('it does not last longer than the old one')
     const { provider } = this.deps.organizations
     const identities = this.deps.organizations.get(this.organizationOf(next.mspId))
-    const principal = rolePrincipal(next.mspId, next.role === 'orderer' ? MSPRoleType.ORDERER : MSPRoleType.PEER)
     try {
       const membership = provider.createMembership([identities.mspConfig()])
-      if (membership.satisfies(membership.identity(next.identity), principal)) return
+      if (mayHaveRole(membership, membership.identity(next.identity), next.role === 'orderer' ? 'orderer' : 'peer')) return
     } catch (cause) {
       throw refuse((cause as Error).message, cause)
     }
@@ -266,4 +279,13 @@ export class NodeRenewals implements NetworkCertificates {
   private organizationOf(mspId: string): string {
     return [...this.deps.organizations.byName.values()].find((each) => each.mspId === mspId)!.name
   }
+}
+
+function rejected({ name }: Member, why: string, cause?: unknown): NetworkError {
+  return new NetworkError(
+    'NETWORK_BAD_CERTIFICATE',
+    `the new certificate of ${name} was rejected: ${why}`,
+    { node: name },
+    { cause },
+  )
 }

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server } from 'node:http'
+import { ConnectionLimit } from '../adapters/environment/connection-limit.ts'
 import type { LogLevels } from '../adapters/environment/log-levels.ts'
 import { isLoopbackAddress } from '../model/address.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -46,7 +47,7 @@ export interface OperationsDeps {
  * Serves Fabric's operations API (core/operations): metrics, health, log levels and version.
  *
  * `/healthz` returns 200 unless a channel has halted or a certificate authority has failed. `/readyz`, which Fabric
- * lacks, fails on every problem except those named by `?exclude=`. The other problems do not fail `/healthz`, because
+ * lacks, fails on every problem. Both take `?exclude=KIND` and `?channel=NAME`. The other problems do not fail `/healthz`, because
  * restarting the node would not solve them, and might remove what is left of a quorum. etcd separates `/livez` and
  * `/readyz` in the same way.
  *
@@ -74,7 +75,7 @@ export async function serveOperations(
         .catch(() => response.destroy())
     },
   )
-  server.maxConnections = OPERATIONS_MAX_CONNECTIONS
+  ConnectionLimit.of(server, OPERATIONS_MAX_CONNECTIONS)
   await listen(server, port, host)
   server.on('error', (error) => deps.logger.error({ err: error }, 'the operations listener failed'))
   const address = server.address()
@@ -96,9 +97,10 @@ async function handleRequest(request: IncomingMessage, { metrics, logger, clock,
     case '/healthz':
     case '/readyz': {
       if (!isRead) return { code: 405, type: undefined, body: '' }
-      const excluded = new URLSearchParams(query).getAll('exclude')
+      const parameters = new URLSearchParams(query)
       const failed = check()
-        .filter(({ kind }) => (path === '/readyz' ? !excluded.includes(kind) : FATAL.has(kind)))
+        .filter(({ kind }) => !parameters.has('exclude', kind) && (path === '/readyz' || FATAL.has(kind)))
+        .filter(({ channel }) => channel === undefined || !parameters.has('channel') || parameters.has('channel', channel))
         .map(failedCheck)
       const time = new Date(clock.now()).toISOString()
       if (failed.length === 0) return json(200, { status: 'OK', time })

@@ -33,6 +33,10 @@ export class NodeError extends errorFamily('NodeError', {
     duty: 'fix-input',
     meaning: 'Discovery found no endorsers: the chaincode or its policy is missing, or too few peers run it.',
   },
+  NODE_FOREIGN_FOLDER: {
+    duty: 'tell-operator',
+    meaning: "The node's folder or volume has the data of the node `data.owner`, so it does not start.",
+  },
   NODE_RESTORE_INCOMPLETE: {
     duty: 'tell-operator',
     meaning: 'A restore of this node was interrupted, so it does not start. Run `heddle restore` again.',

@@ -2,6 +2,7 @@
 // the staging folder commits the restore. Moving its entries into place can then be repeated after a crash.
 
 import type { Disk } from '../ports/disk.ts'
+import { OWNER_FILE, RENEWED_FOLDER } from '../storage/data-folder.ts'
 import { readFile } from '../storage/read-file.ts'
 import { writeAtomic } from '../storage/write-atomic.ts'
 import { NodeError } from './errors.ts'
@@ -9,7 +10,7 @@ import { NodeError } from './errors.ts'
 export const RESTORE_STAGING = 'restore.partial'
 export const RESTORE_COMMITTED = 'restore.ready'
 /** The only entries that a node's folder may have before a restore. */
-export const KEY_FOLDERS: readonly string[] = ['msp', 'tls']
+export const KEY_FOLDERS: readonly string[] = ['msp', 'tls', RENEWED_FOLDER]
 
 /** Moves the entries of a committed restore into place, if there is one. The caller holds the folder's lock. */
 export async function finishRestore(disk: Disk): Promise<void> {
@@ -34,11 +35,12 @@ async function copyMissing(disk: Disk, path: string): Promise<void> {
 /**
  * Locks the folder of a node that is about to use its data.
  *
- * @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE
+ * @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE, NODE_FOREIGN_FOLDER
  */
-export async function lockNodeFolder(disk: Disk): Promise<{ release(): Promise<void> }> {
+export async function lockNodeFolder(disk: Disk, node: string): Promise<{ release(): Promise<void> }> {
   const lock = await disk.lock('')
   try {
+    if (disk.realPath('') !== undefined) await claimFolder(disk, node)
     if (await disk.exists(RESTORE_STAGING))
       throw new NodeError('NODE_RESTORE_INCOMPLETE', `a restore into ${disk.realPath('')} was interrupted`)
     await finishRestore(disk)
@@ -47,4 +49,13 @@ export async function lockNodeFolder(disk: Disk): Promise<{ release(): Promise<v
     await lock.release()
     throw error
   }
+}
+
+/** Where keys and data are mounted separately, the keys do not show whose data it is. An orderer would take another's votes for its own. */
+async function claimFolder(disk: Disk, node: string): Promise<void> {
+  if (!(await disk.exists(OWNER_FILE))) return writeAtomic(disk, OWNER_FILE, Buffer.from(`${node}\n`))
+  const owner = (await readFile(disk, OWNER_FILE)).toString().trim()
+  if (owner === node) return
+  const message = `${disk.realPath('')} has the data of ${owner}, not of ${node}; give ${node} its own volume or, if the data was copied on purpose, remove the file '${OWNER_FILE}'`
+  throw new NodeError('NODE_FOREIGN_FOLDER', message, { node, owner })
 }

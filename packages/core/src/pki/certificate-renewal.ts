@@ -1,4 +1,6 @@
 import { backoffDelay, withJitter } from '../concurrency/backoff.ts'
+import { Mutex } from '../concurrency/mutex.ts'
+import { messageOf } from '../model/errors.ts'
 import type { Clock, Timer } from '../ports/clock.ts'
 import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
@@ -7,6 +9,8 @@ import { presentedCertificate } from './ca/presented-certificate.ts'
 
 /** The longest time between two checks. The wall clock may jump, and timers cannot span months. */
 const CHECK_INTERVAL_MS = 3600 * 1000
+/** How often the files are read again. A watcher would miss changes on network disks, and the links that Kubernetes swaps. */
+const RELOAD_INTERVAL_MS = 10_000
 /** The backoff doubles after each failure, up to the check interval. */
 const INITIAL_BACKOFF_MS = 30_000
 /** A renewal starts early by up to this fraction of the renewal window, so that nodes created together do not renew together. */
@@ -27,6 +31,8 @@ export interface RenewalDeps {
   readonly current: () => string
   /** Obtains and installs a new certificate, or throws and changes nothing. */
   readonly renew: (signal: AbortSignal) => Promise<void>
+  /** Installs the stored certificate if it has been replaced, or throws and changes nothing. */
+  readonly reload?: (() => Promise<void>) | undefined
   /** Returns why this process cannot renew the certificate, or undefined if it can. */
   readonly pinned?: () => string | undefined
 }
@@ -43,6 +49,10 @@ export class CertificateRenewal {
   private readonly stopping = new AbortController()
   private timer: Timer | undefined
   private running: Promise<void> = Promise.resolve()
+  private reloadTimer: Timer | undefined
+  private reloadProblem: string | undefined
+  /** A reload during a renewal would bring the old certificate back. */
+  private readonly mutex = new Mutex()
   private failures = 0
   /** Chosen again for each certificate. */
   private jitter: number
@@ -56,12 +66,15 @@ export class CertificateRenewal {
 
   start(): void {
     this.check()
+    this.scheduleReload()
   }
 
   async stop(): Promise<void> {
     this.stopping.abort()
     this.timer?.cancel()
+    this.reloadTimer?.cancel()
     await this.running
+    await this.mutex.idle()
   }
 
   /** Resolves when no renewal is in progress. */
@@ -86,7 +99,7 @@ export class CertificateRenewal {
     const due = notAfter - windowMs * (1 + JITTER * this.jitter)
     const now = clock.now()
     if (now < due) this.schedule(due - now)
-    else if (!this.isPinned(notAfter, now)) this.running = this.renew(notAfter, windowMs)
+    else if (!this.isPinned(notAfter, now)) this.running = this.mutex.run(() => this.renew(notAfter, windowMs))
   }
 
   private isPinned(notAfter: number, now: number): boolean {
@@ -125,8 +138,28 @@ export class CertificateRenewal {
     }
   }
 
+  private scheduleReload(): void {
+    if (this.stopping.signal.aborted || this.deps.reload === undefined) return
+    this.reloadTimer = this.deps.clock.setTimer(RELOAD_INTERVAL_MS, () => void this.mutex.run(() => this.reload()))
+  }
+
+  private async reload(): Promise<void> {
+    const { logger, node, kind, reload, current } = this.deps
+    const before = current()
+    const reason = await reload!().then(() => undefined, messageOf)
+    if (reason !== undefined && reason !== this.reloadProblem)
+      logger.warn({ node, kind, reason }, 'the stored certificate cannot be used; keeping the current one')
+    this.reloadProblem = reason
+    if (current() !== before) {
+      logger.info({ node, kind, notAfter: new Date(this.expiry.notAfter).toISOString() }, 'a replaced certificate was loaded')
+      this.schedule(0)
+    }
+    this.scheduleReload()
+  }
+
   private schedule(delay: number): void {
     if (this.stopping.signal.aborted) return
+    this.timer?.cancel()
     this.timer = this.deps.clock.setTimer(Math.min(delay, CHECK_INTERVAL_MS), () => this.check())
   }
 

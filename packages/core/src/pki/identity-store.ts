@@ -25,6 +25,8 @@ export interface IdentityStore {
   save(): Promise<void>
   /** Replaces a member's stored certificate and key. */
   persist(member: Member): Promise<void>
+  /** Reads a node's certificate and key again. Only a store whose files others may change while the node runs has this method. */
+  reread?(node: Member): Promise<Member>
   /** Stores the CRL (PEM) of an organization's CA service. */
   publish(organization: string, revocationList: string): Promise<void>
   /** Returns what an organization's CA has issued and revoked so far, including changes by other processes. */

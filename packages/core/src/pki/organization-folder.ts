@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { encodePem, pemBlock } from '../adapters/crypto/pem.ts'
 import { cryptoProvider } from '../adapters/crypto/providers.ts'
+import { isReadOnly } from '../adapters/disk/private-folder.ts'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import { fabricAttributes, parseCertificate } from '../adapters/identity/certificate.ts'
 import { entriesOfOverlongList, parseRevocationList } from '../adapters/identity/revocation-list.ts'
@@ -48,7 +49,13 @@ export class OrganizationFolder {
   /** The revocations that the stored CA had when this process last read or wrote it. One that is then undone must not return. */
   private knownRevocations: ReadonlySet<string> = new Set()
 
-  constructor(folder: string, kind: OrganizationKind, name: string) {
+  /** @param needsKeys false for a CA service, which needs only the certificates of the members */
+  constructor(
+    folder: string,
+    kind: OrganizationKind,
+    name: string,
+    private readonly needsKeys = true,
+  ) {
     this.dataFolder = folder
     this.path = organizationPath(folder, kind, name)
   }
@@ -122,7 +129,7 @@ export class OrganizationFolder {
     for (const { name: member, role, folder } of list.members) {
       const { certificate, privateKey } = await readMspFolder(join(this.path, folder, 'msp'), mspId)
       const mayBeExternal = externalKeys !== undefined && (role === 'peer' || role === 'orderer')
-      if (certificate === undefined || (privateKey === undefined && !mayBeExternal))
+      if (certificate === undefined || (privateKey === undefined && this.needsKeys && !mayBeExternal))
         throw new NetworkError('NETWORK_DATA_CORRUPT', `${join(this.path, folder)} lacks the certificate or key of ${member}`, {
           path: this.path,
           member,
@@ -198,9 +205,13 @@ export class OrganizationFolder {
     return `${await readText(join(this.path, 'ca', 'authority.json'))}${await readText(join(this.path, 'members.json'))}`
   }
 
-  /** @throws DiskError */
-  publish(revocationList: string): Promise<void> {
-    return writeFileAtomic(join(this.path, SERVICE_CRL_FILE), revocationList)
+  /**
+   * Stores the CRL of the CA service. In a read-only folder it does nothing: the service keeps the revocations in its registry.
+   *
+   * @throws DiskError
+   */
+  async publish(revocationList: string): Promise<void> {
+    if (!(await isReadOnly(this.path))) await writeFileAtomic(join(this.path, SERVICE_CRL_FILE), revocationList)
   }
 
   /**

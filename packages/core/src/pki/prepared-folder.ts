@@ -19,6 +19,7 @@ import { presentedCertificate } from './ca/presented-certificate.ts'
 import { checkMspOwner, readCertificate } from './existing-material.ts'
 import { type Member, type OrganizationIdentities, sameKey } from './identities.ts'
 import { checkKeyPair, memberKey, readJson } from './organization-folder.ts'
+import { readRenewed, writeRenewed } from './renewed-keys.ts'
 import { readGenesis } from './stored-genesis.ts'
 import { hasAuthority, openTlsAuthority, tlsRoots } from './tls-authority.ts'
 
@@ -182,7 +183,11 @@ function notAfterOf(certificate: string): number {
 
 /** Replaces the certificate and key in a node's folder. */
 export async function persistNodeMember(folder: string, member: Member): Promise<void> {
-  await replaceMspIdentity(new DataFolder(folder).msp(member.name), member)
+  const { name, mspId, certificate, privateKey: key } = member
+  const path = new DataFolder(folder).msp(name)
+  const given = await readMspFolder(path, mspId).catch(() => undefined)
+  if (given?.certificate === undefined || !(await writeRenewed(path, given.certificate, { certificate, key })))
+    await replaceMspIdentity(path, member)
 }
 
 /** Like `readPublic`, but returns undefined if the folder was never prepared. */
@@ -246,12 +251,11 @@ export async function readNodeMember(
     const message = `${path} has the certificate of ${commonName}: copy the folder of ${name} here`
     throw new NetworkError('NETWORK_NOT_PREPARED', message, { path, node: name, found: commonName })
   }
-  return {
-    name,
-    mspId,
-    role,
+  const renewed = await readRenewed(path, certificate)
+  const own = {
     certificate,
     ...memberKey(privateKey),
-    identity: serializeIdentity(mspId, certificate),
+    ...(renewed && { certificate: renewed.certificate, privateKey: renewed.key }),
   }
+  return { name, mspId, role, ...own, identity: serializeIdentity(mspId, own.certificate) }
 }

@@ -47,7 +47,7 @@ export async function openPreparedIdentities(
     let identities: OrganizationIdentities | undefined
     const serves = config.authorities.find((each) => each.organization === name && only.includes(each.name))
     if (only.length === 0 || serves !== undefined) {
-      const organizationFolder = new OrganizationFolder(folder, kind, name)
+      const organizationFolder = new OrganizationFolder(folder, kind, name, serves === undefined)
       // In a prepared network, an organization's folder is either complete or on another machine.
       identities = await organizationFolder.load(name, mspId, environment, async (hasAuthority) => hasAuthority)
       if (identities === undefined && serves !== undefined) {
@@ -113,10 +113,11 @@ export async function openPreparedIdentities(
       const { name } = [...organizations.values()].find((each) => each.mspId === member.mspId)!
       await folders.get(name)?.replace(member, name)
     },
+    reread: (node) => readNodeMember(folder, node, node.isKeyExternal === true),
     publish: async (organization, list) => folders.get(organization)?.publish(list),
     async registry(name) {
       const { mspId, kind } = kindOf(name)
-      const organizationFolder = new OrganizationFolder(folder, kind, name)
+      const organizationFolder = new OrganizationFolder(folder, kind, name, false)
       const fingerprint = await organizationFolder.fingerprint()
       if (reloaded.get(name)?.fingerprint !== fingerprint) {
         const current = await organizationFolder.load(name, mspId, environment, async () => true)

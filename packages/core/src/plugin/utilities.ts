@@ -5,6 +5,7 @@
 
 export { forEachLine } from '../adapters/chaincode/worker/console-lines.ts'
 export { manualClock, realClock, systemClock } from '../adapters/environment/clock.ts'
+export { ConnectionLimit } from '../adapters/environment/connection-limit.ts'
 export {
   ConnectionOptionReader,
   type Secret,
@@ -14,9 +15,11 @@ export {
 } from '../adapters/environment/connection-options.ts'
 export { noMetrics } from '../adapters/environment/metrics.ts'
 export { seededRandom } from '../adapters/environment/random.ts'
+export { serverNameOf } from '../adapters/environment/server-name.ts'
 export { silentLogger } from '../adapters/environment/silent-logger.ts'
 export { backoffDelay, withJitter } from '../concurrency/backoff.ts'
 export { BoundedMap } from '../concurrency/bounded-map.ts'
+export { EvictingPool } from '../concurrency/evicting-pool.ts'
 export { FairPool, type Lease } from '../concurrency/fair-pool.ts'
 export { anonymous, FairQueue, type Tenant } from '../concurrency/fair-queue.ts'
 export { type InFlightHandle, InFlightMap, InFlightSet } from '../concurrency/in-flight.ts'

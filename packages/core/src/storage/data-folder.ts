@@ -31,7 +31,7 @@ export class DataFolder {
 
   /** The options of the ordering plugins. They may contain credentials, so they are not in `public`. */
   get orderingOptions(): string {
-    return join(this.root, 'ordering-options.json')
+    return join(this.root, ORDERING_OPTIONS_FILE)
   }
 
   /** Has the path of the socket at which a running `heddle up` accepts migrations. */
@@ -94,6 +94,15 @@ export class DataFolder {
 
 /** The folder of all ledgers, relative to a node's folder. */
 export const LEDGERS_FOLDER = 'ledgers'
+
+/** The folder of the keys that replace read-only ones, relative to a node's folder. */
+export const RENEWED_FOLDER = 'renewed'
+
+/** The file that says whose folder it is, relative to a node's folder. */
+export const OWNER_FILE = 'owner'
+
+/** The options of the ordering plugins, in the data folder or, if that is read-only, in an orderer's. */
+export const ORDERING_OPTIONS_FILE = 'ordering-options.json'
 
 /** The folder of the blocks that a node gave up for those of another chain, relative to the node's folder. */
 export const SET_ASIDE_FOLDER = 'set-aside'

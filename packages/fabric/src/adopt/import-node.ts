@@ -22,6 +22,7 @@ import {
   tlsAuthoritiesOf,
 } from '@heddle/core/host'
 import { HeddleError, SerializedIdentity, sha256Hex } from '@heddle/core/model'
+import { serverNameOf } from '@heddle/core/plugin/utilities'
 import { CONNECT_TIMEOUT_MS } from '../bridge/limits.ts'
 import { hasUsers } from '../client/network-files.ts'
 import { AdoptionError } from '../errors.ts'
@@ -165,6 +166,7 @@ async function checkStopped({ blocks, listen, address = listen }: FabricSettings
   for (const each of new Set([listen, address])) {
     const socket = connect({
       ...parseAddress(each),
+      servername: serverNameOf(parseAddress(each).host),
       key: server.key,
       cert: server.certificate,
       rejectUnauthorized: false,

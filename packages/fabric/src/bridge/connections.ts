@@ -1,11 +1,10 @@
 import { X509Certificate } from 'node:crypto'
-import { isIP } from 'node:net'
 import { checkServerIdentity } from 'node:tls'
 import { type ChannelConfig } from '@heddle/core'
 import { keyFingerprint, parseAddress, type SharedChannel, tlsAuthoritiesOf } from '@heddle/core/host'
 import { sha256 } from '@heddle/core/model'
 import { TransportError } from '@heddle/core/plugin/transport'
-import { FairPool, type Logger } from '@heddle/core/plugin/utilities'
+import { FairPool, type Logger, serverNameOf } from '@heddle/core/plugin/utilities'
 import { GrpcConnection } from '../grpc/client-connection.ts'
 import { IDENTIFY } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
@@ -123,7 +122,7 @@ export class Connections implements Disposable {
     const grpc = await GrpcConnection.dial(
       {
         ...dialed,
-        ...(isIP(host) === 0 && { servername: host }),
+        servername: serverNameOf(host),
         ...(client && { key: Buffer.from(client.key), cert: Buffer.from(client.certificate) }),
         ca: authorities,
         allowPartialTrustChain: true,

@@ -105,6 +105,7 @@ export class RegistrationListener {
       },
       ready: () => {
         timer.cancel()
+        call.identify({ mspId: '(chaincode)', id: chaincode!.name })
         this.logger.info({ chaincode: chaincode!.name, from: call.remoteAddress }, 'chaincode registered')
         chaincode!.attach(handler)
       },

@@ -1,5 +1,4 @@
 import { existsSync, statSync } from 'node:fs'
-import { isIP } from 'node:net'
 import { dirname, join } from 'node:path'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { fileURLToPath } from 'node:url'
@@ -14,6 +13,7 @@ import {
   type NetworkNames,
 } from '@heddle/core'
 import { checkNames, DEFAULT_TIMEOUTS, type OrganizationConfig, parseAddress, readConfigFile } from '@heddle/core/host'
+import { serverNameOf } from '@heddle/core/plugin/utilities'
 import { ConnectError } from '../errors.ts'
 import { type ConnectionProfile, readProfile } from './connection-profile.ts'
 import { type Credentials, clientIdentity, identityOf, type Pem, readPem } from './credentials.ts'
@@ -122,7 +122,7 @@ async function serverTlsOf(address: string, tls: Exclude<PeerEndpoint['tls'], fa
   return {
     roots: Buffer.from(roots.join('\n')),
     // gRPC always sends a server name, and TLS does not allow an IP address as one.
-    serverName: isIP(name) === 0 ? name : 'peer.invalid',
+    serverName: serverNameOf(name) || 'peer.invalid',
     verify: { checkServerIdentity: (_: string, certificate: PeerCertificate) => checkServerIdentity(name, certificate) },
   }
 }

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { checkServerIdentity, connect, type PeerCertificate } from 'node:tls'
 import { type Address, systemClock, systemRandom } from '@heddle/core'
 import { formatAddress, isWildcardAddress, type Listener, type OrganizationKind, openClientTls } from '@heddle/core/host'
+import { serverNameOf } from '@heddle/core/plugin/utilities'
 import { LOCAL_PROBE_TIMEOUT_MS } from './limits.ts'
 
 /** A user's TLS client certificate and key, as options of `tls.connect`. Empty if the user has none. */
@@ -34,15 +35,21 @@ export function nodeIdentityCheck(node: string, host: string): (name: string, ce
  * Returns the listen address if the node answers there, and otherwise the advertised address. On the node's own machine, the advertised
  * address often does not resolve, or belongs to a router that does not send connections back inside.
  *
- * @param tls the node's name and TLS root, which tell it from any other program on that port
+ * @param tls the node's TLS root, which with its name tells it from any other program on that port
  */
 export async function reachableAddress(
+  node: string,
   { address, listen }: Listener,
-  tls: UserTls & { readonly servername: string; readonly ca: Buffer },
+  tls: UserTls & { readonly ca: Buffer },
 ): Promise<Address> {
   if (formatAddress(address) === formatAddress(listen)) return address
   const local = { host: isWildcardAddress(listen.host) ? '127.0.0.1' : listen.host, port: listen.port }
-  const socket = connect({ ...local, ...tls, checkServerIdentity: nodeIdentityCheck(tls.servername, address.host) })
+  const socket = connect({
+    ...local,
+    ...tls,
+    servername: serverNameOf(address.host),
+    checkServerIdentity: nodeIdentityCheck(node, address.host),
+  })
   try {
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(LOCAL_PROBE_TIMEOUT_MS) })
     return local

@@ -1,4 +1,5 @@
 // How a client finds a peer and a user in network.yaml and its data folder. The client.json of `heddle dev` has the same format.
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NetworkConfig, Signer } from '@heddle/core'
@@ -10,6 +11,7 @@ import {
   organizationPath,
   readTlsRoot,
 } from '@heddle/core/host'
+import { serverNameOf } from '@heddle/core/plugin/utilities'
 import { ConnectError } from '../errors.ts'
 import { signerIn } from './credentials.ts'
 import type { GrpcEndpoint } from './grpc-channel.ts'
@@ -60,10 +62,10 @@ export async function peerOf(
     const message = `${peer} requires mutual TLS, but ${user} has no tls/client.crt and tls/client.key beside its msp folder; copy them from the machine that has the CA`
     throw new ConnectError('CONNECT_NO_IDENTITY', message, { peer, user })
   }
-  const address = formatAddress(await reachableAddress(service, { ...tls, servername: peer, ca: roots }))
+  const address = formatAddress(await reachableAddress(peer, service, { ...tls, ca: roots }))
   const verify = { checkServerIdentity: nodeIdentityCheck(peer, service.address.host) }
   return {
-    endpoint: { name: peer, address, tls: { ...tls, roots, serverName: peer, verify } },
+    endpoint: { name: peer, address, tls: { ...tls, roots, serverName: serverNameOf(service.address.host) || peer, verify } },
     readUser: () => signerIn(mspFolderOf(folder, 'peer', organization.name, 'user', user), organization.mspId, user),
   }
 }

@@ -1,5 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2'
-import { isIP } from 'node:net'
+import { serverNameOf } from '@heddle/core/plugin/utilities'
 import { FrameReader, frame } from './frame-reader.ts'
 import { CONNECTION_WINDOW_BYTES, MAX_HEADER_BYTES, SESSION_MEMORY_MB, STREAM_WINDOW_BYTES } from './limits.ts'
 import { GrpcStatus, Status } from './status.ts'
@@ -188,7 +188,7 @@ function open({ address, tls }: ClientTarget): ClientHttp2Session {
     ...SESSION_OPTIONS,
     ca: [tls.rootCertificate],
     minVersion: 'TLSv1.2',
-    ...(isIP(name) === 0 ? { servername: name } : {}),
+    servername: serverNameOf(name),
     ...(tls.client === undefined ? {} : { key: tls.client.key, cert: tls.client.certificate }),
   })
 }

@@ -12,10 +12,10 @@ export interface ServerLimits {
    * its share. An organization's first response is accepted whatever its size. Default: 128 MiB.
    */
   readonly unreadResponseBytes: number
-  /** Maximum number of concurrent connections. */
+  /** Maximum number of connections of members, and again of unauthenticated ones. See `ConnectionLimit`. */
   readonly connections: number
-  /** Maximum number of concurrent connections from one address. */
-  readonly connectionsPerAddress: number
+  /** @deprecated It has no effect: behind a proxy, all clients have one address. */
+  readonly connectionsPerAddress?: number
   /** Maximum number of concurrent calls on one connection. */
   readonly streamsPerConnection: number
   /** The TLS handshake timeout, in milliseconds. */
@@ -26,6 +26,8 @@ export interface ServerLimits {
   readonly request: number
   /** How long a stopping server waits for in-flight calls, in milliseconds. */
   readonly grace: number
+  /** How long it waits in all while unary calls are running, which unlike streams end by themselves. */
+  readonly drain: number
 }
 
 export const DEFAULT_LIMITS: ServerLimits = Object.freeze({
@@ -33,12 +35,12 @@ export const DEFAULT_LIMITS: ServerLimits = Object.freeze({
   memory: 1024 * 1024 * 1024,
   unreadResponseBytes: 128 * 1024 * 1024,
   connections: 4096,
-  connectionsPerAddress: 2048,
   streamsPerConnection: 2500,
   handshake: 10_000,
   idle: 2 * 3600 * 1000,
   request: 20_000,
   grace: 2000,
+  drain: 0,
 })
 
 /** A smaller message is not counted against the memory limits. The limits on the number of calls bound their total. */

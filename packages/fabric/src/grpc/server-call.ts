@@ -12,6 +12,8 @@ import { EXACT_ERROR, encodeMessage, GrpcStatus, Status } from './status.ts'
 export interface CallContext {
   readonly limits: ServerLimits
   readonly caller: Caller
+  /** Called when the first request on the connection has been authenticated. */
+  readonly onIdentified: (client: Tenant) => void
   readonly memory: CallerPools
   readonly unreadResponses: FairPool
   readonly clientCertificate: () => Uint8Array | undefined
@@ -35,7 +37,7 @@ export class ServerCall implements StreamCall {
   readonly wantsExactError: boolean
   private readonly context: CallContext
   private reader: FrameReader
-  private readonly method: Method
+  readonly method: Method
   /** Undefined for a method without its own concurrency limit. */
   private readonly limiter: CallLimiter | undefined
   private readonly closed: () => void
@@ -178,15 +180,20 @@ export class ServerCall implements StreamCall {
   }
 
   identify(client: Tenant): void {
-    this.context.caller.tenant = client
+    this.setCaller(client)
     if (this.isHandling && !this.activate()) throw this.overLimit()
   }
 
   markWaiting(client: Tenant): void {
-    this.context.caller.tenant = client
+    this.setCaller(client)
     if (this.ended) return
     this.slot?.release()
     this.slot = this.limiter?.waiting.hold(client, 1, () => this.end(this.overLimit()))
+  }
+
+  private setCaller(client: Tenant): void {
+    if (!isIdentified(this.context.caller)) this.context.onIdentified(client)
+    this.context.caller.tenant = client
   }
 
   countRefusal(limit: string): void {

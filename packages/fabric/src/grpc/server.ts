@@ -11,7 +11,15 @@ import {
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { type BridgeHost, countRefusal, requestScheduler } from '@heddle/core/host'
-import { anonymous, FairPool, type InFlightHandle, InFlightSet, type Logger, type Metrics } from '@heddle/core/plugin/utilities'
+import {
+  anonymous,
+  ConnectionLimit,
+  FairPool,
+  type InFlightHandle,
+  InFlightSet,
+  type Logger,
+  type Metrics,
+} from '@heddle/core/plugin/utilities'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { type Caller, CallerPools, CallLimiter } from './call-limiter.ts'
@@ -59,8 +67,9 @@ export class GrpcServer {
   private readonly server: Http2Server | Http2SecureServer
   private readonly sessions = new Map<Http2Session, CallContext>()
   private readonly calls = new InFlightSet<ServerCall>()
-  /** Connections by client address, including those still in the handshake. */
-  private readonly sockets = new Map<string, Set<Socket>>()
+  /** Includes the connections that are still in the handshake. */
+  private readonly sockets = new Set<Socket>()
+  private readonly connections: ConnectionLimit
   private readonly limiter = new Map<Method, CallLimiter>()
   private readonly memory: CallerPools
   private readonly unreadResponses: FairPool
@@ -97,8 +106,7 @@ export class GrpcServer {
             ALPNProtocols: ['h2'],
             handshakeTimeout: this.limits.handshake,
           })
-    this.server.maxConnections = this.limits.connections
-    // Limit TCP connections before the handshake, so that a flood is rejected cheaply.
+    this.connections = new ConnectionLimit(this.limits.connections)
     const [serve] = this.server.listeners('connection')
     this.server
       .removeAllListeners('connection')
@@ -161,7 +169,7 @@ export class GrpcServer {
     if (this.sockets.size === 0) setImmediate(resolve)
     // Sends GOAWAY, and closes when the last call has ended.
     for (const session of this.sessions.keys()) session.close()
-    let timer = setTimeout(() => {
+    const endCalls = (): void => {
       for (const call of this.calls.all()) call.end(new GrpcStatus(Status.UNAVAILABLE, 'the server is stopping'))
       // Let the statuses that were just written flush first.
       setImmediate(() => {
@@ -169,24 +177,27 @@ export class GrpcServer {
       })
       // Destroy sockets that never started a session or do not close it.
       timer = setTimeout(() => {
-        for (const open of this.sockets.values()) for (const socket of open) socket.destroy()
+        for (const socket of this.sockets) socket.destroy()
       }, SHUTDOWN_LINGER_MS)
-    }, this.limits.grace)
+    }
+    const deadline = performance.now() + this.limits.drain
+    const check = (): void => {
+      if (performance.now() < deadline && this.calls.all().some(({ method }) => method.kind === 'unary'))
+        timer = setTimeout(check, SHUTDOWN_LINGER_MS)
+      else endCalls()
+    }
+    let timer = setTimeout(check, this.limits.grace)
     await closed
     clearTimeout(timer)
   }
 
   private admit(socket: Socket, serve: () => void): void {
-    const address = socket.remoteAddress ?? ''
-    const open = this.sockets.get(address) ?? new Set()
-    if (open.size >= this.limits.connectionsPerAddress) {
-      socket.destroy()
-      return
-    }
-    this.sockets.set(address, open.add(socket))
+    this.sockets.add(socket)
+    const release = this.connections.add(socket)
     socket.setNoDelay(true)
     const forget = (): void => {
-      if (open.delete(socket) && open.size === 0) this.sockets.delete(address)
+      this.sockets.delete(socket)
+      release()
       if (this.sockets.size === 0) this.onNoSockets?.()
     }
     socket.once('close', forget)
@@ -212,6 +223,7 @@ export class GrpcServer {
       caller: { origin: { mspId: remoteAddress, id }, tenant: anonymous(id) },
       memory: this.memory,
       unreadResponses: this.unreadResponses,
+      onIdentified: (client) => void (session.destroyed || this.connections.identify(session.socket, client)),
       clientCertificate: () => certificateOf(session),
       countRefusal: this.countRefusal,
       onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
@@ -264,7 +276,6 @@ export class GrpcServer {
       return { status: UNSUPPORTED_MEDIA, message: '' }
     if (method === undefined)
       return { status: Status.UNIMPLEMENTED, message: `unknown method ${String(headers[':path']).slice(0, 200)}` }
-    if (this.stopping) return { status: Status.UNAVAILABLE, message: 'the server is stopping' }
     const limiter = method.kind === 'unary' ? this.limiterOf(method) : undefined
     if (limiter?.active.admits(caller.tenant) === false)
       return overLimitStatus(String(headers[':path']), method, this.countRefusal)

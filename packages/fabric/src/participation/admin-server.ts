@@ -5,6 +5,7 @@ import { type PeerCertificate, TLSSocket } from 'node:tls'
 import type { Orderer } from '@heddle/core'
 import { isLoopbackAddress } from '@heddle/core/host'
 import type { Logger } from '@heddle/core/plugin/utilities'
+import { ConnectionLimit } from '@heddle/core/plugin/utilities'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { HttpError, type HttpResponse } from './http-response.ts'
@@ -29,7 +30,7 @@ export interface AdminServerOptions {
 }
 
 /** Administrators are few, so the limits are small. The timeouts keep slow clients from holding connections. */
-const MAX_ADMIN_CONNECTIONS = 64
+const MAX_ADMIN_CONNECTIONS = 1024
 const MAX_ADMIN_HEADER_BYTES = 16 * 1024
 const HEADERS_TIMEOUT_MS = 5000
 const REQUEST_TIMEOUT_MS = 20_000
@@ -65,7 +66,11 @@ export class AdminServer {
       tls === undefined
         ? createServer(limits, handle)
         : createSecureServer({ ...limits, ...administratorsOnly(tls), handshakeTimeout: HEADERS_TIMEOUT_MS }, handle)
-    this.server.maxConnections = MAX_ADMIN_CONNECTIONS
+    const connections = ConnectionLimit.of(this.server, MAX_ADMIN_CONNECTIONS)
+    // The handshake needs a client certificate.
+    this.server.on('secureConnection', (socket: TLSSocket) =>
+      connections.identify(socket, { mspId: '', id: socket.getPeerCertificate().fingerprint256 }),
+    )
     this.server.on('connection', (socket: Socket) => {
       this.sockets.add(socket)
       socket.once('close', () => this.sockets.delete(socket))

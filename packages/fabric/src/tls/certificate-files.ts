@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { writeFileAtomic } from '@heddle/core/host'
+import { readRenewed, writeFileAtomic, writeRenewed } from '@heddle/core/host'
 import { ServiceError } from '../errors.ts'
 
 /** A node's key and certificate, in PEM. */
@@ -21,7 +21,8 @@ export class CertificateFiles {
   /** Returns undefined if a file is missing, or if an interrupted renewal left a key and certificate that do not match. */
   async read(): Promise<KeyPair | undefined> {
     const [key, certificate] = await Promise.all([this.file('server.key'), this.file('server.crt')])
-    if (key === undefined || certificate === undefined) return undefined
+    const renewed = await readRenewed(this.folder, certificate ?? '')
+    if (renewed !== undefined || key === undefined || certificate === undefined) return renewed
     try {
       const belongs = createPublicKey(createPrivateKey(key)).equals(new X509Certificate(certificate).publicKey)
       return belongs ? { key, certificate } : undefined
@@ -45,6 +46,7 @@ export class CertificateFiles {
   }
 
   async write({ key, certificate }: KeyPair, authority: string | undefined): Promise<void> {
+    if (await writeRenewed(this.folder, (await this.file('server.crt')) ?? '', { key, certificate })) return
     if (authority !== undefined) await writeFileAtomic(join(this.folder, 'ca.crt'), authority)
     await writeFileAtomic(join(this.folder, 'server.key'), key, 0o600)
     await writeFileAtomic(join(this.folder, 'server.crt'), certificate)

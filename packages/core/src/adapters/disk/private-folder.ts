@@ -1,4 +1,4 @@
-import { chmod, lstat, readdir } from 'node:fs/promises'
+import { access, chmod, constants, lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 
 /**
@@ -13,4 +13,12 @@ export async function closeToOthers(folder: string): Promise<void> {
   }
   const names = await readdir(folder).catch(() => [])
   await Promise.allSettled(names.map((name) => close(join(folder, name))))
+}
+
+/** Returns whether a folder exists, and this process cannot write to it. */
+export function isReadOnly(folder: string): Promise<boolean> {
+  return access(folder, constants.W_OK).then(
+    () => false,
+    (error: NodeJS.ErrnoException) => error.code !== 'ENOENT',
+  )
 }

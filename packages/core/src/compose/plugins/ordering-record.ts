@@ -1,12 +1,14 @@
 // The record of a data folder's ordering plugins. It has two files, because options may contain credentials, whereas `public/` is
 // copied to every machine.
 
-import { readFile } from 'node:fs/promises'
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { isReadOnly } from '../../adapters/disk/private-folder.ts'
 import { writeFileAtomic } from '../../adapters/disk/write-file.ts'
 import type { PluginReference } from '../../config/definition.ts'
 import { diskError } from '../../ports/disk-errors.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
-import { DataFolder } from '../../storage/data-folder.ts'
+import { DataFolder, ORDERING_OPTIONS_FILE } from '../../storage/data-folder.ts'
 import type { OrderingSetup } from './ordering-setup.ts'
 
 type RecordedSetup = Omit<OrderingSetup, 'reference'> & { readonly use: string }
@@ -20,7 +22,8 @@ type RecordedOptions = Readonly<Record<string, PluginReference['options'] | null
 export async function readSetups(folder: string): Promise<readonly OrderingSetup[]> {
   const setups = (await readJson<{ setups: RecordedSetup[] }>(new DataFolder(folder).orderingRecord))?.setups ?? []
   // On a machine that several users share, the options may belong to another user's orderer.
-  const options = await readJson<RecordedOptions>(new DataFolder(folder).orderingOptions).catch(() => undefined)
+  const read = (path: string) => readJson<RecordedOptions>(path).catch(() => undefined)
+  const options = (await read(await optionsPath(folder))) ?? (await read(new DataFolder(folder).orderingOptions))
   return setups.map(({ use, ...setup }) => ({
     ...setup,
     reference: { use, options: options?.[setup.consensusType] ?? undefined },
@@ -39,7 +42,15 @@ export async function writeSetups(folder: string, setups: readonly OrderingSetup
 /** Records the options on this machine. */
 export async function writeOptions(folder: string, setups: readonly OrderingSetup[]): Promise<void> {
   const options = setups.map(({ consensusType, reference }) => [consensusType, storable(reference.options)])
-  await writeJson(new DataFolder(folder).orderingOptions, Object.fromEntries(options), 0o600)
+  await writeJson(await optionsPath(folder), Object.fromEntries(options), 0o600)
+}
+
+/** In a container, only the folder of its one node may be writable. */
+async function optionsPath(folder: string): Promise<string> {
+  const data = new DataFolder(folder)
+  const nodes = (await isReadOnly(folder)) ? await readdir(data.nodes).catch(() => []) : []
+  for (const node of nodes) if (!(await isReadOnly(data.node(node)))) return join(data.node(node), ORDERING_OPTIONS_FILE)
+  return data.orderingOptions
 }
 
 /** Options that were given in code may hold functions or connections. A plugin must not start with part of its options. */

@@ -24,7 +24,7 @@ import { pluginFolders } from './node-plugins.ts'
 
 /** The entries of a node's folder that core writes: a backup contains them, or a restored node does without. */
 const KNOWN_ENTRY =
-  /^(joined|ledgers|chaincodes|chaincode-settings\.json|services|state-owner|msp|tls|snapshots|private|recovery|imported|set-aside|log-starts|consensus|LOCK\..*)$/
+  /^(joined|ledgers|chaincodes|chaincode-settings\.json|services|state-owner|owner|ordering-options\.json|lost\+found|msp|tls|renewed|snapshots|private|recovery|imported|set-aside|log-starts|consensus|LOCK\..*)$/
 
 /** A consistent view of a node's data. */
 export interface NodeCapture {
@@ -171,8 +171,9 @@ async function filesIn(disk: Disk, folder: string, recursive = true): Promise<st
   if (!(await disk.exists(folder))) return []
   const paths: string[] = []
   for (const entry of await readdir(disk.realPath(folder)!, { withFileTypes: true })) {
+    // A mounted secret consists of symbolic links into such folders.
+    if (entry.name.startsWith('..')) continue
     const path = `${folder}/${entry.name}`
-    // A mounted secret consists of symbolic links.
     const isFolder = entry.isSymbolicLink() ? (await stat(disk.realPath(path)!)).isDirectory() : entry.isDirectory()
     if (!isFolder && isBackupPath(path)) paths.push(path)
     else if (isFolder && recursive) paths.push(...(await filesIn(disk, path)))

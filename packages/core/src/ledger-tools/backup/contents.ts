@@ -48,7 +48,7 @@ const PATHS: readonly RegExp[] = [
   /^chaincode-settings\.json$/,
   // The only copy of an older release's chaincode approvals, until each channel has opened and imported them.
   /^private\/values$/,
-  /^(msp|tls)\/.+$/,
+  /^(msp|tls|renewed)\/.+$/,
 ]
 
 /** Returns whether a backup may contain a file. This excludes every path that leads out of the node's folder. */

@@ -7,7 +7,7 @@ import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '../limits.ts'
 import type { NetworkStatus } from '../network.ts'
 import { HealthMonitor, type HealthMonitorDeps } from './health-monitor.ts'
 
-function monitored() {
+function monitored(awaitsOrderers = false) {
   const clock = new ManualClock()
   const metrics = new MemoryMetrics()
   const lines: string[] = []
@@ -17,6 +17,7 @@ function monitored() {
     notReadyReason: undefined as string | undefined,
     notAfter: Number.MAX_SAFE_INTEGER,
     orderers: { a: 'up', b: 'up' } as Record<string, 'up' | 'down' | 'silent'>,
+    height: 0,
     asked: [] as string[],
     observers: [] as ReturnType<HealthMonitorDeps['observers']>,
   }
@@ -35,8 +36,14 @@ function monitored() {
     clock,
     metrics,
     logger,
-    status: () => ({ peers: [], authorities: [], orderers: [orderer()] }) as unknown as NetworkStatus,
-    starting: () => undefined,
+    status: () =>
+      ({
+        peers: [{ name: 'peer', running: true, channels: [{ channel: 'main', height: world.height }] }],
+        authorities: [],
+        orderers: [orderer()],
+      }) as unknown as NetworkStatus,
+    activities: new Set(),
+    awaitsOrderers,
     peerChannels: () => [channel],
     observers: () => world.observers,
     certificates: () => [{ node: 'peer', kind: 'tls', notAfter: world.notAfter }],
@@ -120,4 +127,15 @@ it('does not take orderers that refuse a peer in maintenance mode for silent', a
   world.observers = [{ node: 'peer', channel: 'main', status: async () => status as never }]
   await rounds(2)
   expect(monitor.check()).toMatchObject([{ reason: expect.stringContaining('maintenance mode; end it') }])
+})
+
+it('a peer in a process of its own is starting until it has had the height of an orderer', async () => {
+  const { monitor, world, rounds } = monitored(true)
+  const kindsAt = (height: number) => {
+    world.height = height
+    return monitor.check().map(({ kind }) => kind)
+  }
+  expect(kindsAt(1)).toEqual(['starting'])
+  await rounds(1)
+  expect([kindsAt(0), kindsAt(1)]).toEqual([['starting'], []])
 })

@@ -6,7 +6,7 @@ import type { Timer } from '../../ports/clock.ts'
 import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import type { Environment } from '../../ports/environment.ts'
 import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '../limits.ts'
-import type { NetworkStatus } from '../network.ts'
+import type { NetworkServices, NetworkStatus } from '../network.ts'
 import { OrdererProbe } from './orderer-probe.ts'
 import { certificateProblems, observedProblems, type Problem, type ProblemKind, statusProblems } from './problems.ts'
 
@@ -21,8 +21,9 @@ type Observer = Pick<ChannelObserver, 'node' | 'channel' | 'status'>
 
 export interface HealthMonitorDeps extends Pick<Environment, 'clock' | 'logger' | 'metrics'> {
   status(): NetworkStatus
-  /** What the process is doing to start the network; undefined once it has. */
-  starting(): string | undefined
+  readonly activities: NetworkServices['activities']
+  /** Whether a peer counts as starting until it has had as many blocks as an orderer. */
+  readonly awaitsOrderers: boolean
   peerChannels(): readonly ProbedChannel[]
   /** Returns the observers of all channels of the running nodes. */
   observers(): readonly Observer[]
@@ -64,6 +65,11 @@ export class HealthMonitor {
   }
 
   start(): void {
+    if (this.deps.awaitsOrderers) this.probe()
+    this.schedule()
+  }
+
+  private schedule(): void {
     if (this.isStopped) return
     this.timer = this.deps.clock.setTimer(HEALTH_CHECK_INTERVAL_MS, () => {
       try {
@@ -74,7 +80,7 @@ export class HealthMonitor {
         this.deps.logger.error({ err }, 'health check failed')
       }
       // Probes need the event loop to complete. A manual clock that jumps by a year would otherwise run millions of rounds first.
-      queueMicrotask(() => this.start())
+      queueMicrotask(() => this.schedule())
     })
   }
 
@@ -93,10 +99,11 @@ export class HealthMonitor {
       ...statusProblems(network),
       ...certificateProblems(certificates(), clock.now()),
       ...this.cutOff(observed),
+      ...this.notYetCurrent(network),
       ...observed.flatMap(observedProblems),
     ]
-    const activity = this.deps.starting()
-    if (activity !== undefined) problems.push({ kind: 'starting', node: network.name, reason: `${network.name} is ${activity}` })
+    for (const { kind, activity } of this.deps.activities)
+      problems.push({ kind, node: network.name, reason: `${network.name} is ${activity}` })
     const current = new Map(problems.map((problem) => [`${problem.kind} ${problem.node} ${problem.channel}`, problem]))
     for (const [key, open] of this.open) if (!current.has(key)) this.resolve(key, open)
     for (const [key, problem] of current) this.report(key, problem)
@@ -136,6 +143,17 @@ export class HealthMonitor {
       this.probes.set(channel, probe)
       probe.ask()
     }
+  }
+
+  /** It ends with `no_orderer`, so that an operator who excludes that problem gets a peer that serves queries. */
+  private notYetCurrent({ peers }: NetworkStatus): Problem[] {
+    return (this.deps.awaitsOrderers ? this.deps.peerChannels() : []).flatMap((each) => {
+      const { node, channel } = each
+      const { isCutOff, firstHeight = Number.POSITIVE_INFINITY } = this.probes.get(each) ?? {}
+      const height = peers.find(({ name }) => name === node)?.channels.find((status) => status.channel === channel)?.height ?? 0
+      if (isCutOff || height >= firstHeight) return []
+      return { kind: 'starting', node, channel, reason: `channel ${channel} has not caught up with an orderer yet` }
+    })
   }
 
   private cutOff(observed: readonly ChannelStatus[]): Problem[] {

@@ -6,6 +6,8 @@ import { SILENT_ORDERER_CHECKS } from '../limits.ts'
  * gossip most peers have none. The probe counts rounds instead of time, so a process that was suspended does not raise an alarm.
  */
 export class OrdererProbe {
+  /** The least height that an orderer has reported, so that one which lies cannot keep the peer from becoming ready. */
+  firstHeight: number | undefined
   private readonly orderers: () => readonly DeliverEndpoint[]
   private round = new AbortController()
   /** The rounds that have started since the last response. */
@@ -37,7 +39,8 @@ export class OrdererProbe {
   private async request(orderer: DeliverEndpoint, signal: AbortSignal): Promise<void> {
     try {
       // An endpoint that cannot report a height is assumed to be reachable.
-      await orderer.height?.(signal)
+      const height = (await orderer.height?.(signal)) ?? 0
+      this.firstHeight = Math.min(height, this.firstHeight ?? height)
       this.unanswered = 0
       this.lastResponder = orderer.name
     } catch {
