@@ -37,9 +37,9 @@ it('docs/reference/metrics.md lists exactly the existing metrics', () => {
   expect(listed.sort()).toEqual(inSources(/'(heddle_\w+)'/g))
 })
 
-describe('docs/reference/alerts.yml', () => {
+describe('charts/heddle/files/alerts.yml', () => {
   type Rule = { expr: string; annotations: { summary: string } }
-  const { groups } = parse(read('docs/reference/alerts.yml')) as { groups: { rules: Rule[] }[] }
+  const { groups } = parse(read('charts/heddle/files/alerts.yml')) as { groups: { rules: Rule[] }[] }
   const rules = groups.flatMap((group) => group.rules)
   const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, found]) => found!)
 

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { lchown, lstat, mkdir, readdir, readFile } from 'node:fs/promises'
+import { lchown, lstat, mkdir, readdir } from 'node:fs/promises'
 import { basename, dirname, extname, join, resolve } from 'node:path'
 import process from 'node:process'
 import { loadConfigFile, prepareNetwork } from '@heddle/core'
 import { DataFolder, readConfigFile, writeFileAtomic } from '@heddle/core/host'
 import { stringify } from 'yaml'
 import { composeText, planProject } from '../compose/compose-project.ts'
-import { PRIVATE_FOLDER, Project } from '../compose/project.ts'
+import { checkOverwrite, PRIVATE_FOLDER, Project } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type Output, table } from '../output.ts'
@@ -36,9 +36,7 @@ export async function compose({ config: file, image, force, json, ...options }: 
   const project = new Project(file, (await readConfigFile(file)).definition, await loadConfigFile(file))
   const networkFile = `${basename(file, extname(file))}.compose.yaml`
   const [composePath, networkPath] = ['compose.yaml', networkFile].map((name) => join(dirname(file), name)) as [string, string]
-  for (const path of [composePath, networkPath])
-    if (force !== true && existsSync(path) && !(await readFile(path, 'utf8')).startsWith(MARKER))
-      throw new CommandError('COMMAND_FILE_EXISTS', `${path} exists and was not written by this command`, { path })
+  if (force !== true) await checkOverwrite([composePath, networkPath], MARKER)
   const config = planProject(project, { image, user, networkFile })
 
   const header = (advice: string) => `${MARKER} from ${basename(file)}. ${advice}\n`

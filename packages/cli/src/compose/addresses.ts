@@ -11,7 +11,7 @@ import { isPlugin, type Project } from './project.ts'
 const FIRST_PORTS = { service: 7050, node: 8050, gossip: 7060, operations: 9443 } as const
 const ANY = '0.0.0.0'
 
-interface Port extends Listener {
+export interface Port extends Listener {
   readonly service: string
   /** Whether other machines connect to it (`public`), clients may (`client`), or only other containers (`internal`). */
   readonly reach: 'public' | 'client' | 'internal'
@@ -74,8 +74,7 @@ export function assignAddresses(project: Project): void {
     const { name, organization } = authority
     // No ledger records this address, and the nodes need it to renew their certificates.
     const ca = { ...add(name, authority, 'client', 0, true), operations: operationsOf(name, authority.operations) }
-    for (const each of [...definition.organizations, definition.orderers].flat())
-      if (typeof each === 'object' && each.ca !== undefined && nameOf(each) === organization) Object.assign(each, { ca })
+    setAuthority(project, organization, ca)
   }
   definition.nodes = Object.fromEntries(
     names.map((name) => {
@@ -87,6 +86,12 @@ export function assignAddresses(project: Project): void {
   delete definition.operations
   ports.push(...gossipPorts(project, freePort(FIRST_PORTS.gossip)), ...httpPorts(project))
   publish(project, ports, resolveNames(project, ports))
+}
+
+/** Replaces the listeners of an organization's CA service. */
+export function setAuthority({ definition }: Project, organization: string, ca: object): void {
+  for (const each of [...definition.organizations, definition.orderers].flat())
+    if (typeof each === 'object' && each.ca !== undefined && nameOf(each) === organization) Object.assign(each, { ca })
 }
 
 function nameOf(organization: object): string {
@@ -144,7 +149,7 @@ function publish({ services, notes }: Project, ports: readonly Port[], viaHost: 
 }
 
 /** Gossip listens on loopback by default, where no other container reaches it. */
-function gossipPorts({ source, definition, peers }: Project, port: number): Port[] {
+export function gossipPorts({ source, definition, peers }: Project, port: number, hostOf?: (peer: string) => string): Port[] {
   const { use, options } = source.dissemination
   if (!isPlugin(source.dissemination, 'gossip')) return []
   type Addresses = { readonly listen?: readonly string[]; readonly announce?: readonly string[] }
@@ -155,15 +160,19 @@ function gossipPorts({ source, definition, peers }: Project, port: number): Port
     const [, host = ANY, own = '0'] = /^\/\w+\/([^/]+)\/tcp\/(\d+)/.exec(listen[0] ?? '') ?? []
     const at = Number(own) || port
     const isAnnounced = announce.length > 0
-    if (isAnnounced) ports.push({ service: peer, address: { host: peer, port: at }, listen: { host, port: at }, reach: 'client' })
-    return [peer, { listen: [`/ip4/${ANY}/tcp/${at}`], announce: isAnnounced ? announce : [`/dns4/${peer}/tcp/${at}`] }]
+    if (isAnnounced || hostOf !== undefined)
+      ports.push({ service: peer, address: { host: peer, port: at }, listen: { host, port: at }, reach: 'client' })
+    return [
+      peer,
+      { listen: [`/ip4/${ANY}/tcp/${at}`], announce: isAnnounced ? announce : [`/dns4/${hostOf?.(peer) ?? peer}/tcp/${at}`] },
+    ]
   })
   definition.dissemination = { use, options: { ...options, nodes: Object.fromEntries(nodes) } }
   return ports
 }
 
 /** The REST gateway and the explorer leave loopback only with tokens and TLS, so their addresses are not widened. */
-function httpPorts({ source, definition, peers: all, notes }: Project): Port[] {
+export function httpPorts({ source, definition, peers: all, notes }: Project): Port[] {
   return source.peerServices.flatMap((each) => {
     if (!isPlugin(each, 'rest') && !isPlugin(each, 'explorer')) return []
     const { name, use, options, peers = all } = each

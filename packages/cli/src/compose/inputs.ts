@@ -121,7 +121,7 @@ function isPath(specifier: string): boolean {
   return specifier.startsWith('.') || isAbsolute(specifier)
 }
 
-function isWithin(path: string, folder: string): boolean {
+export function isWithin(path: string, folder: string): boolean {
   const way = relative(folder, path)
   return way.split(sep)[0] !== '..' && !isAbsolute(way)
 }

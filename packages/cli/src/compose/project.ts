@@ -1,5 +1,8 @@
+import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { dirname, isAbsolute, posix, relative, resolve, sep } from 'node:path'
 import type { NetworkConfig, NetworkDefinition, PluginReference } from '@heddle/core'
+import { CommandError } from '../errors.ts'
 
 /** The folder of the network file inside a container. */
 export const WORKING_FOLDER = '/srv/heddle/network'
@@ -99,4 +102,11 @@ export class Project {
 /** Returns whether a plugin reference names one of Heddle's own plugins, by its short name or its package. */
 export function isPlugin({ use }: PluginReference, name: string): boolean {
   return typeof use === 'string' && use.replace(/^@heddle\/(consensus-|statedb-)?/, '') === name
+}
+
+/** @throws CommandError COMMAND_FILE_EXISTS if a file exists and does not start with the marker */
+export async function checkOverwrite(paths: readonly string[], marker: string): Promise<void> {
+  for (const path of paths)
+    if (existsSync(path) && !(await readFile(path, 'utf8')).startsWith(marker))
+      throw new CommandError('COMMAND_FILE_EXISTS', `${path} exists and was not written by this command`, { path })
 }
