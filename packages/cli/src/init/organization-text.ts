@@ -28,7 +28,8 @@ const COMMENTS: Readonly<Record<string, string>> = {
 export function organizationText(answers: OrganizationAnswers): string {
   const { name, mspId, hostsOf, peers, orderers, clients, ordering, identity } = answers
   const isByName = (label: string): boolean => hostsOf(label).host.includes('*')
-  let port = isByName('') && answers.port < 1024 ? 7050 : answers.port
+  // The advertised port is then the proxy's.
+  let port = isByName('') ? (answers.port < 1024 ? 7050 : answers.port + 1) : answers.port
   /** With a wildcard, the listeners differ in their hosts and all advertise the first port. */
   const next = (label: string, suffix = '') => {
     const { host, listen } = hostsOf(label)

@@ -1,6 +1,6 @@
-import type { NetworkConfig } from '@heddle/core'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import type { NetworkConfig } from '@heddle/core'
 import { DataFolder, nodesOf, storedConfigBlock, validateConfigBlock } from '@heddle/core/host'
 import { addInputs } from '../compose/inputs.ts'
 import { newService, type Project } from '../compose/project.ts'

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { silentLogger } from '@heddle/core/plugin/utilities'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { TlsFolder } from '../tls/tls-folder.ts'
 import type { ServerLimits } from './limits.ts'
-import type { Methods, StreamCall, UnaryMethod } from './method.ts'
+import type { Call, Methods, StreamCall, UnaryMethod } from './method.ts'
 import { GrpcServer } from './server.ts'
 import { GrpcStatus, Status } from './status.ts'
 
@@ -426,24 +426,29 @@ describe('clients that violate the protocol', () => {
     expect(String(await unary(client(), '/test.Echo/Unary', Buffer.from('still here')))).toBe('still here')
   })
 
-  it('rejects connections over the per-address limit, and accepts new ones when others close', async () => {
-    await listen(echo, { connectionsPerAddress: 3 })
-    const open = await Promise.all(
-      [1, 2, 3].map(
-        () =>
-          new Promise<ReturnType<typeof connectTcp>>((resolve) => {
-            const socket = connectTcp(server!.port, '127.0.0.1', () => resolve(socket))
-            socket.on('error', () => {})
-          }),
-      ),
+  it("drops a stranger's oldest connections at the limit, and neither a member's nor a new one from the same address", async () => {
+    const { promise: held, resolve: release } = Promise.withResolvers<Uint8Array>()
+    const handle = vi.fn((_: Uint8Array, call: Call) => {
+      call.identify({ mspId: 'Org1MSP', id: 'member' })
+      return held
+    })
+    const member = unary(
+      await listen({ ...echo, '/test.Echo/Held': { kind: 'unary', handle } }, { connections: 3 }),
+      '/test.Echo/Held',
+      Buffer.alloc(1),
     )
-    while (server!.load.connections < 3) await new Promise((resolve) => setImmediate(resolve))
-    const fourth = connectTcp(server!.port, '127.0.0.1')
-    fourth.on('error', () => {})
-    await new Promise((resolve) => fourth.on('close', resolve))
-    for (const socket of open) socket.destroy()
-    while (server!.load.connections > 0) await new Promise((resolve) => setImmediate(resolve))
-    expect(String(await unary(client(), '/test.Echo/Unary', Buffer.from('in')))).toBe('in')
+    await expect.poll(() => handle).toHaveBeenCalled()
+    const idle = Array.from({ length: 10 }, () =>
+      connectTcp(server!.port, '127.0.0.1')
+        .on('error', () => {})
+        .resume(),
+    )
+    await expect.poll(() => idle.filter(({ closed }) => closed)).toHaveLength(7)
+    const fresh = connectTcp(server!.port, '127.0.0.1')
+    await new Promise((resolve) => fresh.once('data', resolve))
+    release(Buffer.from('kept'))
+    expect(String(await member)).toBe('kept')
+    for (const socket of [...idle, fresh]) socket.destroy()
   })
 })
 
@@ -456,6 +461,16 @@ describe('stopping', () => {
     await expect(slow).rejects.toMatchObject({ code: Status.UNAVAILABLE })
     await stopped
     server = undefined
+  })
+
+  it('lets unary calls outlast the grace period while it drains', async () => {
+    const handle = async (request: Uint8Array) => {
+      void server!.stop()
+      await new Promise((resolve) => setTimeout(resolve, 20))
+      return request
+    }
+    const from = await listen({ '/test.Echo/Stop': { kind: 'unary', handle } }, { grace: 1, drain: 600_000 })
+    expect(String(await unary(from, '/test.Echo/Stop', Buffer.from('done')))).toBe('done')
   })
 
   it('does not wait for a connection that never starts its handshake', async () => {
