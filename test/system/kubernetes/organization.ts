@@ -64,12 +64,13 @@ export class Organization {
 /** Founds the channel `main`, and configures the chaincode `store`, which any one peer endorses. */
 export async function found(members: readonly Organization[], ordering = 'raft'): Promise<void> {
   await Promise.all(members.map((each) => each.heddle(`org export -o ../${each.name}.json`)))
+  const block = `../${members[0]!.name}.block`
   await members[0]!.heddle(
-    `channel found main ${members.map(({ name }) => `../${name}.json`).join(' ')} --ordering ${ordering} -o ../main.block`,
+    `channel found main ${members.map(({ name }) => `../${name}.json`).join(' ')} --ordering ${ordering} -o ${block}`,
   )
   const endorsement = `OR(${members.map(({ name }) => `'${name}MSP.peer'`)})`
   for (const each of members) {
-    await each.heddle('channel join ../main.block')
+    await each.heddle(`channel join ${block}`)
     each.write('store.mjs', CHAINCODE)
     each.configure(['chaincodes'], { store: { module: './store.mjs', endorsement } })
   }

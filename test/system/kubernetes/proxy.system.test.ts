@@ -31,7 +31,7 @@ describe('nodes that share one port of a proxy, which routes by server name', ()
   const readiness = async (node: string) => (await fetch(`http://127.0.0.1:${operationsOf(node)}/readyz`)).text()
   const start = async (node: string, delay = 0): Promise<void> => {
     running.set(node, buyer.start(`node start -c nodes.yaml --node ${node} --shutdown-delay ${delay}`))
-    await expect.poll(() => readiness(node)).toContain('"OK"')
+    await Promise.race([running.get(node)!.output(), expect.poll(() => readiness(node)).toContain('"OK"')])
   }
   afterAll(() => resources.disposeAsync())
 
@@ -101,10 +101,11 @@ describe('nodes that share one port of a proxy, which routes by server name', ()
           'secureConnect',
         )
       }
-    await buyer.heddle(`ca renew client --url https://ca.buyer.test:${port}`)
-    await buyer.heddle('channel update --set batch.maxMessages=77 --yes')
+    const admin = 'data/organizations/peerOrganizations/buyer/users/Admin@buyer'
+    await buyer.heddle(`ca renew admin --url https://ca.buyer.test:${port} --identity ${admin}/msp --tls-root ${admin}/tls/ca.crt`)
+    await buyer.heddle('channel update --set Orderer/BatchTimeout=timeout:70ms --yes')
     await buyer.heddle('channel found second ../Buyer.json --ordering raft -o ../second.block')
-    expect(await buyer.heddle('channel join ../second.block')).toBe('')
+    expect(await buyer.heddle('channel join ../second.block')).toMatch(/(serves it now.*){4}/s)
   })
 
   step('become unready on SIGTERM, and keep serving until the delay ends', async () => {

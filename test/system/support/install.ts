@@ -32,6 +32,11 @@ export function couchDbRelease(): string {
   return release
 }
 
+/** Returns the path of the proxy Traefik. */
+export function traefik(): string {
+  return onPath('traefik') ?? join(condaPackage('traefik', '3', 'or put traefik 3 on the PATH'), 'bin/traefik')
+}
+
 /** Returns the folder of `initdb` and `postgres`: that of Debian's newest server package, or else conda-forge's. */
 export function postgresPrograms(): string {
   const installed = (existsSync(DEBIAN_POSTGRES) ? readdirSync(DEBIAN_POSTGRES) : [])

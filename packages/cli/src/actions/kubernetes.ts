@@ -39,7 +39,7 @@ export async function kubernetes(
       'COMMAND_BAD_ARGUMENT',
       "pods need addresses under 'nodes'; start with `heddle org init NAME --host '*.DOMAIN'`",
     )
-  const all = organizationsOf(source)
+  const all = [...new Map(organizationsOf(source).map((each) => [each.mspId, each])).values()]
   const organization = all.find(({ name }) => name === (options.organization ?? (all.length === 1 && name)))
   if (organization === undefined)
     throw unknownChoice(
