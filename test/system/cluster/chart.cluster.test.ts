@@ -79,7 +79,7 @@ describe('two organizations in namespaces of their own, under load', () => {
 
   afterAll(async () => {
     await load.stop()
-    if (process.env.HEDDLE_KEEP) return
+    if (process.env.HEDDLE_TEST_KEEP) return
     for (const each of members) await each.kubectl(`delete namespace ${each.namespace} --wait=false --ignore-not-found`)
     await cluster?.close()
     root.remove()

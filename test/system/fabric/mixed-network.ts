@@ -16,7 +16,7 @@ import { StockClient } from './stock-client.ts'
 const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
 const START_TIMEOUT_MS = 240_000
 
-/** A network of Fabric's programs, in which Heddle can replace any node. Set HEDDLE_KEEP to keep its folders and logs. */
+/** A network of Fabric's programs, in which Heddle can replace any node. Set HEDDLE_TEST_KEEP to keep its folders and logs. */
 export class MixedNetwork extends Layout {
   /** The first of ten ports that no node has. */
   readonly sparePort: number
@@ -189,7 +189,7 @@ export class MixedNetwork extends Layout {
   async close(): Promise<void> {
     for (const client of this.clients) client.grpc.close()
     await Promise.all([...this.running.values()].map((child) => child.kill()))
-    if (process.env.HEDDLE_KEEP) process.stdout.write(`the folders and logs are in ${this.root}\n`)
+    if (process.env.HEDDLE_TEST_KEEP) process.stdout.write(`the folders and logs are in ${this.root}\n`)
     else await rm(this.root, { recursive: true, force: true })
   }
 
