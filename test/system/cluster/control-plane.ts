@@ -15,7 +15,7 @@ export interface ControlPlane {
   readonly kubectl: Command
 }
 
-/** Starts etcd, the API server, the controllers and the scheduler. The default admission plugins include PodSecurity. There is no RBAC. */
+/** Starts etcd, the API server, the controllers and the scheduler. The default admission plugins include PodSecurity. */
 export async function startControlPlane(host: IsolatedHost): Promise<ControlPlane> {
   const token = randomUUID()
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
@@ -39,7 +39,7 @@ export async function startControlPlane(host: IsolatedHost): Promise<ControlPlan
     'advertise-address': HOST_ADDRESS,
     'cert-dir': certificates,
     'token-auth-file': host.write('tokens.csv', `${token},admin,admin,system:masters\n`),
-    'authorization-mode': 'AlwaysAllow',
+    'authorization-mode': 'RBAC',
     'service-account-issuer': 'https://kubernetes.default.svc',
     'service-account-key-file': serviceAccountKey,
     'service-account-signing-key-file': serviceAccountKey,
