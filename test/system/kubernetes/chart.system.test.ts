@@ -34,6 +34,11 @@ it('passes the linter, with and without values', async () => {
   expect(await command(spawnLocally, helm())(['lint', CHART])).toContain('0 chart(s) failed')
 })
 
+it('has the version of the packages', async () => {
+  const version = await buyer.heddle('--version')
+  expect(parse(await command(spawnLocally, helm())(['show', 'chart', CHART]))).toMatchObject({ version, appVersion: version })
+})
+
 it('puts credentials only into the Secrets of the node that needs them', async () => {
   const values = buyer.read('kubernetes/values.yaml')
   expect([values, await run('template', EVERYTHING), decoded(parse(values).public)].join()).not.toMatch(/PRIVATE KEY|hunter2/)
