@@ -102,7 +102,9 @@ describe('nodes that share one port of a proxy, which routes by server name', ()
         )
       }
     const admin = 'data/organizations/peerOrganizations/buyer/users/Admin@buyer'
-    await buyer.heddle(`ca renew admin --url https://ca.buyer.test:${port} --identity ${admin}/msp --tls-root ${admin}/tls/ca.crt`)
+    await buyer.heddle(
+      `ca renew admin --url https://ca.buyer.test:${port} --identity ${admin}/msp --tls-root ${admin}/tls/ca.crt`,
+    )
     await buyer.heddle('channel update --set Orderer/BatchTimeout=timeout:70ms --yes')
     await buyer.heddle('channel found second ../Buyer.json --ordering raft -o ../second.block')
     expect(await buyer.heddle('channel join ../second.block')).toMatch(/(serves it now.*){4}/s)

@@ -24,12 +24,13 @@ export function filesBelow(folder: string, isWanted: (path: string) => boolean =
 /** Returns the folders of a node's keys, by their purpose. */
 export async function keyFolders({ source }: Project, node: string): Promise<Record<string, { path: string; files: Files }>> {
   const data = new DataFolder(source.folder!)
+  const inPod = (path: string): string => POD_DATA + path.slice(data.root.length).replaceAll('\\', '/')
   const authority = source.authorities.find(({ name }) => name === node)
   if (authority !== undefined) {
     const folder = organizationPath(data.root, authority.kind, authority.organization)
     const isNeeded = (path: string) => /^((tls)?ca\/[^/]+\.(json|pem)|members\.json|.+\/msp\/(sign|ca)certs\/.+)$/.test(path)
     return {
-      authority: { path: POD_DATA + folder.slice(data.root.length).replaceAll('\\', '/'), files: filesBelow(folder, isNeeded) },
+      authority: { path: inPod(folder), files: filesBelow(folder, isNeeded) },
     }
   }
   // A pod must restart to get a file under a new name, and the name of a key changes with the key.
@@ -43,8 +44,10 @@ export async function keyFolders({ source }: Project, node: string): Promise<Rec
       `${data.msp(node)} is missing; run this command where the keys of ${node} are`,
       { node },
     )
-  const own = posix.join(POD_DATA, 'nodes', node)
-  return { msp: { path: `${own}/msp`, files: msp }, tls: { path: `${own}/tls`, files: filesBelow(data.tls(node)) } }
+  return {
+    msp: { path: inPod(data.msp(node)), files: msp },
+    tls: { path: inPod(data.tls(node)), files: filesBelow(data.tls(node)) },
+  }
 }
 
 /** Returns the files beside the network file that `addInputs` has found for a node. */
