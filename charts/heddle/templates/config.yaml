@@ -1,8 +1,13 @@
 {{- if not .Values.nodes }}
 {{- fail "nodes is empty: pass the values.yaml that `heddle deploy kubernetes` writes" }}
 {{- end }}
-{{- if contains "PRIVATE KEY-----" (toJson .Values.network) }}
-{{- fail "network has a private key, which must not go into a ConfigMap: refer to a file or a variable" }}
+{{- range .Values.probes.channels }}
+{{- if not (hasKey $.Values.public (printf "channels/%s.block" .)) }}
+{{- fail (printf "probes.channels: the organization has not joined %s" .) }}
+{{- end }}
+{{- end }}
+{{- if regexMatch `PRIVATE KEY-----|//[^/@:"]*:[^/@"$][^/@"]*@` (toJson .Values.network) }}
+{{- fail "network has a private key or a URL with a password, which must not go into a ConfigMap: refer to a file or a variable" }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap

@@ -457,6 +457,14 @@ describe('resource limits', () => {
     await Promise.all([service.stop(), ended(socket)])
   }, 30_000)
 
+  it('checks the secret of a member while invented names from its address fill the queue', async () => {
+    const service = await serve({ limits: { hashing: 1, waiting: 6 } })
+    await service.register('alice')
+    const guesses = Array.from({ length: 30 }, (_, i) => service.enroll(`nobody${i}`, 'guess'))
+    expect(await service.enroll('alice', 'guess')).toMatchObject({ status: 401 })
+    expect((await Promise.all(guesses)).map(({ status }) => status)).toContain(503)
+  })
+
   it('limits concurrent secret checks and responds with 503 when the queue is full', async () => {
     const service = await serve({ limits: { hashing: 1, waiting: 2 } })
     const replies = await Promise.all(Array.from({ length: 12 }, (_, i) => service.enroll(`nobody${i}`, 'guess')))

@@ -101,7 +101,11 @@ it.each([
   ['nodes.peer0\\.buyer.role=miner', /role/],
   ['backup.schedule=daily', /backup.schedule/],
   ['routes.kind=TLSRoute', /routes.parentRefs/],
-  ['network.key=-----BEGIN PRIVATE KEY-----', /network has a private key/],
+  ['network.stateDB.use=level', /stateDB/],
+  ['network.limits.pendingBlocks=many', /pendingBlocks/],
+  ['network.stateDb.options.sasl.password=hunter2', /sasl.password/],
+  ['probes.channels={other}', /probes.channels/],
+  ['network.stateDb.options.key=-----BEGIN PRIVATE KEY-----', /network has a private key/],
 ])('refuses the value %s by its name', async (setting, message) => {
   await expect(run('template', setting).catch((error: Error) => error.message.split('Error:')[1])).resolves.toMatch(message)
 })
@@ -109,6 +113,7 @@ it.each([
 it.each<[(string | number)[], string, RegExp]>([
   [['stateDb', 'options', 'password'], 'hunter2', /stateDb.options.password has a credential/],
   [['stateDb', 'options', 'url'], 'postgres://heddle:hunter2@db.example.com/state', /stateDb.options.url has a credential/],
+  [['stateDb', 'options', 'env', 'DB_PASS'], 'hunter2', /DB_PASS has a credential/],
   [['nodes', 'peer0.buyer'], '127.0.0.1:7051', /cannot reach peer0.buyer/],
 ])('the command refuses %s set to %s', async (path, value, message) => {
   const before = buyer.read('network.yaml')

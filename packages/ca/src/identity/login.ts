@@ -23,7 +23,11 @@ export class Login {
   async check(id: string, secret: string, address: string): Promise<Identity> {
     if (this.settings.maxEnrollments === 0) throw unauthenticated(Code.ENROLL_DISABLED, 'enrollment is disabled')
     try {
-      return await this.serialized(id, () => this.checkNow(id, secret, address))
+      if (this.registry.identities.has(id)) return await this.serialized(id, () => this.checkNow(id, secret, address))
+      // Invented names have a share of their own, since behind a proxy they come from the members' address. Under such a load the delay
+      // shows whether a name exists, as the limit on attempts does anyway.
+      if (secret.length <= MAX_SECRET_LENGTH) await this.hasher.matches(secret, undefined, { mspId: '(unknown)', id: address })
+      throw unknownIdentity(id)
     } catch (error) {
       if (error instanceof QueueFullError)
         throw new Failure(503, Code.UNKNOWN, 'too many concurrent enrollments (limits.waiting), try again later')
@@ -55,12 +59,11 @@ export class Login {
       const message = `Incorrect password entered ${known.incorrect} times, max incorrect password limit of ${passwordAttempts} reached`
       throw new Failure(401, Code.PASSWORD_ATTEMPTS, message)
     }
-    // The share does not depend on whether the identity exists, which would reveal that.
     const caller = { mspId: address, id }
     const matches = secret.length <= MAX_SECRET_LENGTH && (await this.hasher.matches(secret, known?.secret, caller))
     // The identity may have changed during the check.
     const identity = registry.identities.get(id)
-    if (identity === undefined) throw unauthenticated(Code.INVALID_USER, `there is no identity '${id.slice(0, 100)}'`)
+    if (identity === undefined) throw unknownIdentity(id)
     if (!matches || identity.secret !== known?.secret) {
       await registry.change({ t: 'identity', v: { ...identity, incorrect: identity.incorrect + 1 } })
       throw unauthenticated(Code.INVALID_PASSWORD, `wrong secret for '${id}'`)
@@ -90,4 +93,8 @@ export class Login {
       if (queue.waiting === 0) this.queues.delete(id)
     }
   }
+}
+
+function unknownIdentity(id: string): Failure {
+  return unauthenticated(Code.INVALID_USER, `there is no identity '${id.slice(0, 100)}'`)
 }

@@ -82,7 +82,7 @@ export function checkPublic(value: unknown, path: readonly string[] = []): void 
     return
   }
   const text = `${value as string}`.replace(/\$\{\w+(:?\?[^}]*)?\}/g, '')
-  const isCredential = /^(password|passphrase|secret|pin|token|seed)$/.test(path.at(-1)!) && text !== ''
+  const isCredential = /(pass(wd|word|phrase)|secret|api_?key|_token|(^|_)(pass|pin|seed))$/i.test(path.at(-1)!) && text !== ''
   if (isCredential || hasPrivateKey(text) || /\/\/[^/@:]*:[^/@]+@|[?&]password=[^&]/.test(text))
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
