@@ -17,46 +17,65 @@ async function call(method, group, path) {
   return body
 }
 
+/**
+ * The channels, by role, for which some node has been seen ready. Only they count: a new channel may not get its quorum until all pods
+ * are replaced, and one that is down anyway must not hide the state of the others.
+ */
+const served = new Set()
+const replaced = new Set()
+
+/** Returns the channels for which a pod is not ready. Undefined stands for the whole node. */
+async function failuresOf({ spec, status }, role) {
+  const host = status.podIP?.includes(':') ? `[${status.podIP}]` : status.podIP
+  const get = async (path) => (await fetch(`http://${host}:9443${path}`, { signal: AbortSignal.timeout(10_000) })).text()
+  const metrics = await get('/metrics')
+  const { failed_checks: checks = [] } = JSON.parse(await get(spec.containers[0].readinessProbe.httpGet.path))
+  const failures = checks.map(({ component }) => component.split('/')[1])
+  if (!failures.includes(undefined))
+    for (const [, channel] of metrics.matchAll(/\bchannel="([^"]+)"/g))
+      if (!failures.includes(channel)) served.add(`${role} ${channel}`)
+  return failures
+}
+
 async function read(name) {
   const { metadata, spec, status } = await call('GET', 'apis/apps/v1', `statefulsets/${name}`)
   if (status.observedGeneration !== metadata.generation) throw new Error(`Kubernetes has not seen the change of ${name} yet`)
   const pod = await call('GET', 'api/v1', `pods/${name}-0`)
+  const role = metadata.labels['app.kubernetes.io/component']
   const isDeleted = pod.metadata.deletionTimestamp !== undefined
+  const isStarted = !isDeleted && pod.status.containerStatuses?.[0].started === true
+  const isUp = isStarted && pod.spec.containers[0].command === undefined
+  const failures = isUp ? await failuresOf(pod, role).catch(() => [undefined]) : [undefined]
   return {
     name,
-    role: metadata.labels['app.kubernetes.io/component'],
-    isDeleted,
-    isStopped: spec.template.spec.containers[0].command?.[0] === 'sleep',
-    isRunning: pod.status.phase === 'Running' && !isDeleted,
-    isCurrent: pod.metadata.labels['controller-revision-hash'] === status.updateRevision,
-    isReady: !isDeleted && pod.status.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') === true,
-    // A node that is merely unready may still hold up the quorum of another channel.
-    isDown: pod.status.containerStatuses?.[0].started !== true || pod.spec.containers[0].command !== undefined,
+    role,
+    isStarted,
+    isUp,
+    isToStop: spec.template.spec.containers[0].command !== undefined,
+    isOutdated: !isDeleted && pod.metadata.labels['controller-revision-hash'] !== status.updateRevision,
+    // Clients reach a node only once Kubernetes has found it ready too.
+    isReady: () =>
+      failures.length === 0
+        ? pod.status.containerStatuses[0].ready
+        : failures.every((channel) => channel !== undefined && !served.has(`${role} ${channel}`)),
   }
 }
-
-/** The nodes that were ready before they were replaced, and must be so again. */
-const awaited = new Set()
 
 /** Deletes one pod, and returns false if none is left. Throws what it has to wait for. */
 async function step() {
   const nodes = await Promise.all(names.map(read))
-  const outdated = nodes.filter(({ isCurrent, isDeleted }) => !isCurrent && !isDeleted)
-  const next =
-    outdated.find(({ isDown, isStopped }) => isDown || isStopped) ?? outdated.find(({ isReady }) => !isReady) ?? outdated[0]
-  const blocks = (node) => {
-    if (node.isStopped) return !node.isRunning || (next?.isReady === true && node.role === 'orderer' && next.role === 'orderer')
-    return (
-      node.isDown ||
-      node.isDeleted ||
-      (!node.isReady && (awaited.has(node.name) || (next?.isReady === true && node.role === next.role)))
-    )
+  const outdated = nodes.filter(({ isOutdated }) => isOutdated)
+  const urgent = outdated.find(({ isUp, isToStop }) => !isUp || isToStop)
+  const next = urgent ?? outdated.find((node) => !node.isReady()) ?? outdated[0]
+  const isLate = (node) => {
+    if (node.role === next?.role) return node !== next && !node.isReady()
+    return node.isToStop ? !node.isStarted : (replaced.has(node.name) || next === undefined) && !node.isReady()
   }
-  const late = next?.isDown || next?.isStopped ? undefined : nodes.find(blocks)
+  const late = urgent === undefined ? nodes.find(isLate) : undefined
   if (late !== undefined) throw new Error(`${late.name} is not ready; see its log and its /readyz`)
   if (next === undefined) return false
   console.log(`replacing ${next.name}`)
-  if (next.isReady) awaited.add(next.name)
+  replaced.add(next.name)
   await call('DELETE', 'api/v1', `pods/${next.name}-0`)
   return true
 }

@@ -46,7 +46,8 @@ it('a node renews beside read-only keys, and follows when they are replaced by u
     }
   }
   const refused = new Set<unknown>()
-  const warn: Logger['warn'] = ({ kind }: { kind?: string }, message) => void (message.includes('keeping the current') && refused.add(kind))
+  const warn: Logger['warn'] = ({ kind }: { kind?: string }, message) =>
+    void (message.includes('keeping the current') && refused.add(kind))
   const logger: Logger = { ...silentLogger, child: () => logger, warn }
   const run = async (use: (months: () => Promise<number[]>) => Promise<void>): Promise<void> => {
     await using network = await startNetwork(config('pod'), { only: [PEER], clock: clockAt(0), logger })

@@ -167,13 +167,33 @@ describe('two organizations in namespaces of their own, under load', () => {
     }),
   )
 
+  step('roll out a channel that has no quorum yet, without disturbing the other', () =>
+    load.unaffectedBy(async () => {
+      await buyer.heddle('channel found second ../Buyer.json ../Seller.json --ordering raft -o ../second.block')
+      for (const each of members) {
+        each.configure(['chaincodes', 'store', 'channels'], ['main'])
+        await each.heddle('channel join ../second.block')
+        await each.applySecrets()
+        await each.install()
+      }
+    }),
+  )
+
   step('restore a peer and an orderer from scheduled backups onto new volumes', () =>
     load.unaffectedBy(async () => {
       const nodes = ['peer1-buyer', 'orderer1-buyer']
       for (const node of nodes) await buyer.kubectl(`create job ${node} --from=cronjob/backup-${node}`)
       for (const node of nodes)
         await expect.poll(() => buyer.kubectl(`exec ${node}-0 -- ls /backups`), SLOWLY).toMatch(/Z\.tar$/m)
-      await buyer.install(...nodes.map((node) => `nodes.${node.replace('-', '\\.')}.stopped=true`))
+      const stopped = nodes.map((node) => `nodes.${node.replace('-', '\\.')}.stopped=true`)
+      await buyer.install(...stopped)
+      const restart = buyer.install(
+        ...stopped,
+        'nodes.orderer0\\.buyer.pod.annotations.restarted=now',
+        'rollout.timeoutSeconds=3',
+      )
+      await expect(restart).rejects.toThrow('rollout')
+      expect(await buyer.kubectl('logs job/heddle-rollout')).toMatch(/^the rollout has stopped.*orderer1-buyer is not ready/)
       for (const node of nodes) {
         await buyer.kubectl(`delete pvc/data-${node}-0 pod/${node}-0`)
         await expect.poll(() => buyer.kubectl(`exec ${node}-0 -- true`), SLOWLY).toBe('')
