@@ -45,7 +45,7 @@ service:
   annotations: {}
 
 probes:
-  # The channels that decide whether a node is ready. Default: all.
+  # The channels that decide whether a node is ready. Default: all for an orderer. A peer must have caught up on all, and work on one.
   channels: []
   # The problems that do not make it unready.
   exclude: [maintenance]

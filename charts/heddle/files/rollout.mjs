@@ -29,7 +29,9 @@ async function failuresOf({ spec, status }, role) {
   const host = status.podIP?.includes(':') ? `[${status.podIP}]` : status.podIP
   const get = async (path) => (await fetch(`http://${host}:9443${path}`, { signal: AbortSignal.timeout(10_000) })).text()
   const metrics = await get('/metrics')
-  const { failed_checks: checks = [] } = JSON.parse(await get(spec.containers[0].readinessProbe.httpGet.path))
+  const { failed_checks: checks = [] } = JSON.parse(
+    await get(spec.containers[0].readinessProbe.httpGet.path.replace('partial&', '')),
+  )
   const failures = checks.map(({ component }) => component.split('/')[1])
   if (!failures.includes(undefined))
     for (const [, channel] of metrics.matchAll(/\bchannel="([^"]+)"/g))

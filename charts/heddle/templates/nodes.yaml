@@ -57,7 +57,7 @@ spec:
           readinessProbe:
             httpGet:
               port: operations
-              path: /readyz?{{ range $.Values.probes.exclude }}exclude={{ . }}&{{ end }}{{ range $.Values.probes.channels }}channel={{ . }}&{{ end }}
+              path: /readyz?{{ if eq $node.role "peer" }}partial&{{ end }}{{ range $.Values.probes.exclude }}exclude={{ . }}&{{ end }}{{ range $.Values.probes.channels }}channel={{ . }}&{{ end }}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 5

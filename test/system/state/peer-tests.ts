@@ -1,6 +1,6 @@
 // Whole peers on the servers: readiness, the read cache, and moving from store to store.
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -93,6 +93,14 @@ export async function rebuildOnEachStore(couch: ServerStore, postgres: ServerSto
     if (options !== undefined) assert.equal((await store!.list(`${options.prefix}_`)).length, 1)
     const verified = await Child.node('heddle', HEDDLE, ['verify', dirname(levelFolder), '-c', file]).output()
     assert.match(verified, /stored state +equal/)
+    if (options !== undefined) {
+      // As after the restore of a backup that predates the channel, but with its private data.
+      for (const name of ['blocks', 'blocks-index', 'history']) rmSync(join(levelFolder, '..', name), { recursive: true })
+      const rebuild = (...flags: string[]) =>
+        Child.node('heddle', HEDDLE, ['node', 'rebuild', '-c', file, '--node', 'peer0.org1', ...flags]).output()
+      await assert.rejects(rebuild(), /there are no blocks/)
+      await rebuild('--allow-missing-private-data')
+    }
     await using peer = await start(folder.path, { stateDb: options === undefined ? 'level' : store!.plugin(options) })
     for (const key of written) assert.equal(await peer.read(key), 'v, private v')
     await peer.write(use, 'v')

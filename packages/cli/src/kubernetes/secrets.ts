@@ -46,7 +46,7 @@ export async function keyFolders({ source }: Project, node: string): Promise<Rec
     )
   return {
     msp: { path: inPod(data.msp(node)), files: msp },
-    tls: { path: inPod(data.tls(node)), files: filesBelow(data.tls(node)) },
+    tls: { path: inPod(data.tls(node)), files: filesBelow(data.tls(node), (path) => path !== 'ca.crt') },
   }
 }
 

@@ -187,7 +187,9 @@ async function watchHealth(
   })
   if (operations === undefined) return health
   const { serveOperations } = await import('./operations-server.ts')
-  const server = await serveOperations(operations.listen, { ...environment, check: () => health.check() })
+  const channels = () =>
+    [...network.peers, ...network.orderers].flatMap((node) => node.status().channels.map(({ channel }) => channel))
+  const server = await serveOperations(operations.listen, { ...environment, channels, check: () => health.check() })
   scope.own('operations endpoint', () => server.close())
   const { host, port } = operations.address
   services.operations = { port: server.port, url: `http://${formatAddress({ host, port: port || server.port })}` }

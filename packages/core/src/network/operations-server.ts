@@ -18,6 +18,9 @@ import {
 /** The problems that fail `/healthz`. */
 const FATAL: ReadonlySet<ProblemKind> = new Set(['halted', 'authority_failed'])
 
+/** The problems of one channel that fail `/readyz?partial` too, because they end by themselves while other nodes serve the channel. */
+const PASSING: ReadonlySet<ProblemKind> = new Set(['starting', 'catching_up'])
+
 /** Metrics that can be scraped, such as those of `prometheusMetrics`. */
 interface Scrapable {
   text(): Promise<string>
@@ -41,6 +44,8 @@ export interface OperationsDeps {
   readonly clock: Clock
   /** Returns the current problems and updates their metric. */
   check(): readonly Problem[]
+  /** Returns the channels of the process's nodes. */
+  channels(): readonly string[]
 }
 
 /**
@@ -89,7 +94,10 @@ export async function serveOperations(
   }
 }
 
-async function handleRequest(request: IncomingMessage, { metrics, logger, clock, check }: OperationsDeps): Promise<HttpResponse> {
+async function handleRequest(
+  request: IncomingMessage,
+  { metrics, logger, clock, check, channels }: OperationsDeps,
+): Promise<HttpResponse> {
   const [path, query] = request.url?.split('?', 2) ?? []
   const method = request.method ?? ''
   const isRead = method === 'GET' || method === 'HEAD'
@@ -98,9 +106,15 @@ async function handleRequest(request: IncomingMessage, { metrics, logger, clock,
     case '/readyz': {
       if (!isRead) return { code: 405, type: undefined, body: '' }
       const parameters = new URLSearchParams(query)
-      const failed = check()
+      const problems = check()
         .filter(({ kind }) => !parameters.has('exclude', kind) && (path === '/readyz' || FATAL.has(kind)))
         .filter(({ channel }) => channel === undefined || !parameters.has('channel') || parameters.has('channel', channel))
+      const worksOnOne =
+        parameters.has('partial') &&
+        !parameters.has('channel') &&
+        channels().some((name) => !problems.some(({ channel }) => channel === name))
+      const failed = problems
+        .filter(({ kind, channel }) => !worksOnOne || channel === undefined || PASSING.has(kind))
         .map(failedCheck)
       const time = new Date(clock.now()).toISOString()
       if (failed.length === 0) return json(200, { status: 'OK', time })

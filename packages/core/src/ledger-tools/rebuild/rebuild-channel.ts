@@ -51,7 +51,8 @@ export async function rebuildChannel(deps: ChannelRebuildDeps): Promise<RebuiltC
   const lacksPrivateData = (what: string) =>
     lacks(`${what}; restore it, or use --allow-missing-private-data to fetch what other peers have`)
   const base = await retainedSnapshot(disk, channel)
-  if (blocks.height === 0 && base === undefined) throw lacks('there are no blocks')
+  if (blocks.height === 0 && base === undefined)
+    throw lacks('there are no blocks; --allow-missing-private-data empties its state in a server, so that the peer fetches them')
 
   const { state, audit } = auditedState(deps.target)
   const commit: StateDB['commit'] = async (writes, savePoint) => {

@@ -2,8 +2,10 @@ import { fileDisk } from '../../adapters/disk/file-disk.ts'
 import { levelStateDb } from '../../adapters/state-db/level/plugin.ts'
 import { ValueCache } from '../../adapters/state-db/level/value-cache.ts'
 import { CachedStateDB } from '../../adapters/state-db/remote/cached-state-db.ts'
+import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
+import { retainedSnapshot } from '../../node/peer/snapshots/base.ts'
 import type { StateDB, StateDBProvider } from '../../ports/state-db.ts'
 import { DataFolder, LEDGERS_FOLDER, ledgerFolder } from '../../storage/data-folder.ts'
 import { configuredNodes, openStoppedNode, stateDbOf } from '../stopped-node.ts'
@@ -58,7 +60,15 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
   const stores = stopped.own(await plugin.create(context))
   const blockStores = await stopped.blockStores()
   const rebuilt: RebuiltChannel[] = []
-  for (const channel of channels) {
+  // A server keeps the state of a channel that was joined after the backup from which the folder was restored.
+  const mayEmpty = plugin.capabilities.remote === true && options.allowMissingPrivateData === true
+  const configured = config.channels.filter(
+    ({ name, organizations }) =>
+      mayEmpty &&
+      name === (options.channel ?? name) &&
+      nodesOnChannel(config, name).organizations.some((each) => organizations.includes(each.name) && each.peers.includes(node)),
+  )
+  for (const channel of new Set([...channels, ...configured.map(({ name }) => name)])) {
     const levelFolder = `${ledgerFolder(channel)}/state`
     const leavesLevel = plugin.name !== levelStateDb.name && (await disk.exists(levelFolder))
     const canStage = stores.openStaging !== undefined
@@ -67,6 +77,7 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
       ...(leavesLevel ? [await levelStateDb.create(context, {})] : []),
     ]
     const blocks = stopped.own(await blockStores.open(channel))
+    const isEmpty = mayEmpty && blocks.height === 0 && (await retainedSnapshot(disk, channel)) === undefined
     let target: StateDB = await (stores.openStaging?.(channel) ?? stores.open(channel))
     if (plugin.capabilities.remote)
       target = new CachedStateDB(target, new ValueCache(config.limits.stateCacheBytes), 0, environment)
@@ -76,25 +87,26 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
         throw impossible(`plugin ${plugin.name} cannot replace a state; empty its store of channel ${channel} first`)
       const { allowMissingPrivateData = false, onProgress = () => {} } = options
       const openers = previous.map((provider) => () => provider.open(channel))
-      rebuilt.push(
-        await rebuildChannel({
-          node,
-          channel,
-          environment,
-          blocks,
-          target,
-          previous: openers,
-          allowMissingPrivateData,
-          onProgress,
-        }),
-      )
+      if (!isEmpty)
+        rebuilt.push(
+          await rebuildChannel({
+            node,
+            channel,
+            environment,
+            blocks,
+            target,
+            previous: openers,
+            allowMissingPrivateData,
+            onProgress,
+          }),
+        )
     } finally {
       await target.close()
     }
     await stores.promoteStaging?.(channel)
     // No purge would ever reach the private data in it.
     if (leavesLevel) await disk.remove(levelFolder)
-    options.onRebuilt?.(rebuilt.at(-1)!)
+    if (!isEmpty) options.onRebuilt?.(rebuilt.at(-1)!)
   }
   return { stateDb: plugin.name, channels: rebuilt }
 }

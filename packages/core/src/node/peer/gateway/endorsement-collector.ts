@@ -74,8 +74,10 @@ export class EndorsementCollector {
     let chosenSoFar: readonly EndorserCall[] = []
     // The last known height of a remote peer may be old, so only its response shows that it is behind.
     const isBehind = (endpoint: EndorserEndpoint, other: EndorserEndpoint): boolean =>
-      (endpoint.isHeightLive || this.calls.get(endpoint)?.isFinished === true) &&
-      (endpoint.height ?? this.height) < Math.min(other.height ?? 0, this.height)
+      endpoint.isHeightLive
+        ? (endpoint.height ?? Number.POSITIVE_INFINITY) < (other.height ?? 0)
+        : this.calls.get(endpoint)?.isFinished === true &&
+          (endpoint.height ?? this.height) < Math.min(other.height ?? 0, this.height)
     for (;;) {
       const failures = failuresOf(chosenSoFar)
       const usable = stillUsable(candidates, failures, [], isBehind)
