@@ -61,7 +61,7 @@ describe('CertificateRenewal', () => {
   it('renews up to a tenth of the window early, so that nodes do not renew together', async () => {
     const { renewal, renewedAt, pass } = setup({ luck: 0.999 })
     renewal.start()
-    await pass(200 * DAY)
+    await pass(200 * DAY, DAY / 4)
     expect(renewedAt).toEqual([expect.closeTo(190, 0)])
     await renewal.stop()
   })

@@ -6,7 +6,7 @@ import type { RemoteTransport, TransportOptions } from '@heddle/core/plugin/tran
 import { MspAdmission, systemClock, X509IdentityProvider } from '@heddle/core/testing'
 import { retrying } from '../backend.ts'
 import { freePorts } from '../free-ports.ts'
-import { NotTested, needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
+import { needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import { transportConformance } from '../transport-conformance/suite.ts'
 import { type Fixture, subjectOn, type Target } from './fixture.ts'
 
@@ -125,7 +125,6 @@ const admissionRules: Rules<Subject> = {
 
   'admits the callers of an adopted connection like any other': needs('adopt', async (subject) => {
     const { b } = subject
-    if (b.adopt === undefined) throw NotTested.without('adopt')
     const callers = serve(subject)
     const shared = createServer((socket) =>
       socket.once('data', (bytes) => {
@@ -170,6 +169,7 @@ export function transport(api: TestApi, { plugin, open, suite }: Target<'transpo
     {
       name: `admission: ${suite.name}`,
       rules: admissionRules,
+      features: ({ b }) => ({ adopt: b.adopt !== undefined }),
       create: () => subjectOn(open, (fixture) => connect(fixture, plugin)),
       dispose: (subject) => subject.dispose(),
     },
