@@ -1,4 +1,5 @@
 import { type Disk, DiskError, type DiskFile, type OpenOptions, type Random } from '@heddle/core/plugin/utilities'
+import { FolderTree } from './folder-tree.ts'
 import { ReservedSpace } from './reserved-space.ts'
 
 /** The unit in which a disk writes or loses data. */
@@ -25,23 +26,13 @@ interface Inode {
   readonly reserved: ReservedSpace
 }
 
-/** The creation or removal of a folder entry that has not been synced. */
-interface EntryChange {
-  readonly folder: string
-  readonly name: string
-  readonly inode: Inode | undefined
-}
-
 /**
  * An in-memory disk that tracks what was synced. `crash` loses or tears arbitrary unsynced sectors, and undoes a suffix
  * of the creations, renames and removals whose folder was not synced. Failures and corruption can be injected.
  */
 export class FaultyDisk implements Disk {
   private readonly options: FaultyDiskOptions
-  private entries = new Map<string, Inode>()
-  private durableEntries = new Map<string, Inode>()
-  private changes: EntryChange[] = []
-  private readonly folders = new Set([''])
+  private readonly tree = new FolderTree<Inode>()
   private readonly locks = new Set<string>()
   private readonly failures: { operation: FaultyOperation; path: string | undefined; code: 'DISK_FULL' | 'DISK_FAILED' }[] = []
   /** Incremented by each crash, which invalidates the open files. */
@@ -57,56 +48,40 @@ export class FaultyDisk implements Disk {
 
   async open(path: string, options: OpenOptions = {}): Promise<DiskFile> {
     this.fail('open', path)
-    let inode = this.entries.get(path)
+    let inode = this.tree.files.get(path)
     if (inode === undefined) {
       if (options.create !== true) throw new DiskError('DISK_NOT_FOUND', `no file ${path}`, { path })
       inode = newInode(new Uint8Array(0))
-      this.addFolders(path)
-      this.setEntry(path, inode)
+      this.tree.create(path, inode)
     }
     inode.reserved.reserves = options.reserve === true
     return new FaultyFile(this, path, inode, this.generation)
   }
 
   async exists(path: string): Promise<boolean> {
-    return this.entries.has(path) || this.folders.has(path)
+    return this.tree.exists(path)
   }
 
   async list(folder: string): Promise<string[]> {
-    const prefix = folder === '' ? '' : `${folder}/`
-    const names = new Set<string>()
-    for (const path of [...this.entries.keys(), ...this.folders]) {
-      if (path !== '' && path !== folder && path.startsWith(prefix)) names.add(path.slice(prefix.length).split('/', 1)[0]!)
-    }
-    return [...names].sort()
+    return this.tree.list(folder)
   }
 
   async rename(from: string, to: string): Promise<void> {
-    const inode = this.entries.get(from)
-    if (inode === undefined) throw new DiskError('DISK_NOT_FOUND', `no file ${from}`, { path: from })
-    this.addFolders(to)
-    this.setEntry(to, inode)
-    this.setEntry(from, undefined)
+    this.tree.rename(from, to)
   }
 
   async remove(path: string): Promise<void> {
-    for (const name of [...this.entries.keys()]) if (name === path || name.startsWith(`${path}/`)) this.setEntry(name, undefined)
-    for (const folder of [...this.folders]) if (folder === path || folder.startsWith(`${path}/`)) this.folders.delete(folder)
-    this.folders.add('')
+    this.tree.remove(path)
   }
 
   async makeFolder(path: string): Promise<void> {
-    this.addFolders(`${path}/.`)
+    this.tree.makeFolder(path)
   }
 
   async syncFolder(path: string): Promise<void> {
     this.fail('syncFolder', path)
     if (this.options.ignoreSync === true) return
-    this.changes = this.changes.filter((change) => {
-      if (change.folder !== path) return true
-      this.makeDurable(change)
-      return false
-    })
+    this.tree.sync(path)
   }
 
   async lock(folder: string): Promise<{ release(): Promise<void> }> {
@@ -127,7 +102,7 @@ export class FaultyDisk implements Disk {
 
   /** Flips one bit of a stored byte. */
   flipBit(path: string, offset: number, bit = 0): void {
-    const inode = this.entries.get(path)
+    const inode = this.tree.files.get(path)
     if (inode === undefined || offset >= inode.size) throw new RangeError(`${path} has no byte ${offset}`)
     inode.current[offset]! ^= 1 << bit
     if (offset < inode.durable.length) inode.durable[offset]! ^= 1 << bit
@@ -135,7 +110,7 @@ export class FaultyDisk implements Disk {
 
   /** Returns a file's content as a process sees it. */
   bytes(path: string): Uint8Array {
-    const inode = this.entries.get(path)
+    const inode = this.tree.files.get(path)
     if (inode === undefined) throw new RangeError(`no file ${path}`)
     return inode.current.slice(0, inode.size)
   }
@@ -143,9 +118,7 @@ export class FaultyDisk implements Disk {
   /** Replaces a file's content durably, so that a test can truncate or corrupt it. */
   replace(path: string, bytes: Uint8Array): void {
     const inode = newInode(bytes)
-    this.addFolders(path)
-    this.entries.set(path, inode)
-    this.durableEntries.set(path, inode)
+    this.tree.createDurably(path, inode)
   }
 
   /**
@@ -158,11 +131,9 @@ export class FaultyDisk implements Disk {
     this.locks.clear()
     this.failures.length = 0
     // A journal preserves the order of folder changes, so a prefix of them survives.
-    const kept = Math.floor(random.float() * (this.changes.length + 1))
-    for (const change of this.changes.slice(0, kept)) this.makeDurable(change)
-    this.changes = []
-    this.entries = new Map(this.durableEntries)
-    for (const inode of new Set(this.entries.values())) {
+    const kept = Math.floor(random.float() * (this.tree.unsynced + 1))
+    this.tree.crash((index) => index < kept)
+    for (const inode of new Set(this.tree.files.values())) {
       inode.current = inode.reserved.crash(contentAfterCrash(inode, random))
       inode.size = inode.current.length
       inode.durable = inode.current.slice()
@@ -181,7 +152,7 @@ export class FaultyDisk implements Disk {
   reserve(bytes: number, path: string): void {
     if (this.options.capacity === undefined) return
     let used = 0
-    for (const inode of this.entries.values()) used += inode.size
+    for (const inode of this.tree.files.values()) used += inode.size
     if (used + bytes > this.options.capacity) throw new DiskError('DISK_FULL', `no space left for ${path}`, { path })
   }
 
@@ -193,21 +164,6 @@ export class FaultyDisk implements Disk {
   /** @internal */
   get ignoresSync(): boolean {
     return this.options.ignoreSync === true
-  }
-
-  private setEntry(name: string, inode: Inode | undefined): void {
-    if (inode === undefined) this.entries.delete(name)
-    else this.entries.set(name, inode)
-    this.changes.push({ folder: folderOf(name), name, inode })
-  }
-
-  private makeDurable({ name, inode }: EntryChange): void {
-    if (inode === undefined) this.durableEntries.delete(name)
-    else this.durableEntries.set(name, inode)
-  }
-
-  private addFolders(path: string): void {
-    for (let folder = folderOf(path); folder !== ''; folder = folderOf(folder)) this.folders.add(folder)
   }
 }
 
@@ -321,11 +277,6 @@ function contentAfterCrash({ durable, current, size }: Inode, random: Random): U
     at = end
   }
   return left
-}
-
-function folderOf(path: string): string {
-  const slash = path.lastIndexOf('/')
-  return slash < 0 ? '' : path.slice(0, slash)
 }
 
 /** Creates an in-memory disk that loses unsynced data when `crash` is called. */

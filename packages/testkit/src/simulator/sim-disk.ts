@@ -1,4 +1,5 @@
 import { type Disk, DiskError, type DiskFile } from '@heddle/core/plugin/utilities'
+import { FolderTree } from '../disk/folder-tree.ts'
 import { contentAfterCrash, type SectorFates } from './crash-content.ts'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
@@ -33,16 +34,10 @@ export interface DiskCounts {
 /** File contents by path. */
 export type DiskCopy = ReadonlyMap<string, Uint8Array>
 
-interface EntryChange {
-  readonly folder: string
-  readonly name: string
-  readonly inode: SimInode | undefined
-}
-
 /**
  * The in-memory disk of one node, which outlives its crashes. A crash loses some or all unsynced data, in sectors of
  * 512 bytes. Creating, renaming or removing a file is durable only after `syncFolder`. A failed sync drops its data,
- * and later syncs succeed without restoring it. Folders themselves are durable immediately, as on core's disk.
+ * and later syncs succeed without restoring it.
  */
 export class SimDisk implements FileHost {
   readonly counts: DiskCounts = {
@@ -74,10 +69,7 @@ export class SimDisk implements FileHost {
   readonly traits: DiskTraits
   readonly rng: Rng
   private readonly owner: string
-  private entries = new Map<string, SimInode>()
-  private durableEntries = new Map<string, SimInode>()
-  private changes: EntryChange[] = []
-  private folders = new Set<string>([''])
+  private tree = new FolderTree<SimInode>()
   private locks = new Map<string, Owner>()
 
   constructor(scheduler: Scheduler, traits: DiskTraits, rng: Rng, owner: string) {
@@ -93,44 +85,26 @@ export class SimDisk implements FileHost {
     return {
       open: (path, options = {}) =>
         access((): DiskFile => {
-          let inode = this.entries.get(path)
+          let inode = this.tree.files.get(path)
           if (inode === undefined) {
             if (options.create !== true) throw new DiskError('DISK_NOT_FOUND', `no file ${path}`, { path })
             if (this.full) throw this.noSpace(path)
             inode = newInode()
-            this.addFolders(path)
-            this.setEntry(path, inode)
+            this.tree.create(path, inode)
           }
           inode.reserved.reserves = options.reserve === true
           return new SimFile(this, user, path, inode)
         }),
-      exists: (path) => access(() => this.entries.has(path) || this.folders.has(path)),
+      exists: (path) => access(() => this.tree.exists(path)),
       list: (folder) => access(() => this.list(folder)),
-      rename: (from, to) =>
-        access(() => {
-          const inode = this.entries.get(from)
-          if (inode === undefined) throw new DiskError('DISK_NOT_FOUND', `no file ${from}`, { path: from })
-          this.addFolders(to)
-          this.setEntry(to, inode)
-          this.setEntry(from, undefined)
-        }),
-      remove: (path) =>
-        access(() => {
-          for (const name of [...this.entries.keys()])
-            if (name === path || name.startsWith(`${path}/`)) this.setEntry(name, undefined)
-          for (const folder of [...this.folders])
-            if (folder !== '' && (folder === path || folder.startsWith(`${path}/`))) this.folders.delete(folder)
-        }),
-      makeFolder: (path) => access(() => this.addFolders(`${path}/.`)),
+      rename: (from, to) => access(() => this.tree.rename(from, to)),
+      remove: (path) => access(() => this.tree.remove(path)),
+      makeFolder: (path) => access(() => this.tree.makeFolder(path)),
       syncFolder: (path) => {
-        if (this.changes.some(({ folder }) => folder === path)) this.onDirtySync?.('folder', this.slownessOf(path))
+        if (this.tree.isDirty(path)) this.onDirtySync?.('folder', this.slownessOf(path))
         return this.defer(user, this.syncTime(path), () => {
           if (this.fireFault('failSync')) throw new DiskError('DISK_FAILED', `sync folder ${path}: input/output error`, { path })
-          this.changes = this.changes.filter((change) => {
-            if (change.folder !== path) return true
-            this.makeDurable(change)
-            return false
-          })
+          this.tree.sync(path)
         })
       },
       lock: (folder) =>
@@ -145,32 +119,23 @@ export class SimDisk implements FileHost {
   }
 
   list(folder: string): string[] {
-    const prefix = folder === '' ? '' : `${folder}/`
-    const names = new Set<string>()
-    for (const path of [...this.entries.keys(), ...this.folders])
-      if (path !== '' && path !== folder && path.startsWith(prefix)) names.add(path.slice(prefix.length).split('/', 1)[0]!)
-    return [...names].sort()
+    return this.tree.list(folder)
   }
 
   /** Whether a crash could lose anything. */
   get isDirty(): boolean {
-    if (this.changes.length > 0) return true
-    for (const inode of this.entries.values()) if (inode.size !== inode.durable || inode.before !== undefined) return true
+    if (this.tree.unsynced > 0) return true
+    for (const inode of this.tree.files.values()) if (inode.size !== inode.durable || inode.before !== undefined) return true
     return false
   }
 
   /** Simulates a power failure, which also releases all open files and locks. */
   crash(): void {
     if (this.isDirty) this.counts.dirtyCrashes++
-    const changes = this.changes
-    this.changes = []
-    const kept = this.traits.journal ? this.rng.int(0, changes.length) : changes.length
-    for (let i = 0; i < changes.length; i++) {
-      if (i < kept && (this.traits.journal || this.rng.chance(0.5))) this.makeDurable(changes[i]!)
-      else this.counts.lostEntries++
-    }
-    this.entries = new Map(this.durableEntries)
-    for (const inode of new Set(this.entries.values())) this.reset(inode)
+    const { journal } = this.traits
+    const kept = journal ? this.rng.int(0, this.tree.unsynced) : 0
+    this.counts.lostEntries += this.tree.crash((index) => (journal ? index < kept : this.rng.chance(0.5)))
+    for (const inode of new Set(this.tree.files.values())) this.reset(inode)
     this.locks.clear()
     this.slowness = 1
     this.slowFolder = undefined
@@ -185,7 +150,7 @@ export class SimDisk implements FileHost {
     this.failSync = false
     this.failAppend = false
     this.onDirtySync = undefined
-    for (const inode of new Set(this.entries.values())) {
+    for (const inode of new Set(this.tree.files.values())) {
       inode.syncs.clear()
       // The pages that a failed sync dropped are eventually reread from the disk.
       if (inode.lost) this.reset(inode)
@@ -194,39 +159,34 @@ export class SimDisk implements FileHost {
 
   /** Replaces the disk with an empty one. */
   wipe(): void {
-    this.entries = new Map()
-    this.durableEntries = new Map()
-    this.changes = []
-    this.folders = new Set([''])
+    this.tree = new FolderTree()
     this.locks.clear()
   }
 
   /** Returns a backup of all files. */
   copy(): DiskCopy {
-    return new Map([...this.entries.keys()].map((path) => [path, this.bytes(path)!]))
+    return new Map([...this.tree.files.keys()].map((path) => [path, this.bytes(path)!]))
   }
 
   /** Replaces the disk's content with a backup. */
   restoreBackup(copy: DiskCopy): void {
     this.wipe()
     for (const [path, bytes] of copy) {
-      this.addFolders(path)
       const inode = { ...newInode(), bytes: bytes.slice(), size: bytes.length, durable: bytes.length }
-      this.entries.set(path, inode)
-      this.durableEntries.set(path, inode)
+      this.tree.createDurably(path, inode)
     }
   }
 
   /** Lists the durable files. Beyond `sealed` bytes, corruption cannot be distinguished from a torn tail. */
   files(): { readonly path: string; readonly size: number; readonly sealed: number }[] {
-    return [...this.durableEntries]
+    return [...this.tree.durableFiles]
       .map(([path, { size, sealed }]) => ({ path, size, sealed: Math.min(sealed, size) }))
       .sort((a, b) => (a.path < b.path ? -1 : 1))
   }
 
   /** Corrupts stored bytes. */
   damage(path: string, offset: number, change: (bytes: Uint8Array) => void, length = 1): void {
-    const inode = this.durableEntries.get(path)
+    const inode = this.tree.durableFiles.get(path)
     if (inode === undefined || offset + length > inode.size) throw new RangeError(`${path} has no byte ${offset}`)
     change(inode.bytes.subarray(offset, offset + length))
     this.counts.damagedFiles++
@@ -234,7 +194,7 @@ export class SimDisk implements FileHost {
 
   /** Returns a file's content as a process would read it now. */
   bytes(path: string): Uint8Array | undefined {
-    const inode = this.entries.get(path)
+    const inode = this.tree.files.get(path)
     return inode?.bytes.slice(0, inode.size)
   }
 
@@ -270,7 +230,7 @@ export class SimDisk implements FileHost {
 
   /** The top-level folders that contain files. */
   get topFolders(): string[] {
-    return [...new Set([...this.entries.keys()].map((path) => `${path.split('/', 1)[0]!}/`))].sort()
+    return [...new Set([...this.tree.files.keys()].map((path) => `${path.split('/', 1)[0]!}/`))].sort()
   }
 
   /** @internal Returns whether a fault is armed, and fires it if so. */
@@ -316,24 +276,4 @@ export class SimDisk implements FileHost {
     inode.appends.length = 0
     inode.syncs.clear()
   }
-
-  private setEntry(name: string, inode: SimInode | undefined): void {
-    if (inode === undefined) this.entries.delete(name)
-    else this.entries.set(name, inode)
-    this.changes.push({ folder: folderOf(name), name, inode })
-  }
-
-  private makeDurable({ name, inode }: EntryChange): void {
-    if (inode === undefined) this.durableEntries.delete(name)
-    else this.durableEntries.set(name, inode)
-  }
-
-  private addFolders(path: string): void {
-    for (let folder = folderOf(path); folder !== ''; folder = folderOf(folder)) this.folders.add(folder)
-  }
-}
-
-function folderOf(path: string): string {
-  const slash = path.lastIndexOf('/')
-  return slash < 0 ? '' : path.slice(0, slash)
 }
