@@ -54,7 +54,7 @@ export { Cancellation } from './concurrency/cancellation.ts'
 export { type Deadline, Deadlines, type Expiring, within } from './concurrency/deadlines.ts'
 export { nodesOnChannel } from './config/channel-nodes.ts'
 export { checkShape, type Problem, pathText } from './config/check-shape.ts'
-export { collectionConfigs, collectionPackage, readCollectionsFile } from './config/collections.ts'
+export { readCollectionsFile } from './config/collections.ts'
 export { DEFAULTS } from './config/defaults.ts'
 export type {
   AuthorityConfig,

@@ -10,7 +10,7 @@ import { readEtcdraftMetadata } from './genesis/consensus-metadata.ts'
 import type { ChannelDefinition, PolicyDefinition } from './genesis/definition.ts'
 import { genesisBlock } from './genesis/genesis-block.ts'
 import { implicitMetaPolicyToString } from './policy/implicit-meta.ts'
-import { evaluateSigned } from './policy/signed-data.ts'
+import { verifiedIdentities } from './policy/signed-data.ts'
 import { computeConfigUpdate } from './update/compute-update.ts'
 import { extractConfigUpdate, validateConfigTransaction } from './update/config-transaction.ts'
 
@@ -144,8 +144,10 @@ describe('a ledger of a real Hyperledger Fabric network', () => {
         identity: SignatureHeader.decode(signatureHeader).creator,
         signature,
       }))
-    expect(await evaluateSigned(policy, genesis.membership, provider, signed(block.headerBytes()))).toBe(true)
-    expect(await evaluateSigned(policy, genesis.membership, provider, signed(realBlock(10).headerBytes()))).toBe(false)
+    expect(policy.evaluate(await verifiedIdentities(genesis.membership, provider, signed(block.headerBytes())))).toBe(true)
+    expect(policy.evaluate(await verifiedIdentities(genesis.membership, provider, signed(realBlock(10).headerBytes())))).toBe(
+      false,
+    )
   })
 
   it('its transactions come from members that may write', () => {

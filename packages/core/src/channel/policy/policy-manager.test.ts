@@ -15,7 +15,7 @@ import { compileApplicationPolicy, parseApplicationPolicy } from './application-
 import { parseImplicitMetaPolicy } from './implicit-meta.ts'
 import { policyManager } from './policy-manager.ts'
 import { parseSignaturePolicy } from './policy-text.ts'
-import { evaluateSigned, verifiedIdentities } from './signed-data.ts'
+import { verifiedIdentities } from './signed-data.ts'
 
 function group(policies: PolicyDefinitions, groups: Record<string, ConfigGroup> = {}): ConfigGroup {
   const made = newGroup()
@@ -202,8 +202,8 @@ describe('a set of signatures', () => {
   it('an invalid signature does not mask a valid one from the same identity', async () => {
     const set = [await signed('A', 'peer', Buffer.from('else')), await signed('A')]
     const policy = manage(group({ Writers: "OR('A.peer')" })).policy('Writers')!
-    expect(await evaluateSigned(policy, membership, plainProvider, set)).toBe(true)
-    expect(await evaluateSigned(policy, membership, plainProvider, set.slice(0, 1))).toBe(false)
+    expect(policy.evaluate(await verifiedIdentities(membership, plainProvider, set))).toBe(true)
+    expect(policy.evaluate(await verifiedIdentities(membership, plainProvider, set.slice(0, 1)))).toBe(false)
   })
 
   it('with thousands of identities resolves only a limited number per organization', async () => {

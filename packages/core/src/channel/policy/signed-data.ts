@@ -2,7 +2,6 @@ import { isVerdict } from '../../model/errors.ts'
 import { BASE_SIGNERS, MAX_SIGNATURES_PER_SIGNER, MAX_SIGNERS_PER_MSP } from '../../model/protocol-limits.ts'
 import type { PublicKey } from '../../ports/crypto-provider.ts'
 import type { Identity, IdentityProvider, Membership, SignedData } from '../../ports/identity.ts'
-import type { Policy } from './policy.ts'
 
 const maxSigners = ({ mspIds }: Membership): number => BASE_SIGNERS + MAX_SIGNERS_PER_MSP * mspIds.length
 
@@ -139,14 +138,4 @@ export function memberOf(membership: Membership, serialized: Uint8Array): Identi
     if (isVerdict(error)) return undefined
     throw error
   }
-}
-
-/** Verifies a set of signatures and evaluates a policy over their identities. */
-export async function evaluateSigned(
-  policy: Policy,
-  membership: Membership,
-  provider: IdentityProvider,
-  signed: readonly SignedData[],
-): Promise<boolean> {
-  return policy.evaluate(await verifiedIdentities(membership, provider, signed))
 }

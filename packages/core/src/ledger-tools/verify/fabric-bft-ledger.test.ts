@@ -40,15 +40,17 @@ const signers = lines<{ block: number; view: number; signers: number[] }>('signe
 
 describe('a Fabric ledger that migrates from Raft to BFT', () => {
   it('replays with the same flags and commit hashes', async () => {
-    expect(await verifyLedger(await openLedgerFolder(VECTORS), { provider })).toMatchObject({
-      verified: true,
-      firstDifference: null,
-      blocks: 63,
-      transactions: 138,
-      commitHashes: 62,
-      flagsEqual: true,
-      commitHashEqual: true,
-    })
+    expect(await verifyLedger(await openLedgerFolder(VECTORS), { provider }).then((verifier) => verifier.report())).toMatchObject(
+      {
+        verified: true,
+        firstDifference: null,
+        blocks: 63,
+        transactions: 138,
+        commitHashes: 62,
+        flagsEqual: true,
+        commitHashEqual: true,
+      },
+    )
   })
 
   it('has sixteen signature variants', () => {

@@ -22,7 +22,9 @@ function verify(ledger: readonly Block[]): Promise<VerifyReport> {
   async function* source() {
     for (const block of ledger) yield { number: block.number, place: `block ${block.number}`, bytes: block.encode() }
   }
-  return verifyLedger(source(), { provider: new X509IdentityProvider(new InlineSignaturePool()) })
+  return verifyLedger(source(), { provider: new X509IdentityProvider(new InlineSignaturePool()) }).then((verifier) =>
+    verifier.report(),
+  )
 }
 
 describe('a ledger whose first blocks come from Fabric 1.4 orderers', () => {

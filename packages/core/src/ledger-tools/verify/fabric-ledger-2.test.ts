@@ -27,7 +27,7 @@ let notes: readonly Note[]
 
 beforeAll(async () => {
   const provider = new X509IdentityProvider(new InlineSignaturePool())
-  report = await verifyLedger(await openLedgerFolder(VECTORS), { provider })
+  report = await verifyLedger(await openLedgerFolder(VECTORS), { provider }).then((verifier) => verifier.report())
   const lines = (await readFile(join(VECTORS, 'transactions.jsonl'), 'utf8')).trim().split('\n')
   notes = lines.map((line) => JSON.parse(line) as Note)
 })

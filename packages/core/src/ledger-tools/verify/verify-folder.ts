@@ -3,7 +3,7 @@ import { X509IdentityProvider } from '../../adapters/identity/x509-identity-prov
 import { ThreadedSignaturePool } from '../../adapters/signature-pool/threaded-signature-pool.ts'
 import type { VerifyReport } from './report.ts'
 import { openStateCopy } from './stored-state.ts'
-import { type LedgerVerifier, replayLedger, type VerifyOptions } from './verify-ledger.ts'
+import { type LedgerVerifier, type VerifyOptions, verifyLedger } from './verify-ledger.ts'
 
 /** Options for `verifyFolder`. */
 export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'> {
@@ -37,7 +37,7 @@ export async function replayFolder(
   const { base, blocks } = await openLedgerWithBase(folder, options.snapshot)
   const signatures = new ThreadedSignaturePool()
   try {
-    return await replayLedger(blocks, { ...options, base, provider: new X509IdentityProvider(signatures) })
+    return await verifyLedger(blocks, { ...options, base, provider: new X509IdentityProvider(signatures) })
   } finally {
     await signatures.close()
   }

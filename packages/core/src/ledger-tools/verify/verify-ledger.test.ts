@@ -65,7 +65,7 @@ async function verify(blocks: readonly Uint8Array[]): Promise<VerifyReport> {
   async function* source() {
     for (let number = 0; number < blocks.length; number++) yield { number, place: `block ${number}`, bytes: blocks[number] }
   }
-  return verifyLedger(source(), { provider })
+  return verifyLedger(source(), { provider }).then((verifier) => verifier.report())
 }
 
 describe('a ledger written by Hyperledger Fabric', () => {
@@ -104,7 +104,7 @@ describe('a ledger written by Hyperledger Fabric', () => {
       const source = async function* () {
         yield { number: 0, place: 'block 0', bytes: Block.create(0, new Uint8Array(0), data).encode() }
       }
-      return verifyLedger(source(), { provider: plainProvider })
+      return verifyLedger(source(), { provider: plainProvider }).then((verifier) => verifier.report())
     }
     const { data } = genesisBlock(plainDefinition({ capabilities: { application: ['V2_0', 'V9_9'] } }))
     await expect(verdict(data)).rejects.toMatchObject({ code: 'CHANNEL_UNKNOWN_CAPABILITY' })

@@ -56,17 +56,13 @@ const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
  * The genesis block is trusted. The caller should compare `blockHash` or the configuration with a known value.
  *
  * @param blocks the stored blocks in order, starting at 0 or after `options.base`
+ * @returns the verifier, which has the report and the ledger that it has recomputed
  * @throws ValidationHalted if a block cannot be validated, for example because a chaincode has a custom validation
  * plugin
  * @throws ChannelError CHANNEL_CAPABILITY_TOO_OLD, CHANNEL_UNKNOWN_CAPABILITY, CHANNEL_UNKNOWN_GROUP if the channel
  * uses unsupported features, as the system channel of older orderers does
  */
-export async function verifyLedger(blocks: AsyncIterable<StoredBlock>, options: VerifyOptions): Promise<VerifyReport> {
-  return (await replayLedger(blocks, options)).report()
-}
-
-/** Does the work of `verifyLedger`, and returns the verifier with the ledger that it has recomputed. */
-export async function replayLedger(blocks: AsyncIterable<StoredBlock>, options: VerifyOptions): Promise<LedgerVerifier> {
+export async function verifyLedger(blocks: AsyncIterable<StoredBlock>, options: VerifyOptions): Promise<LedgerVerifier> {
   const verifier = new LedgerVerifier(options)
   await verifier.open()
   for await (const stored of blocks) {
