@@ -12,6 +12,7 @@ import type { FrameStream, GossipNetwork, Link, Topic, TopicHandlers } from '../
 import { checkAddresses, listenFailed } from './addresses.ts'
 import { Frames } from './frames.ts'
 import { GatedTopic, type GossipComponents, type MeshOptions } from './gated-topic.ts'
+import { limitHandshakes } from './handshake-limit.ts'
 import { leanNoise } from './lean-noise.ts'
 import { type Connection, Libp2pLink } from './libp2p-link.ts'
 import { limitStreams } from './muxer.ts'
@@ -69,10 +70,11 @@ export class Libp2pNetwork implements GossipNetwork {
       ],
       connectionEncrypters: [leanNoise(noise({ crypto: noiseCrypto }))],
       streamMuxers: [yamux({ maxInboundStreams: connections.streams })],
+      connectionGater: limitHandshakes(connections.handshakes),
       connectionManager: {
         // `GossipNode` limits unauthenticated connections itself, so that this limit never has to evict members.
         maxConnections: connections.total,
-        maxIncomingPendingConnections: connections.handshakes,
+        maxIncomingPendingConnections: Number.MAX_SAFE_INTEGER,
         inboundConnectionThreshold: connections.perSecond,
         inboundUpgradeTimeout: connections.handshakeTimeout,
         inboundStreamProtocolNegotiationTimeout: connections.handshakeTimeout,

@@ -180,7 +180,7 @@ it('admits a member despite thousands of other connections', async () => {
     await outsider.network.dial(address, AbortSignal.timeout(60_000)).catch(() => {})
     expect(target.status().node.unproven).toBeLessThanOrEqual(33)
   }
-  // New connections per host are rate-limited, so the member retries, as real members do.
+  // The member's handshake may be evicted too, so it retries, as real members do.
   const hello = await attacker.hello(mallory)
   for (let answered = false; !answered; ) {
     try {
