@@ -1,5 +1,6 @@
+import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -160,6 +161,25 @@ describe('an installed Node.js package', () => {
     ['depends on Git', { dependencies: { a: 'git+https://localhost/a.git' } }, { 'index.js': HELLO }, /could not be installed/],
   ])('is refused at installation if it %s', async (_, manifest, files, reason) => {
     await expect(installNode(strict, manifest, files)).rejects.toThrow(reason)
+  })
+
+  const locked = (entry: object) => ({
+    'package-lock.json': JSON.stringify({ lockfileVersion: 3, packages: { 'node_modules/a': { version: '1.0.0', ...entry } } }),
+  })
+  it.each<[string, (archive: string) => [string, Record<string, string>]]>([
+    ['its manifest', (archive) => [`file:${archive}`, {}]],
+    ['a dependency', (archive) => ['file:a', { 'a/package.json': JSON.stringify({ dependencies: { b: archive } }) }]],
+    ['a locked source', (archive) => ['*', locked({ resolved: archive })]],
+    ['a locked version', (archive) => ['*', locked({ version: archive })]],
+    ['a locked folder', (archive) => ['*', locked({ resolved: `file:${archive.replace('.tar', '')}` })]],
+  ])('cannot copy files of the peer through %s', async (_, name) => {
+    await mkdir(join(folder, 'backup'), { recursive: true })
+    await writeFile(join(folder, 'backup/package.json'), '{"name":"a","version":"1.0.0"}')
+    execFileSync('tar', ['-cf', 'backup.tar', 'backup'], { cwd: folder })
+    const [a, files] = name(join(folder, 'backup.tar'))
+    await expect(installNode(strict, { dependencies: { a } }, { 'index.js': HELLO, ...files })).rejects.toThrow(
+      /outside the package/,
+    )
   })
 
   it('is refused at installation if it never finishes loading', async () => {

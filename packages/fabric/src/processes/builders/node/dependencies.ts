@@ -5,8 +5,20 @@ import type { BuildContext } from '../../builder.ts'
 import { allowsUnconfined } from '../../options.ts'
 import { findDependency, type Manifest } from './manifest.ts'
 
-/** Without the operator's opt-in, npm gets this in place of git, because a Git dependency runs its own build. */
-const NO_GIT = 'git-dependencies-need-unconfined'
+/** What npm gets without the operator's opt-in. */
+const CONFINED_OPTIONS = [
+  // A Git dependency runs its own build.
+  '--git=git-dependencies-need-unconfined',
+  // npm 10 runs the `prepare` script of a folder in spite of `ignore-scripts`.
+  '--script-shell=/dev/null/scripts-need-unconfined',
+  // `checkSources` reads what this would omit.
+  '--omit-lockfile-registry-resolved=false',
+  ...['--install-links=false', '--workspaces=false', '--no-bin-links'],
+]
+/** A URL without `..`. npm prefixes the dependency's name, which can turn it into a path. */
+const DOWNLOAD = /^(?!.*(\.\.|%2e))https?:\/\/\S+$/i
+/** A relative path without `..`, escapes, or an `@` after which npm would read an absolute one. */
+const INNER_PATH = /^(?!.*(\.\.|@\s*\/))(file:)?[\w@.][\w@.+ /-]*$/
 
 /** @throws Error if a project's dependencies are not installed */
 export function checkInstalled(folder: string, names: readonly string[]): void {
@@ -39,8 +51,7 @@ export async function restoreDependencies(context: BuildContext, manifest: Manif
     await run('npm', [
       ...[lockfiles.length > 0 ? 'ci' : 'install', `--prefix=${folder}`, forBuild ? '--include=dev' : '--omit=dev'],
       ...[`--ignore-scripts=${!options.installScripts}`, '--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error'],
-      // `install-links` would copy any folder of the machine that a `file:` dependency names.
-      ...(isTrusted ? [] : [`--git=${NO_GIT}`, '--install-links=false', '--workspaces=false', '--no-bin-links']),
+      ...(isTrusted ? [] : CONFINED_OPTIONS),
     ])
   } catch (cause) {
     await rm(join(folder, 'node_modules'), { force: true, recursive: true })
@@ -48,6 +59,26 @@ export async function restoreDependencies(context: BuildContext, manifest: Manif
     if (wanted.every((name) => /^(@[\w-][\w.-]*\/)?\w[\w.-]*$/.test(name) && findDependency(folder, name) !== undefined)) return
     const remedy = "fix package.json or its lockfile, or include the dependencies with 'heddle chaincode package --vendor'"
     throw new Error(`its dependencies could not be installed; ${remedy}. ${(cause as Error).message}`, { cause })
+  }
+  if (!isTrusted) await checkSources(join(folder, 'node_modules'))
+}
+
+/**
+ * npm copies any archive or folder of the machine that a manifest or lockfile names, such as the peer's keys, and cannot be told not to.
+ * Its record of the installed tree also covers the dependencies of dependencies.
+ */
+async function checkSources(modules: string): Promise<void> {
+  if (!existsSync(modules)) return
+  try {
+    const { packages } = JSON.parse(await readFile(join(modules, '.package-lock.json'), 'utf8'))
+    for (const [path, { resolved, name = path, version = '' }] of Object.entries<Record<string, string | undefined>>(packages)) {
+      // Without `resolved`, npm fetches NAME@VERSION, and either part may be a path.
+      const source = resolved || `${name}@${version}`
+      if (!DOWNLOAD.test(resolved ?? '') && !INNER_PATH.test(source)) throw outsideError(source)
+    }
+  } catch (error) {
+    await rm(modules, { force: true, recursive: true })
+    throw error
   }
 }
 
@@ -87,5 +118,7 @@ export async function removeLinks(folder: string): Promise<void> {
 }
 
 function outsideError(path: string): Error {
-  return new Error(`the dependency ${path.slice(0, 200)} lies outside the package; move it into the package, or publish it`)
+  return new Error(
+    `the dependency ${path.slice(0, 200)} lies outside the package; move it into the package, publish it, or use 'heddle chaincode package --vendor'`,
+  )
 }
