@@ -107,7 +107,7 @@ export class SandboxedChaincode implements ChaincodeInstance {
     }
     const { code, message, limit } = outcome
     const [frame] = /(?<=^ +)at .*/.exec(stack) ?? []
-    const text = `chaincode ${chaincode} was stopped${frame === undefined ? '' : ` ${frame}`}: ${message}`
+    const text = `chaincode ${chaincode} was stopped${frame === undefined ? '' : ` ${frame.replace(' (missing)', '')}`}: ${message}`
     throw new ChaincodeError(code, text, { chaincode, fuelUsed, ...(limit === undefined ? {} : { limit }) })
   }
 }

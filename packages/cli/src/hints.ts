@@ -24,7 +24,7 @@ const BY_CODE: Readonly<Record<string, string>> = {
 const BY_DUTY: Readonly<Record<string, string>> = {
   retry: 'the command had no effect: retry it',
   'ask-status': 'the outcome is unknown: look for the transaction with `heddle blocks` before sending another',
-  'fix-config': 'fix the configuration; `heddle config check FILE` gives details',
+  'fix-config': 'fix the configuration; `heddle config check FILE` shows it with its defaults',
   'fix-chaincode': 'fix the chaincode',
   'tell-operator': 'the operator of the network must investigate this',
 }

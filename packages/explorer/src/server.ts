@@ -112,7 +112,11 @@ function chosenUser(peers: readonly PeerHost[]): Authenticator {
       .find(({ organization, name, role, mspId }) =>
         chosen === undefined ? role === 'admin' && mspId === first.mspId : chosen === `${organization}/${name}`,
       )
-    if (user === undefined) throw new RestError('REST_UNAUTHENTICATED', `the network has no user ${String(chosen).slice(0, 250)}`)
+    if (user === undefined)
+      throw new RestError(
+        'REST_UNAUTHENTICATED',
+        `the network has no user ${String(chosen).slice(0, 250)}; /api/session lists them`,
+      )
     if (!callers.has(user.identity))
       callers.set(user.identity, new MemberCaller(peers.find(({ mspId }) => mspId === user.mspId) ?? first, user))
     return callers.get(user.identity)!

@@ -30,6 +30,8 @@ const UNKNOWN_CHANNEL = /^failed to get config for channel/
 const REFUSED_PROPOSAL =
   /^(rpc error: code = Unknown desc = )?(chaincode response |error validating proposal|duplicate transaction|request unauthorized|failed evaluating policy|make sure the chaincode|error in simulation: (?!failed to execute transaction \w+: could not launch|failed to distribute))/
 const NOT_FORWARDED = /^(no orderer nodes available|too many requests for)/
+/** grpc-js's phrase, which it also uses for a failed handshake. */
+const NOT_CONNECTED = /^No connection established/
 const REFUSALS: readonly number[] = [
   Status.INVALID_ARGUMENT,
   Status.NOT_FOUND,
@@ -106,7 +108,11 @@ export function stepError(step: keyof typeof STEPS, cause: unknown, peer: string
   const code = isExact ? exact.code : codeOf({ status: Number(status), message, details })
   const response = details.find((each) => CHAINCODE_RESPONSE.test(each.message))
   const refusal = response ?? details.find((each) => REFUSED_PROPOSAL.test(each.message))
-  const reason = refusal ?? details.at(-1) ?? { node: peer, message }
+  const reason = refusal ??
+    details.at(-1) ?? {
+      node: peer,
+      message: NOT_CONNECTED.test(message) ? `${message} (check the address and \`tls\`)` : message,
+    }
   const data = {
     details,
     ...(response && { status: Number(CHAINCODE_RESPONSE.exec(response.message)![1]) }),

@@ -19,6 +19,8 @@ export interface ConformanceOptions extends Partial<TestApi>, SuiteOptions {
    * JSON, and is killed while it writes.
    */
   readonly module?: string | URL
+  /** For a transport, a message size in bytes that exceeds its limit. Without it, the limit is not tested. */
+  readonly tooLarge?: number
   /** For a service, returns or resolves with what it has stored on a peer, as plain data that depends only on the blocks. */
   readonly contents?: (service: Service, peer: string) => unknown
 }

@@ -120,7 +120,7 @@ export async function readMspFolder(folder: string, mspId: string): Promise<Loca
     ),
   ) as Record<keyof typeof FOLDERS, string[]>
   if (lists.roots.length === 0)
-    throw new CaError('CA_BAD_FOLDER', `${join(folder, FOLDERS.roots)} holds no certificate`, { folder })
+    throw new CaError('CA_BAD_FOLDER', `${join(folder, FOLDERS.roots)} is missing or holds no certificate`, { folder })
   const [certificate] = await pemFiles(join(folder, 'signcerts'))
   const units = await readConfig(folder)
   return {

@@ -3,6 +3,7 @@ import type { Plugin } from '@heddle/core/plugin/utilities'
 import { byzantineMinimum } from '../byzantine/coverage.ts'
 import type { SubjectHooks, World } from '../hooks.ts'
 import { mutingAtCommit } from '../mute-at-commit.ts'
+import { Rng } from '../rng.ts'
 import type { SimNode } from '../sim-node.ts'
 import type { OrderingSubject } from '../subject.ts'
 
@@ -16,6 +17,7 @@ export interface SimulationTarget {
 
 /** The cluster sizes that are simulated, as far as the plugin supports them. */
 const CLUSTER_SIZES = { none: [1, 3], crash: [1, 3, 5], byzantine: [4, 5, 7] }
+const CHECKED_PLANS = 100
 
 /** Virtual time allowed after healing. Rounds of a Byzantine protocol back off exponentially, so it gets more. */
 const SETTLE_TIMEOUT_MS = { none: 60_000, crash: 120_000, byzantine: 400_000 }
@@ -24,14 +26,14 @@ const SETTLE_TIMEOUT_MS = { none: 60_000, crash: 120_000, byzantine: 400_000 }
  * Loads a target. A plugin gets the default subject.
  *
  * @throws PluginError if the module has no usable ordering plugin, or the options are invalid
- * @throws RangeError if the plugin is not simulable, or options are given for a subject
+ * @throws RangeError if the plugin is not simulable, or a subject is given options or plans an unsupported number of nodes
  */
 export async function loadTarget({ module, options }: SimulationTarget): Promise<OrderingSubject> {
   // If the import fails, loadPlugin repeats it and reports the failure.
   const exported: Partial<OrderingSubject> | undefined = (await import(module).catch(() => undefined))?.default
   if (typeof exported?.plan === 'function') {
     if (options !== undefined) throw new RangeError(`${exported.name} is a subject, which generates its own options`)
-    return exported as OrderingSubject
+    return checkedSubject(exported as OrderingSubject)
   }
   const { plugin, options: checked } = await loadPlugin('ordering', { use: module, options: options ?? {} })
   if (!plugin.capabilities.simulable)
@@ -39,6 +41,17 @@ export async function loadTarget({ module, options }: SimulationTarget): Promise
       `${plugin.name} does not declare simulable: true; a simulated plugin takes time, randomness, disk and network only from its environment`,
     )
   return defaultSubject(plugin, checked)
+}
+
+/** A cluster that the plugin does not support would show up as a violation. A network refuses to start one. */
+function checkedSubject(subject: OrderingSubject): OrderingSubject {
+  const { min, max = Number.POSITIVE_INFINITY } = subject.plugin.capabilities.nodes
+  for (let seed = 0; seed < CHECKED_PLANS; seed++) {
+    const { nodes } = subject.plan(new Rng(`check ${seed}`))
+    if (nodes < min || nodes > max)
+      throw new RangeError(`${subject.name} plans ${nodes} nodes, but its plugin supports ${min} to ${max}`)
+  }
+  return subject
 }
 
 /** Derives a subject from what a plugin declares. It knows nothing about the plugin's messages or recovery procedures. */

@@ -35,4 +35,5 @@ it.each([
       () => 'refuses',
     ),
   ).toBe(verdict)
+  if (lines.includes(TYPE)) await expect(building).rejects.toThrow(TYPE)
 })

@@ -31,17 +31,21 @@ export async function runOwnBuild({ name, folder, run }: BuildContext, { scripts
   const writtenAt = () => statSync(findFile(folder, entry) ?? join(folder, entry), { throwIfNoEntry: false })?.mtimeMs
   const before = writtenAt()
   let harmless: string | undefined
-  let hasHarmful = false
+  let harmful: string | undefined
   const onLine = (line: string): void => {
     if (!/error TS\d+:/.test(line)) return
     if (HARMLESS_ERROR.test(line)) harmless = line
-    else hasHarmful = true
+    else harmful ??= line
   }
   try {
     if (script === undefined) await run(process.execPath, [join(findDependency(folder, 'typescript')!, 'bin', 'tsc')], { onLine })
     else await run('npm', ['run', script, '--silent'], { onLine })
   } catch (error) {
-    if (harmless === undefined || hasHarmful || writtenAt() === before) throw error
+    // The message has only the end of the output, and later errors often follow from the first.
+    const { message } = error as Error
+    if (harmful !== undefined && !message.includes(harmful))
+      throw new Error(`${message}\nThe compiler's first error: ${harmful}`, { cause: error })
+    if (harmless === undefined || harmful !== undefined || writtenAt() === before) throw error
     process.stderr.write(`[${name}] ignoring compiler errors that do not affect the output, such as: ${harmless}\n`)
   }
 }
