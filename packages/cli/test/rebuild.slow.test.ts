@@ -25,9 +25,9 @@ function start(): Promise<Network> {
   return createNetwork({ organizations: ['Org1'], chaincodes, storage: { folder: path('data') }, log: { level: 'silent' } })
 }
 
-async function read(): Promise<string> {
+async function read(key = 'k'): Promise<string> {
   await using network = await start()
-  return Buffer.from(await network.gateway('Org1').contract('notes').evaluate('read', 'k')).toString()
+  return Buffer.from(await network.gateway('Org1').contract('notes').evaluate('read', key)).toString()
 }
 
 async function run(options: Partial<RebuildCommandOptions> = {}): Promise<unknown> {
@@ -104,4 +104,18 @@ it('refuses without the folder of private data, unless that is allowed', async (
   for (const part of ['private', 'state']) await remove(ledger(part))
   await expect(run()).rejects.toThrow(/private is missing.*--allow-missing-private-data/)
   await expect(run({ allowMissingPrivateData: true })).resolves.toMatchObject({ channels: [{ height: 5 }] })
+})
+
+it('takes missing private data from an earlier ledger, and keeps what the peer has stored since', async () => {
+  await remove(ledger())
+  {
+    await using network = await start()
+    await network.gateway('Org1').contract('notes').submit('write', 'later', 'fresh')
+  }
+  await expect(read()).rejects.toThrow()
+  const earlier = ledger().replace(path('data'), path('original'))
+  await expect(run({ privateData: earlier })).rejects.toMatchObject({ code: 'REBUILD_SOURCE_MISSING' })
+  await run({ privateData: join(earlier, 'private') })
+  expect([await read(), await read('later')]).toEqual(['new, private new', 'fresh, private fresh'])
+  expect(await run({ privateData: join(earlier, 'private') })).toMatchObject({ channels: [{ restored: 0 }] })
 })

@@ -8,6 +8,7 @@ export interface RebuildCommandOptions {
   readonly node: string
   readonly channel?: string
   readonly allowMissingPrivateData?: boolean
+  readonly privateData?: string
   readonly json?: boolean
 }
 
@@ -20,9 +21,10 @@ export async function rebuild({ config, node, json, ...options }: RebuildCommand
       progress.show(
         `${done.channel}: ${done.stage === 'replaying' ? `block ${done.blocks} of ${done.height}` : `verifying key ${done.keys}`}`,
       ),
-    onRebuilt({ channel, height, keys }) {
+    onRebuilt({ channel, height, keys, restored }) {
       progress.clear()
-      if (json !== true) output.print(`${channel}: rebuilt ${keys} keys at height ${height}, and verified them\n`)
+      const taken = restored === undefined ? '' : `; took ${restored} private write sets from ${options.privateData}`
+      if (json !== true) output.print(`${channel}: rebuilt ${keys} keys at height ${height}, and verified them${taken}\n`)
     },
   }).finally(progress.clear)
   if (json === true) output.json({ node, ...report })

@@ -45,6 +45,7 @@ export function upCommands(program: Command, output: Output): void {
     .option(...CONFIG)
     .requiredOption('--node <name>', 'peer name, such as peer0.org1')
     .option('--channel <name>', 'rebuild only this channel')
+    .option('--private-data <folder>', "take missing values from the 'private' folder of an earlier ledger of the peer")
     .option('--allow-missing-private-data', 'go on without lost private data; the peer then fetches what other peers have')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle node rebuild -c network.yaml --node peer0.org1'))

@@ -1,3 +1,5 @@
+import { basename, dirname } from 'node:path'
+import { fileDisk } from '../../adapters/disk/file-disk.ts'
 import { PrivateFileStore } from '../../adapters/private-data/private-file-store.ts'
 import { PeerLedger } from '../../flow/commit/peer-ledger.ts'
 import { messageOf } from '../../model/errors.ts'
@@ -23,6 +25,8 @@ export interface RebuiltChannel {
   readonly height: number
   /** The number of entries, including the peer's own bookkeeping. */
   readonly keys: number
+  /** The number of write sets that were taken from `privateData`, if that was given. */
+  readonly restored?: number
 }
 
 export interface ChannelRebuildDeps {
@@ -35,6 +39,8 @@ export interface ChannelRebuildDeps {
   /** Each opens a store that may hold the previous state. */
   readonly previous: readonly (() => Promise<StateDB>)[]
   readonly allowMissingPrivateData: boolean
+  /** Another folder of private data, from which missing values are taken. */
+  readonly privateData: string | undefined
   readonly onProgress: (progress: RebuildProgress) => void
 }
 
@@ -60,8 +66,9 @@ export async function rebuildChannel(deps: ChannelRebuildDeps): Promise<RebuiltC
     onProgress({ channel, stage: 'replaying', blocks: savePoint.blockNumber + 1, height: blocks.height })
   }
   const privateFolder = `${ledgerFolder(channel)}/private`
-  const hasPrivateFolder = await disk.exists(privateFolder)
+  const hasPrivateFolder = deps.privateData !== undefined || (await disk.exists(privateFolder))
   const privateStore = new PrivateFileStore(disk, privateFolder, random)
+  let restored: number | undefined
   try {
     const ledger = await PeerLedger.open({
       channel,
@@ -73,7 +80,15 @@ export async function rebuildChannel(deps: ChannelRebuildDeps): Promise<RebuiltC
       clock,
       logger,
     })
-    await ledger.privateData.stop()
+    try {
+      if (deps.privateData !== undefined)
+        restored = await fillGaps(
+          ledger.privateData,
+          new PrivateFileStore(fileDisk(dirname(deps.privateData)), basename(deps.privateData), random),
+        )
+    } finally {
+      await ledger.privateData.stop()
+    }
     if (!deps.allowMissingPrivateData && !hasPrivateFolder && (await ledger.privateData.incompleteCollections()).length > 0)
       throw lacksPrivateData(`the folder ${disk.realPath(privateFolder)} is missing`)
   } finally {
@@ -96,7 +111,24 @@ export async function rebuildChannel(deps: ChannelRebuildDeps): Promise<RebuiltC
     )
     if (lost) throw lacksPrivateData(`the previous state has values of ${lost} that ${disk.realPath(privateFolder)} lacks`)
   }
-  return { channel, height: blocks.height, keys }
+  return { channel, height: blocks.height, keys, ...(restored !== undefined && { restored }) }
+}
+
+/** Takes missing write sets from a store as if another peer had sent them, closes it, and returns their number. */
+async function fillGaps(ledger: PeerLedger['privateData'], source: PrivateFileStore): Promise<number> {
+  const gaps = new Set<number>()
+  for (const { namespace, collection } of await ledger.incompleteCollections())
+    for await (const { blockNumber } of ledger.missing(namespace, collection)) gaps.add(blockNumber)
+  let restored = 0
+  try {
+    for (const blockNumber of gaps) {
+      const sets = await source.get(blockNumber)
+      restored += (await ledger.restore(sets.map((set) => ({ ...set, blockNumber })))).restored
+    }
+  } finally {
+    await source.close()
+  }
+  return restored
 }
 
 /** Names a collection of which the previous state has a current value that the new one lacks. */

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { fileDisk } from '../../adapters/disk/file-disk.ts'
 import { levelStateDb } from '../../adapters/state-db/level/plugin.ts'
 import { ValueCache } from '../../adapters/state-db/level/value-cache.ts'
@@ -18,6 +19,8 @@ export interface RebuildOptions {
   readonly channel?: string | undefined
   /** Goes on if private data is missing. The peer later fetches what other members of each collection have. */
   readonly allowMissingPrivateData?: boolean | undefined
+  /** The `private` folder of an earlier ledger of the peer. Missing values are taken from it, if they match the chain and were not purged. */
+  readonly privateData?: string | undefined
   readonly onProgress?: (progress: RebuildProgress) => void
   /** Called when the new state of a channel is in use. */
   readonly onRebuilt?: (channel: RebuiltChannel) => void
@@ -48,6 +51,13 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
   const plugin = await stateDbOf(config, node)
   if (config.folder === undefined || !plugin.capabilities.durable) throw impossible('its state is in memory')
 
+  const privateData = options.privateData === undefined ? undefined : resolve(options.privateData)
+  if (privateData !== undefined && !(await fileDisk(privateData).list('')).some((name) => name.endsWith('.private')))
+    throw new RebuildError(
+      'REBUILD_SOURCE_MISSING',
+      `${privateData} has no private data; name the folder 'private' of a ledger`,
+      { node },
+    )
   const folder = new DataFolder(config.folder).node(node)
   const channels = (await fileDisk(folder).list(LEDGERS_FOLDER)).filter((name) => name === (options.channel ?? name))
   if (channels.length === 0) {
@@ -97,6 +107,7 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
             target,
             previous: openers,
             allowMissingPrivateData,
+            privateData,
             onProgress,
           }),
         )
