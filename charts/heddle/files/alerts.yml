@@ -57,7 +57,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: 'The {{ $labels.kind }} certificate of {{ $labels.node }} expires within 14 days' }
       - alert: HeddlePrivateDataMissing
-        expr: heddle_private_data_missing > 0
+        expr: heddle_private_data_missing{chaincode!="_lifecycle"} > 0
         for: 5m
         labels: { severity: warning }
         annotations: { summary: '{{ $labels.node }} lacks private data of {{ $labels.chaincode }}/{{ $labels.collection }}' }

@@ -15,7 +15,7 @@ it('heads each change with its path, and shows certificates by subject and finge
   expect(slower[0]).toBe('@ /Channel/Orderer/BatchTimeout value')
   expect(slower.filter((line) => line.startsWith('+'))).toEqual([expect.stringMatching(/timeout: 750ms$/)])
   const removed = configDiff(config, configEdits.removeOrganization(config, 'application', 'Org2')).join('\n')
-  expect(removed).toMatch(/^- +- certificate of .*O=Org2.*, SHA-256 [0-9a-f]{64}$/m)
+  expect(removed).toMatch(/^- +- certificate of .*O=Org2.*, SHA-256 [0-9A-F:]{95}$/m)
   expect(removed).not.toContain('BEGIN')
 })
 

@@ -2,7 +2,8 @@ import { basename, join, resolve } from 'node:path'
 import type { SettingChange } from '@heddle/core'
 import type { Approval, DefinitionParameters, LifecycleClient } from '@heddle/core/host'
 import { configuredPackageId, readCollectionsFile, settingChange, settingChanges, upgradedSettings } from '@heddle/core/host'
-import { printChanges, readable } from '../chaincode/definition.ts'
+import { stringify } from 'yaml'
+import { printChanges, readable, readableCollections } from '../chaincode/definition.ts'
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
@@ -10,7 +11,7 @@ import type { ClientOptions, NetworkClient } from '../network/client.ts'
 import { connectAsAdministrator, withCommandErrors } from '../network/client.ts'
 import { lifecycleOf } from '../network/grpc-connection.ts'
 import type { Output } from '../output.ts'
-import { table } from '../output.ts'
+import { printable, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 import { readInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
@@ -161,7 +162,11 @@ export function query(what: string, name: string | undefined, options: JsonClien
     const found = await queried(lifecycleOf(client), what)
     const wanted = found.filter((each) => name === undefined || each.name === name || each.label === name)
     if (options.json === true) return output.json({ [what]: wanted })
-    output.print(table(wanted.map((each) => Object.values(each).map(cell))))
+    output.print(
+      what === 'collections'
+        ? stringify(wanted).split('\n').map(printable).join('\n')
+        : table(wanted.map((each) => Object.values(each).map(cell))),
+    )
   })
 }
 
@@ -186,7 +191,8 @@ async function queried(lifecycle: LifecycleClient, what: string): Promise<readon
   if (what === 'approved')
     return (await lifecycle.ownApprovals()).map((each) => ({ ...readable(each), packageId: each.packageId ?? '' }))
   if (what === 'committed') return (await lifecycle.definitions()).map(readable)
-  throw new CommandError('COMMAND_BAD_ARGUMENT', `${what}: expected installed, approved or committed`)
+  if (what === 'collections') return (await lifecycle.definitions()).flatMap(readableCollections)
+  throw new CommandError('COMMAND_BAD_ARGUMENT', `${what}: expected installed, approved, committed or collections`)
 }
 
 interface Proposed extends DefinitionParameters {

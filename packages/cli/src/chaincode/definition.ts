@@ -24,6 +24,18 @@ export function readable(definition: DefinitionParameters): ReadableDefinition {
   }
 }
 
+/** Returns the settings of each collection, under the names that a collections file uses. */
+export function readableCollections({ name, collections }: DefinitionParameters) {
+  return collections.map(({ name: collection, memberOrgsPolicy, endorsementPolicy, maximumPeerCount, ...settings }) => ({
+    name,
+    collection,
+    policy: policyText(ApplicationPolicy.encode(memberOrgsPolicy ?? {})),
+    ...settings,
+    maxPeerCount: maximumPeerCount,
+    ...(endorsementPolicy && { endorsementPolicy: policyText(ApplicationPolicy.encode(endorsementPolicy)) }),
+  }))
+}
+
 /** Prints the changes of an upgrade, indented below the line that reports it. */
 export function printChanges(output: Output, changes: readonly SettingChange[]): void {
   for (const change of changes) output.print(`  ${describeChange(change)}\n`)

@@ -91,7 +91,7 @@ function shortened(value: string): string {
   const text = value.replace(/^text:/, '')
   const certificate = ONE_CERTIFICATE.test(text) ? parsed(text) : undefined
   if (certificate !== undefined)
-    return `certificate of ${certificate.subject?.replaceAll('\n', ', ')}, SHA-256 ${hash('sha256', certificate.raw)}`
+    return `certificate of ${certificate.subject?.replaceAll('\n', ', ')}, SHA-256 ${certificate.fingerprint256}`
   const label = /^-----BEGIN ([A-Z0-9 ]+)-----/.exec(text)?.[1]
   const isEncoded = label !== undefined || (text.length > MAX_SHOWN_CHARS && /^[\w+/=:]+$/.test(text))
   return isEncoded ? `${label ?? 'data'} of ${text.length} characters, SHA-256 ${hash('sha256', text)}` : value

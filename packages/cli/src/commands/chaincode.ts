@@ -69,7 +69,7 @@ export function chaincodeCommand(program: Command, output: Output): void {
     )
   withClient(chaincode.command('query'))
     .description('list the chaincodes installed on a peer, approved by its organization, or committed to the channel')
-    .argument('<what>', 'installed, approved or committed')
+    .argument('<what>', 'installed, approved, committed or collections')
     .argument('[name]', 'chaincode name (default: all)')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle chaincode query installed', 'heddle chaincode query committed orders --json'))

@@ -83,7 +83,7 @@ function chooseDataFolder({ source, definition, notes }: Project): void {
   }
   if (source.consortium) {
     const message =
-      "a container cannot reach a node at a loopback address; give each one under 'nodes' an address of this machine, and publish them with `heddle channel update --addresses`"
+      "a container cannot reach a node at a loopback address; give each one under 'nodes' an address of this machine, and publish them with `heddle channel update --addresses ORG`"
     throw new CommandError('COMMAND_BAD_ARGUMENT', message)
   }
   definition.storage = { folder: `./${PRIVATE_FOLDER}/data` }

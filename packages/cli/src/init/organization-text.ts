@@ -20,7 +20,7 @@ export interface OrganizationAnswers {
 
 const COMMENTS: Readonly<Record<string, string>> = {
   consortium: 'This file lists one organization. The other members come from the channels that `heddle channel join` stores.',
-  nodes: 'Where nodes reach each other. After a change, run `heddle node prepare` and `heddle channel update --addresses`.',
+  nodes: 'Where nodes reach each other. After a change, run `heddle node prepare` and `heddle channel update --addresses ORG`.',
   services: "Where clients reach the nodes. An orderer's admin listener joins it to channels while it runs.",
 }
 

@@ -9,6 +9,7 @@ it.each([
   ['/readyz', ['no_orderer a'], 503],
   ['/readyz?channel=a', ['no_orderer a'], 503],
   ['/readyz?channel=b', ['no_orderer a'], 200],
+  ['/readyz?channel=typo', ['no_orderer a'], 503],
   ['/readyz?channel=b', ['stopped'], 503],
   ['/readyz?partial', ['no_orderer a'], 200],
   ['/readyz?partial', ['no_orderer a', 'halted b'], 503],

@@ -106,13 +106,16 @@ async function handleRequest(
     case '/readyz': {
       if (!isRead) return { code: 405, type: undefined, body: '' }
       const parameters = new URLSearchParams(query)
-      const problems = check()
+      const all = check()
+      // A misspelled name must not hide every problem.
+      const isNarrowed = parameters
+        .getAll('channel')
+        .some((name) => channels().includes(name) || all.some(({ channel }) => channel === name))
+      const problems = all
         .filter(({ kind }) => !parameters.has('exclude', kind) && (path === '/readyz' || FATAL.has(kind)))
-        .filter(({ channel }) => channel === undefined || !parameters.has('channel') || parameters.has('channel', channel))
+        .filter(({ channel }) => channel === undefined || !isNarrowed || parameters.has('channel', channel))
       const worksOnOne =
-        parameters.has('partial') &&
-        !parameters.has('channel') &&
-        channels().some((name) => !problems.some(({ channel }) => channel === name))
+        parameters.has('partial') && !isNarrowed && channels().some((name) => !problems.some(({ channel }) => channel === name))
       const failed = problems
         .filter(({ kind, channel }) => !worksOnOne || channel === undefined || PASSING.has(kind))
         .map(failedCheck)

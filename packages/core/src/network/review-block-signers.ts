@@ -48,7 +48,7 @@ export function withOrderersAsBlockSigners(channel: ChannelConfig, known: readon
     if (distinguishesOrderers(channel, mspId)) return [mspId]
     const own = identities.filter((each) => SerializedIdentity.decode(each).mspid === mspId)
     if (own.length > 0) return own
-    const message = `${mspId} has no orderer role and lists no orderers; it must first publish them with \`heddle channel update --addresses\``
+    const message = `${mspId} has no orderer role and lists no orderers; it must first publish them with \`heddle channel update --addresses ORG\``
     throw new ChannelError('CHANNEL_BAD_DEFINITION', message, { mspId })
   }
   return setBlockSigners(channel.config, mspIds.flatMap(signersOf))

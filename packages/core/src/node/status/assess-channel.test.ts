@@ -87,6 +87,8 @@ describe('whether a channel can commit', () => {
 
   it('cannot if every orderer lacks blocks of the peer', () => {
     expect(assess(orderers({ height: 9 }))).toMatchObject({ canCommit: false, findings: [{ kind: 'orderers_behind' }] })
+    for (const { role, problem } of assess(orderers({ height: 9 })).nodes)
+      expect(problem).toBe(role === 'orderer' ? 'fewer blocks than peer0.own' : undefined)
     expect(assess({ ...orderers({ height: 9 }), 'orderer0.b': {} }).findings).toEqual([])
   })
 

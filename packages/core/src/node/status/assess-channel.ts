@@ -34,12 +34,10 @@ export function assessChannel(observation: ChannelObservation, now: number): Cha
     // An orderer need not be able to reach any peer.
     canCommit: hasQuorum && !isPaused(observation) && lostBlocks.length === 0 && (peers.length === 0 || peers.some(works)),
     nodesAgree: !nodes.some((node) => differs(node) || hasFoundFork(node)),
-    nodes: nodes.map((node) => ({
-      ...node,
-      behind: node.height === undefined ? undefined : Math.max(0, height - node.height),
-      problem: found.get(node)?.problem,
-      isClaim: found.get(node)?.isClaim ?? false,
-    })),
+    nodes: nodes.map((node) => {
+      const { problem, isClaim = false } = (orders(node) ? lostBlocks[0] : undefined) ?? found.get(node) ?? {}
+      return { ...node, behind: node.height === undefined ? undefined : Math.max(0, height - node.height), problem, isClaim }
+    }),
     findings,
     ownFindings: ownFindings(observation, found),
   }

@@ -11,7 +11,7 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
   const update = `heddle channel update --channel ${channel}`
   switch (kind) {
     case 'no_response':
-      return 'start it; if it is running, its /readyz and its log say whether it is still starting or cannot connect'
+      return 'start it, unless a recovery gave it up as lost; if it is running, its /readyz and its log say whether it is still starting or cannot connect'
     case 'certificate_expired':
       return 'renew the certificate with `heddle node prepare`, and restart the node'
     case 'listed_certificate_invalid':
@@ -29,7 +29,7 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
     case 'maintenance':
       return maintenanceRemedy(channel)
     case 'cannot_order':
-      return `start the nodes or brokers that its /readyz names; if they all run and it keeps waiting, stop the orderers, run \`${recover}\` and start them`
+      return `start the nodes or brokers that its /readyz names, or submit transactions if that names a block; if it keeps waiting, stop the orderers, run \`${recover}\` and start them`
     case 'not_consenter':
       return node.problem === REPORTED_PROBLEMS.not_consenter
         ? `run \`${update} --remove ${node.name}\`, and then \`${update} --add ${node.name}\`; if the channel cannot commit, stop the orderers, run \`${recover}\` and start them first`
