@@ -169,6 +169,7 @@ describe('two organizations in namespaces of their own, under load', () => {
 
   step('roll out a channel that has no quorum yet, without disturbing the other', () =>
     load.unaffectedBy(async () => {
+      for (const each of members) await each.heddle(`org export -o ../${each.name}.json`)
       await buyer.heddle('channel found second ../Buyer.json ../Seller.json --ordering raft -o ../second.block')
       for (const each of members) {
         each.configure(['chaincodes', 'store', 'channels'], ['main'])
