@@ -19,8 +19,8 @@ it('compares medians, and knows in which direction a goal is met', () => {
     medianRow(metric, unit, [500, 100, 140, 160], { name: 'before', samples: [90, 900, 100] }),
   )
   const text = withTables(page, { ...report, rows })
-  expect(text).toContain('(`throughput`) | transactions/s | 150 (100 to 500) | 100 (90 to 900) | 1.50 | At least 1.35: met |')
-  expect(text).toContain('(`peak-memory-peer`) | MiB | 150 (100 to 500) | 100 (90 to 900) | 1.50 | At most 0.65: missed |')
+  expect(text).toContain('(`throughput`) | transactions/s | 150 (100 to 500) | 100 (90 to 900) | 1.50 | At least 1.1: met |')
+  expect(text).toContain('(`peak-memory-peer`) | MiB | 150 (100 to 500) | 100 (90 to 900) | 1.50 | At most 1: missed |')
 })
 
 it('rejects a report without a reference', () => {
