@@ -326,7 +326,7 @@ describe('a running network', { timeout: 300_000 }, () => {
         json(await heddle(...to('chaincode', 'approve', ...upgrade, '--package-id', packageId, '--organization', organization))),
       ).toMatchObject({ sequence: 2 })
     expect(json(await heddle(...to('chaincode', 'commit', ...upgrade)))).toMatchObject({ sequence: 2, collections: ['prices'] })
-    expect((await heddle(...to('chaincode', 'query', 'collections'))).stdout).toMatch(
+    expect((await heddle(...to('chaincode', 'query', 'collections'))).out).toMatch(
       /collection: prices\n +policy: .*Org1MSP.member[\s\S]+memberOnlyRead: false/,
     )
     expect(await heddle(...to('chaincode', 'install', config))).toMatchObject({
