@@ -35,7 +35,7 @@ it('passes the linter, with and without values', async () => {
 })
 
 it('has the version of the packages', async () => {
-  const version = await buyer.heddle('--version')
+  const [, version] = (await buyer.heddle('--version')).split(' ')
   expect(parse(await command(spawnLocally, helm())(['show', 'chart', CHART]))).toMatchObject({ version, appVersion: version })
 })
 
