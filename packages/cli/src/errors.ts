@@ -28,7 +28,8 @@ export class CommandError extends errorFamily('CommandError', {
   },
   COMMAND_REFUSED: {
     duty: 'fix-input',
-    meaning: 'The network rejected the request. The message and `data.details` give the response of each node.',
+    meaning:
+      'The network rejected the request. The message and `data.details` give the response of each node, and `data.reason` the code that a Heddle gateway sent.',
   },
   COMMAND_NOT_VALID: {
     duty: 'fix-input',

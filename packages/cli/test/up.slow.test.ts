@@ -117,7 +117,10 @@ describe('a running network', { timeout: 300_000 }, () => {
 
   it('exits with 1 and the message of the chaincode if it rejects a call', async () => {
     const refused = await heddle(...to('query', 'store', 'get', 'nothing'))
-    expect(refused).toMatchObject({ status: 1, err: expect.stringMatching(/COMMAND_REFUSED[\s\S]*there is no nothing/) })
+    expect(refused).toMatchObject({
+      status: 1,
+      err: expect.stringMatching(/COMMAND_REFUSED.*EVALUATE_REFUSED.*there is no nothing/s),
+    })
     // The wait for a block times out.
     expect(await heddle(...to('submit', 'store', 'put', 'a', '1', '--timeout', '0'))).toMatchObject({
       status: 4,
@@ -125,7 +128,7 @@ describe('a running network', { timeout: 300_000 }, () => {
     })
     const asJson = await heddle(...to('submit', 'store', 'get', 'nothing', '--json'))
     expect(json(asJson)).toMatchObject({
-      error: { code: 'COMMAND_REFUSED', data: { details: [{ mspId: 'Org1MSP' }] } },
+      error: { code: 'COMMAND_REFUSED', data: { reason: 'ENDORSE_REFUSED', details: [{ mspId: 'Org1MSP' }] } },
     })
   })
 

@@ -4,6 +4,7 @@ import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedPropos
 import {
   ConnectError,
   certificateIn,
+  exactCodeOf,
   GrpcChannel,
   isRefusal,
   mspFolderOf,
@@ -223,10 +224,11 @@ export async function withCommandErrors<T>(work: () => Promise<T>): Promise<T> {
     const details = error.details.map(({ address, mspId, message }) => ({ address, mspId, message }))
     const detailLines = details.map(({ address, message }) => `\n  ${address}: ${message}`).join('')
     const unreachable = error.code === UNAVAILABLE && details.length === 0
+    const reason = exactCodeOf(error.cause)
     throw new CommandError(
       unreachable ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED',
-      `${error.message}${detailLines}`,
-      { status: error.code, details },
+      `${error.message}${reason === undefined ? '' : ` (${reason})`}${detailLines}`,
+      { status: error.code, details, ...(reason && { reason }) },
       { cause: error },
     )
   }

@@ -26,12 +26,10 @@ export class GrpcChannel {
   readonly #client: Client
   /** The hash of the client's TLS certificate, which binds a request for blocks to this connection. */
   readonly tlsCertHash: Uint8Array | undefined
-  private readonly headers = new Metadata()
 
   /** @throws ConnectError CONNECT_BAD_ARGUMENT */
   constructor({ name, address, tls }: GrpcEndpoint, maxResponseBytes = MAX_RESPONSE_BYTES) {
     this.name = name
-    this.headers.set(EXACT_ERROR, Buffer.of(1))
     try {
       this.tlsCertHash = tls?.cert && sha256(new X509Certificate(tls.cert).raw)
       const security = tls ? credentials.createSsl(tls.roots, tls.key, tls.cert, tls.verify) : credentials.createInsecure()
@@ -43,6 +41,11 @@ export class GrpcChannel {
         'grpc.enable_channelz': 0,
         // A shared pool would keep the connection open after `close`.
         'grpc.use_local_subchannel_pool': 1,
+        // This also covers the calls that Fabric's gateway library makes through `client`.
+        callInvocationTransformer: (call) => {
+          call.metadata.set(EXACT_ERROR, Buffer.of(1))
+          return call
+        },
       })
     } catch (cause) {
       throw new ConnectError(
@@ -60,7 +63,7 @@ export class GrpcChannel {
 
   /** @param flag the name of another header to send */
   async unary(path: string, request: Uint8Array, timeoutMs: number, signal?: AbortSignal, flag?: string): Promise<Uint8Array> {
-    const headers = flag === undefined ? this.headers : this.headers.clone()
+    const headers = new Metadata()
     if (flag !== undefined) headers.set(flag, 'true')
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
     const options = { deadline: Date.now() + timeoutMs }
@@ -74,7 +77,7 @@ export class GrpcChannel {
 
   /** Sends one request, and yields the responses as fast as the caller reads them. */
   async *stream(path: string, request: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
-    const call = this.#client.makeServerStreamRequest(path, asBuffer, asBuffer, request, this.headers)
+    const call = this.#client.makeServerStreamRequest(path, asBuffer, asBuffer, request)
     // Canceling emits an error, possibly after the last read.
     call.on('error', () => {})
     using _ = addAbortListener(signal, () => call.cancel())

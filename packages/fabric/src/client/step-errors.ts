@@ -122,6 +122,12 @@ export function stepError(step: keyof typeof STEPS, cause: unknown, peer: string
   return new Family(code as never, exact?.message ?? `${reason.node}: ${reason.message}`, data, { cause })
 }
 
+/** Returns the error code that a Heddle peer sent with a failed call. Undefined for Fabric's peers, and for a code that is not in the catalog. */
+export function exactCodeOf({ metadata }: Partial<ServiceError>): string | undefined {
+  const exact = readExactError(metadata?.get(EXACT_ERROR)[0] as Buffer | undefined)
+  return exact !== undefined && errorCatalog.has(exact.code) ? exact.code : undefined
+}
+
 function detailsIn(trailer: Uint8Array = new Uint8Array(0)): ErrorDetail[] {
   return RpcStatus.decode(trailer)
     .details.filter(({ typeUrl }) => typeUrl === DETAIL_TYPE)
