@@ -18,7 +18,7 @@ export interface TransientSweeperDeps {
   readonly store: TransientStore
   readonly files: TransientFiles
   readonly folder: string
-  readonly ledger: Pick<PeerLedger, 'height' | 'blocks'>
+  readonly ledger: Pick<PeerLedger, 'first' | 'height' | 'blocks'>
   readonly environment: Pick<Environment, 'clock' | 'disk'>
   readonly metrics: PrivateDataMetrics
 }
@@ -27,7 +27,8 @@ export interface TransientSweeperDeps {
 interface Purge {
   readonly blockNumber: number
   readonly committedAt: number
-  readonly keys: ReturnType<typeof purgedKeys>
+  /** Undefined if the blocks up to this one were pruned unread. Any key may then have been purged. */
+  readonly keys: ReturnType<typeof purgedKeys> | undefined
 }
 
 /**
@@ -52,13 +53,16 @@ export class TransientSweeper {
 
   /** Loads the store, and repeats the removals that a crash may have undone. */
   async open(): Promise<void> {
-    const { store, files, ledger } = this.deps
+    const { store, files, ledger, environment } = this.deps
     await store.load()
     this.seenHeight = ledger.height
     if (files.isEmpty) return
     await this.releaseCommitted(store.transactionIds)
     this.checkpoint = await this.readCheckpoint()
-    const from = Math.max(this.checkpoint, store.oldestHeight)
+    const unread = Math.max(this.checkpoint, store.oldestHeight)
+    if (unread < ledger.first)
+      this.purges.push({ blockNumber: ledger.first - 1, committedAt: environment.clock.monotonic(), keys: undefined })
+    const from = Math.max(unread, ledger.first)
     if (from < ledger.height) for await (const block of ledger.blocks.read(from)) this.committed(block, true)
     await this.sweep()
   }
@@ -114,12 +118,16 @@ export class TransientSweeper {
     const now = environment.clock.monotonic()
     const recent = this.purges.findIndex(({ committedAt }) => now - committedAt < IN_FLIGHT_MS)
     const purged: PurgedKeys = new Map()
-    for (const { blockNumber, keys } of this.purges.splice(0, recent < 0 ? this.purges.length : recent))
-      for (const { namespace, collection, keyHash } of keys) {
+    let lastPruned = -1
+    for (const { blockNumber, keys } of this.purges.splice(0, recent < 0 ? this.purges.length : recent)) {
+      if (keys === undefined) lastPruned = blockNumber
+      for (const { namespace, collection, keyHash } of keys ?? []) {
         const name = hashedNamespace(namespace, collection)
         purged.set(name, (purged.get(name) ?? new Map()).set(keyHash, blockNumber))
       }
-    for (const set of store.abandoned()) if (set.expiresAtHeight <= ledger.height || hasPurgedKey(set, purged)) store.drop(set)
+    }
+    for (const set of store.abandoned())
+      if (set.expiresAtHeight <= ledger.height || set.height <= lastPruned || hasPurgedKey(set, purged)) store.drop(set)
     return this.purges[0]?.blockNumber ?? this.seenHeight
   }
 
