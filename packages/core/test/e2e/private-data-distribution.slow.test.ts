@@ -248,7 +248,7 @@ describe('a pull', () => {
       return net.send(ORG1, ORG2, 'endorse', Buffer.concat([header, SignedProposal.encode({ proposalBytes, signature })]))
     }
     const height = net.network.peer(ORG2).height('main')
-    await expect(endorse(height + 1)).rejects.toMatchObject({ code: 'PRIVATE_DATA_NOT_DISTRIBUTED' })
+    await expect(endorse(height + 1)).rejects.toMatchObject({ code: 'PRIVATE_DATA_PEER_BEHIND' })
     expect(await net.transientFiles(ORG2)).not.toContain('after a removal')
     await endorse(height)
     expect(await net.transientFiles(ORG2)).toContain('after a removal')
@@ -416,6 +416,28 @@ it.each([false, true])('the values of abandoned endorsements expire and are purg
       'abandoned afterward',
       'abandoned unrelated',
     ]),
+  )
+})
+
+it('restarts and completes a purge whose block was pruned, without losing a transaction in flight', async () => {
+  await using net = await start()
+  const peer = net.network.peer(ORG1)
+  await net.endorse('pulled', ['purged'], 'abandoned before')
+  const inFlight = await net.endorse('pulled', ['other'], 'in flight')
+  await net.contract('Org1').submit('purge', 'pulled', 'purged', { endorsingOrganizations: ['Org1MSP'] })
+  await net.contract('Org1').submit('tick')
+  const { block } = await peer.snapshots('main').create()
+  await peer.snapshots('main').prune(block)
+  await net.endorse('pulled', ['purged'], 'abandoned afterward')
+  for (let restarts = 0; restarts < 2; restarts++) {
+    await peer.stop()
+    await peer.start()
+  }
+  await (await inFlight.submit()).getStatus()
+  expect(await net.get('Org1', 'pulled', 'other')).toBe('in flight')
+  net.time.skipped += IN_FLIGHT_MS
+  await eventually(async () =>
+    expect((await net.transientFiles(ORG1)).match(/abandoned (before|afterward)/g)).toEqual(['abandoned afterward']),
   )
 })
 

@@ -17,9 +17,11 @@ export function isSimulationFailure({ code = '' }: Failure): boolean {
   return /^(CHAINCODE|PRIVATE_DATA|TRANSIENT_STORE)_/.test(code)
 }
 
-/** Returns whether the peer had no capacity for the proposal. */
+/** Returns whether the peer had no capacity for the proposal, or has not kept up with the blocks. */
 export function isOverload({ code = '' }: Failure): boolean {
-  return /_(OVERLOADED|BUSY)$|^(STATE_TOO_MANY_SNAPSHOTS|TRANSIENT_STORE_FULL)$/.test(code)
+  return /_(OVERLOADED|BUSY)$|^(STATE_TOO_MANY_SNAPSHOTS|TRANSIENT_STORE_FULL|PRIVATE_DATA_PEER_BEHIND|NODE_CATCHING_UP)$/.test(
+    code,
+  )
 }
 
 /** Returns whether the peer does not run the chaincode. Fabric's gateway learns that from discovery, and never calls such a peer. */

@@ -53,7 +53,7 @@ export function lacksChaincode(error: unknown): boolean {
 }
 
 export function isUndistributed(error: unknown): boolean {
-  return error instanceof HeddleError && error.code === 'PRIVATE_DATA_NOT_DISTRIBUTED'
+  return error instanceof HeddleError && ['PRIVATE_DATA_NOT_DISTRIBUTED', 'PRIVATE_DATA_PEER_BEHIND'].includes(error.code)
 }
 
 const CANNOT_RUN: ReadonlySet<string> = new Set(['CHAINCODE_NOT_INSTALLED', 'CHAINCODE_NOT_APPROVED'])

@@ -5,7 +5,12 @@ export class PrivateDataError extends errorFamily('PrivateDataError', {
   PRIVATE_DATA_NOT_DISTRIBUTED: {
     duty: 'retry',
     meaning:
-      "Fewer peers than the collection's `requiredPeerCount` stored the private data, or the endorser is behind the gateway, so the proposal was not endorsed. Start the members' peers, or lower the count.",
+      "Fewer peers than the collection's `requiredPeerCount` stored the private data, so the proposal was not endorsed. Start the members' peers, or lower the count.",
+  },
+  PRIVATE_DATA_PEER_BEHIND: {
+    duty: 'retry',
+    meaning:
+      "The endorser did not reach the gateway's height in time. It may not know the collection's current members, so it did not endorse.",
   },
   PRIVATE_DATA_PEER_REFUSED: {
     duty: 'tell-operator',

@@ -44,7 +44,7 @@ export class PrivateDataService {
    * Distributes the private writes of an endorsement. A peer that is behind its caller may not know who was removed from a collection,
    * so it catches up first.
    *
-   * @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_NOT_DISTRIBUTED
+   * @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_PEER_BEHIND, PRIVATE_DATA_NOT_DISTRIBUTED
    */
   async distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void> {
     const { committer } = this
@@ -52,7 +52,7 @@ export class PrivateDataService {
       await this.server.catchUp(height)
       if (committer.committed < height) {
         const message = `failed to distribute private collection, txID ${txId}: the peer has ${committer.committed} of its caller's ${height} blocks`
-        throw new PrivateDataError('PRIVATE_DATA_NOT_DISTRIBUTED', message, { transactionId: txId })
+        throw new PrivateDataError('PRIVATE_DATA_PEER_BEHIND', message, { transactionId: txId })
       }
     }
     await this.exchange.distribute(txId, sets, creatorMspId)
