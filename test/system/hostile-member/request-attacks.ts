@@ -179,7 +179,9 @@ const transportRequests: Attack = async (arena) => {
   }
 
   const transport = await attacker.transport(user, user.mspId)
-  const request = encodeGatewayMessage(GatewayCall.BLOCKS, { startBlock: 0 }, new Uint8Array(WAITING_STREAM_BYTES))
+  // Large blocks of earlier attacks would use up the attacker's share of unread blocks, and its next stream would never get one.
+  const startBlock = honest[0].peer.height(SHARED) - 1
+  const request = encodeGatewayMessage(GatewayCall.BLOCKS, { startBlock }, new Uint8Array(WAITING_STREAM_BYTES))
   const route = { to: honest[0].peer.name, service: 'gateway', channel: SHARED }
   const before = heldBytes()
   for (let i = 0; i < WAITING_STREAMS; i++) {
