@@ -115,6 +115,15 @@ describe('a running network', { timeout: 300_000 }, () => {
     expect((await heddle(...to('blocks', 'show', '1', '--organization', 'Org2'))).err).toContain(`starts at block ${block}`)
   })
 
+  it("asks a named peer about itself as a user of that peer's organization", async () => {
+    const report = await heddle(...to('private-data', 'missing', '--peer', 'peer0.org2', '--json'))
+    expect(json(report)).toEqual({ peer: 'peer0.org2', channel: 'main', missing: [] })
+    expect(await heddle(...to('channel', 'list', '--peer', 'peer0.org2'))).toMatchObject({
+      status: 0,
+      out: expect.stringContaining('main'),
+    })
+  })
+
   it('exits with 1 and the message of the chaincode if it rejects a call', async () => {
     const refused = await heddle(...to('query', 'store', 'get', 'nothing'))
     expect(refused).toMatchObject({

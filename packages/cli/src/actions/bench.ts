@@ -4,7 +4,7 @@ import { validationCodeName } from '@heddle/core'
 import { GatewayError } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
 import { BENCH_MAX_CONSECUTIVE_FAILURES } from '../limits.ts'
-import { type ClientOptions, connectTo, withCommandErrors } from '../network/client.ts'
+import { type ClientOptions, connectAsCaller, withCommandErrors } from '../network/client.ts'
 import { type Output, signaled, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
@@ -34,7 +34,7 @@ export function bench(
     const max =
       options.transactions === undefined ? Number.POSITIVE_INFINITY : positive('--transactions', options.transactions, 1e9)
     const seconds = options.transactions === undefined ? positive('--seconds', options.seconds, 86_400) : Number.POSITIVE_INFINITY
-    using client = await connectTo(options)
+    using client = await connectAsCaller(options)
     const contract = client.gateway.getNetwork(client.channel).getContract(chaincode)
     const run = randomBytes(4).toString('hex')
     const call = async (n: number): Promise<string> => {

@@ -7,7 +7,7 @@ import {
 } from '@heddle/core/model'
 import type { Proposal, ProposalOptions } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
-import { type ClientOptions, connectTo, withCommandErrors } from '../network/client.ts'
+import { type ClientOptions, connectAsCaller, withCommandErrors } from '../network/client.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
@@ -31,7 +31,7 @@ export function submit(
   return withCommandErrors(async () => {
     const progress = progressLine()
     const timeoutSeconds = seconds(options.timeout)
-    using client = await connectTo(options)
+    using client = await connectAsCaller(options)
     const proposal = proposalOf(client, chaincode, name, args, options)
     const transactionId = proposal.getTransactionId()
     try {
@@ -65,7 +65,7 @@ export function query(
   output: Output,
 ): Promise<void> {
   return withCommandErrors(async () => {
-    using client = await connectTo(options)
+    using client = await connectAsCaller(options)
     const result = text(await client.evaluate(proposalOf(client, chaincode, name, args, options)))
     if (options.json === true) output.json({ result })
     else output.print(`${result}\n`)
@@ -73,7 +73,7 @@ export function query(
 }
 
 function proposalOf(
-  client: Awaited<ReturnType<typeof connectTo>>,
+  client: Awaited<ReturnType<typeof connectAsCaller>>,
   chaincode: string,
   name: string,
   args: readonly string[],

@@ -72,19 +72,25 @@ export interface NetworkClient extends Disposable {
 }
 
 /**
- * Connects to a peer of a running network over gRPC, with credentials from the data folder.
+ * Connects to a peer of a running network over gRPC, with credentials from the data folder. The default organization is that of
+ * `options.peer`, because a peer answers requests outside a channel only for its own users.
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT, COMMAND_NO_SERVICE, COMMAND_NO_IDENTITY
  */
 export async function connectTo(options: ClientOptions): Promise<NetworkClient> {
   const config = await loadConfigFile(options.config)
+  return connectAs(config, organizationOf(config, options.organization, options.peer), options)
+}
+
+/** Like {@link connectTo}, for calls to a chaincode. The choice of a peer does not change the identity that the chaincode sees. */
+export async function connectAsCaller(options: ClientOptions): Promise<NetworkClient> {
+  const config = await loadConfigFile(options.config)
   return connectAs(config, organizationOf(config, options.organization), options)
 }
 
 /** Like {@link connectTo}, for requests that a peer accepts only from its own administrators, which is therefore the default user. */
-export async function connectAsAdministrator(options: ClientOptions): Promise<NetworkClient> {
-  const config = await loadConfigFile(options.config)
-  return connectAs(config, organizationOf(config, options.organization, options.peer), { as: 'admin', ...options })
+export function connectAsAdministrator(options: ClientOptions): Promise<NetworkClient> {
+  return connectTo({ as: 'admin', ...options })
 }
 
 async function connectAs(config: NetworkConfig, selected: LocalOrganization, options: ClientOptions): Promise<NetworkClient> {
