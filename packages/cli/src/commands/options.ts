@@ -24,7 +24,7 @@ export function withClient(command: Command, defaultUser = "the organization's f
   return withNetwork(command)
     .option(
       '--organization <name>',
-      'organization to act as, by name or MSP ID (default: the first whose keys are here; for administrative commands, the owner of --peer)',
+      'organization to act as, by name or MSP ID (default: the first whose keys are here; the owner of --peer, except in submit, query and bench)',
     )
     .option('--as <user>', `user to act as (default: ${defaultUser})`)
     .option('--peer <name>', "peer to connect to (default: the organization's first peer that serves clients)")
