@@ -7,7 +7,7 @@ import {
 } from '@heddle/core/model'
 import type { Proposal, ProposalOptions } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
-import { type ClientOptions, connectAsCaller, withCommandErrors } from '../network/client.ts'
+import { type ClientOptions, connectAsCaller, type NetworkClient, withCommandErrors } from '../network/client.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
@@ -73,7 +73,7 @@ export function query(
 }
 
 function proposalOf(
-  client: Awaited<ReturnType<typeof connectAsCaller>>,
+  client: NetworkClient,
   chaincode: string,
   name: string,
   args: readonly string[],
