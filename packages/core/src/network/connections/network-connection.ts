@@ -55,5 +55,6 @@ export function baseConnection(
  */
 export function noneRunning(scope: Scope, role: 'peer' | 'orderer', channel: string): NodeError {
   scope.assertOpen()
-  return new NodeError('NODE_STOPPED', `no ${role} of channel ${channel} is running`, { channel })
+  const where = role === 'peer' ? ' in this process' : ''
+  return new NodeError('NODE_STOPPED', `no ${role} of channel ${channel} is running${where}`, { channel })
 }
