@@ -122,6 +122,34 @@ describe('ingress', () => {
     expect(calls).toEqual([100])
   })
 
+  it.each([
+    ['succeeds', ['other', 'first', 'second']],
+    ['fails', ['other', 'second']],
+  ])("keeps a sender's order, and delays no other sender, when a slow verification %s", async (outcome, expected) => {
+    const gate = Promise.withResolvers<void>()
+    let calls = 0
+    const provider: IdentityProvider = {
+      ...plainProvider,
+      verifyAll: (items) =>
+        calls++ === 0 ? gate.promise.then(() => plainProvider.verifyAll(items)) : plainProvider.verifyAll(items),
+    }
+    await using orderer = await testOrderer({ provider })
+    const envelopes = {
+      first: await envelope('first'),
+      second: await envelope('second'),
+      other: await envelope('other', { signer: plainSigner('Org2MSP', 'client') }),
+    }
+    for (const each of Object.values(envelopes)) {
+      orderer.host.broadcast(each).catch(() => {})
+      await settled()
+    }
+    if (outcome === 'fails') gate.reject(new Error('the pool is closed'))
+    else gate.resolve()
+    await settled()
+    const names = new Map(Object.entries(envelopes).map(([name, bytes]) => [bytes, name]))
+    expect(orderer.consensus.waiting.map(({ submission }) => names.get(submission.envelope.bytes))).toEqual(expected)
+  })
+
   it('reruns the filters if the configuration changes during signature verification', async () => {
     const gate = Promise.withResolvers<void>()
     let held = false

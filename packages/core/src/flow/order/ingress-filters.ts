@@ -1,5 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { isOverfull } from '../../channel/update/organization-quota.ts'
+import { InFlightMap, InFlightSet } from '../../concurrency/in-flight.ts'
 import { microtask } from '../../concurrency/microtask.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeaderType } from '../../model/messages/common.ts'
@@ -36,6 +37,11 @@ interface SignatureCheck {
   readonly done: (error: Error | undefined) => void
 }
 
+interface QueuedCheck {
+  /** Reports the verdict. Undefined until it is known. */
+  finish: (() => void) | undefined
+}
+
 /**
  * The filters that an envelope must pass before it reaches consensus. They follow the rules and order of Fabric's
  * orderer/common/msgprocessor: format, size, expiry of the sender's certificate, signature and Writers policy.
@@ -47,6 +53,8 @@ export class IngressFilters {
   private readonly provider: IdentityProvider
   private readonly clock: Clock
   private checks: SignatureCheck[] = []
+  /** The unfinished calls of `check`, by sender. */
+  private readonly senders = new InFlightMap<string, InFlightSet<QueuedCheck>>()
   private cachedConfig: ChannelConfig | undefined
   /** Caches whether an identity satisfies the Writers policy of `cachedConfig`. */
   private verdicts = new WeakMap<Identity, boolean>()
@@ -128,27 +136,53 @@ export class IngressFilters {
 
   /**
    * Applies the filters that depend on the configuration, and calls `done` once, possibly synchronously. The result is
-   * valid only for `config`; check again if the configuration has changed.
+   * valid only for `config`; check again if the configuration has changed. One sender's envelopes pass in the order of the calls.
    */
-  check(
-    config: ChannelConfig,
-    envelope: EnvelopeView,
-    kind: EnvelopeClass,
-    done: SignatureCheck['done'],
-    expiry: ExpiryRule = 'check-expiry',
-  ): void {
+  check(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, done: SignatureCheck['done']): void {
     let identity: Identity
     try {
-      if (kind === 'normal' && config.ordering.maintenance) {
-        throw new OrderError('ORDER_MAINTENANCE', `channel ${this.channel} is in maintenance mode`, { channel: this.channel })
-      }
-      this.assertSize(config, envelope)
-      identity = this.sender(config, envelope, expiry === 'check-expiry' ? this.clock.now() : Number.NEGATIVE_INFINITY)
+      identity = this.admit(config, envelope, kind, 'check-expiry')
     } catch (error) {
       done(error as Error)
       return
     }
-    this.checkSignature(config, envelope, identity, done)
+    this.checkSignature(config, envelope, identity, this.inSenderOrder(identity, done))
+  }
+
+  /** Applies the filters of `check`, without waiting for the sender's other envelopes, which must not delay consensus. */
+  pass(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, expiry: ExpiryRule = 'check-expiry'): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const identity = this.admit(config, envelope, kind, expiry)
+      this.checkSignature(config, envelope, identity, (error) => (error === undefined ? resolve() : reject(error)))
+    })
+  }
+
+  /** Applies the filters that precede signature verification, and returns the sender. */
+  private admit(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, expiry: ExpiryRule): Identity {
+    if (kind === 'normal' && config.ordering.maintenance) {
+      throw new OrderError('ORDER_MAINTENANCE', `channel ${this.channel} is in maintenance mode`, { channel: this.channel })
+    }
+    this.assertSize(config, envelope)
+    return this.sender(config, envelope, expiry === 'check-expiry' ? this.clock.now() : Number.NEGATIVE_INFINITY)
+  }
+
+  /**
+   * Defers `done` until the sender's earlier checks have ended, because batches are verified in parallel and finish in any
+   * order. With a single queue, one sender's slow keys would delay everyone.
+   */
+  private inSenderOrder({ mspId, id }: Identity, done: SignatureCheck['done']): SignatureCheck['done'] {
+    const key = `${mspId} ${id}`
+    const queue = this.senders.get(key) ?? new InFlightSet<QueuedCheck>()
+    if (queue.size === 0) this.senders.set(key, queue)
+    const { entry } = queue.add({ finish: undefined })
+    return (error) => {
+      entry.finish = () => done(error)
+      for (let next = queue.oldest; next?.entry.finish !== undefined; next = queue.oldest) {
+        queue.delete(next)
+        if (queue.size === 0) this.senders.delete(key)
+        next.entry.finish()
+      }
+    }
   }
 
   private checkSignature(config: ChannelConfig, envelope: EnvelopeView, identity: Identity, done: SignatureCheck['done']): void {
@@ -158,13 +192,6 @@ export class IngressFilters {
     }
     if (this.checks.length === 0) microtask(() => this.verify())
     this.checks.push({ envelope, config, key: identity.publicKey, data: envelope.payload, signature: envelope.signature, done })
-  }
-
-  /** The promise form of `check`. */
-  pass(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, expiry?: ExpiryRule): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.check(config, envelope, kind, (error) => (error === undefined ? resolve() : reject(error)), expiry)
-    })
   }
 
   /**
