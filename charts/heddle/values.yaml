@@ -69,7 +69,8 @@ routes:
   # Whether the orderers' admin listeners get routes too.
   admin: false
   parentRefs: []
-  apiVersion: gateway.networking.k8s.io/v1alpha2
+  # Default: the newest version of TLSRoute that the cluster serves.
+  apiVersion: ''
   className: ''
   annotations:
     nginx.ingress.kubernetes.io/ssl-passthrough: 'true'

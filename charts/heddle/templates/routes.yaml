@@ -2,6 +2,14 @@
 {{- if and (eq $routes.kind "TLSRoute") (not $routes.parentRefs) }}
 {{- fail "routes.parentRefs must name a Gateway" }}
 {{- end }}
+{{- /* Gateway API 1.5 introduced v1, and its standard channel serves no other version. */}}
+{{- $newest := "gateway.networking.k8s.io/v1" }}
+{{- range list "v1alpha2" "v1alpha3" "v1" }}
+{{- $version := print "gateway.networking.k8s.io/" . }}
+{{- if $.Capabilities.APIVersions.Has (print $version "/TLSRoute") }}
+{{- $newest = $version }}
+{{- end }}
+{{- end }}
 {{- $byHost := dict }}
 {{- range $name, $node := .Values.nodes }}
 {{- range $node.listeners }}
@@ -16,7 +24,7 @@
 {{- end }}
 {{- range $byHost }}
 ---
-apiVersion: {{ eq $routes.kind "Ingress" | ternary "networking.k8s.io/v1" $routes.apiVersion }}
+apiVersion: {{ eq $routes.kind "Ingress" | ternary "networking.k8s.io/v1" ($routes.apiVersion | default $newest) }}
 kind: {{ $routes.kind }}
 metadata:
   name: {{ .service }}

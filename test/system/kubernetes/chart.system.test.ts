@@ -12,8 +12,8 @@ const root = mkdtempDisposableSync(join(tmpdir(), 'heddle-chart-'))
 const buyer = new Organization(root.path, 'Buyer')
 const EVERYTHING = 'backup.enabled=true,monitoring.enabled=true,routes.kind=TLSRoute,routes.parentRefs[0].name=edge'
 const documents = (text: string) => parseAllDocuments(text).flatMap((each) => each.toJS() ?? [])
-const run = (verb: string, settings: string, { folder } = buyer) =>
-  command(spawnLocally, helm())([verb, CHART, '-f', join(folder, 'kubernetes/values.yaml'), '--set', settings])
+const run = (verb: string, settings: string, { folder } = buyer, flags: string[] = []) =>
+  command(spawnLocally, helm())([verb, CHART, '-f', join(folder, 'kubernetes/values.yaml'), '--set', settings, ...flags])
 const render = async (settings: string) =>
   Object.groupBy(documents(await run('template', settings)), ({ kind }) => kind as string)
 const decoded = (files: Record<string, string>) => Object.entries(files).map(([name, text]) => [name, atob(text)] as const)
@@ -76,6 +76,16 @@ it('routes each advertised host to the port on which its pods listen', async () 
   expect(targets.sort()).toEqual(expected.sort())
   expect(targets).toContain('gateway.buyer.example.com peer1.buyer:7051')
   expect((await render('routes.kind=Ingress,routes.admin=true')).Ingress).toHaveLength(10)
+})
+
+it.each([
+  ['v1', []],
+  ['v1', ['v1/TLSRoute', 'v1alpha2/TLSRoute']],
+  ['v1alpha2', ['v1', 'v1/Gateway', 'v1alpha2/TLSRoute']],
+])('writes TLSRoute %s for a cluster that serves %j', async (expected, served) => {
+  const flags = served.map((version) => `--api-versions=gateway.networking.k8s.io/${version}`)
+  const route = documents(await run('template', EVERYTHING, buyer, flags)).find(({ kind }) => kind === 'TLSRoute')
+  expect(route.apiVersion).toBe(`gateway.networking.k8s.io/${expected}`)
 })
 
 it('has the alert rules, a backup of each ledger, and budgets that keep the quorum', async () => {
