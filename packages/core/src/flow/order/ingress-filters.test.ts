@@ -150,6 +150,45 @@ describe('ingress', () => {
     expect(orderer.consensus.waiting.map(({ submission }) => names.get(submission.envelope.bytes))).toEqual(expected)
   })
 
+  it('does not let a forged envelope make its victim wait for slow keys', async () => {
+    const attacker = plainSigner('Org2MSP', 'client')
+    const provider: IdentityProvider = {
+      ...plainProvider,
+      createMembership(...args) {
+        const membership = plainProvider.createMembership(...args)
+        const slow = { ...membership.identity(attacker.identity), publicKey: { provider: 'slow', raw: attacker.identity } }
+        return {
+          ...membership,
+          identity: (bytes) => (Buffer.compare(bytes, attacker.identity) === 0 ? slow : membership.identity(bytes)),
+        }
+      },
+      verifyAll: (items) =>
+        items.some(({ key }) => key.provider === 'slow') ? new Promise(() => {}) : plainProvider.verifyAll(items),
+    }
+    await using orderer = await testOrderer({ provider })
+    const attack = [await envelope('slow', { signer: attacker }), await envelope('forged', { signature: Uint8Array.of(1) })]
+    for (const each of attack) orderer.host.broadcast(each).catch(() => {})
+    await settled()
+    const genuine = await envelope('genuine')
+    orderer.host.broadcast(genuine).catch(() => {})
+    await settled()
+    expect(orderer.consensus.waiting.map(({ submission }) => submission.envelope.bytes)).toEqual([genuine])
+  })
+
+  it("releases a forged envelope without waiting for its victim's earlier ones", async () => {
+    let calls = 0
+    const provider: IdentityProvider = {
+      ...plainProvider,
+      verifyAll: (items) => (calls++ === 0 ? new Promise(() => {}) : plainProvider.verifyAll(items)),
+    }
+    await using orderer = await testOrderer({ provider })
+    for (const each of [await envelope('genuine'), await envelope('forged', { signature: Uint8Array.of(1) })]) {
+      orderer.host.broadcast(each).catch(() => {})
+      await settled()
+    }
+    expect(orderer.host.status().inFlight.envelopes).toBe(1)
+  })
+
   it('reruns the filters if the configuration changes during signature verification', async () => {
     const gate = Promise.withResolvers<void>()
     let held = false

@@ -38,15 +38,15 @@ interface SignatureCheck {
 }
 
 interface QueuedCheck {
-  /** Reports the verdict. Undefined until it is known. */
-  finish: (() => void) | undefined
+  readonly done: SignatureCheck['done']
+  hasPassed: boolean
 }
 
 /**
  * The filters that an envelope must pass before it reaches consensus. They follow the rules and order of Fabric's
  * orderer/common/msgprocessor: format, size, expiry of the sender's certificate, signature and Writers policy.
  *
- * Signature checks that start in the same tick go to the identity provider as one batch. Hundreds may be in flight.
+ * Signature checks that start in the same tick go to the identity provider as one batch for each kind of key. Hundreds may be in flight.
  */
 export class IngressFilters {
   private readonly channel: string
@@ -137,6 +137,7 @@ export class IngressFilters {
   /**
    * Applies the filters that depend on the configuration, and calls `done` once, possibly synchronously. The result is
    * valid only for `config`; check again if the configuration has changed. One sender's envelopes pass in the order of the calls.
+   * `done` must not throw.
    */
   check(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, done: SignatureCheck['done']): void {
     let identity: Identity
@@ -167,21 +168,24 @@ export class IngressFilters {
   }
 
   /**
-   * Defers `done` until the sender's earlier checks have ended, because batches are verified in parallel and finish in any
-   * order. With a single queue, one sender's slow keys would delay everyone.
+   * Defers a success until the sender's earlier checks have ended, because batches are verified in parallel and finish in any
+   * order. With a single queue, one sender's slow keys would delay everyone. A failure is reported at once, so that forged
+   * envelopes cannot pile up in their victim's queue.
    */
   private inSenderOrder({ mspId, id }: Identity, done: SignatureCheck['done']): SignatureCheck['done'] {
     const key = `${mspId} ${id}`
     const queue = this.senders.get(key) ?? new InFlightSet<QueuedCheck>()
     if (queue.size === 0) this.senders.set(key, queue)
-    const { entry } = queue.add({ finish: undefined })
+    const handle = queue.add({ done, hasPassed: false })
+    const finish = (check: typeof handle, error?: Error): void => {
+      queue.delete(check)
+      if (queue.size === 0) this.senders.delete(key)
+      check.entry.done(error)
+    }
     return (error) => {
-      entry.finish = () => done(error)
-      for (let next = queue.oldest; next?.entry.finish !== undefined; next = queue.oldest) {
-        queue.delete(next)
-        if (queue.size === 0) this.senders.delete(key)
-        next.entry.finish()
-      }
+      if (error === undefined) handle.entry.hasPassed = true
+      else finish(handle, error)
+      while (queue.oldest?.entry.hasPassed) finish(queue.oldest)
     }
   }
 
@@ -190,7 +194,7 @@ export class IngressFilters {
       done(undefined)
       return
     }
-    if (this.checks.length === 0) microtask(() => this.verify())
+    if (this.checks.length === 0) microtask(() => this.flush())
     this.checks.push({ envelope, config, key: identity.publicKey, data: envelope.payload, signature: envelope.signature, done })
   }
 
@@ -240,9 +244,14 @@ export class IngressFilters {
     return allowed
   }
 
-  private verify(): void {
-    const checks = this.checks
+  /** A batch ends with its slowest check. Among slow keys, one forged envelope would hold up the sender that it names. */
+  private flush(): void {
+    const batches = Map.groupBy(this.checks, ({ key }) => key.provider)
     this.checks = []
+    for (const checks of batches.values()) this.verify(checks)
+  }
+
+  private verify(checks: readonly SignatureCheck[]): void {
     let verdicts: readonly boolean[] | Promise<readonly boolean[]>
     try {
       verdicts = this.provider.verifyAll(checks)

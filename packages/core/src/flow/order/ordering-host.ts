@@ -252,8 +252,7 @@ export class OrderingHost {
     this.support.filters.check(config, entry.view, 'normal', (error) => {
       this.support.ingress--
       // Consensus may have ordered another orderer's copy during the check.
-      if (this.chain.isBft) this.unlessOrdered(entry, () => this.afterFilters(entry, config, error))
-      else this.afterFilters(entry, config, error)
+      this.unlessOrdered(entry, () => this.afterFilters(entry, config, error))
     })
   }
 
