@@ -1,12 +1,15 @@
 // Three organizations with folders from Fabric's own tools found a channel by the command line.
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import process from 'node:process'
 import { createInterface } from 'node:readline'
+import { createServer as createTlsServer } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
@@ -136,6 +139,22 @@ it('gives each node the host that its TLS certificate has', async () => {
     { name: 'orderer0.org2', address: 'orderer0.org2.example.com:7050', service: 'orderer0.org2.example.com:7051' },
   ])
   expect(await readFile(at('hosts', 'network.yaml'), 'utf8')).toContain('listen: 0.0.0.0:7053')
+})
+
+it.each(['closes', 'answers'])('joins a channel behind a proxy that %s connections for which it has no route', async (kind) => {
+  const [cert, key] = ['crt', 'key'].map(
+    (suffix) => Object.entries(fixture).find(([path]) => path.endsWith(`server.${suffix}`))![1],
+  )
+  await using proxy = kind === 'closes' ? createServer((socket) => socket.destroy()) : createTlsServer({ cert, key })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  // The admin listener has an orderer's third port.
+  const port = (proxy.address() as AddressInfo).port - 2
+  const [bundle, block] = [at(kind, 'bundle.json'), at(kind, 'main.block')]
+  await heddle('org', 'init', 'Notary', ...configOf(kind), '--port', String(port), '--orderers', '1', '--peers', '0')
+  await heddle('org', 'export', ...configOf(kind), '-o', bundle)
+  await heddle('channel', 'found', 'main', bundle, at('Org1.json'), '-o', block)
+  const { nodes } = await heddle('channel', 'join', block, ...configOf(kind))
+  expect(nodes).toEqual([{ node: 'orderer0.notary', isStopped: true, refused: expect.not.stringContaining('ECONNREFUSED') }])
 })
 
 it('founds a channel that stopped and running nodes join', async () => {

@@ -3,6 +3,7 @@ import type { NetworkConfig } from '@heddle/core'
 import type { Listener } from '@heddle/core/host'
 import { serverNameOf } from '@heddle/core/plugin/utilities'
 import { nodeIdentityCheck, reachableAddress, userTls } from '@heddle/fabric/grpc-client'
+import { CommandError } from '../errors.ts'
 import { NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import type { Output } from '../output.ts'
 import { type ClientOptions, connectTo, tlsRootOf } from './client.ts'
@@ -16,9 +17,6 @@ export interface JoinOutcome {
 }
 
 const OK = 200
-const UNREACHABLE_CODES: ReadonlySet<string> = new Set(
-  'COMMAND_UNREACHABLE ECONNREFUSED ENOTFOUND EAI_AGAIN EHOSTUNREACH ENETUNREACH ETIMEDOUT ABORT_ERR'.split(' '),
-)
 
 /**
  * Joins a network's running nodes to a channel, like Fabric's `osnadmin` and `peer channel join`: first the orderers
@@ -61,8 +59,8 @@ async function outcomeOf(node: string, join: () => Promise<void>): Promise<JoinO
     await join()
     return { node }
   } catch (error) {
-    const { message, code = '' } = error as NodeJS.ErrnoException
-    return { node, refused: message, ...(UNREACHABLE_CODES.has(code) ? { isStopped: true } : {}) }
+    const { message, code } = error as NodeJS.ErrnoException
+    return { node, refused: message, ...(code === 'COMMAND_UNREACHABLE' ? { isStopped: true } : {}) }
   }
 }
 
@@ -92,7 +90,12 @@ async function joinOrderer(
       signal: AbortSignal.timeout(NODE_REQUEST_TIMEOUT_MS),
       headers: { 'content-type': encoded.headers.get('content-type')!, 'content-length': body.length },
     })
-    call.on('error', reject)
+    // A proxy that has no route to the orderer accepts the connection, and then closes it or shows a certificate of its own.
+    let isReached = false
+    call.on('socket', (socket) => socket.once('secureConnect', () => (isReached = true)))
+    call.on('error', (cause) =>
+      reject(isReached ? cause : new CommandError('COMMAND_UNREACHABLE', cause.message, { node }, { cause })),
+    )
     call.on('response', (response) => {
       let received = ''
       response.setEncoding('utf8')
