@@ -42,8 +42,10 @@ describe.each([
     const checkpoint = inMemoryCheckpointer()
     const live = farm.events()
     await farm.submit.register({ farm: 'b', kilos: [1, 2] })
-    await checkpoint.checkpointChaincodeEvent((await live.next()).value)
-    await live.return!()
+    for await (const event of live) {
+      await checkpoint.checkpointChaincodeEvent(event)
+      break
+    }
     await farm.submit.register({ farm: 'b', kilos: [3] })
     const kilos: number[] = []
     for await (const event of farm.events({ checkpoint }))

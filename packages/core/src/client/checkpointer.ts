@@ -21,7 +21,8 @@ export interface Checkpointer {
   checkpointTransaction(blockNumber: number, transactionId: string): Promise<void>
   /** If more events of the same transaction follow, as a typed contract says with `hasMore`, the position stays before it. */
   checkpointChaincodeEvent(
-    event: Pick<ChaincodeEvent, 'blockNumber' | 'transactionId'> & Partial<ChaincodeEvent & { readonly hasMore: boolean }>,
+    event: Pick<ChaincodeEvent, 'blockNumber' | 'transactionId'> &
+      Partial<Omit<ChaincodeEvent, 'payload'> & { readonly payload: unknown; readonly hasMore: boolean }>,
   ): Promise<void>
 }
 
