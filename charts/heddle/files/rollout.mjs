@@ -82,11 +82,15 @@ async function step() {
   return true
 }
 
+let lastReason
 for (let since = Date.now(); ; await sleep(1_000)) {
   try {
     if (!(await step())) break
     since = Date.now()
   } catch (error) {
+    // Helm may give up first, and then shows this log.
+    if (error.message !== lastReason) console.log(`waiting: ${error.message}`)
+    lastReason = error.message
     if (Date.now() - since < timeout * 1_000) continue
     console.error(`the rollout has stopped, and \`helm upgrade\` continues it: ${error.message} ${error.cause ?? ''}`)
     process.exit(1)

@@ -194,7 +194,9 @@ describe('two organizations in namespaces of their own, under load', () => {
         'rollout.timeoutSeconds=3',
       )
       await expect(restart).rejects.toThrow('rollout')
-      expect(await buyer.kubectl('logs job/heddle-rollout')).toMatch(/^the rollout has stopped.*orderer1-buyer is not ready/)
+      expect(await buyer.kubectl('logs job/heddle-rollout')).toMatch(
+        /^(waiting: .*\n)+the rollout has stopped.*orderer1-buyer is not ready/,
+      )
       for (const node of nodes) {
         await buyer.kubectl(`delete pvc/data-${node}-0 pod/${node}-0`)
         await expect.poll(() => buyer.kubectl(`exec ${node}-0 -- true`), SLOWLY).toBe('')
