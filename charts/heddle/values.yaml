@@ -74,6 +74,8 @@ routes:
   className: ''
   annotations:
     nginx.ingress.kubernetes.io/ssl-passthrough: 'true'
+    # Some controllers leave out pods that are not ready, but an orderer becomes ready only once the others reach it.
+    nginx.ingress.kubernetes.io/service-upstream: 'true'
 
 # A ServiceMonitor and the alert rules, for the Prometheus Operator.
 monitoring:

@@ -75,7 +75,9 @@ it('routes each advertised host to the port on which its pods listen', async () 
   )
   expect(targets.sort()).toEqual(expected.sort())
   expect(targets).toContain('gateway.buyer.example.com peer1.buyer:7051')
-  expect((await render('routes.kind=Ingress,routes.admin=true')).Ingress).toHaveLength(10)
+  const { Ingress } = await render('routes.kind=Ingress,routes.admin=true')
+  expect(Ingress).toHaveLength(10)
+  expect(Ingress![0].metadata.annotations['nginx.ingress.kubernetes.io/service-upstream']).toBe('true')
 })
 
 it.each([
