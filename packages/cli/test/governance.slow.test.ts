@@ -1,5 +1,5 @@
 // Two members change a channel through the CLI while the third, Mallory, does what it can alone.
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
@@ -83,7 +83,11 @@ it('keeps a signed file usable across other updates, and does not undo them', as
   const file = join(folder, 'endorsement.yaml')
   await update('--set', 'Application/Endorsement=ANY Endorsement', '--signed-by', 'Buyer', '--output', file)
   await listHosts('first')
-  await update('--file', file, '--signed-by', 'Orderer', '--output', file)
+  const sign = ['--file', file, '--signed-by', 'Orderer', '--output', file]
+  const unsigned = await readFile(file, 'utf8')
+  expect(await heddle('channel', 'update', ...sign)).toMatchObject({ error: { code: 'COMMAND_NOT_CONFIRMED' } })
+  expect(await readFile(file, 'utf8')).toBe(unsigned)
+  await update(...sign)
   await listHosts('second')
   expect(await update('--file', file, '--signed-by', 'Seller')).toMatchObject({
     event: 'updated',

@@ -16,7 +16,7 @@ it('an organization signs a config update while its nodes are down, and sees wha
   await stale.configure('solo', 1, { hasNodes: false })
   const file = join(project.folder, 'update.yaml')
   const sign = (signer: Project, organization: string, ...rest: string[]) =>
-    signer.run('channel', 'update', '--file', file, '--output', file, '--signed-by', organization, ...rest)
+    signer.run('channel', 'update', '--file', file, '--output', file, '--signed-by', organization, '--yes', ...rest)
 
   const up = await project.up()
   await project.run('channel', 'update', ...timeout(500), '--yes')

@@ -61,7 +61,7 @@ export async function refusesMinority(consortium: Consortium): Promise<void> {
     `heddle channel update --set Orderer/BatchTimeout=timeout:750ms --output '${file}'`,
   )
   assert.match(signed, /Orderer\/Admins still needs 2 of \(BankMSP.admin, NotaryMSP.admin, SellerMSP.admin\)/)
-  await consortium.shell('seller', `heddle channel update --file '${file}' --output '${file}'`)
+  await consortium.shell('seller', `heddle channel update --file '${file}' --output '${file}' --yes`)
   await writeFile(file, (await readFile(file, 'utf8')).replace('750ms', '1h'))
   await refuses(consortium, 'notary', `heddle channel update --file '${file}' --yes`, /timeout: 1h.*still needs 2 of/s)
   await refuses(consortium, 'notary', 'heddle submit orders put a b', /COMMAND_NO_PEER/)

@@ -194,14 +194,17 @@ async function report(
   change: Inspected,
   { update, signatures }: SignedUpdate,
   summary: SignatureSummary,
-  { dryRun, output: file, json }: UpdateOptions,
+  options: UpdateOptions,
   output: Output,
 ): Promise<void> {
+  const { dryRun, output: file, json } = options
   const fields = { ...summary, missing: summary.missing ?? null }
   if (dryRun === true)
     return json === true
       ? output.json({ event: 'compared', ...fields })
       : output.print(signedText('the update would be', summary))
+  // A file may come from another organization, and a signature cannot be withdrawn.
+  if (options.file !== undefined) await confirm(options, 'sign this update?')
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
   const signed = { ...change, signatures: signatures.map((each) => base64(ConfigSignature.encode(each))), update: base64(update) }
   await writeOutput(file!, exactYaml(signed), true)
