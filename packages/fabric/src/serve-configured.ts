@@ -123,8 +123,10 @@ class ServiceCertificate {
       ...(clientAuthorities === undefined ? {} : { clientAuthorities }),
     })
     const stored = await files.read()
+    // An operator's own certificate need not have the local names that a renewal adds.
+    const advertised = [service.address.host, (service.admin ?? service).address.host, ...(service.aliases ?? [])]
     // A certificate that is merely close to expiry is renewed once the node is running.
-    if (stored !== undefined && files.isValid(stored, hosts, authority, now(), 0)) found.use(stored.key, stored.certificate)
+    if (stored !== undefined && files.isValid(stored, advertised, authority, now(), 0)) found.use(stored.key, stored.certificate)
     else
       await found.renew().catch((error: unknown) => {
         // The certificate of a CA that is out of reach only has to be valid for the advertised host.

@@ -4,11 +4,12 @@ import { cpSync, mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import { prepareNetwork, resolveConfig, silentLogger, startNetwork, systemClock } from '@heddle/core'
+import { createNetwork, prepareNetwork, resolveConfig, silentLogger, startNetwork, systemClock } from '@heddle/core'
 import type { Clock, Logger } from '@heddle/core/plugin/utilities'
 import { serveConfigured } from '@heddle/fabric'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, vi } from 'vitest'
+import { TlsFolder } from '../src/tls/tls-folder.ts'
 
 // Permissions do not bind root, and mounts need it. `npm run test:cluster` has real ones.
 vi.mock(import('../../core/src/adapters/disk/private-folder.ts'), async (original) => ({
@@ -84,4 +85,17 @@ it('a node renews beside read-only keys, and follows when they are replaced by u
 
   cpSync(join(root.path, 'office/nodes/ca.org1/owner'), join(root.path, 'pod/nodes', PEER, 'owner'))
   await expect(run(async () => {})).rejects.toMatchObject({ code: 'NODE_FOREIGN_FOLDER' })
+})
+
+it.each([
+  [['peer.example.com', 'gateway.example.com'], true],
+  [['peer.example.com'], false],
+])("a starting node keeps an operator's certificate for %j: %s", async (hosts, isKept) => {
+  using root = mkdtempDisposableSync(join(tmpdir(), 'heddle-keys-'))
+  const [port] = await freePorts(1)
+  const services = { [PEER]: { address: 'peer.example.com:443', listen: `127.0.0.1:${port}`, aliases: ['gateway.example.com'] } }
+  await using network = await createNetwork({ organizations: ['Org1'], services, storage: { folder: root.path } })
+  const { certificate } = await (await TlsFolder.open(root.path, 'peer', 'Org1')).certificateOf(PEER, hosts)
+  await using _ = await serveConfigured(network)
+  expect(readFileSync(join(await network.certificates!.tlsFolder(PEER), 'server.crt'), 'utf8') === certificate).toBe(isKept)
 })

@@ -143,5 +143,9 @@ export async function readTlsPair(
     const key = await findKeyOf(certificate, keys)
     if (key !== undefined) pairs.push({ certificate, key })
   }
-  return pairs.sort((a, b) => presentedCertificate(b.certificate).notBefore - presentedCertificate(a.certificate).notBefore)[0]
+  return pairs.sort((a, b) => {
+    const [first, second] = [presentedCertificate(a.certificate), presentedCertificate(b.certificate)]
+    // Fabric CA can give several certificates the same start.
+    return second.notBefore - first.notBefore || second.notAfter - first.notAfter
+  })[0]
 }
