@@ -124,6 +124,15 @@ describe('an interrupted migration', () => {
     await expectIntact(second, ['before'])
   })
 
+  test('removes the organization that it has added when it is aborted', async () => {
+    const network = await dataFolder()(SETUPS.solo)
+    const channel = network.channel('main')
+    await interrupt(network, 'hand-over', { ...SETUPS.raft, orderers: { organization: 'New', nodes: 3 } })
+    await channel.migrate({ abort: true })
+    await expectIntact(network, [])
+    expect(channel.config.membership.mspIds).not.toContain('NewMSP')
+  })
+
   test('can be aborted before the handover, but not after it', async () => {
     const network = await dataFolder()(SETUPS.solo)
     const channel = network.channel('main')

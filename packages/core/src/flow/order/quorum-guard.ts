@@ -51,7 +51,7 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
 
 function votersOf(
   { consenter, members, identityOf }: QuorumGuardDeps,
-  { externalLog = false, addsLearners = false }: OrderingCapabilities,
+  { externalLog = false, addsLearners = false, nodes: { max = Number.POSITIVE_INFINITY } }: OrderingCapabilities,
   { ordering, membership }: ChannelConfig,
   current: ChannelConfig,
 ): Voters {
@@ -66,9 +66,11 @@ function votersOf(
     if (identity === undefined || !consenter.isConsenter(ordering, identity)) return false
     return !addsLearners || consenter.isConsenter(current.ordering, identity)
   })
+  // A migration may have added more orderers than the current plugin uses.
+  const count = Math.min(voters.length, max)
   // No voter is left if the only one gets a new certificate, which the plugin can tell from its removal.
-  const quorum = Math.min(voters.length, externalLog ? 1 : Math.floor(voters.length / 2) + 1)
-  return { count: voters.length, nodes: voters.filter((node) => isAccepted(identityOf(node)!)), quorum }
+  const quorum = Math.min(count, externalLog ? 1 : Math.floor(count / 2) + 1)
+  return { count, nodes: voters.filter((node) => isAccepted(identityOf(node)!)), quorum }
 }
 
 /** Asks for a block that cannot exist, because orderers of every release answer that. */
