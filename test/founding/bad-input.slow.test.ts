@@ -18,6 +18,7 @@ import {
   resolveConfig,
   startNetwork,
 } from '@heddle/core'
+import { openStoredCas } from '@heddle/core/host'
 import { Block, type Config, ConfigEnvelope, Envelope, Payload } from '@heddle/core/model'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { memberDefinition } from './founding.ts'
@@ -70,6 +71,22 @@ beforeAll(async () => {
 }, 120_000)
 
 afterAll(() => rm(folder, { recursive: true }))
+
+it("warns of a block that lacks the organization's revocations, or has them with a forged signature", async () => {
+  const own = await memberDefinition(folder, 'Bank', 1, 0)
+  const before = await prepared(own)
+  const authorities = await openStoredCas(resolve(own))
+  const crl = await authorities.get('Bank').revoke('client').finally(authorities.release)
+  const der = Buffer.from(crl.replace(/-----.*-----/g, ''), 'base64')
+  der[der.length - 1]! ^= 1
+  const forged = `-----BEGIN X509 CRL-----\n${der.toString('base64')}\n-----END X509 CRL-----\n`
+  await prepared(own)
+  const warnings = async (channel: string, ...revocationLists: string[]) =>
+    (await joinChannel(resolve(own), await found(channel, withMsp(before, { revocationLists }), seller))).warnings
+  expect(await warnings('current', crl)).toEqual([])
+  expect(await warnings('stale')).toEqual([expect.stringContaining('lacks the latest CRL')])
+  expect(await warnings('forged', forged)).toEqual([expect.stringContaining('lacks the latest CRL')])
+})
 
 describe('a bundle', () => {
   const text = (value: unknown) => () => JSON.stringify(typeof value === 'function' ? value() : value)

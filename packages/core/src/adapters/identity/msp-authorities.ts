@@ -150,15 +150,22 @@ export class MspAuthorities {
   isRevoked(chain: readonly Certificate[]): boolean {
     if (this.closed !== undefined) throw badConfig(this.mspId, this.closed)
     const [certificate, issuer] = chain
-    if (certificate === undefined || issuer?.subjectKeyId === undefined) return false
-    const keyId = issuer.subjectKeyId
-    return this.revocationLists.some(
-      (list) =>
-        list.revoked.has(certificate.serialNumber) &&
-        list.authorityKeyId !== undefined &&
-        sameBytes(list.authorityKeyId, keyId) &&
-        verifySignedBy(list, issuer.publicKey, this.crypto),
-    )
+    if (certificate === undefined || issuer === undefined) return false
+    return this.revocationLists.some((list) => list.revoked.has(certificate.serialNumber) && this.isSignedBy(list, issuer))
+  }
+
+  /** Returns the certificates that the MSP's CAs have revoked, each as the key identifier of its issuer and its serial number. */
+  revocations(): string[] {
+    return this.revocationLists.flatMap((list) => {
+      if (![...this.pool.roots, ...this.pool.intermediates].some((issuer) => this.isSignedBy(list, issuer))) return []
+      const keyId = Buffer.from(list.authorityKeyId!).toString('hex')
+      return Array.from(list.revoked, (serialNumber) => `${keyId} ${serialNumber}`)
+    })
+  }
+
+  private isSignedBy(list: RevocationList, { subjectKeyId, publicKey }: Certificate): boolean {
+    if (list.authorityKeyId === undefined || subjectKeyId === undefined) return false
+    return sameBytes(list.authorityKeyId, subjectKeyId) && verifySignedBy(list, publicKey, this.crypto)
   }
 
   /** TLS CAs do not affect identities, but an invalid one is rejected, as in Fabric. */

@@ -1,5 +1,7 @@
 // Anyone can found a channel, so an organization checks what a block says about it before it joins.
 
+import { opensslCrypto } from '../../adapters/crypto/openssl-crypto.ts'
+import { MspAuthorities } from '../../adapters/identity/msp-authorities.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consenterKey } from '../../channel/config/consenters.ts'
 import { trustAnchorOf } from '../../channel/config/trust-anchor.ts'
@@ -43,13 +45,18 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle, 
       throw new ConsortiumError('CONSORTIUM_CHANGED_MEMBER', message, { channel, path: group.path })
   }
   const listed = new Set(groups.flatMap(({ nodes }) => nodes.map(({ name }) => name)))
-  const hasCrls = ownMsp.revocationList.every((crl) =>
-    groups[0]!.msp!.revocationList.some((each) => Buffer.compare(each, crl) === 0),
-  )
+  const hasCrls = groups.every(({ msp }) => hasRevocationsOf(ownMsp, msp!))
   return [
     ...own.nodes.filter(({ name }) => !isShared && !listed.has(name)).map(({ name }) => `the block does not list ${name}`),
     ...(hasCrls ? [] : [`the block lacks the latest CRL of ${own.name}; add it with a config update`]),
   ]
+}
+
+/** A CA signs its CRL again whenever it is opened, so only the entries can be compared. */
+function hasRevocationsOf(own: FabricMSPConfig, given: FabricMSPConfig): boolean {
+  if (own.revocationList.length === 0) return true
+  const listed = new Set(new MspAuthorities(given, opensslCrypto).revocations())
+  return new MspAuthorities(own, opensslCrypto).revocations().every((entry) => listed.has(entry))
 }
 
 /** A renewed CA certificate counts as the same, because it has the same subject and key. */
