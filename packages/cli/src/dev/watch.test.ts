@@ -1,4 +1,6 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, open, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -56,4 +58,19 @@ it('ignores the output of package managers and builds', async () => {
   // Once this later change is reported, the earlier ones would have been too.
   await write('src/index.ts')
   expect(changes).toBe(1)
+})
+
+it('ignores the file into which the process prints', async () => {
+  await using log = await open(join(folder, 'output'), 'w')
+  // The callback sees each event just before the watcher decides on it, and a change starts a timer.
+  const script = `import { watchSources } from '${new URL('watch.ts', import.meta.url)}'
+    watchSources('.', () => {}, (path) => {
+      if (path === 'output') setImmediate(() => process.exit(process.getActiveResourcesInfo().includes('Timeout') ? 3 : 0))
+    })
+    console.log('deployed')`
+  const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+    cwd: folder,
+    stdio: ['ignore', log.fd, 'inherit'],
+  })
+  expect(await once(child, 'exit')).toEqual([0, null])
 })

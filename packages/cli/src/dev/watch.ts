@@ -1,4 +1,4 @@
-import { existsSync, type FSWatcher, readdirSync, watch } from 'node:fs'
+import { existsSync, type FSWatcher, fstatSync, readdirSync, statSync, watch } from 'node:fs'
 import { join, normalize, relative, sep } from 'node:path'
 import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
 import { WATCH_DEBOUNCE_MS } from '../limits.ts'
@@ -37,7 +37,7 @@ export function watchSources(folder: string, changed: () => void, isIgnored = (_
   const follow = (path: string): void => {
     try {
       const watcher = watch(path, (event, name) => {
-        if (name === null || IGNORED.test(name) || isIgnored(join(path, name))) return
+        if (name === null || IGNORED.test(name) || isIgnored(join(path, name)) || isOwnOutput(join(path, name))) return
         // The entry was created, removed or replaced, so any existing watcher may be stale.
         if (event === 'rename') {
           forget(join(path, name))
@@ -59,6 +59,16 @@ export function watchSources(folder: string, changed: () => void, isIgnored = (_
   return () => {
     clearTimeout(timer)
     forget(folder)
+  }
+}
+
+/** Returns whether this process prints into a file. Reporting one change would then cause the next. */
+function isOwnOutput(path: string): boolean {
+  try {
+    const { dev, ino } = statSync(path, { bigint: true })
+    return [1, 2].map((fd) => fstatSync(fd, { bigint: true })).some((stream) => stream.dev === dev && stream.ino === ino)
+  } catch {
+    return false
   }
 }
 
