@@ -1,10 +1,33 @@
-import { type Container, createNetwork, manualClock, type Resolver, systemClock, Tokens } from '@heddle/core'
+import { type Container, createNetwork, EndorserError, manualClock, type Resolver, systemClock, Tokens } from '@heddle/core'
 import type { StateDBProvider } from '@heddle/core/plugin/state-db'
 import { describe, expect, it } from 'vitest'
 import { MemoryStateDB } from '../../src/adapters/state-db/memory/memory-state-db.ts'
 import { asset, BOTH } from '../support/network/asset.fixture.ts'
 
 describe('overrides', () => {
+  it('tries other peers when the wrapper of an endorser throws', async () => {
+    let isRefusing = false
+    let calls = 0
+    await using network = await createNetwork({
+      organizations: ['Org1', 'Org2', 'Org3'],
+      chaincodes: { asset: { chaincode: asset } },
+      overrides: {
+        node(container, { name, role }) {
+          if (role !== 'peer' || name === 'peer0.org1') return
+          container.wrap(Tokens.Endorser, (endorser) => ({
+            processProposal(...args) {
+              if (isRefusing && calls++ === 0) throw new EndorserError('ENDORSER_BAD_PROPOSAL', 'refused')
+              return endorser.processProposal(...args)
+            },
+          }))
+        },
+      },
+    })
+    isRefusing = true
+    await network.gateway('Org1').contract('asset').submit('put', 'a', '1')
+    expect(calls).toBe(2)
+  })
+
   it("passes each hook the container of its scope; a node's component is its own, and the network's is shared", async () => {
     const clock = manualClock(Date.UTC(2031, 0, 1))
     const seen: string[] = []

@@ -221,8 +221,13 @@ export class PeerNode {
         if (peer.retrier.isOutage) onUnresponsive?.()
         const settling = peer.joined.get(channel)?.committer.settle(height)
         const options = { evaluate, interest: true, height }
-        if (settling === undefined) return peer.endorser.processProposal(proposal, options)
-        return settling.then(() => peer.endorser.processProposal(proposal, options))
+        if (settling !== undefined) return settling.then(() => peer.endorser.processProposal(proposal, options))
+        try {
+          return peer.endorser.processProposal(proposal, options)
+        } catch (error) {
+          // A wrapper may throw, but the gateway tries another peer only after a rejection.
+          return Promise.reject(error)
+        }
       },
       reach: async (height, signal) => {
         const joined = peer.joined.get(channel)
