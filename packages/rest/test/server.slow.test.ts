@@ -251,4 +251,5 @@ it('says that the history of a pruned peer is incomplete', async () => {
   await snapshots.prune(block)
   const response = await send(`${urlOf(network)}/channels/main/chaincodes/counter/state/history?key=k`, { as: 'admin' })
   expect(await response.json()).toEqual({ changes: [], firstBlock: block })
+  expect((await send(`${urlOf(network)}/channels/main/blocks/1`, { as: 'admin' })).status).toBe(410)
 })

@@ -1,7 +1,8 @@
+import { PrunedError } from '@heddle/core'
 import type { InspectedLedger, TransactionSummary } from '@heddle/core/inspect'
 import type { FastifyInstance } from 'fastify'
 import type { CallerOf } from '../caller.ts'
-import { found, RestError } from '../errors.ts'
+import { found } from '../errors.ts'
 import { MAX_PAGE_BLOCKS, MAX_PAGE_TRANSACTIONS } from '../limits.ts'
 import {
   BLOCK_SUMMARY,
@@ -109,8 +110,7 @@ export function ledgerRoutes(app: FastifyInstance, callerOf: CallerOf): void {
       const inspector = callerOf(request).inspect(channel, isHash ? 'qscc/GetBlockByHash' : 'qscc/GetBlockByNumber')
       const { first = 0 } = inspector.ledger
       const view = await inspector.block(isHash ? Buffer.from(block, 'hex') : Number(block), request.query.offset)
-      if (view === undefined && !isHash && Number(block) < first)
-        throw new RestError('REST_NOT_FOUND', `block ${block} is not stored; this peer's chain starts at block ${first}`)
+      if (view === undefined && !isHash && Number(block) < first) throw PrunedError.of(`block ${block}`, first)
       return found(view, `block ${block}`)
     },
   )
