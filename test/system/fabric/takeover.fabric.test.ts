@@ -45,6 +45,8 @@ it("the last orderer does not take over until it has the blocks of Fabric's peer
     await network.startHeddle(last!)
   }
 
+  // After a rehearsal, this folder knows a lost orderer by another name than its host.
+  await network.import(lost[0]!)
   await network.import(last!)
   await expect(network.heddle('Orderer', recover)).rejects.toThrow('--peer-height')
   await start()

@@ -59,13 +59,14 @@ export interface RecoverOptions {
  * @throws BackupError RECOVERY_NOT_POSSIBLE, DiskError DISK_LOCKED if one of the orderers is running
  */
 export async function recoverChannel(config: NetworkConfig, channel: string, options: RecoverOptions): Promise<RecoveryPlan> {
-  const { lost = [], setAside: from, peerHeight } = options
+  const { setAside: from, peerHeight } = options
   const impossible = (reason: string) => new BackupError('RECOVERY_NOT_POSSIBLE', reason, { channel })
   const configured = config.orderers.flatMap(({ nodes }) => nodes)
-  const isLost = (name: string, mspId = config.orderers.find(({ nodes }) => nodes.includes(name))?.mspId): boolean =>
-    lost.includes(name) || lost.includes(`@${mspId}`)
-  const present = config.folder === undefined ? [] : await fileDisk(new DataFolder(config.folder).nodes).list('')
   const localName = await localNames(config, configured)
+  const lost = options.lost?.map(localName) ?? []
+  const isLost = (name: string, mspId = config.orderers.find(({ nodes }) => nodes.includes(name))?.mspId): boolean =>
+    lost.includes(localName(name)) || lost.includes(`@${mspId}`)
+  const present = config.folder === undefined ? [] : await fileDisk(new DataFolder(config.folder).nodes).list('')
   const names = [
     ...new Set(options.orderers?.map(localName) ?? configured.filter((name) => present.includes(name) && !isLost(name))),
   ]
@@ -136,7 +137,7 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       const isRestored = from !== undefined || (await readRecovery(disk, channel))?.isRestored === true
       if (setAside !== undefined) await read((store) => copySetAside(disk, store, channel, from!, setAside))
       if (isRestored || options.lost !== undefined)
-        await writeRecovery(disk, channel, { isRestored, lost: options.lost, peerHeight })
+        await writeRecovery(disk, channel, { isRestored, lost: options.lost && lost, peerHeight })
       else await clearRecovery(disk, channel)
       if (setAside !== undefined) await stores.truncate!(channel, from!)
     }
