@@ -101,6 +101,9 @@ export async function renew(name: string, options: AuthorityOptions, output: Out
           `first update each channel with \`heddle channel update\`: \`--remove ${name} --add ${name}\` for Raft, \`--recertify ${name}\` for BFT\n`,
         )
       output.print(
+        `its TLS key is unchanged; to replace that too, remove nodes/${name}/tls and ${authority.path}/${role}s/${name}/tls\n`,
+      )
+      output.print(
         `if the node runs in a separate process, run \`heddle node prepare\`, copy nodes/${name} to its machine and restart it\n`,
       )
     })

@@ -25,11 +25,11 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
     case 'block_damaged':
       return 'restore it from a backup with `heddle restore`'
     case 'backend_unavailable':
-      return 'start or repair the database that its /readyz names; the node then continues by itself'
+      return 'start or repair the database that its log or /readyz names; the node then continues by itself'
     case 'maintenance':
       return maintenanceRemedy(channel)
     case 'cannot_order':
-      return `start the nodes or brokers that its /readyz names, or submit transactions if that names a block; if it keeps waiting, stop the orderers, run \`${recover}\` and start them`
+      return `start the nodes or brokers that are down, or submit transactions if its log or /readyz names a block; if it keeps waiting, stop the orderers, run \`${recover}\` and start them`
     case 'not_consenter':
       return node.problem === REPORTED_PROBLEMS.not_consenter
         ? `run \`${update} --remove ${node.name}\`, and then \`${update} --add ${node.name}\`; if the channel cannot commit, stop the orderers, run \`${recover}\` and start them first`
