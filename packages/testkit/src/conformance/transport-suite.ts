@@ -13,6 +13,7 @@ import { type Fixture, subjectOn, type Target } from './fixture.ts'
 const MSP_ID = 'Org1MSP'
 const NODES = ['a', 'b', 'c']
 const ROUTE = { to: 'b', service: 'echo', channel: 'c' }
+const FOREIGN_ROUTE = { ...ROUTE, channel: 'foreign' }
 const EMPTY = new Uint8Array(0)
 
 /** Starts node `b`, and returns how to start `a`. */
@@ -22,9 +23,9 @@ async function connect(fixture: Fixture, plugin: Target<'transport'>['plugin']) 
   const newAuthority = () => CertificateAuthority.createRoot({ commonName: 'ca' }, { clock: systemClock, random: systemRandom() })
   const authority = newAuthority()
   const identities = new X509IdentityProvider(context.signatures)
-  const membership = () =>
+  const membership = (root = authority) =>
     identities.createMembership([
-      mspConfig({ mspId: MSP_ID, roots: [authority.certificate], revocationLists: [authority.revocationList()] }),
+      mspConfig({ mspId: MSP_ID, roots: [root.certificate], revocationLists: [root.revocationList()] }),
     ])
   const ports = await freePorts(NODES.length)
   const addressOf = (node: string) => ({ host: '127.0.0.1', port: ports[NODES.indexOf(node)]! })
@@ -59,19 +60,30 @@ async function connect(fixture: Fixture, plugin: Target<'transport'>['plugin']) 
     authority.revoke(certificate)
     b.admission.setChannel(ROUTE.channel, membership())
   }
-  return { b: b.transport, start, authority, newAuthority, revoke, addressOf }
+  /** Gives a node a second channel, whose MSP has the same name and another root. */
+  const joinForeign = ({ admission } = b): void => admission.setChannel(FOREIGN_ROUTE.channel, membership(newAuthority()))
+  return { b: b.transport, start, joinForeign, authority, newAuthority, revoke, addressOf }
 }
 
 type Subject = Awaited<ReturnType<typeof connect>>
 
 /** Makes `b` answer, and returns the callers that its handler has seen. */
-function serve({ b }: Subject): string[] {
+function serve({ b }: Subject, route = ROUTE): string[] {
   const callers: string[] = []
-  b.onRequest(ROUTE.service, ROUTE.channel, async ({ name }) => {
+  b.onRequest(route.service, route.channel, async ({ name }) => {
     callers.push(name)
     return EMPTY
   })
   return callers
+}
+
+/** Checks that a connection for one channel does not carry the requests of another. */
+async function assertSeparate(subject: Subject, a: RemoteTransport): Promise<void> {
+  serve(subject)
+  const callers = serve(subject, FOREIGN_ROUTE)
+  await a.request(ROUTE, EMPTY)
+  await assert.rejects(a.request(FOREIGN_ROUTE, EMPTY), HeddleError)
+  assert.deepEqual(callers, [])
 }
 
 const admissionRules: Rules<Subject> = {
@@ -93,6 +105,17 @@ const admissionRules: Rules<Subject> = {
     const deceived = serve({ ...subject, b: impostor.transport })
     await assert.rejects(subject.b.request({ ...ROUTE, to: 'c' }, EMPTY), HeddleError)
     assert.deepEqual([...callers, ...deceived], [])
+  },
+
+  'refuses a caller on a channel that does not accept its certificate': async (subject) => {
+    subject.joinForeign()
+    await assertSeparate(subject, (await subject.start('a')).transport)
+  },
+
+  'sends nothing on a channel that does not accept the certificate of the listener': async (subject) => {
+    const a = await subject.start('a')
+    subject.joinForeign(a)
+    await assertSeparate(subject, a.transport)
   },
 
   'a client without a listener asks for the addresses at each attempt, and tries all of them': async (subject) => {
