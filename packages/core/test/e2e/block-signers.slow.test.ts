@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { blockSignatures } from '../../src/channel/block/block-acceptance.ts'
 import { acceptsBlocksOf } from '../../src/channel/block/block-signers.ts'
 import { listedBlockSigners } from '../../src/channel/update/edit-block-signers.ts'
-import { blockSignerProblems, readChannelConfig, withOrderersAsBlockSigners } from '../../src/host.ts'
+import { blockSignerProblems, checkConfigEdit, readChannelConfig, withOrderersAsBlockSigners } from '../../src/host.ts'
 import { type ChannelConfig, configEdits, createNetwork, type Network } from '../../src/index.ts'
 import { FabricMSPConfig, MSPConfig, MSPPrincipalClassification, SerializedIdentity } from '../../src/model/index.ts'
 
@@ -93,6 +93,12 @@ it.each(['solo', 'raft'])('names the certificates of an MSP without NodeOUs unde
   expect(
     listedBlockSigners(withOrderersAsBlockSigners(named, [renewed]))!.map(({ principal }) => Buffer.compare(principal, renewed)),
   ).toEqual([0])
+  // A tool that knows only the orderer's next key must not bring back the first certificate, which may be revoked.
+  const current = withOrderersAsBlockSigners(named, [renewed])
+  if (ordering === 'raft') expect(withOrderersAsBlockSigners(readChannelConfig('main', current), [])).toEqual(current)
+  const foreign = SerializedIdentity.decode(network.organization('Seller').identity('admin').identity)
+  const unusable = configEdits.setBlockSigners(current, [SerializedIdentity.encode({ ...foreign, mspid })])
+  expect(() => checkConfigEdit('main', current, unusable)).toThrow('no one could sign blocks')
 })
 
 it('signs under the certificate that the policy names for its key', async () => {

@@ -1,5 +1,6 @@
 import { Config, type ConfigGroup } from '../../model/messages/configtx.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
+import { type MSPPrincipal, MSPPrincipalClassification } from '../../model/messages/msp-principal.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import { acceptsBlocksOf, BLOCK_VALIDATION, blockSigningIdentity } from '../block/block-signers.ts'
 import { isCurrent } from '../config/capabilities.ts'
@@ -10,7 +11,9 @@ import { channelConfigFrom } from '../config/load-config.ts'
 import { ConfigUpdateError } from '../errors.ts'
 import type { PolicyShape } from '../policy/policy.ts'
 import { isSatisfiableAlone, unsatisfiableReasons } from '../policy/satisfiability.ts'
+import { memberOf } from '../policy/signed-data.ts'
 import { policyFor } from './authorize-update.ts'
+import { listedBlockSigners } from './edit-block-signers.ts'
 import { UPDATE_OVERHEAD_BYTES } from './limits.ts'
 import { organizationGroups } from './organization-quota.ts'
 
@@ -33,6 +36,10 @@ const DOWNGRADE_LOSSES = {
  */
 export function checkLockOut(current: ChannelConfig, next: ChannelConfig, orderers: readonly Uint8Array[]): void {
   checkOrderers({ orderers, config: current }, { orderers, config: next })
+  if (listsOnlyInvalidSigners(next) && !listsOnlyInvalidSigners(current))
+    throw lockedOut('no one could sign blocks: every certificate in BlockValidation would be revoked or invalid', {
+      policy: '/Channel/Orderer/BlockValidation',
+    })
   if (!fitsUpdate(next) && fitsUpdate(current) && takesRoom(current, next)) {
     const { absoluteMaxBytes } = next.ordering.batchSize
     const needed = estimateUpdateBytes(next)
@@ -157,6 +164,13 @@ function fitsUpdate(config: ChannelConfig): boolean {
 function hadPolicy(before: ConfigMap, key: string, current: ChannelConfig): boolean {
   const element: ConfigElement | undefined = before.get(key)
   return element === undefined || policyFor(element, current) !== undefined
+}
+
+/** The caller may not know the certificates under which the orderers sign, so the list itself is checked too. */
+function listsOnlyInvalidSigners({ config, membership }: ChannelConfig): boolean {
+  const isInvalid = ({ principalClassification, principal }: MSPPrincipal): boolean =>
+    principalClassification === MSPPrincipalClassification.IDENTITY && memberOf(membership, principal) === undefined
+  return listedBlockSigners(config)?.every(isInvalid) === true
 }
 
 function checkPolicy(path: string, current: ChannelConfig, next: ChannelConfig): void {
