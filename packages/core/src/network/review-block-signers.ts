@@ -10,10 +10,9 @@ import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { consenterKey } from '../channel/config/consenters.ts'
 import { ChannelError } from '../channel/errors.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
-import { listedBlockSigners, setBlockSigners } from '../channel/update/edit-block-signers.ts'
+import { setBlockSigners } from '../channel/update/edit-block-signers.ts'
 import type { Config } from '../model/messages/configtx.ts'
 import { SerializedIdentity, serializeIdentity } from '../model/messages/identities.ts'
-import { MSPPrincipalClassification } from '../model/messages/msp-principal.ts'
 import { type LedgerNode, nodesOf } from '../node/channel-nodes.ts'
 
 /** Returns what is wrong with a channel's BlockValidation policy, as sentences. */
@@ -67,11 +66,8 @@ function orderersOf(
     nodes.map(({ certificate }) => serializeIdentity(mspId, certificate)),
   )
   // After a renewal, the policy may have the only valid certificate of a key.
-  const signing = (listedBlockSigners(channel.config) ?? []).flatMap(({ principalClassification, principal }) =>
-    principalClassification === MSPPrincipalClassification.IDENTITY ? [principal] : [],
-  )
   const renewed = ({ identity, mspId }: LedgerNode): Uint8Array =>
-    [...known, ...published, ...signing].find(
+    [...known, ...published, blockSigningIdentity(channel, identity)].find(
       (each) => consenterKey(each) === consenterKey(identity) && memberOf(channel.membership, each)?.mspId === mspId,
     ) ?? identity
   const listed = nodesOf(channel).flatMap((node) => (node.role === 'orderer' ? { ...node, identity: renewed(node) } : []))
