@@ -1,7 +1,7 @@
 import { sleep } from '../../../concurrency/sleep.ts'
 import type { ChainComparison, ChannelHost } from '../../../ports/ordering-service.ts'
 import { LogError, OrderError } from '../errors.ts'
-import { LOG_READ_MAX_BACKOFF_MS } from '../limits.ts'
+import { CATCH_UP_INITIAL_BACKOFF_MS } from '../limits.ts'
 
 /** Fetches the blocks up to `last`, which were built from a previous log. They must be stored before any record is consumed. */
 export async function pullOlderBlocks(host: ChannelHost, last: number, signal: AbortSignal): Promise<void> {
@@ -10,7 +10,8 @@ export async function pullOlderBlocks(host: ChannelHost, last: number, signal: A
       await host.pull(host.tip.number + 1, last, signal)
     } catch (error) {
       host.environment.logger.warn({ err: error, channel: host.channel }, 'failed to fetch blocks that predate the ordered log')
-      await sleep(host.environment.clock, LOG_READ_MAX_BACKOFF_MS, signal)
+      // The pull has backed off already. After a long pause as well, a starting network would conclude that the blocks are lost.
+      await sleep(host.environment.clock, CATCH_UP_INITIAL_BACKOFF_MS, signal)
     }
   }
 }
