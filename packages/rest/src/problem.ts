@@ -58,9 +58,12 @@ export function problemOf(error: HeddleError, status = statusOf(error)): Problem
 }
 
 /** A peer's reason for a refusal, such as a denied ACL, says more than the gateway's code. */
-function statusOf({ code, duty, data }: HeddleError): number {
+function statusOf({ code, duty, data, cause }: HeddleError): number {
   const [first] = (data.details ?? []) as readonly ErrorDetail[]
-  return BY_CODE.get(first?.code ?? '') ?? BY_CODE.get(code) ?? BY_DUTY[duty]
+  // A chaincode that crashed, timed out or is not installed gave no response, so it has not refused the request.
+  const isUnanswered = (code === 'ENDORSE_REFUSED' || code === 'EVALUATE_REFUSED') && data.status === undefined
+  const hasFailed = isUnanswered && cause instanceof HeddleError && cause.duty !== 'fix-input'
+  return BY_CODE.get(first?.code ?? '') ?? (hasFailed ? BY_DUTY[cause.duty] : BY_CODE.get(code)) ?? BY_DUTY[duty]
 }
 
 /** The validator's own message for an unknown name says neither which one it is nor which are allowed. */

@@ -137,6 +137,17 @@ describe('calls', () => {
     })
   })
 
+  it('tell a chaincode that fails from one that refuses', async () => {
+    const chaincode = { invoke: () => 42 as never }
+    await using broken = await createNetwork({ ...definition(), chaincodes: { counter: { chaincode } } })
+    for (const kind of ['submit', 'evaluate']) {
+      const { url } = broken.peer('peer0.org1').status().services[0]!.details
+      const { status, body } = await call(`${url}${COUNTER}/${kind}/get`, { body: {} })
+      expect([status, body.details[0].code]).toEqual([502, 'CHAINCODE_BAD_RESPONSE'])
+      expect((await api(`${COUNTER}/${kind}/fail`, { body: {} })).status).toBe(422)
+    }
+  })
+
   it('report a conflict with its winner, and explain it later', async () => {
     interfere('contended')
     const { status, body } = await api(`${COUNTER}/submit/add`, { body: { args: ['contended'], avoidConflicts: false } })
