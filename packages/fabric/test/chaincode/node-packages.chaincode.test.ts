@@ -55,6 +55,17 @@ describe('an installed Node.js package', () => {
     expect(await call('rate')).toBe('19,strict')
   })
 
+  it('loads a native addon only if the operator allows install scripts', async () => {
+    await using trusting = await createNetwork({
+      organizations: ['Org1'],
+      storage: { folder: join(folder, 'trusting') },
+      processChaincode: { options: { unconfined: true, installScripts: true } },
+    })
+    const files = { 'index.js': "const { ClassicLevel } = require('classic-level')\nmodule.exports = () => ClassicLevel.name" }
+    expect(await (await deploy({}, files, trusting))('name')).toBe('ClassicLevel')
+    await expect(installNode(open, {}, files)).rejects.toThrow(/restricted/)
+  })
+
   it('cannot reach the files, environment or process of its peer', async () => {
     // Each round through the workspace's link returns to the same folder, but seems to descend by one.
     const detour = `${WORKSPACE}${'node_modules/@heddle/core/../../'.repeat(16)}${'../'.repeat(15)}${folder}/secret`
@@ -145,7 +156,8 @@ describe('an installed Node.js package', () => {
   const contracts = { ...SHIM, main: 'index.js', scripts: { start: 'fabric-chaincode-node start' } }
   const lockfile = JSON.stringify({ lockfileVersion: 3, packages: { '../../x': {} } })
   it.each<[string, object, Record<string, string>, RegExp]>([
-    ['lacks its main file', { main: 'gone.js' }, {}, /names the file gone\.js/],
+    ['lacks its main file', { main: 'gone.js' }, {}, /entry point gone\.js does not exist/],
+    ['bundles a shim that it does not list', { scripts: { start: 'node a.js' } }, { 'a.js': '' }, /lists fabric-shim/],
     ['imports what it does not declare', {}, { 'index.js': "require('undeclared')" }, /Cannot find module 'undeclared'/],
     ['throws in a contract module', contracts, { ...VENDORED, 'index.js': "throw new Error('not today')" }, /not today/],
     ['never starts a chaincode', { ...SHIM, scripts: { start: 'node a.js' } }, { ...VENDORED, 'a.js': '' }, /without starting/],

@@ -35,8 +35,10 @@ export const nodeBuilder: Builder = {
     else checkInstalled(folder, manifest.dependencies)
     if (needsBuild) await runOwnBuild(context, manifest, entry)
     if (isInstalled) await removeLinks(folder)
-    if (start !== 'shell' && findFile(folder, entry) === undefined)
-      throw new Error(`package.json names the file ${entry.slice(0, 200)}, which does not exist`)
+    if (start === 'shell' || findFile(folder, entry) !== undefined) return
+    const ignoresScript = start === 'module' && manifest.scripts.start !== undefined
+    const advice = ignoresScript ? '; the start script runs only if package.json lists fabric-shim or fabric-contract-api' : ''
+    throw new Error(`the entry point ${entry.slice(0, 200)} does not exist${advice}`)
   },
 
   launch(project) {

@@ -26,8 +26,9 @@ export function permissionFlags({ folder, isInstalled, options }: Project, manif
       .map((path) => `--allow-fs-read=${join(path, '*')}`),
     // SQLite opens files without asking the permission model.
     '--no-experimental-sqlite',
-    // Native addons are built by install scripts, for which the operator has already opted in.
-    ...(options.installScripts && options.unconfined ? ['--allow-addons'] : []),
+    // Native addons are built by install scripts, for which the operator has already opted in. Their usual loader,
+    // node-gyp-build, looks for Alpine's release file to choose a C library.
+    ...(options.installScripts && options.unconfined ? ['--allow-addons', '--allow-fs-read=/etc/alpine-release'] : []),
   ]
 }
 
