@@ -1,4 +1,4 @@
-import { generateKeyPairSync } from 'node:crypto'
+import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,11 +19,23 @@ import {
   startNetwork,
 } from '@heddle/core'
 import { openStoredCas } from '@heddle/core/host'
-import { Block, type Config, ConfigEnvelope, Envelope, Payload } from '@heddle/core/model'
+import { Block, type Config, ConfigEnvelope, Envelope, FabricMSPConfig, MSPConfig, Payload } from '@heddle/core/model'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { memberDefinition } from './founding.ts'
 
 const KEY = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'pkcs8', format: 'pem' }) as string
+/** Written by `openssl ca -gencrl`, without an authority key identifier. */
+const CRL_WITHOUT_ISSUER = `-----BEGIN X509 CRL-----
+MIIBYDBKMA0GCSqGSIb3DQEBCwUAMBsxCjAIBgNVBAoMAUExDTALBgNVBAMMBGNh
+LmEXDTI2MTIyODIxMTY0NVoXDTI3MDEwNjIxMTY0NVowDQYJKoZIhvcNAQELBQAD
+ggEBACJ3Se1pid4QjPgGlQbCCW0mAbMevWtdu6RdB4+DrKP4rud8hxRNzqxMuCU5
+pLbgJOkJaePRmLRP/1u6T9fXkOeFcdAooOnZljpsAspXV/1evjYvuNL14jBq9PM4
+ySY5kq6paFAlZz2P9hm/h3p8j5LlBXdtoGv/ppnrTIb0Ktb/fz4dMpE3WGTN1dJn
+dxMfEz/MhaPDiJ2MyPjiWcWEohQDPkvTEuzO74gK15OLWdwS/aEsdzkSIFMwovYe
+Sn5ot9QUaKU14JCSMa8yIQT6RwQjcBWGGK/VrxRLub1nEo592usdnPuMftXMHh6r
+v57+Yq8/J1TJmSwBS7Ko7qlZyW4=
+-----END X509 CRL-----
+`
 
 let folder: string
 let definition: NetworkDefinition
@@ -152,12 +164,33 @@ describe('joining', () => {
     return given
   }
   const changed = (msp: () => object) => () => found('main', withMsp(buyer, msp()), seller)
+  const withEntry = (field: 'rootCerts' | 'tlsRootCerts' | 'revocationList', pem: () => string) => () =>
+    editOwn((given) => {
+      const value = given.channelGroup!.groups.get('Application')!.groups.get('Buyer')!.values.get('MSP')!
+      const outer = MSPConfig.decode(value.value)
+      const msp = FabricMSPConfig.decode(outer.config)
+      msp[field] = [...(field === 'rootCerts' ? msp.rootCerts : []), Buffer.from(pem())]
+      value.value = MSPConfig.encode({ ...outer, config: FabricMSPConfig.encode(msp) })
+      return given
+    })
+  /** Replaces the OID of ecdsa-with-SHA256 with an unknown one. An MSP does not check such a root's signature. */
+  const unverifiable = (pem: string): string => {
+    const hex = new X509Certificate(pem).raw.toString('hex').replaceAll('2a8648ce3d040302', '2a8648ce3d7f0302')
+    return new X509Certificate(Buffer.from(hex, 'hex')).toString()
+  }
 
   it.each<[string, string, () => Promise<Block>]>([
     ['CONSORTIUM_FOREIGN_BLOCK', 'is not a member', () => found('main', seller)],
     ['CONSORTIUM_CHANGED_ROOT', 'a root certificate that is not its own', () => found('main', impostor, seller)],
     ['CONSORTIUM_CHANGED_ROOT', 'a root certificate', changed(() => ({ roots: [...buyer.msp.roots, ...impostor.msp.roots] }))],
     ['CONSORTIUM_CHANGED_ROOT', 'a TLS root certificate', changed(() => ({ tlsRoots: impostor.msp.tlsRoots }))],
+    ['CONSORTIUM_CHANGED_ROOT', 'an altered copy of its root', withEntry('rootCerts', () => unverifiable(buyer.msp.roots[0]!))],
+    [
+      'CONSORTIUM_CHANGED_ROOT',
+      'an altered copy of its TLS root',
+      withEntry('tlsRootCerts', () => buyer.msp.tlsRoots![0]! + impostor.msp.tlsRoots![0]!),
+    ],
+    ['CONSORTIUM_CHANGED_ROOT', 'accepts no one', withEntry('revocationList', () => CRL_WITHOUT_ISSUER)],
     ['CONSORTIUM_CHANGED_ROOT', 'organizational units', changed(() => ({ nodeOus: { peer: 'peer', admin: 'client' } }))],
     ['CONSORTIUM_CHANGED_MEMBER', 'evil.example:1', () => found('main', withPeer(buyer, { address: 'evil.example:1' }), seller)],
     ['CONSORTIUM_CHANGED_MEMBER', 'peer9.buyer', () => found('main', withPeer(buyer, { name: 'peer9.buyer' }), seller)],

@@ -1,5 +1,6 @@
 // Anyone can found a channel, so an organization checks what a block says about it before it joins.
 
+import { X509Certificate } from 'node:crypto'
 import { opensslCrypto } from '../../adapters/crypto/openssl-crypto.ts'
 import { MspAuthorities } from '../../adapters/identity/msp-authorities.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
@@ -34,9 +35,10 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle, 
     throw new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel, mspId })
   }
   const ownMsp = fabricMspOf(mspConfig(own.msp), own.name)!
+  const closed = config.membership.closedMsps?.get(mspId)
   for (const group of groups) {
     const [changedMsp, changedMember] = [
-      mspChange(group.msp, ownMsp),
+      mspChange(group.msp, ownMsp) ?? (closed && `an MSP that accepts no one: ${closed}`),
       policyChange(config, group) ?? (isShared ? undefined : nodeChange(config, group, own)),
     ]
     const message = `the block gives ${own.name} ${changedMsp ?? changedMember}`
@@ -78,10 +80,28 @@ function mspChange(given: FabricMSPConfig | undefined, own: FabricMSPConfig): st
     const [added, removed] = [missingIn(own[field], given[field]), missingIn(given[field], own[field])]
     if (added !== undefined) return `a ${what} that is not its own (${added})`
     if (removed !== undefined) return `an MSP without its ${what} (${removed})`
+    if (!given[field].every((each) => isAuthentic(each, own[field], own))) return `an altered copy of its ${what}`
   }
   return rolesOf(given) === rolesOf(own)
     ? undefined
     : `other organizational units (${rolesOf(given)}) than its own (${rolesOf(own)})`
+}
+
+/**
+ * Returns whether an entry is one of the originals, or a single certificate that a CA of the MSP has signed. Anyone can copy a subject and
+ * key into a root with another key identifier, to which no CRL applies, or append a certificate that TLS libraries then trust.
+ */
+function isAuthentic(entry: Uint8Array, originals: readonly Uint8Array[], msp: FabricMSPConfig): boolean {
+  if (originals.some((each) => Buffer.compare(each, entry) === 0)) return true
+  if (Buffer.from(entry).toString().split('-----BEGIN').length !== 2) return false
+  const certificate = new X509Certificate(entry)
+  const authorities = [...msp.rootCerts, ...msp.intermediateCerts, ...msp.tlsRootCerts, ...msp.tlsIntermediateCerts]
+  return authorities
+    .map((each) => new X509Certificate(each))
+    .some(
+      ({ raw, subject, publicKey }) =>
+        raw.equals(certificate.raw) || (subject === certificate.issuer && certificate.verify(publicKey)),
+    )
 }
 
 /** Describes the organizational units that make a member and determine its role. */
