@@ -5,6 +5,8 @@ export interface PublicKey {
   readonly provider: string
   /** The uncompressed curve point, which is 65 bytes for P-256. */
   readonly raw: Uint8Array
+  /** Set if verification costs much more than with P-256. An orderer then queues fewer unverified envelopes that name such keys. */
+  readonly isSlow?: boolean
 }
 
 /** A private key that belongs to a provider. Other code must treat it as opaque. */

@@ -10,6 +10,7 @@ import { scalarsOf } from './lax-signature.ts'
  */
 export class NonP256Key implements PublicKey {
   readonly provider = 'node:crypto'
+  readonly isSlow = true
   /** The complete SubjectPublicKeyInfo. */
   readonly raw: Uint8Array
   readonly isEd25519: boolean

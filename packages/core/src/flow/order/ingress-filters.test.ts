@@ -5,6 +5,7 @@ import { envelope, settled, testOrderer, textsOf } from '../../../test/support/o
 import { setMaintenance } from '../../channel/update/edit-config.ts'
 import { Envelope, HeaderType } from '../../model/messages/common.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
+import { MAX_PENDING_SLOW_SIGNATURES } from './limits.ts'
 
 const code = (expected: string) => expect.objectContaining({ code: expected })
 
@@ -150,20 +151,26 @@ describe('ingress', () => {
     expect(orderer.consensus.waiting.map(({ submission }) => names.get(submission.envelope.bytes))).toEqual(expected)
   })
 
-  it('does not let a forged envelope make its victim wait for slow keys', async () => {
+  it('does not let a forged envelope make its victim wait for slow keys, nor let those fill the queue', async () => {
     const attacker = plainSigner('Org2MSP', 'client')
+    const gate = Promise.withResolvers<void>()
     const provider: IdentityProvider = {
       ...plainProvider,
       createMembership(...args) {
         const membership = plainProvider.createMembership(...args)
-        const slow = { ...membership.identity(attacker.identity), publicKey: { provider: 'slow', raw: attacker.identity } }
+        const slow = {
+          ...membership.identity(attacker.identity),
+          publicKey: { provider: 'slow', raw: attacker.identity, isSlow: true },
+        }
         return {
           ...membership,
           identity: (bytes) => (Buffer.compare(bytes, attacker.identity) === 0 ? slow : membership.identity(bytes)),
         }
       },
       verifyAll: (items) =>
-        items.some(({ key }) => key.provider === 'slow') ? new Promise(() => {}) : plainProvider.verifyAll(items),
+        items.some(({ key }) => key.provider === 'slow')
+          ? gate.promise.then(() => items.map(() => false))
+          : plainProvider.verifyAll(items),
     }
     await using orderer = await testOrderer({ provider })
     const attack = [await envelope('slow', { signer: attacker }), await envelope('forged', { signature: Uint8Array.of(1) })]
@@ -173,6 +180,13 @@ describe('ingress', () => {
     orderer.host.broadcast(genuine).catch(() => {})
     await settled()
     expect(orderer.consensus.waiting.map(({ submission }) => submission.envelope.bytes)).toEqual([genuine])
+
+    const slowly = async (name: string) => orderer.host.broadcast(await envelope(name, { signer: attacker }))
+    const flood = Promise.allSettled(Array.from({ length: MAX_PENDING_SLOW_SIGNATURES - 1 }, (_, i) => slowly(`${i}`)))
+    await expect(slowly('surplus')).rejects.toMatchObject({ code: 'ORDERER_OVERLOADED' })
+    gate.resolve()
+    await flood
+    await expect(slowly('later')).rejects.toMatchObject({ code: 'ORDER_FORBIDDEN' })
   })
 
   it("releases a forged envelope without waiting for its victim's earlier ones", async () => {

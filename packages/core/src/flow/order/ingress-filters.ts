@@ -11,7 +11,7 @@ import type { PublicKey } from '../../ports/crypto-provider.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import { BATCH_CEILING } from './block-cutter.ts'
 import { OrderError } from './errors.ts'
-import { MAX_CONFIG_SIZE_FACTOR } from './limits.ts'
+import { MAX_CONFIG_SIZE_FACTOR, MAX_PENDING_SLOW_SIGNATURES } from './limits.ts'
 import { memberOf } from './member-of.ts'
 
 /** The length of a hex-encoded SHA-256 hash. */
@@ -55,6 +55,8 @@ export class IngressFilters {
   private checks: SignatureCheck[] = []
   /** The unfinished calls of `check`, by sender. */
   private readonly senders = new InFlightMap<string, InFlightSet<QueuedCheck>>()
+  /** How many of those calls wait for the verification of a slow key. */
+  private slowChecks = 0
   private cachedConfig: ChannelConfig | undefined
   /** Caches whether an identity satisfies the Writers policy of `cachedConfig`. */
   private verdicts = new WeakMap<Identity, boolean>()
@@ -147,7 +149,17 @@ export class IngressFilters {
       done(error as Error)
       return
     }
-    this.checkSignature(config, envelope, identity, this.inSenderOrder(identity, done))
+    const finish = this.inSenderOrder(identity, done)
+    if (identity.publicKey.isSlow !== true) this.checkSignature(config, envelope, identity, finish)
+    else if (this.slowChecks >= MAX_PENDING_SLOW_SIGNATURES)
+      finish(new OrderError('ORDERER_OVERLOADED', 'too many signatures by keys other than P-256 await verification'))
+    else {
+      this.slowChecks++
+      this.checkSignature(config, envelope, identity, (error) => {
+        this.slowChecks--
+        finish(error)
+      })
+    }
   }
 
   /** Applies the filters of `check`, without waiting for the sender's other envelopes, which must not delay consensus. */

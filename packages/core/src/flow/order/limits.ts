@@ -3,6 +3,8 @@
  * A longer queue would only add latency and memory use.
  */
 export const DEFAULT_IN_FLIGHT_LIMITS = { envelopes: 20_000, bytes: 256 * 1024 * 1024 }
+/** The envelopes that may wait for a slow key's verification. Anyone can forge them, so they must leave most of the above to the others. */
+export const MAX_PENDING_SLOW_SIGNATURES = 1_000
 /** The config updates of one submitter that may be queued or in flight, and the bytes beyond which no further one is queued. */
 export const MAX_QUEUED_CONFIG_UPDATES = 64
 export const MAX_QUEUED_CONFIG_BYTES = 4 * 1024 * 1024
