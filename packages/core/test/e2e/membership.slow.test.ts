@@ -1,6 +1,7 @@
 import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
 import { configEdits, joinChannel, type ListedNode, startNetwork } from '@heddle/core'
 import { applicationOrganizationOf, genesisNodesOf, ordererOrganizationOf } from '@heddle/core/host'
+import { MSPPrincipalClassification } from '@heddle/core/model'
 import { expect, it } from 'vitest'
 import { text } from '../support/network/asset.fixture.ts'
 import { CHANNEL, Consortium, eventually, type Member } from '../support/network/consortium.fixture.ts'
@@ -137,6 +138,13 @@ it('orderers that are added for a migration only follow a solo channel, and then
   await seller.start()
   const roles = () => seller.network.orderers.map((orderer) => orderer.status().channels[0]!.consensus.role)
   expect(roles().map((role) => role === 'none')).toEqual([false, true, true])
+  // Followers cannot stand in for the one that orders.
+  const channel = seller.network.channel(CHANNEL)
+  const follower = seller.network.organization('Seller').identity('orderer1.seller').identity
+  const identities = [{ principalClassification: MSPPrincipalClassification.IDENTITY, principal: follower }]
+  const policy = { version: 0, rule: { signedBy: 0, nOutOf: undefined }, identities }
+  await expect(channel.revoke('Seller', 'orderer0.seller')).rejects.toThrow('would need 1 of 1 consenters')
+  await expect(channel.setPolicy('/Channel/Orderer/BlockValidation', policy)).rejects.toThrow('no block of orderer0.seller')
   await commit(buyer, 'a', seller)
 
   await seller.network.channel(CHANNEL).migrate({ ordering: 'raft' })

@@ -1,3 +1,4 @@
+import { SerializedIdentity } from '../../model/messages/identities.ts'
 import {
   type MSPPrincipal,
   MSPPrincipalClassification,
@@ -37,15 +38,21 @@ export function acceptsBlocksOf({ policies, membership }: ChannelConfig, signers
   return policies.policy(BLOCK_VALIDATION)?.evaluate(signers.flatMap((each) => memberOf(membership, each) ?? [])) === true
 }
 
-/** Whether the BlockValidation policy of a channel without BFT names certificates of an orderer's MSP, but not the orderer's own key. */
-export function isUnlistedSigner(channel: ChannelConfig, orderer: Uint8Array): boolean {
+/** Returns why peers would refuse an orderer's blocks on a channel without BFT, if its certificate is the cause, with the remedy. */
+export function signerProblemOf(channel: ChannelConfig, orderer: Uint8Array): string | undefined {
+  if (channel.ordering.quorum > 0) return undefined
+  const signer = blockSigningIdentity(channel, orderer)
+  const mspId = memberOf(channel.membership, signer)?.mspId
+  if (mspId === undefined)
+    return channel.membership.mspIds.includes(SerializedIdentity.decode(orderer).mspid)
+      ? 'the channel has revoked the certificate of this orderer, or does not trust its issuer; give it a new one, and restart it'
+      : undefined
   const shape = channel.policies.policy(BLOCK_VALIDATION)?.shape
-  if (shape?.kind !== 'signature' || channel.ordering.quorum > 0) return false
-  const mspId = memberOf(channel.membership, orderer)?.mspId
-  const namesCertificates = shape.envelope.identities.some(
-    (each) => each.principalClassification === IDENTITY && mspIdOf(each) === mspId,
-  )
-  return mspId !== undefined && namesCertificates && !acceptsBlocksOf(channel, [blockSigningIdentity(channel, orderer)])
+  const named = shape?.kind === 'signature' ? shape.envelope.identities : []
+  const namesCertificates = named.some((each) => each.principalClassification === IDENTITY && mspIdOf(each) === mspId)
+  return namesCertificates && !acceptsBlocksOf(channel, [signer])
+    ? 'the BlockValidation policy does not list the key of this orderer; run `heddle channel update --block-signers` through an orderer that has a listed key'
+    : undefined
 }
 
 /**

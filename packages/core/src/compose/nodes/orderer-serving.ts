@@ -143,9 +143,18 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
   }),
   useFactory(
     ChannelObserverToken,
-    [OrderingHostToken, ServedChannelToken, ConsenterSetToken, Context.Node, NodeDepsToken, Environment, IdentityProvider],
+    [
+      OrderingHostToken,
+      ServedChannelToken,
+      ConsenterSetToken,
+      ChannelMigrationToken,
+      Context.Node,
+      NodeDepsToken,
+      Environment,
+      IdentityProvider,
+    ],
     {
-      create: (host, { identity }, consenters, self, { directory, tlsKeyOf }, environment, provider) =>
+      create: (host, { identity }, consenters, migration, self, { directory, tlsKeyOf }, environment, provider) =>
         new ChannelObserver({
           channel: host.channel,
           self,
@@ -162,7 +171,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
               identity: identity(),
               problem: reportedProblem(status, false),
               isLeader: status.consensus.role === 'leader',
-              isFollower: !(consenters.runs(ordering.consensusType) && consenters.isConsenter(ordering, known)),
+              isFollower: !(migration.runs(ordering.consensusType) && consenters.isConsenter(ordering, known)),
             }
           },
         }),

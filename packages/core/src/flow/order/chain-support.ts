@@ -1,4 +1,4 @@
-import { isUnlistedSigner } from '../../channel/block/block-signers.ts'
+import { signerProblemOf } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consensusIdentity } from '../../channel/config/raft-consenters.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
@@ -22,9 +22,6 @@ import { OrderedChain, type OrderedChainEvents } from './ordered-chain.ts'
 import { PluginHost } from './plugin-host.ts'
 import { checkQuorumRemains } from './quorum-guard.ts'
 import { ChannelRecovery, type RecoveryOptions } from './recovery/channel-recovery.ts'
-
-const UNLISTED_SIGNER =
-  'the BlockValidation policy does not list the key of this orderer; run `heddle channel update --block-signers` through an orderer that has a listed key'
 
 /** What an orderer's channel knows about the other nodes, and its limits. */
 export interface OrderingOptions extends RecoveryOptions {
@@ -82,7 +79,9 @@ export class ChainSupport {
   listener: ChainListener | undefined
   /** See `ConfigProcessorDeps.divergence`. It is set once the orderer compares its chain with others. */
   divergence = async (): Promise<string | undefined> => undefined
-  private signer: { readonly config: ChannelConfig; readonly isUnlisted: boolean } | undefined
+  private signer:
+    | { readonly config: ChannelConfig; readonly identity: Uint8Array; readonly problem: string | undefined }
+    | undefined
 
   private constructor(
     private readonly deps: ChainSupportDeps,
@@ -179,8 +178,10 @@ export class ChainSupport {
   /** Why this orderer must not take envelopes: a block that peers refuse would stop them for good. */
   get signerProblem(): string | undefined {
     const { config } = this.chain
-    if (this.signer?.config !== config) this.signer = { config, isUnlisted: isUnlistedSigner(config, this.deps.signer.identity) }
-    return this.signer.isUnlisted ? UNLISTED_SIGNER : undefined
+    const { identity } = this.deps.signer
+    if (this.signer?.config !== config || this.signer.identity !== identity)
+      this.signer = { config, identity, problem: signerProblemOf(config, identity) }
+    return this.signer.problem
   }
 
   /** Returns whether consensus receives the messages of a node. */

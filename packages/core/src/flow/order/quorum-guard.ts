@@ -1,3 +1,4 @@
+import { acceptsBlocksOf, blockSigningIdentity } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consenterNode } from '../../channel/config/consenters.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
@@ -16,6 +17,7 @@ export interface QuorumGuardDeps {
   readonly members: () => readonly string[]
   readonly identityOf: (node: string) => Uint8Array | undefined
   readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
+  readonly migration?: { runs(consensusType: string): boolean }
 }
 
 /** The consenters of a configuration. */
@@ -27,15 +29,23 @@ interface Voters {
 }
 
 /**
- * Refuses a config update after which fewer consenters would respond than the channel needs. No later update could undo it. The answer
- * depends on the moment, so the rule applies at ingress only.
+ * Refuses a config update after which fewer consenters would respond than the channel needs, or none could sign blocks. No later update could
+ * undo it. The answer depends on the moment, so the rule applies at ingress only.
  *
  * @throws OrderError ORDER_CONFIG_REFUSED
  */
 export async function checkQuorumRemains(deps: QuorumGuardDeps, current: ChannelConfig, next: ChannelConfig): Promise<void> {
   const capabilities = deps.capabilitiesOf?.(current.ordering.consensusType)
-  if (capabilities === undefined) return
+  // An orderer that does not run the plugin orders no update, so the client turns to another.
+  if (capabilities === undefined || deps.migration?.runs(current.ordering.consensusType) === false) return
   const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
+  const canSign = (config: ChannelConfig, { nodes }: Voters): boolean =>
+    config.ordering.quorum > 0 ||
+    nodes.some((node) => acceptsBlocksOf(config, [blockSigningIdentity(config, deps.identityOf(node)!)]))
+  if (after.nodes.length > 0 && !canSign(next, after) && canSign(current, before)) {
+    const message = `the update would stop channel ${current.channel}: BlockValidation would accept no block of ${after.nodes.join(', ')}; correct the policy, or force the update`
+    throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOCKS_OUT' })
+  }
   if (after.quorum <= before.quorum && before.nodes.every((node) => after.nodes.includes(node))) return
   const responding = await respondingAmong(deps.environment, current.channel, [...new Set([...before.nodes, ...after.nodes])])
   const shortfall = ({ nodes, quorum }: Voters): number => quorum - nodes.filter((node) => responding.includes(node)).length
@@ -50,8 +60,8 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
 }
 
 function votersOf(
-  { consenter, members, identityOf }: QuorumGuardDeps,
-  { externalLog = false, addsLearners = false, nodes: { max = Number.POSITIVE_INFINITY } }: OrderingCapabilities,
+  { consenter, members, identityOf, environment }: QuorumGuardDeps,
+  { externalLog = false, addsLearners = false, nodes: { max } }: OrderingCapabilities,
   { ordering, membership }: ChannelConfig,
   current: ChannelConfig,
 ): Voters {
@@ -61,13 +71,13 @@ function votersOf(
     const nodes = accepted.flatMap((each) => consenterNode(each, members(), identityOf) ?? [])
     return { count: ordering.consenters.length, nodes, quorum: ordering.quorum }
   }
-  const voters = members().filter((node) => {
+  // A plugin for one node orders where it accepts the update. Other orderers, such as those that a migration has added, only follow.
+  const voters = (max === 1 ? [environment.transport.self] : members()).filter((node) => {
     const identity = identityOf(node)
     if (identity === undefined || !consenter.isConsenter(ordering, identity)) return false
     return !addsLearners || consenter.isConsenter(current.ordering, identity)
   })
-  // A migration may have added more orderers than the current plugin uses.
-  const count = Math.min(voters.length, max)
+  const count = voters.length
   // No voter is left if the only one gets a new certificate, which the plugin can tell from its removal.
   const quorum = Math.min(count, externalLog ? 1 : Math.floor(count / 2) + 1)
   return { count, nodes: voters.filter((node) => isAccepted(identityOf(node)!)), quorum }
