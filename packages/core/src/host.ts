@@ -70,7 +70,7 @@ export type {
 } from './config/definition.ts'
 export { editorSchema, type SchemaPlugin } from './config/editor-schema.ts'
 export type { FabricChannelConfig } from './config/fabric-channel.ts'
-export { serviceHosts } from './config/listeners.ts'
+export { advertisedHosts, serviceHosts } from './config/listeners.ts'
 export { readConfigFile } from './config/load-file.ts'
 export { resolveConfig } from './config/resolve-config.ts'
 export type { Schema } from './config/schema-parts.ts'

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { type Network, NetworkError } from '@heddle/core'
-import { type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/core/host'
+import { advertisedHosts, type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/core/host'
 import { newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { ServiceError } from './errors.ts'
 import { type FabricServices, type ServeOptions, serveFabric } from './serve.ts'
@@ -123,10 +123,9 @@ class ServiceCertificate {
       ...(clientAuthorities === undefined ? {} : { clientAuthorities }),
     })
     const stored = await files.read()
-    // An operator's own certificate need not have the local names that a renewal adds.
-    const advertised = [service.address.host, (service.admin ?? service).address.host, ...(service.aliases ?? [])]
     // A certificate that is merely close to expiry is renewed once the node is running.
-    if (stored !== undefined && files.isValid(stored, advertised, authority, now(), 0)) found.use(stored.key, stored.certificate)
+    if (stored !== undefined && files.isValid(stored, advertisedHosts(service), authority, now(), 0))
+      found.use(stored.key, stored.certificate)
     else
       await found.renew().catch((error: unknown) => {
         // The certificate of a CA that is out of reach only has to be valid for the advertised host.
@@ -135,6 +134,11 @@ class ServiceCertificate {
           throw error
         found.use(stored.key, stored.certificate)
       })
+    if (stored !== undefined && found.tls.certificate !== stored.certificate)
+      network.logger.warn(
+        { node: name, folder },
+        "replaced a TLS certificate that was expired, lacked a host name or was not from the organization's TLS CA",
+      )
     return found
   }
 

@@ -99,3 +99,38 @@ it.each([
   await using _ = await serveConfigured(network)
   expect(readFileSync(join(await network.certificates!.tlsFolder(PEER), 'server.crt'), 'utf8') === certificate).toBe(isKept)
 })
+
+it('a node sets a pair from another CA aside instead of overwriting it', async () => {
+  using root = mkdtempDisposableSync(join(tmpdir(), 'heddle-keys-'))
+  const services = { [PEER]: `127.0.0.1:${(await freePorts(1))[0]}` }
+  const start = (name: string) => createNetwork({ organizations: ['Org1'], services, storage: { folder: join(root.path, name) } })
+  await using other = await start('other')
+  await (await serveConfigured(other))[Symbol.asyncDispose]()
+  await using network = await start('own')
+  const [foreign, own] = [await other.certificates!.tlsFolder(PEER), await network.certificates!.tlsFolder(PEER)]
+  cpSync(foreign, own, { recursive: true })
+  await using _ = await serveConfigured(network)
+  for (const file of ['server.key', 'server.crt']) {
+    expect(readFileSync(join(own, `${file}.replaced`))).toEqual(readFileSync(join(foreign, file)))
+    expect(readFileSync(join(own, file))).not.toEqual(readFileSync(join(foreign, file)))
+  }
+})
+
+it("preparing again keeps an operator's certificate that has only the advertised host", async () => {
+  using root = mkdtempDisposableSync(join(tmpdir(), 'heddle-keys-'))
+  const config = resolveConfig(
+    {
+      organizations: ['Org1'],
+      nodes: { [PEER]: '127.0.0.1:7151', 'orderer0.orderer': '127.0.0.1:7150' },
+      services: { [PEER]: 'peer.example.com:443' },
+      storage: { folder: root.path },
+    },
+    { from: 'code', base: import.meta.url },
+  )
+  await prepareNetwork(config)
+  const { certificate } = await (await TlsFolder.open(root.path, 'peer', 'Org1')).certificateOf(PEER, ['peer.example.com'])
+  const installed = join(root.path, 'nodes', PEER, 'tls')
+  cpSync(join(root.path, 'organizations/peerOrganizations/org1/peers', PEER, 'tls'), installed, { recursive: true })
+  await prepareNetwork(config)
+  expect(readFileSync(join(installed, 'server.crt'), 'utf8')).toBe(certificate)
+})

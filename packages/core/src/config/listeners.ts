@@ -47,8 +47,13 @@ export function resolveNode(name: string, given: NodeDefinition, shared: Listene
 }
 
 /** Returns the names in the TLS certificate with which a node serves clients and administrators. */
-export function serviceHosts({ name, address, admin, aliases = [] }: ServiceConfig): string[] {
-  return [...new Set([name, 'localhost', '127.0.0.1', address.host, admin?.address.host ?? name, ...aliases])]
+export function serviceHosts(service: ServiceConfig): string[] {
+  return [...new Set([service.name, 'localhost', '127.0.0.1', ...advertisedHosts(service)])]
+}
+
+/** Returns the names that a node's TLS certificate must have in order to be kept. One from an operator may lack the local names. */
+export function advertisedHosts({ address, admin, aliases = [] }: ServiceConfig): string[] {
+  return [address.host, (admin?.address ?? address).host, ...aliases]
 }
 
 /** Returns the problems that any listener can have. */

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { NetworkConfig } from '../config/definition.ts'
-import { serviceHosts } from '../config/listeners.ts'
+import { advertisedHosts, serviceHosts } from '../config/listeners.ts'
 import type { Block } from '../model/block.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { diskError } from '../ports/disk-errors.ts'
@@ -127,13 +127,12 @@ async function writeTls(
     for (const service of services) {
       const node = service.name
       const path = new DataFolder(folder).tls(node)
-      const hosts = serviceHosts(service)
       // A certificate from another CA was installed by the operator and is left alone.
       if ((await readCertificate(join(path, 'server.crt')))?.isIssuedBy(authority.certificate) === false) continue
       // The CA certificate may have been renewed even if the node's certificate is unchanged.
       await writeFileAtomic(join(path, 'ca.crt'), authority.certificate)
-      if (await hasUsableTlsCertificate(path, hosts, environment.clock.now())) continue
-      const { certificate, privateKey } = authority.issueTls(node, hosts)
+      if (await hasUsableTlsCertificate(path, advertisedHosts(service), environment.clock.now())) continue
+      const { certificate, privateKey } = authority.issueTls(node, serviceHosts(service))
       await save()
       await writeFileAtomic(join(path, 'server.key'), privateKey!, 0o600)
       await writeFileAtomic(join(path, 'server.crt'), certificate)

@@ -47,6 +47,12 @@ export class CertificateFiles {
 
   async write({ key, certificate }: KeyPair, authority: string | undefined): Promise<void> {
     if (await writeRenewed(this.folder, (await this.file('server.crt')) ?? '', { key, certificate })) return
+    // What another CA has issued cannot be issued again from here.
+    const previous = await this.read().catch(() => undefined)
+    if (previous !== undefined && !this.isValid(previous, [], authority, 0, 0)) {
+      await writeFileAtomic(join(this.folder, 'server.key.replaced'), previous.key, 0o600)
+      await writeFileAtomic(join(this.folder, 'server.crt.replaced'), previous.certificate)
+    }
     if (authority !== undefined) await writeFileAtomic(join(this.folder, 'ca.crt'), authority)
     await writeFileAtomic(join(this.folder, 'server.key'), key, 0o600)
     await writeFileAtomic(join(this.folder, 'server.crt'), certificate)
