@@ -129,6 +129,7 @@ it('excluded members that return halt, and follow the chain after a restart', as
   await put()
   await expect.poll(() => a.status().channels[0]?.height).toBe(c.status().channels[0]!.height)
   expect(starts.has(a.name)).toBe(false)
+  await expect.poll(() => a.status().channels[0]?.consensus.needsReadmission).toBe(true)
 })
 
 it('the only member continues after it has lost its disk', async () => {

@@ -77,7 +77,9 @@ export async function join(file: string, laterFile: string | undefined, options:
   else {
     output.print(`${joined.isNew ? 'joined' : 'already joined'} channel ${channel}, genesis block ${joined.hash}\n`)
     const state = (each: (typeof outcomes)[number]) =>
-      each.isStopped ? 'not reached; joins when it starts' : (each.refused ?? 'serves it now')
+      each.isStopped
+        ? `not reached${each.refused ? ` (${each.refused})` : ''}; joins when it starts`
+        : (each.refused ?? 'serves it now')
     output.print(table(nodes.map((each) => [`  ${each.node}`, state(each)])))
     if (nodes.some((each) => each.isStopped)) output.print('next  heddle node start\n')
   }

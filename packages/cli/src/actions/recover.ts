@@ -73,8 +73,8 @@ function nextSteps(plan: RecoveryPlan): string {
     ...(isRaft && otherConsenters.length > 0
       ? [`stop ${otherConsenters.join(', ')}, and run \`${command}\` there too, unless the channel has a leader`]
       : []),
-    `start ${namesOf(plan)}; ordering resumes when all nodes that are not lost have responded`,
-    ...(lost.length > 0 ? ['remove the lost nodes from the channel with `heddle channel update`'] : []),
+    `start ${namesOf(plan)}; ordering resumes when all nodes that are not lost have responded${consensusType === 'BFT' ? ' and a quorum of all consenters runs, so restore enough of them with their keys' : ''}`,
+    ...(lost.length > 0 ? ['retire the lost nodes; see "Remove a node" in the guide "Change a running network"'] : []),
   ]
   return `\nnext:\n${steps.map((step, i) => `  ${i + 1}. ${step}\n`).join('')}`
 }

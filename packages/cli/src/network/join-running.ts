@@ -93,9 +93,11 @@ async function joinOrderer(
     // A proxy that has no route to the orderer accepts the connection, and then closes it or shows a certificate of its own.
     let isReached = false
     call.on('socket', (socket) => socket.once('secureConnect', () => (isReached = true)))
-    call.on('error', (cause) =>
-      reject(isReached ? cause : new CommandError('COMMAND_UNREACHABLE', cause.message, { node }, { cause })),
-    )
+    call.on('error', (cause) => {
+      if (!isReached) return reject(new CommandError('COMMAND_UNREACHABLE', cause.message, { node }, { cause }))
+      const advice = `its admin listener needs a TLS certificate; enroll one into the tls folder of the administrator of ${organization}`
+      reject(tls.cert === undefined ? new Error(advice, { cause }) : cause)
+    })
     call.on('response', (response) => {
       let received = ''
       response.setEncoding('utf8')

@@ -142,7 +142,7 @@ export class ProtocolDriver implements LeaderDriver {
   status(): Readonly<Record<string, unknown>> {
     if (!this.isConsenter) return { role: 'none' }
     const own = this.state === 'running' ? this.protocol!.status?.() : { waitingFor: this.probe?.waitingFor ?? [] }
-    return { lastIndex: this.sequence.position.index, ...own }
+    return { lastIndex: this.sequence.position.index, ...own, ...(this.probe?.isExcluded && { needsReadmission: true }) }
   }
 
   private get isStopped(): boolean {

@@ -115,7 +115,10 @@ async function fixChain(disk: Disk, name: string, dataFolder: string): Promise<C
   const ledger = ledgerFolder(name)
   const blocks = `${ledger}/blocks`
   if (!(await disk.exists(blocks)))
-    throw new BackupError('BACKUP_NOT_POSSIBLE', `the blocks of channel ${name} are not in ${disk.realPath(blocks)}`)
+    throw new BackupError(
+      'BACKUP_NOT_POSSIBLE',
+      `the blocks of channel ${name} are not in ${disk.realPath(blocks)}; if a block store plugin keeps them elsewhere, back them up with that store's tools`,
+    )
   // A peer that prunes stores the base first, so a base that is read later is never older than the start.
   const { first, segment } = await readStart(disk, blocks)
   const baseBlock = (await numbersIn(disk, `${ledger}/base`)).at(-1)

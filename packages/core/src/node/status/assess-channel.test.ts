@@ -95,6 +95,7 @@ describe('whether a channel can commit', () => {
   it.each([
     [{ isFollower: true }, 'not_consenter', 'restart it'],
     [{ problem: 'must be added again' }, 'not_consenter', '--remove orderer0.a'],
+    [{ problem: 'must be added again', isConsenter: undefined }, 'not_consenter', 'channel migrate'],
     [{ problem: 'halted (ORDER_CHAIN_DIVERGED)' }, 'halted', 'repair the orderers that have that'],
     [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: undefined }, 'halted', '--set-aside'],
     [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: { ...FORK, isProved: false } }, 'diverged', '--set-aside'],

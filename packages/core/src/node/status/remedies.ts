@@ -31,9 +31,12 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
     case 'cannot_order':
       return `start the nodes or brokers that are down, or submit transactions if its log or /readyz names a block; if it keeps waiting, stop the orderers, run \`${recover}\` and start them`
     case 'not_consenter':
-      return node.problem === REPORTED_PROBLEMS.not_consenter
-        ? `run \`${update} --remove ${node.name}\`, and then \`${update} --add ${node.name}\`; if the channel cannot commit, stop the orderers, run \`${recover}\` and start them first`
-        : "restart it with the channel's plugin under `ordering`, and with the key that the channel config names"
+      if (node.problem !== REPORTED_PROBLEMS.not_consenter)
+        return "restart it with the channel's plugin under `ordering`, and with the key that the channel config names"
+      // Without a list of consenters in the channel config, no update can change the members.
+      return node.isConsenter === undefined
+        ? `stop listing it, or admit it again by migrating to another plugin and back with \`heddle channel migrate --channel ${channel}\``
+        : `run \`${update} --remove ${node.name}\`, and then \`${update} --add ${node.name}\`; if the channel cannot commit, stop the orderers, run \`${recover}\` and start them first`
     case 'catching_up':
       return 'wait; if its height does not grow, check its log'
     case 'stalled':

@@ -179,7 +179,12 @@ async function findKey(folder: string, certificate: string): Promise<Uint8Array 
   }
   const [first] = keys
   if (first === undefined && failure !== undefined)
-    throw new CaError('CA_BAD_FOLDER', `${folder} holds no usable private key`, { folder }, { cause: failure })
+    throw new CaError(
+      'CA_BAD_FOLDER',
+      `${folder} holds no usable private key; it needs an unencrypted P-256 key in PEM format`,
+      { folder },
+      { cause: failure },
+    )
   if (keys.length < 2) return first
   const { bits } = parseCertificate(pemBlock(certificate).bytes).publicKey
   const provider = cryptoProvider()

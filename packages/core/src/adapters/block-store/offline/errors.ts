@@ -18,7 +18,7 @@ export class VerifyError extends errorFamily('VerifyError', {
   VERIFY_BEGINS_AT_SNAPSHOT: {
     duty: 'fix-input',
     meaning:
-      'The ledger lacks the blocks before a snapshot. Name the snapshot with `--from-snapshot`, or use the ledger of a peer that has all blocks.',
+      'The ledger lacks the blocks before a snapshot. Name the snapshot if the command has `--from-snapshot`, or use the ledger of a peer that has all blocks.',
   },
   VERIFY_FOLDER_UNREADABLE: { duty: 'fix-input', meaning: 'The folder, or a file in it, cannot be read.' },
 }) {}

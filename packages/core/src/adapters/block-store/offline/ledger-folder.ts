@@ -80,7 +80,7 @@ export async function stateFolderIn(folder: string): Promise<string | undefined>
 
 async function refuseSnapshot(folder: string): Promise<void> {
   if (!(await list(folder)).some(({ name }) => name === SNAPSHOT_INFO_FILE || name === START_FILE)) return
-  const message = `the peer of ${folder} lacks the blocks before a snapshot: name that snapshot, or use the ledger of a peer that has them all`
+  const message = `the peer of ${folder} lacks the blocks before a snapshot; use the ledger of a peer that has them all`
   throw new VerifyError('VERIFY_BEGINS_AT_SNAPSHOT', message, { folder })
 }
 
