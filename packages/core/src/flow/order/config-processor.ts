@@ -46,7 +46,9 @@ export class ConfigProcessor {
   /** Authenticates a CONFIG_UPDATE envelope, and returns the name of its queue. Clients cannot crowd out their administrators. */
   async submitterOf(update: EnvelopeView): Promise<string> {
     const current = this.deps.config()
-    await this.deps.filters.pass(current, update, 'config-update')
+    await new Promise<void>((resolve, reject) => {
+      this.deps.filters.check(current, update, 'config-update', (error) => (error === undefined ? resolve() : reject(error)))
+    })
     const identity = current.membership.identity(update.creator)
     const isAdmin = current.membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.ADMIN))
     return `${identity.mspId}.${isAdmin ? 'admin' : 'member'}`

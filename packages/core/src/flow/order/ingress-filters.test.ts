@@ -184,6 +184,8 @@ describe('ingress', () => {
     const slowly = async (name: string) => orderer.host.broadcast(await envelope(name, { signer: attacker }))
     const flood = Promise.allSettled(Array.from({ length: MAX_PENDING_SLOW_SIGNATURES - 1 }, (_, i) => slowly(`${i}`)))
     await expect(slowly('surplus')).rejects.toMatchObject({ code: 'ORDERER_OVERLOADED' })
+    const update = await envelope('update', { signer: attacker, type: HeaderType.CONFIG_UPDATE })
+    await expect(orderer.host.broadcast(update)).rejects.toMatchObject({ code: 'ORDERER_OVERLOADED' })
     gate.resolve()
     await flood
     await expect(slowly('later')).rejects.toMatchObject({ code: 'ORDER_FORBIDDEN' })
