@@ -9,7 +9,7 @@ import {
 import { decoded } from '../../model/protobuf/errors.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelGroupOf } from '../config/config-map.ts'
-import { consenterKey } from '../config/consenters.ts'
+import { consenterKey, findConsenter } from '../config/consenters.ts'
 import { fabricMspOf, hasOrdererRole } from '../genesis/default-policies.ts'
 import { isSatisfiableWith, mspIdOf } from '../policy/satisfiability.ts'
 import { memberOf } from '../policy/signed-data.ts'
@@ -36,6 +36,17 @@ export function blockSigningIdentity({ policies, membership }: ChannelConfig, or
 /** Whether peers accept a block that these identities sign together. */
 export function acceptsBlocksOf({ policies, membership }: ChannelConfig, signers: readonly Uint8Array[]): boolean {
   return policies.policy(BLOCK_VALIDATION)?.evaluate(signers.flatMap((each) => memberOf(membership, each) ?? [])) === true
+}
+
+/** Whether peers accept blocks signed by one of these orderers or, on a BFT channel, by a quorum of them. */
+export function canSignBlocks(config: ChannelConfig, orderers: readonly Uint8Array[]): boolean {
+  const { ordering } = config
+  if (ordering.quorum === 0) return orderers.some((each) => acceptsBlocksOf(config, [blockSigningIdentity(config, each)]))
+  // A consenter signs under the certificate in the mapping, even if it has renewed that certificate since.
+  return acceptsBlocksOf(
+    config,
+    orderers.flatMap((each) => findConsenter(ordering, each)?.identity ?? []),
+  )
 }
 
 /** Returns why peers would refuse an orderer's blocks on a channel without BFT, if its certificate is the cause, with the remedy. */

@@ -2,11 +2,10 @@ import { Config, type ConfigGroup } from '../../model/messages/configtx.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { type MSPPrincipal, MSPPrincipalClassification } from '../../model/messages/msp-principal.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
-import { acceptsBlocksOf, BLOCK_VALIDATION, blockSigningIdentity } from '../block/block-signers.ts'
+import { BLOCK_VALIDATION, canSignBlocks } from '../block/block-signers.ts'
 import { isCurrent } from '../config/capabilities.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { type ConfigElement, type ConfigMap, channelGroupOf, configMap } from '../config/config-map.ts'
-import { findConsenter } from '../config/consenters.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import { ConfigUpdateError } from '../errors.ts'
 import type { PolicyShape } from '../policy/policy.ts'
@@ -120,20 +119,9 @@ interface Ordering {
 function checkOrderers(before: Ordering, after: Ordering): void {
   const known = new Set(before.orderers.map((each) => SerializedIdentity.decode(each).mspid))
   if (after.config.organizations.orderer.some(({ mspId }) => !known.has(mspId))) return
-  if (canSignBlocks(after) || !canSignBlocks(before)) return
+  if (canSignBlocks(after.config, after.orderers) || !canSignBlocks(before.config, before.orderers)) return
   const signers = after.config.ordering.quorum > 0 ? 'no quorum of orderers' : 'no orderer'
   throw lockedOut(`${signers} could sign a block that peers accept`, { policy: BLOCK_VALIDATION })
-}
-
-/** Whether peers accept blocks signed by one of these orderers or, on a BFT channel, by a quorum of them. */
-function canSignBlocks({ orderers, config }: Ordering): boolean {
-  const { ordering } = config
-  if (ordering.quorum === 0) return orderers.some((each) => acceptsBlocksOf(config, [blockSigningIdentity(config, each)]))
-  // A consenter signs under the certificate in the mapping, even if it has renewed that certificate since.
-  return acceptsBlocksOf(
-    config,
-    orderers.flatMap((each) => findConsenter(ordering, each)?.identity ?? []),
-  )
 }
 
 /**

@@ -13,7 +13,7 @@ import type { IdentityProvider, Signer } from '../../ports/identity.ts'
 import type { ConfigSubmission, Consenter } from '../../ports/ordering-service.ts'
 import type { Random } from '../../ports/random.ts'
 import { OrderError } from './errors.ts'
-import { envelopeSize, type IngressFilters } from './ingress-filters.ts'
+import { checked, envelopeSize, type IngressFilters } from './ingress-filters.ts'
 import { type MigrationSupport, withinEpoch } from './migration/epoch.ts'
 
 const NONCE_BYTES = 24
@@ -46,9 +46,7 @@ export class ConfigProcessor {
   /** Authenticates a CONFIG_UPDATE envelope, and returns the name of its queue. Clients cannot crowd out their administrators. */
   async submitterOf(update: EnvelopeView): Promise<string> {
     const current = this.deps.config()
-    await new Promise<void>((resolve, reject) => {
-      this.deps.filters.check(current, update, 'config-update', (error) => (error === undefined ? resolve() : reject(error)))
-    })
+    await checked((done) => this.deps.filters.check(current, update, 'config-update', done))
     const identity = current.membership.identity(update.creator)
     const isAdmin = current.membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.ADMIN))
     return `${identity.mspId}.${isAdmin ? 'admin' : 'member'}`

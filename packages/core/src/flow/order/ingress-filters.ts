@@ -99,9 +99,7 @@ export class IngressFilters {
     if (!isOwnId) throw foreignId(envelope)
     this.assertConfigSize(config, envelope)
     const identity = memberOf(config, envelope.creator, 'sender', Number.NEGATIVE_INFINITY)
-    await new Promise<void>((resolve, reject) => {
-      this.checkSignature(config, envelope, identity, (error) => (error === undefined ? resolve() : reject(error)))
-    })
+    await checked((done) => this.checkSignature(config, envelope, identity, done))
   }
 
   private readHeader(envelope: EnvelopeView): { readonly type: number; readonly isOwnId: boolean } {
@@ -164,10 +162,7 @@ export class IngressFilters {
 
   /** Applies the filters of `check`, without waiting for the sender's other envelopes, which must not delay consensus. */
   pass(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, expiry: ExpiryRule = 'check-expiry'): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const identity = this.admit(config, envelope, kind, expiry)
-      this.checkSignature(config, envelope, identity, (error) => (error === undefined ? resolve() : reject(error)))
-    })
+    return checked((done) => this.checkSignature(config, envelope, this.admit(config, envelope, kind, expiry), done))
   }
 
   /** Applies the filters that precede signature verification, and returns the sender. */
@@ -313,4 +308,9 @@ function foreignId({ txId }: EnvelopeView): OrderError {
 /** In maintenance mode, only orderer organizations may write. */
 function writersPolicy(config: ChannelConfig): string {
   return config.ordering.maintenance ? '/Channel/Orderer/Writers' : '/Channel/Writers'
+}
+
+/** Returns the result of a check as a promise. */
+export function checked(check: (done: SignatureCheck['done']) => void): Promise<void> {
+  return new Promise((resolve, reject) => check((error) => (error === undefined ? resolve() : reject(error))))
 }

@@ -1,4 +1,4 @@
-import { acceptsBlocksOf, blockSigningIdentity } from '../../channel/block/block-signers.ts'
+import { canSignBlocks } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consenterNode } from '../../channel/config/consenters.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
@@ -39,10 +39,11 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
   // An orderer that does not run the plugin orders no update, so the client turns to another.
   if (capabilities === undefined || deps.migration?.runs(current.ordering.consensusType) === false) return
   const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
-  const canSign = (config: ChannelConfig, { nodes }: Voters): boolean =>
-    config.ordering.quorum > 0 ||
-    nodes.some((node) => acceptsBlocksOf(config, [blockSigningIdentity(config, deps.identityOf(node)!)]))
-  if (after.nodes.length > 0 && !canSign(next, after) && canSign(current, before)) {
+  const signers = ({ nodes }: Voters): Uint8Array[] => nodes.map((node) => deps.identityOf(node)!)
+  // The policy of a BFT channel follows from its consenters, so the count below covers it.
+  const losesSigners =
+    next.ordering.quorum === 0 && !canSignBlocks(next, signers(after)) && canSignBlocks(current, signers(before))
+  if (after.nodes.length > 0 && losesSigners) {
     const message = `the update would stop channel ${current.channel}: BlockValidation would accept no block of ${after.nodes.join(', ')}; correct the policy, or force the update`
     throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOCKS_OUT' })
   }
