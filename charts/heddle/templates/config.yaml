@@ -6,8 +6,11 @@
 {{- fail (printf "probes.channels: the organization has not joined %s" .) }}
 {{- end }}
 {{- end }}
-{{- if regexMatch `PRIVATE KEY-----|//[^/@:"]*:[^/@"$][^/@"]*@` (toJson .Values.network) }}
+{{- if regexMatch `PRIVATE KEY-----|//[^/@:"]*:[^/@"$][^/@"]*@|[?&]\w*password=[^&"$]` (toRawJson .Values.network) }}
 {{- fail "network has a private key or a URL with a password, which must not go into a ConfigMap: refer to a file or a variable" }}
+{{- end }}
+{{- if ne (dig "storage" "folder" "" .Values.network) "/data" }}
+{{- fail "network.storage.folder must be /data, where the volumes are mounted" }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap

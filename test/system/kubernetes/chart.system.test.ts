@@ -116,6 +116,10 @@ it.each([
   ['network.stateDB.use=level', /stateDB/],
   ['network.limits.pendingBlocks=many', /pendingBlocks/],
   ['network.stateDb.options.sasl.password=hunter2', /sasl.password/],
+  ['network.stateDb.options.sasl.token=hunter2', /sasl.token/],
+  ['network.stateDb.options.env.DB_PASS=hunter2', /DB_PASS/],
+  ['network.stateDb.options.url=postgres://db/state?ssl=1&password=hunter2', /a URL with a password/],
+  ['network.storage.folder=/tmp', /network.storage.folder/],
   ['probes.channels={other}', /probes.channels/],
   ['network.stateDb.options.key=-----BEGIN PRIVATE KEY-----', /network has a private key/],
 ])('refuses the value %s by its name', async (setting, message) => {
@@ -126,10 +130,16 @@ it.each<[(string | number)[], string, RegExp]>([
   [['stateDb', 'options', 'password'], 'hunter2', /stateDb.options.password has a credential/],
   [['stateDb', 'options', 'url'], 'postgres://heddle:hunter2@db.example.com/state', /stateDb.options.url has a credential/],
   [['stateDb', 'options', 'env', 'DB_PASS'], 'hunter2', /DB_PASS has a credential/],
+  [['stateDb', 'options', 'sasl', 'token'], 'hunter2', /sasl.token has a credential/],
   [['nodes', 'peer0.buyer'], '127.0.0.1:7051', /cannot reach peer0.buyer/],
 ])('the command refuses %s set to %s', async (path, value, message) => {
   const before = buyer.read('network.yaml')
   onTestFinished(() => buyer.write('network.yaml', before))
   buyer.configure(path, value)
   await expect(buyer.heddle('deploy kubernetes')).rejects.toThrow(message)
+})
+
+it('accepts the label of a PKCS#11 token', async () => {
+  const hsm = 'network.stateDb.options.hsm'
+  expect(await run('template', `${hsm}.token=signing-keys,${hsm}.pin.env=PIN`)).toContain('token: signing-keys')
 })

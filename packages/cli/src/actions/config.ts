@@ -2,6 +2,7 @@ import { type LoadedPlugin, loadPlugin, type NetworkConfig, PluginError } from '
 import { DEFAULTS, editorSchema, loadPlugins, resolveModule, type SchemaPlugin } from '@heddle/core/host'
 import type { PluginKind } from '@heddle/core/plugin/utilities'
 import { stringify } from 'yaml'
+import { withoutCredentials } from '../credentials.ts'
 import { loadNetwork } from '../network/load-network.ts'
 
 const SLOTS = [
@@ -14,9 +15,6 @@ const SLOTS = [
   'transport',
   'certificateAuthority',
 ] as const satisfies readonly PluginKind[]
-
-const SECRET = /^(password|passphrase|secret|token|pin|seed)$/i
-const URL_PASSWORD = /^([a-z]+:\/\/[^:/]*:).*@/
 
 /** Returns the plugin slots in use. Those of the transport and the CA need not be installed if nothing is configured for them. */
 function slotsOf({ authorities, nodes }: NetworkConfig): readonly (typeof SLOTS)[number][] {
@@ -75,8 +73,7 @@ export async function checkConfig(file: string, json: boolean, warn: (line: stri
 
 /** Redacts secrets, because the output may end up in logs and tickets. */
 function redact(key: string, value: unknown): unknown {
-  if (typeof value === 'string')
-    return SECRET.test(key) || value.includes('PRIVATE KEY-----') ? '(not shown)' : value.replace(URL_PASSWORD, '$1(not shown)@')
+  if (typeof value === 'string') return withoutCredentials(key, value)
   // A plugin bundled with the CLI appears as an object. Its name is more useful.
   const { provides, name } = (value ?? {}) as { provides?: unknown; name?: unknown }
   return typeof provides === 'string' ? name : value

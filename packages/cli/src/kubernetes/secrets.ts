@@ -2,9 +2,10 @@
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, join, posix, resolve } from 'node:path'
-import { DataFolder, hasPrivateKey, organizationPath, readTlsPair } from '@heddle/core/host'
+import { DataFolder, organizationPath, readTlsPair } from '@heddle/core/host'
 import { isWithin } from '../compose/inputs.ts'
 import { type Project, WORKING_FOLDER } from '../compose/project.ts'
+import { withoutCredentials } from '../credentials.ts'
 import { CommandError } from '../errors.ts'
 
 /** By path, with `/` between its parts. */
@@ -78,12 +79,13 @@ export function inputVariables({ services, notes }: Project, node: string): File
  */
 export function checkPublic(value: unknown, path: readonly string[] = []): void {
   if (typeof value === 'object' && value !== null) {
-    for (const [name, each] of Object.entries(value)) checkPublic(each, [...path, name])
+    // Beside a PIN, `token` is the label of a PKCS#11 token.
+    for (const [name, each] of Object.entries(value))
+      if (name !== 'token' || !('pin' in value)) checkPublic(each, [...path, name])
     return
   }
   const text = `${value as string}`.replace(/\$\{\w+(:?\?[^}]*)?\}/g, '')
-  const isCredential = /(pass(wd|word|phrase)|secret|api_?key|_token|(^|_)(pass|pin|seed))$/i.test(path.at(-1)!) && text !== ''
-  if (isCredential || hasPrivateKey(text) || /\/\/[^/@:]*:[^/@]+@|[?&]password=[^&]/.test(text))
+  if (withoutCredentials(path.at(-1)!, text) !== text)
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
       `${path.join('.')} has a credential, which must not go into a ConfigMap; refer to a file or a variable instead`,
