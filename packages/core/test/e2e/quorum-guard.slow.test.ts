@@ -1,5 +1,5 @@
 import { configEdits, createNetwork, type Network } from '@heddle/core'
-import type { Config } from '@heddle/core/model'
+import { type Config, MSPPrincipalClassification } from '@heddle/core/model'
 import { expect, it } from 'vitest'
 
 const LOSES_QUORUM = { code: 'ORDER_CONFIG_REFUSED', data: { reason: 'CONFIG_UPDATE_LOSES_QUORUM' } }
@@ -45,3 +45,15 @@ it.each([
     await channel.setBatchTimeout(300)
   },
 )
+
+it('refuses to leave a stopped orderer as the only block signer', async () => {
+  await using network = await start('raft', 3)
+  const channel = network.channel('main')
+  await channel.setBatchTimeout(200)
+  await network.orderer('orderer2.orderer').stop()
+  const principal = network.organization('Orderer').identity('orderer2.orderer').identity
+  const identities = [{ principalClassification: MSPPrincipalClassification.IDENTITY, principal }]
+  const policy = { version: 0, rule: { signedBy: 0, nOutOf: undefined }, identities }
+  await expect(channel.setPolicy('/Channel/Orderer/BlockValidation', policy)).rejects.toThrow('would accept no block of')
+  await channel.setBatchTimeout(300)
+})

@@ -25,11 +25,13 @@ interface Voters {
   readonly count: number
   /** The nodes of those that have one, and whose certificates the configuration accepts. */
   readonly nodes: readonly string[]
+  /** Those of `nodes` whose block signatures peers accept. */
+  readonly signers: readonly string[]
   readonly quorum: number
 }
 
 /**
- * Refuses a config update after which fewer consenters would respond than the channel needs, or none could sign blocks. No later update could
+ * Refuses a config update after which fewer consenters would respond than the channel needs, or none of them could sign blocks. No later update could
  * undo it. The answer depends on the moment, so the rule applies at ingress only.
  *
  * @throws OrderError ORDER_CONFIG_REFUSED
@@ -39,17 +41,15 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
   // An orderer that does not run the plugin orders no update, so the client turns to another.
   if (capabilities === undefined || deps.migration?.runs(current.ordering.consensusType) === false) return
   const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
-  const signers = ({ nodes }: Voters): Uint8Array[] => nodes.map((node) => deps.identityOf(node)!)
-  // The policy of a BFT channel follows from its consenters, so the count below covers it.
-  const losesSigners =
-    next.ordering.quorum === 0 && !canSignBlocks(next, signers(after)) && canSignBlocks(current, signers(before))
-  if (after.nodes.length > 0 && losesSigners) {
-    const message = `the update would stop channel ${current.channel}: BlockValidation would accept no block of ${after.nodes.join(', ')}; correct the policy, or force the update`
+  const keeps = (list: 'nodes' | 'signers'): boolean => before[list].every((node) => after[list].includes(node))
+  if (after.quorum <= before.quorum && keeps('nodes') && keeps('signers')) return
+  const responding = await respondingAmong(deps.environment, current.channel, [...new Set([...before.nodes, ...after.nodes])])
+  const active = (nodes: readonly string[]): string[] => nodes.filter((node) => responding.includes(node))
+  if (active(after.nodes).length > 0 && active(after.signers).length === 0 && !keeps('signers')) {
+    const message = `the update would stop channel ${current.channel}: BlockValidation would accept no block of ${active(after.nodes).join(', ')}; correct the policy, or force the update`
     throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOCKS_OUT' })
   }
-  if (after.quorum <= before.quorum && before.nodes.every((node) => after.nodes.includes(node))) return
-  const responding = await respondingAmong(deps.environment, current.channel, [...new Set([...before.nodes, ...after.nodes])])
-  const shortfall = ({ nodes, quorum }: Voters): number => quorum - nodes.filter((node) => responding.includes(node)).length
+  const shortfall = ({ nodes, quorum }: Voters): number => quorum - active(nodes).length
   // If the channel works although it seems short already, the plugin does not count some consenters, such as those that never started.
   if (shortfall(after) <= Math.max(0, shortfall(before))) return
   const silent = after.nodes.filter((node) => !responding.includes(node))
@@ -63,14 +63,15 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
 function votersOf(
   { consenter, members, identityOf, environment }: QuorumGuardDeps,
   { externalLog = false, addsLearners = false, nodes: { max } }: OrderingCapabilities,
-  { ordering, membership }: ChannelConfig,
+  config: ChannelConfig,
   current: ChannelConfig,
 ): Voters {
+  const { ordering, membership } = config
   const isAccepted = (identity: Uint8Array): boolean => memberOf(membership, identity) !== undefined
   if (ordering.quorum > 0) {
     const accepted = ordering.consenters.filter(({ identity }) => isAccepted(identity))
     const nodes = accepted.flatMap((each) => consenterNode(each, members(), identityOf) ?? [])
-    return { count: ordering.consenters.length, nodes, quorum: ordering.quorum }
+    return { count: ordering.consenters.length, nodes, signers: nodes, quorum: ordering.quorum }
   }
   // A plugin for one node orders where it accepts the update. Other orderers, such as those that a migration has added, only follow.
   const voters = (max === 1 ? [environment.transport.self] : members()).filter((node) => {
@@ -81,7 +82,8 @@ function votersOf(
   const count = voters.length
   // No voter is left if the only one gets a new certificate, which the plugin can tell from its removal.
   const quorum = Math.min(count, externalLog ? 1 : Math.floor(count / 2) + 1)
-  return { count, nodes: voters.filter((node) => isAccepted(identityOf(node)!)), quorum }
+  const nodes = voters.filter((node) => isAccepted(identityOf(node)!))
+  return { count, nodes, signers: nodes.filter((node) => canSignBlocks(config, [identityOf(node)!])), quorum }
 }
 
 /** Asks for a block that cannot exist, because orderers of every release answer that. */
