@@ -176,6 +176,10 @@ describe('every rule has one home', () => {
     ])
   })
 
+  it('core gives OpenSSL only the certificate that an MSP would read', () => {
+    expect(matching(core, /new X509Certificate\(/)).toEqual(['core/model/pem.ts'])
+  })
+
   it('one client calls the chaincode lifecycle', () => {
     const encodes = /\b(?:ApproveChaincode\w+|CommitChaincode\w+|CheckCommitReadiness|QueryChaincode\w+)Args\.encode\(/
     expect(matching(shipped, encodes)).toEqual(['core/admin/chaincode/lifecycle-client.ts'])

@@ -164,7 +164,7 @@ describe('joining', () => {
     return given
   }
   const changed = (msp: () => object) => () => found('main', withMsp(buyer, msp()), seller)
-  const withEntry = (field: 'rootCerts' | 'tlsRootCerts' | 'revocationList', pem: () => string) => () =>
+  const withEntry = (field: 'rootCerts' | 'tlsRootCerts' | 'revocationList', pem: () => string | Uint8Array) => () =>
     editOwn((given) => {
       const value = given.channelGroup!.groups.get('Application')!.groups.get('Buyer')!.values.get('MSP')!
       const outer = MSPConfig.decode(value.value)
@@ -173,6 +173,11 @@ describe('joining', () => {
       value.value = MSPConfig.encode({ ...outer, config: FabricMSPConfig.encode(msp) })
       return given
     })
+  /** OpenSSL reads the DER, and an MSP the PEM. */
+  const smuggled = (list: 'roots' | 'tlsRoots') => () =>
+    Buffer.concat([new X509Certificate(buyer.msp[list]![0]!).raw, Buffer.from(`\n-----END ${impostor.msp[list]![0]}`)])
+  const withPolicy = (name: string, rule: string) => () =>
+    editOwn((given) => configEdits.setPolicy(given, `${own}/${name}`, rule))
   /** Replaces the OID of ecdsa-with-SHA256 with an unknown one. An MSP does not check such a root's signature. */
   const unverifiable = (pem: string): string => {
     const hex = new X509Certificate(pem).raw.toString('hex').replaceAll('2a8648ce3d040302', '2a8648ce3d7f0302')
@@ -190,6 +195,17 @@ describe('joining', () => {
       'an altered copy of its TLS root',
       withEntry('tlsRootCerts', () => buyer.msp.tlsRoots![0]! + impostor.msp.tlsRoots![0]!),
     ],
+    ['CONSORTIUM_CHANGED_ROOT', 'root certificate that is not its own', withEntry('rootCerts', smuggled('roots'))],
+    ['CONSORTIUM_CHANGED_ROOT', 'TLS root certificate that is not its own', withEntry('tlsRootCerts', smuggled('tlsRoots'))],
+    [
+      'CONSORTIUM_CHANGED_ROOT',
+      'an altered copy',
+      withEntry('tlsRootCerts', () =>
+        Buffer.concat([new X509Certificate(impostor.msp.tlsRoots![0]!).raw, Buffer.from(`\n${buyer.msp.tlsRoots![0]}`)]),
+      ),
+    ],
+    ['CONSORTIUM_CHANGED_MEMBER', 'the role admin', withPolicy('Admins', "OR('BuyerMSP.admin', 'BuyerMSP.client')")],
+    ['CONSORTIUM_CHANGED_MEMBER', 'the role peer', withPolicy('Endorsement', "OR('BuyerMSP.member')")],
     ['CONSORTIUM_CHANGED_ROOT', 'accepts no one', withEntry('revocationList', () => CRL_WITHOUT_ISSUER)],
     ['CONSORTIUM_CHANGED_ROOT', 'organizational units', changed(() => ({ nodeOus: { peer: 'peer', admin: 'client' } }))],
     ['CONSORTIUM_CHANGED_MEMBER', 'evil.example:1', () => found('main', withPeer(buyer, { address: 'evil.example:1' }), seller)],

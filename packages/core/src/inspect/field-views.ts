@@ -1,9 +1,10 @@
 // The views of single fields of a ledger.
+
 import { isUtf8 } from 'node:buffer'
-import { X509Certificate } from 'node:crypto'
 import { BoundedMap } from '../concurrency/bounded-map.ts'
 import { SerializedIdentity } from '../model/messages/identities.ts'
 import type { Version } from '../model/messages/kv-rwset.ts'
+import { readCertificate } from '../model/pem.ts'
 import { decoded } from '../model/protobuf/errors.ts'
 import { sha256Hex } from '../model/sha256.ts'
 import type { Height } from '../ports/state-db.ts'
@@ -38,7 +39,7 @@ export function identityView(serialized: Uint8Array): IdentityView {
 
 function commonName(certificate: Uint8Array): string {
   try {
-    return /^CN=(.*)$/m.exec(new X509Certificate(certificate).subject)?.[1] ?? ''
+    return /^CN=(.*)$/m.exec(readCertificate(certificate).subject)?.[1] ?? ''
   } catch {
     // Another identity plugin may use another format, and an invalid transaction may have any bytes here.
     return ''

@@ -2,11 +2,11 @@
 
 import { readFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import { pemBlocks } from '../adapters/crypto/pem.ts'
 import { createFileAtomic } from '../adapters/disk/write-file.ts'
 import { trustAnchorOf } from '../channel/config/trust-anchor.ts'
 import { messageOf } from '../model/errors.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
+import { pemBlocks } from '../model/pem.ts'
 import { utf8Bytes } from '../model/utf8.ts'
 import type { AuthorityRecord } from './ca/certification.ts'
 import { CaError } from './ca/errors.ts'

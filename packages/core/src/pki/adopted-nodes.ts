@@ -1,12 +1,12 @@
 // The node folders of organizations whose CA is elsewhere. Heddle issues nothing for them: it copies what their own folder has.
 
-import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { ServiceConfig } from '../config/definition.ts'
+import { readCertificate } from '../model/pem.ts'
 import { DataFolder } from '../storage/data-folder.ts'
 import { authoritiesOf, readTlsPair } from './adopted-folder.ts'
 import { CaError } from './ca/errors.ts'
@@ -41,7 +41,7 @@ export async function installAdoptedNodes(
       if (pair === undefined) throw bad(`${source} has no TLS certificate with its key; enroll one at the CA of ${organization}`)
       const { host } = service.address
       if (!coversHost(pair.certificate, host)) {
-        const names = new X509Certificate(pair.certificate).subjectAltName ?? 'no host'
+        const names = readCertificate(pair.certificate).subjectAltName ?? 'no host'
         throw bad(
           `its TLS certificate in ${source} is for ${names}, not ${host}; use one of these hosts, or enroll a new certificate`,
         )
@@ -61,6 +61,6 @@ export async function installAdoptedNodes(
 
 /** Returns whether a TLS certificate (PEM) is for a host name or IP address. */
 export function coversHost(certificate: string, host: string): boolean {
-  const parsed = new X509Certificate(certificate)
+  const parsed = readCertificate(certificate)
   return (isIP(host) === 0 ? parsed.checkHost(host) : parsed.checkIP(host)) !== undefined
 }

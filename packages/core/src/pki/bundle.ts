@@ -2,12 +2,12 @@
 
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
-import { hasPrivateKey } from '../adapters/crypto/pem.ts'
 import { parseRevocationList } from '../adapters/identity/revocation-list.ts'
 import { checkShape, pathText } from '../config/check-shape.ts'
 import { ADDRESS, MSP_ID, NAME, type Schema } from '../config/schema-parts.ts'
 import { isWildcardAddress, parseAddress } from '../model/address.ts'
 import { messageOf } from '../model/errors.ts'
+import { hasPrivateKey } from '../model/pem.ts'
 import type { MspDefinition } from './ca/msp-definition.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
 import { ConsortiumError } from './errors.ts'

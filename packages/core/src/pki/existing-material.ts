@@ -2,8 +2,8 @@
 
 import { readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { encodePem } from '../adapters/crypto/pem.ts'
 import { privateKeyFromPem } from '../adapters/crypto/private-key.ts'
+import { encodePem } from '../model/pem.ts'
 import { diskError } from '../ports/disk-errors.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { fileName } from './ca/msp-folder.ts'

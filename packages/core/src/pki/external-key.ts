@@ -1,9 +1,9 @@
 // Signing with keys that are held outside the process, through the identity plugin.
 
 import { DELEGATED_NAME, delegationStatement } from '../adapters/admission/delegation.ts'
-import { encodePem } from '../adapters/crypto/pem.ts'
 import { privateKeyFromPem } from '../adapters/crypto/private-key.ts'
 import { cryptoProvider } from '../adapters/crypto/providers.ts'
+import { encodePem } from '../model/pem.ts'
 import type { Credentials } from '../ports/admission.ts'
 import type { IdentityProvider, Signer } from '../ports/identity.ts'
 import { NetworkError } from '../ports/network-errors.ts'

@@ -4,10 +4,10 @@
 // `@heddle/core/plugin/identity`: for identity plugins.
 
 export { encodeSignature, toLowS } from '../adapters/crypto/der-signature.ts'
-export { CryptoError } from '../adapters/crypto/errors.ts'
 export type { CryptoChoice } from '../adapters/crypto/providers.ts'
 export { IdentityError } from '../adapters/identity/errors.ts'
 export { type X509IdentityOptions, X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
+export { CryptoError } from '../model/crypto-error.ts'
 export type { CryptoProvider, PrivateKey, PublicKey, SignaturePool, VerifyJob } from '../ports/crypto-provider.ts'
 export type {
   ExternalKeys,

@@ -13,7 +13,6 @@ import {
   verifyFolder,
 } from '@heddle/core'
 import { expect } from 'vitest'
-import { pemBlock } from '../../src/adapters/crypto/pem.ts'
 import { X509IdentityProvider } from '../../src/adapters/identity/x509-identity-provider.ts'
 import { InlineSignaturePool } from '../../src/adapters/signature-pool/inline-signature-pool.ts'
 import type { Endorser } from '../../src/flow/endorse/endorser.ts'
@@ -27,6 +26,7 @@ import {
   Proposal,
   SignedProposal,
 } from '../../src/model/messages/proposal.ts'
+import { pemBlock } from '../../src/model/pem.ts'
 import { transactionId } from '../../src/model/transaction-id.ts'
 import type { Signer } from '../../src/ports/identity.ts'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'

@@ -1,7 +1,7 @@
 import { AsnConvert } from '@peculiar/asn1-schema'
+import { CryptoError } from '../../model/crypto-error.ts'
 import { messageOf } from '../../model/errors.ts'
 import { MAX_DER_BYTES, MAX_DER_ELEMENTS } from '../../model/protocol-limits.ts'
-import { CryptoError } from './errors.ts'
 
 /**
  * Parses one DER structure strictly. The underlying library accepts BER, ignores trailing bytes and drops unknown

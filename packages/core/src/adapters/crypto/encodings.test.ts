@@ -2,9 +2,9 @@ import { Name } from '@peculiar/asn1-x509'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { element, sequence } from '../../../test/support/crypto/der.fixture.ts'
+import { CryptoError } from '../../model/crypto-error.ts'
+import { encodePem, pemBlock, pemBlocks } from '../../model/pem.ts'
 import { parseDer, toDer } from './asn1.ts'
-import { CryptoError } from './errors.ts'
-import { encodePem, pemBlock, pemBlocks } from './pem.ts'
 
 describe('DER', () => {
   const name = (text: string) =>

@@ -1,8 +1,8 @@
 import { p256 } from '@noble/curves/nist.js'
 import { sha256 } from '@noble/hashes/sha2.js'
+import { CryptoError } from '../../model/crypto-error.ts'
 import type { CryptoProvider, PrivateKey, PublicKey } from '../../ports/crypto-provider.ts'
 import { compactSignature, encodeSignature, isCanonicalSignature } from './der-signature.ts'
-import { CryptoError } from './errors.ts'
 import { checkPointShape, checkSamePoint, decodePkcs8, encodePkcs8 } from './p256.ts'
 
 const NAME = 'noble'

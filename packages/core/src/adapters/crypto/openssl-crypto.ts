@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, sign, verify } from 'node:crypto'
+import { CryptoError } from '../../model/crypto-error.ts'
 import type { CryptoProvider, PrivateKey, PublicKey } from '../../ports/crypto-provider.ts'
 import { isCanonicalSignature, toLowS } from './der-signature.ts'
-import { CryptoError } from './errors.ts'
 import { badKey, checkPointShape, checkSamePoint, decodePkcs8, encodePkcs8, encodeSpki } from './p256.ts'
 
 const NAME = 'openssl'

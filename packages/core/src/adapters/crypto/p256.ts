@@ -1,4 +1,4 @@
-import { CryptoError } from './errors.ts'
+import { CryptoError } from '../../model/crypto-error.ts'
 
 /** Group order n of P-256 (FIPS 186-5, D.1.2.3), big-endian. */
 export const ORDER = fromHex('ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551')

@@ -1,9 +1,9 @@
 import { ECParameters, ECPrivateKey, id_ecPublicKey, id_secp256r1 } from '@peculiar/asn1-ecc'
 import { PrivateKeyInfo } from '@peculiar/asn1-pkcs8'
+import { CryptoError } from '../../model/crypto-error.ts'
+import { pemBlocks } from '../../model/pem.ts'
 import { bytesOf, parseDer } from './asn1.ts'
-import { CryptoError } from './errors.ts'
 import { badKey, decodePkcs8, encodePkcs8, isNormalPkcs8 } from './p256.ts'
-import { pemBlocks } from './pem.ts'
 
 /**
  * Returns the PKCS#8 DER of the P-256 key in a PEM text. The block type is PRIVATE KEY (PKCS#8) or EC PRIVATE KEY (SEC

@@ -1,5 +1,5 @@
+import { CryptoError } from '../../model/crypto-error.ts'
 import type { CryptoProvider } from '../../ports/crypto-provider.ts'
-import { CryptoError } from './errors.ts'
 import { nobleCrypto } from './noble-crypto.ts'
 import { opensslCrypto } from './openssl-crypto.ts'
 

@@ -1,11 +1,11 @@
 import { createPublicKey, type KeyObject, verify } from 'node:crypto'
 import { ECDSASigValue } from '@peculiar/asn1-ecc'
+import { CryptoError } from '../../model/crypto-error.ts'
 import type { CryptoProvider, PublicKey } from '../../ports/crypto-provider.ts'
 import { bufferOf, bytesOf, parseDer, toDer } from '../crypto/asn1.ts'
 import { Tag } from '../crypto/der-reader.ts'
 import { isStrictSignature, toLowS } from '../crypto/der-signature.ts'
 import { derElement } from '../crypto/der-writer.ts'
-import { CryptoError } from '../crypto/errors.ts'
 import { type Certificate, Oid, type SubjectPublicKey } from './certificate.ts'
 import { certificateOutline } from './fast-certificate-parser.ts'
 

@@ -4,7 +4,7 @@ import { provider } from '../../../test/support/identity/msp.fixture.ts'
 import { BlockMessage, Envelope, Payload, SignatureHeader } from '../../model/messages/common.ts'
 import { ConfigEnvelope, type ConfigGroup } from '../../model/messages/configtx.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { pemBlock } from '../crypto/pem.ts'
+import { pemBlock } from '../../model/pem.ts'
 import { parseCertificate } from './certificate.ts'
 
 const folder = new URL('../../../test/vectors/fabric-ledger/', import.meta.url)

@@ -15,8 +15,8 @@ import {
   length,
   mutationsOf,
 } from '../../../test/support/identity/x509-parts.fixture.ts'
-import { CryptoError } from '../crypto/errors.ts'
-import { encodePem, pemBlock } from '../crypto/pem.ts'
+import { CryptoError } from '../../model/crypto-error.ts'
+import { encodePem, pemBlock } from '../../model/pem.ts'
 import { type Certificate, parseCertificate, readCertificate } from './certificate.ts'
 import { certificateOutline, fastParseCertificate } from './fast-certificate-parser.ts'
 

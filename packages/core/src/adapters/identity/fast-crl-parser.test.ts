@@ -13,8 +13,8 @@ import {
   length,
   mutationsOf,
 } from '../../../test/support/identity/x509-parts.fixture.ts'
-import { CryptoError } from '../crypto/errors.ts'
-import { pemBlock } from '../crypto/pem.ts'
+import { CryptoError } from '../../model/crypto-error.ts'
+import { pemBlock } from '../../model/pem.ts'
 import { fastParseRevocationList, type RevocationList } from './fast-crl-parser.ts'
 import { readRevocationList } from './revocation-list.ts'
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { FabricMSPConfig } from '../../model/messages/msp-config.ts'
+import { pemBlock } from '../../model/pem.ts'
 import type { CryptoProvider } from '../../ports/crypto-provider.ts'
-import { pemBlock } from '../crypto/pem.ts'
 import { type Certificate, parseCertificate } from './certificate.ts'
 import { isEcdsaSignature, verifySignedBy, withLowS } from './certificate-signature.ts'
 import { findChains, mayIssue, sameBytes, type TrustPool, trustPool } from './chain.ts'

@@ -1,7 +1,7 @@
 import { BlockList, isIP } from 'node:net'
 import { type GeneralName, NameConstraints, SubjectAlternativeName } from '@peculiar/asn1-x509'
+import { CryptoError } from '../../model/crypto-error.ts'
 import { badDer, parseDer } from '../crypto/asn1.ts'
-import { CryptoError } from '../crypto/errors.ts'
 import { type Certificate, Oid } from './certificate.ts'
 
 /** A set of names that a CA is permitted or forbidden to certify. */

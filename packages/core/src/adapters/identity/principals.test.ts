@@ -8,10 +8,10 @@ import {
   MSPRoleType,
   OrganizationUnit,
 } from '../../model/messages/msp-principal.ts'
+import { pemBlock } from '../../model/pem.ts'
 import { sha256 } from '../../model/sha256.ts'
 import type { MspDefinition } from '../../pki/ca/msp-definition.ts'
 import type { Identity, Principal } from '../../ports/identity.ts'
-import { pemBlock } from '../crypto/pem.ts'
 import { X509Identity } from './x509-identity.ts'
 import { X509Msp } from './x509-msp.ts'
 

@@ -1,5 +1,5 @@
+import { CryptoError } from '../../model/crypto-error.ts'
 import type { CryptoProvider, PrivateKey, PublicKey, SignaturePool, VerifyJob } from '../../ports/crypto-provider.ts'
-import { CryptoError } from '../crypto/errors.ts'
 import { cryptoProviders } from '../crypto/providers.ts'
 
 /**

@@ -1,8 +1,8 @@
-import { X509Certificate } from 'node:crypto'
 import type { Consenter } from '../../model/messages/configuration.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { MSPPrincipalClassification } from '../../model/messages/msp-principal.ts'
 import { type Policy, PolicyType, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
+import { readCertificate } from '../../model/pem.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import { sha256Hex } from '../../model/sha256.ts'
 import type { ConsenterInfo, OrderingConfig } from '../../ports/ordering-service.ts'
@@ -121,7 +121,7 @@ function parsed(identity: Uint8Array): ParsedIdentity {
   if (result !== undefined) return result
   const { mspid = '', idBytes = identity } = decoded(() => SerializedIdentity.decode(identity)) ?? {}
   try {
-    const { publicKey, subject } = new X509Certificate(idBytes)
+    const { publicKey, subject } = readCertificate(idBytes)
     const key = sha256Hex(publicKey.export({ type: 'spki', format: 'der' }))
     result = { key: `${key} ${mspid}`, commonName: /^CN=(.*)$/m.exec(subject)?.[1] }
   } catch {

@@ -4,6 +4,7 @@ import { createPublicKey } from 'node:crypto'
 import { type Address } from '../../model/address.ts'
 import { EtcdRaftConfigMetadata } from '../../model/messages/etcdraft.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
+import { hasPrivateKey, readCertificate } from '../../model/pem.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import { sha256Hex } from '../../model/sha256.ts'
 import { type OrderingConfig } from '../../ports/ordering-service.ts'
@@ -29,7 +30,7 @@ export function raftConsenters(ordering: OrderingConfig): readonly RaftEntry[] {
     const metadata = isRaft ? decoded(() => EtcdRaftConfigMetadata.decode(ordering.consensusMetadata)) : undefined
     const consenters = metadata?.consenters.map(({ host, port, clientTlsCert }) => {
       const certificate = Buffer.from(clientTlsCert).toString()
-      return { address: { host, port }, certificate, key: keyFingerprint(certificate) }
+      return { address: { host, port }, certificate, key: keyFingerprint(Buffer.from(certificate)) }
     })
     lists.set(ordering, consenters ?? [])
   }
@@ -52,10 +53,11 @@ export function consensusIdentity(ordering: OrderingConfig, identity: Uint8Array
   return identities.get(consenter)!
 }
 
-/** Returns the SHA-256, in hex, of the SubjectPublicKeyInfo of a certificate or private key in PEM; undefined if it is neither. */
+/** Returns the SHA-256, in hex, of the SubjectPublicKeyInfo of a certificate, or of a private key in a PEM string; undefined if it is neither. */
 export function keyFingerprint(pem: string | Uint8Array): string | undefined {
   try {
-    return sha256Hex(createPublicKey(Buffer.from(pem)).export({ type: 'spki', format: 'der' }))
+    const key = typeof pem === 'string' && hasPrivateKey(pem) ? createPublicKey(pem) : readCertificate(pem).publicKey
+    return sha256Hex(key.export({ type: 'spki', format: 'der' }))
   } catch {
     return undefined
   }

@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto'
+import { readCertificate } from '../../model/pem.ts'
 import { sha256Hex } from '../../model/sha256.ts'
 
 /**
@@ -7,7 +7,7 @@ import { sha256Hex } from '../../model/sha256.ts'
  */
 export function trustAnchorOf(certificate: Uint8Array): string {
   try {
-    const { subject, publicKey } = new X509Certificate(certificate)
+    const { subject, publicKey } = readCertificate(certificate)
     return `${subject.replaceAll('\n', ', ')} ${fingerprint(publicKey.export({ type: 'spki', format: 'der' }))}`
   } catch {
     return fingerprint(certificate)

@@ -1,16 +1,18 @@
 // Anyone can found a channel, so an organization checks what a block says about it before it joins.
 
-import { X509Certificate } from 'node:crypto'
 import { opensslCrypto } from '../../adapters/crypto/openssl-crypto.ts'
 import { MspAuthorities } from '../../adapters/identity/msp-authorities.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consenterKey } from '../../channel/config/consenters.ts'
 import { trustAnchorOf } from '../../channel/config/trust-anchor.ts'
 import { fabricMspOf } from '../../channel/genesis/default-policies.ts'
-import { unsatisfiableReasons } from '../../channel/policy/satisfiability.ts'
+import { isSatisfiableWith, unsatisfiableReasons } from '../../channel/policy/satisfiability.ts'
 import { formatAddress } from '../../model/address.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import type { FabricMSPConfig } from '../../model/messages/msp-config.ts'
+import { type MSPPrincipal, MSPPrincipalClassification, MSPRole, MSPRoleType } from '../../model/messages/msp-principal.ts'
+import { readCertificate } from '../../model/pem.ts'
+import { decoded } from '../../model/protobuf/errors.ts'
 import type { OrganizationBundle } from '../../pki/bundle.ts'
 import { mspConfig } from '../../pki/ca/msp-definition.ts'
 import { presentedCertificate } from '../../pki/ca/presented-certificate.ts'
@@ -39,7 +41,7 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle, 
   for (const group of groups) {
     const [changedMsp, changedMember] = [
       mspChange(group.msp, ownMsp) ?? (closed && `an MSP that accepts no one: ${closed}`),
-      policyChange(config, group) ?? (isShared ? undefined : nodeChange(config, group, own)),
+      policyChange(config, group) ?? (isShared ? undefined : (widenedPolicy(config, group) ?? nodeChange(config, group, own))),
     ]
     const message = `the block gives ${own.name} ${changedMsp ?? changedMember}`
     if (changedMsp !== undefined) throw new ConsortiumError('CONSORTIUM_CHANGED_ROOT', message, { channel, path: group.path })
@@ -93,11 +95,13 @@ function mspChange(given: FabricMSPConfig | undefined, own: FabricMSPConfig): st
  */
 function isAuthentic(entry: Uint8Array, originals: readonly Uint8Array[], msp: FabricMSPConfig): boolean {
   if (originals.some((each) => Buffer.compare(each, entry) === 0)) return true
-  if (Buffer.from(entry).toString().split('-----BEGIN').length !== 2) return false
-  const certificate = new X509Certificate(entry)
+  // Comments may surround the block, but no DER, which Java would read. DER always has control characters.
+  const text = Buffer.from(entry).toString()
+  if (text.split('-----').length !== 5 || /[^\P{Cc}\t\r\n]/u.test(text)) return false
+  const certificate = readCertificate(entry)
   const authorities = [...msp.rootCerts, ...msp.intermediateCerts, ...msp.tlsRootCerts, ...msp.tlsIntermediateCerts]
   return authorities
-    .map((each) => new X509Certificate(each))
+    .map(readCertificate)
     .some(
       ({ raw, subject, publicKey }) =>
         raw.equals(certificate.raw) || (subject === certificate.issuer && certificate.verify(publicKey)),
@@ -123,6 +127,19 @@ function policyChange({ policies, membership }: ChannelConfig, { path, group, ms
   }
   const [element, modPolicy] = modPoliciesOf(path, group).find(([, policy]) => policy !== 'Admins') ?? []
   return element && `a ${element} that is changed under the policy '${modPolicy}', not by its own administrators`
+}
+
+/** With such a policy, the key of any client could change the organization, or endorse for it. */
+function widenedPolicy({ policies }: ChannelConfig, { path, msp }: MemberGroup): string | undefined {
+  const roles = { Admins: MSPRoleType.ADMIN, ...(msp?.fabricNodeOus?.enable && { Endorsement: MSPRoleType.PEER }) }
+  const roleOf = ({ principalClassification, principal }: MSPPrincipal): number | undefined =>
+    principalClassification === MSPPrincipalClassification.ROLE ? decoded(() => MSPRole.decode(principal).role) : undefined
+  for (const [name, role] of Object.entries(roles)) {
+    const shape = policies.policy(`${path}/${name}`)?.shape
+    if (shape !== undefined && isSatisfiableWith(shape, (principal) => roleOf(principal) !== role))
+      return `a policy ${path}/${name} that does not require the role ${role === MSPRoleType.ADMIN ? 'admin' : 'peer'}`
+  }
+  return undefined
 }
 
 function nodeChange(

@@ -1,4 +1,3 @@
-import { X509Certificate } from 'node:crypto'
 import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
 import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
 import type { ChannelConfig, ListedNode } from '../../channel/config/channel-config.ts'
@@ -11,6 +10,7 @@ import { formatAddress } from '../../model/address.ts'
 import type { Block } from '../../model/block.ts'
 import type { ConfigGroup } from '../../model/messages/configtx.ts'
 import type { FabricMSPConfig } from '../../model/messages/msp-config.ts'
+import { readCertificate } from '../../model/pem.ts'
 import type { BundleNode } from '../../pki/bundle.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 
@@ -107,7 +107,7 @@ function policiesOf(path: string, { policies, groups }: ConfigGroup): (readonly 
 /** Describes a certificate in PEM. */
 export function summarizeCertificate(pem: string | Uint8Array): CertificateSummary {
   try {
-    const { subject, fingerprint256 } = new X509Certificate(pem)
+    const { subject, fingerprint256 } = readCertificate(pem)
     return { subject: subject.replaceAll('\n', ', '), fingerprint: fingerprint256 }
   } catch {
     return { subject: '(not a certificate)', fingerprint: '' }

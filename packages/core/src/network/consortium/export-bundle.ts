@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { encodePem, pemBlocks } from '../../adapters/crypto/pem.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { formatAddress } from '../../model/address.ts'
+import { encodePem, pemBlocks } from '../../model/pem.ts'
 import { splitRevocationLists } from '../../model/revocation-lists.ts'
 import { BUNDLE_FORMAT, BUNDLE_VERSION, type OrganizationBundle, parseBundle } from '../../pki/bundle.ts'
 import type { MspDefinition } from '../../pki/ca/msp-definition.ts'

@@ -1,7 +1,7 @@
 import type { Extension, Name } from '@peculiar/asn1-x509'
-import { encodePem, pemBlock } from '../../adapters/crypto/pem.ts'
 import { cryptoProvider } from '../../adapters/crypto/providers.ts'
 import { KeyUsage, Oid, parseCertificate } from '../../adapters/identity/certificate.ts'
+import { encodePem, pemBlock } from '../../model/pem.ts'
 import type { CertificateSubjects, RegistryEntry } from '../../ports/certificate-authority.ts'
 import type { CryptoProvider } from '../../ports/crypto-provider.ts'
 import { type AuthorityKey, authorityKey, keyId, newKey } from './authority-key.ts'

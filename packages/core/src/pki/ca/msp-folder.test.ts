@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { membershipOf, provider, rootAuthority, serialized } from '../../../test/support/identity/msp.fixture.ts'
-import { pemBlock } from '../../adapters/crypto/pem.ts'
+import { pemBlock } from '../../model/pem.ts'
 import { type MspDefinition, mspConfig } from './msp-definition.ts'
 import { readMspFolder, replaceMspIdentity, writeMspFolder } from './msp-folder.ts'
 

@@ -1,6 +1,6 @@
-import { encodePem } from '../../adapters/crypto/pem.ts'
 import { privateKeyFromPem } from '../../adapters/crypto/private-key.ts'
 import { type CryptoChoice, cryptoProvider } from '../../adapters/crypto/providers.ts'
+import { encodePem } from '../../model/pem.ts'
 import { signingRequest } from './signing-request.ts'
 
 /** A new key and a CSR for it. */

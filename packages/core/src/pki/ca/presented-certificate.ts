@@ -1,8 +1,8 @@
-import { pemBlock } from '../../adapters/crypto/pem.ts'
 import { privateKeyFromPem } from '../../adapters/crypto/private-key.ts'
 import { type CryptoChoice, cryptoProvider } from '../../adapters/crypto/providers.ts'
 import { type Certificate, parseCertificate } from '../../adapters/identity/certificate.ts'
 import { p256KeyOf, verifySignedBy } from '../../adapters/identity/certificate-signature.ts'
+import { pemBlock } from '../../model/pem.ts'
 import { CaError } from './errors.ts'
 
 /** A parsed certificate that has not been validated. */

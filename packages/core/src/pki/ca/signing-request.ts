@@ -1,7 +1,7 @@
-import { encodePem, pemBlock } from '../../adapters/crypto/pem.ts'
 import { type CryptoChoice, cryptoProvider } from '../../adapters/crypto/providers.ts'
 import { p256KeyOf, verifySignedBy } from '../../adapters/identity/certificate-signature.ts'
 import { messageOf } from '../../model/errors.ts'
+import { encodePem, pemBlock } from '../../model/pem.ts'
 import type { CryptoProvider, PrivateKey } from '../../ports/crypto-provider.ts'
 import * as encoding from './certificate-encoding.ts'
 import { CaError } from './errors.ts'

@@ -1,6 +1,6 @@
 import { type KeyPairKeyObjectResult, sign } from 'node:crypto'
 import type { Extension } from '@peculiar/asn1-x509'
-import { encodePem } from '../../../src/adapters/crypto/pem.ts'
+import { encodePem } from '../../../src/model/pem.ts'
 import { keyId } from '../../../src/pki/ca/authority-key.ts'
 import {
   authorityKeyId,

@@ -1,4 +1,4 @@
-import { errorFamily } from '../../model/errors.ts'
+import { errorFamily } from './errors.ts'
 
 /** An error in a key or an encoding. A signature that fails verification is a result, not an error. */
 export class CryptoError extends errorFamily('CryptoError', {

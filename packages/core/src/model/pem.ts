@@ -1,5 +1,6 @@
-import { MAX_PEM_CHARS } from '../../model/protocol-limits.ts'
-import { CryptoError } from './errors.ts'
+import { X509Certificate } from 'node:crypto'
+import { CryptoError } from './crypto-error.ts'
+import { MAX_PEM_CHARS } from './protocol-limits.ts'
 
 /** One block of a PEM text. */
 export interface PemBlock {
@@ -91,6 +92,18 @@ export function pemBlock(text: string | Uint8Array, kind?: string): PemBlock {
   if (block.bytes.length === 0) throw bad('the block is empty')
   if (kind !== undefined && block.kind !== kind) throw bad(`expected ${kind}, found ${block.kind.slice(0, 40)}`)
   return block
+}
+
+/**
+ * Returns the certificate that an MSP reads from a PEM text, or the one in plain DER. Given the same bytes, OpenSSL may choose another
+ * block, or DER that precedes it, so that one entry could be two different certificates.
+ *
+ * @throws CryptoError CRYPTO_BAD_PEM, or OpenSSL's error if the content is not a certificate
+ */
+export function readCertificate(text: string | Uint8Array): X509Certificate {
+  const der = pemBlocks(text, 1)[0]?.bytes ?? Buffer.from(text)
+  // OpenSSL would also look for PEM inside the DER.
+  return new X509Certificate(encodePem('CERTIFICATE', der))
 }
 
 function decodeBody(body: string): Uint8Array | undefined {

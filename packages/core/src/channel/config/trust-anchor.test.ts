@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest'
+import { rootAuthority } from '../../../test/support/identity/msp.fixture.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
+import { pemBlock } from '../../model/pem.ts'
+import { consenterKey } from './consenters.ts'
+import { keyFingerprint } from './raft-consenters.ts'
+import { trustAnchorOf } from './trust-anchor.ts'
+
+const [decoy, real] = [rootAuthority('decoy').certificate, rootAuthority('real').certificate]
+
+const namesOf = (idBytes: Uint8Array) => [
+  trustAnchorOf(idBytes),
+  keyFingerprint(idBytes),
+  consenterKey(SerializedIdentity.encode({ mspid: 'Org1MSP', idBytes })),
+]
+
+it.each([
+  ['DER and a stray END', [pemBlock(decoy).bytes, '\n-----END ', real]],
+  ['DER and a header', [pemBlock(decoy).bytes, '\n', real.replace('\n', '\na: b\n')]],
+  ['another label', [real.replaceAll('CERTIFICATE', 'OTHER'), decoy]],
+  ['a byte order mark', ['\ufeff', decoy, real]],
+])('identifies the certificate that an MSP reads, despite %s', (_, parts) => {
+  const entry = Buffer.concat(parts.map((each) => Buffer.from(each)))
+  expect(pemBlock(entry).bytes).toEqual(pemBlock(real).bytes)
+  expect(namesOf(entry)).toEqual(namesOf(Buffer.from(real)))
+})
