@@ -84,7 +84,8 @@ export function checkPublic(value: unknown, path: readonly string[] = []): void 
       if (name !== 'token' || !('pin' in value)) checkPublic(each, [...path, name])
     return
   }
-  const text = `${value as string}`.replace(/\$\{\w+(:?\?[^}]*)?\}/g, '')
+  // Of a variable, only the default is written down.
+  const text = `${value as string}`.replace(/\$\{\w+(?::?\?[^}]*|:?-([^}]*))?\}/g, '$1')
   if (withoutCredentials(path.at(-1)!, text) !== text)
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
