@@ -204,7 +204,12 @@ describe('joining', () => {
         Buffer.concat([new X509Certificate(impostor.msp.tlsRoots![0]!).raw, Buffer.from(`\n${buyer.msp.tlsRoots![0]}`)]),
       ),
     ],
-    ['CONSORTIUM_CHANGED_MEMBER', 'the role admin', withPolicy('Admins', "OR('BuyerMSP.admin', 'BuyerMSP.client')")],
+    [
+      'CONSORTIUM_CHANGED_MEMBER',
+      'the role admin',
+      withPolicy('Admins', "OR('BuyerMSP.admin', AND('SellerMSP.admin', 'BuyerMSP.client'))"),
+    ],
+    ['CONSORTIUM_CHANGED_MEMBER', 'own members alone', withPolicy('Admins', "OR('BuyerMSP.admin', 'LaterMSP.admin')")],
     ['CONSORTIUM_CHANGED_MEMBER', 'the role peer', withPolicy('Endorsement', "OR('BuyerMSP.member')")],
     ['CONSORTIUM_CHANGED_ROOT', 'accepts no one', withEntry('revocationList', () => CRL_WITHOUT_ISSUER)],
     ['CONSORTIUM_CHANGED_ROOT', 'organizational units', changed(() => ({ nodeOus: { peer: 'peer', admin: 'client' } }))],
@@ -225,6 +230,17 @@ describe('joining', () => {
     const before = await files()
     await expect(joinChannel(config, await block())).rejects.toMatchObject(refusal(code, reason))
     expect(await files()).toEqual(before)
+  })
+
+  it('warns of a widened policy in a block that seems to be from Fabric', async () => {
+    const block = edited(
+      await foundChannel({ name: 'shared', bundles: [buyer, seller], ordering: 'raft', base: import.meta.url }),
+      (given) => {
+        for (const { values } of given.channelGroup!.groups.get('Orderer')!.groups.values()) values.delete('Endpoints')
+        return configEdits.setPolicy(given, `${own}/Admins`, "OR('BuyerMSP.member')")
+      },
+    )
+    expect((await joinChannel(config, block)).warnings).toEqual([expect.stringContaining('does not require the role admin')])
   })
 
   it('keeps the first genesis block of a channel, and accepts it again', async () => {

@@ -6,7 +6,7 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consenterKey } from '../../channel/config/consenters.ts'
 import { trustAnchorOf } from '../../channel/config/trust-anchor.ts'
 import { fabricMspOf } from '../../channel/genesis/default-policies.ts'
-import { isSatisfiableWith, unsatisfiableReasons } from '../../channel/policy/satisfiability.ts'
+import { isSatisfiableWith, mspIdOf } from '../../channel/policy/satisfiability.ts'
 import { formatAddress } from '../../model/address.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import type { FabricMSPConfig } from '../../model/messages/msp-config.ts'
@@ -52,6 +52,8 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle, 
   const hasCrls = groups.every(({ msp }) => hasRevocationsOf(ownMsp, msp!))
   return [
     ...own.nodes.filter(({ name }) => !isShared && !listed.has(name)).map(({ name }) => `the block does not list ${name}`),
+    // A channel from Fabric may have such policies by the organization's own choice.
+    ...groups.flatMap((group) => widenedPolicy(config, group) ?? []).map((policy) => `the block gives ${own.name} ${policy}`),
     ...(hasCrls ? [] : [`the block lacks the latest CRL of ${own.name}; add it with a config update`]),
   ]
 }
@@ -118,11 +120,13 @@ function rolesOf({ fabricNodeOus: ous, organizationalUnitIdentifiers, rootCerts,
   return `roles: ${roles.map(describe).join(', ')}; required: ${organizationalUnitIdentifiers.map(describe).join(', ')}`
 }
 
-function policyChange({ policies, membership }: ChannelConfig, { path, group, mspId }: MemberGroup): string | undefined {
-  const others = membership.mspIds.filter((each) => each !== mspId)
+function policyChange({ policies }: ChannelConfig, { path, group, mspId }: MemberGroup): string | undefined {
+  // This includes MSPs that could be admitted later.
+  const isForeign = (principal: MSPPrincipal): boolean => mspIdOf(principal) !== mspId
   for (const name of new Set(['Admins', ...group.policies.keys()])) {
     const shape = policies.policy(`${path}/${name}`)?.shape
-    const isOwn = shape !== undefined && unsatisfiableReasons(shape, [mspId]) === undefined && unsatisfiableReasons(shape, others)
+    const isOwn =
+      shape !== undefined && isSatisfiableWith(shape, (each) => !isForeign(each)) && !isSatisfiableWith(shape, isForeign)
     if (!isOwn) return `a policy ${path}/${name} that does not depend on its own members alone`
   }
   const [element, modPolicy] = modPoliciesOf(path, group).find(([, policy]) => policy !== 'Admins') ?? []
@@ -130,13 +134,14 @@ function policyChange({ policies, membership }: ChannelConfig, { path, group, ms
 }
 
 /** With such a policy, the key of any client could change the organization, or endorse for it. */
-function widenedPolicy({ policies }: ChannelConfig, { path, msp }: MemberGroup): string | undefined {
+function widenedPolicy({ policies }: ChannelConfig, { section, path, group, msp, mspId }: MemberGroup): string | undefined {
+  if (section === 'application' && !group.policies.has('Endorsement')) return `no policy ${path}/Endorsement`
   const roles = { Admins: MSPRoleType.ADMIN, ...(msp?.fabricNodeOus?.enable && { Endorsement: MSPRoleType.PEER }) }
   const roleOf = ({ principalClassification, principal }: MSPPrincipal): number | undefined =>
     principalClassification === MSPPrincipalClassification.ROLE ? decoded(() => MSPRole.decode(principal).role) : undefined
   for (const [name, role] of Object.entries(roles)) {
     const shape = policies.policy(`${path}/${name}`)?.shape
-    if (shape !== undefined && isSatisfiableWith(shape, (principal) => roleOf(principal) !== role))
+    if (shape !== undefined && isSatisfiableWith(shape, (each) => mspIdOf(each) !== mspId || roleOf(each) !== role))
       return `a policy ${path}/${name} that does not require the role ${role === MSPRoleType.ADMIN ? 'admin' : 'peer'}`
   }
   return undefined
