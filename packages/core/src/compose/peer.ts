@@ -157,9 +157,13 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
       stop: (ledger) => ledger.privateData.stop(),
     },
   ),
-  useFactory(CommitterOptionsToken, [PeerLedgerToken, Tokens.IdentityProvider, Environment, CommitSettingsToken], {
-    create: committerOptions,
-  }),
+  useFactory(
+    CommitterOptionsToken,
+    [PeerLedgerToken, Tokens.IdentityProvider, Environment, CommitSettingsToken, LedgerOriginToken],
+    {
+      create: committerOptions,
+    },
+  ),
   useClass(Tokens.Committer, Committer),
   useClass(ChannelSnapshotsToken, ChannelSnapshots),
 

@@ -123,12 +123,12 @@ export class ChannelRegistry {
       import('../pki/prepared-folder.ts'),
     ])
     const genesis = await readPublicGenesis(config.folder!, name)
-    const joinBlock = (await readJoinBlock(config.folder!, name)) ?? genesis
-    const joined = channelConfigFromBlock(joinBlock, organizations.provider)
-    if (joinBlock !== genesis) this.directory.follow(channelConfigFromBlock(genesis, organizations.provider))
+    const joinBlock = await readJoinBlock(config.folder!, name)
+    const joined = channelConfigFromBlock(joinBlock ?? genesis, organizations.provider)
+    if (joinBlock !== undefined) this.directory.follow(channelConfigFromBlock(genesis, organizations.provider))
     this.directory.follow(joined)
     const { peers, orderers } = nodesIn(config, joined)
-    return { name, genesis, peers: new Set(peers), orderers: new Set(orderers) }
+    return { name, genesis, joinBlock, peers: new Set(peers), orderers: new Set(orderers) }
   }
 }
 

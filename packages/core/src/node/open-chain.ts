@@ -1,4 +1,5 @@
 import type { Block } from '../model/block.ts'
+import { ConsortiumError } from '../pki/errors.ts'
 import type { BlockStore } from '../ports/block-store.ts'
 import { NodeError } from './errors.ts'
 
@@ -22,4 +23,16 @@ export async function checkGenesis(store: BlockStore, genesis: Block, node: stri
   const first = await store.get(0)
   if (first !== undefined && Buffer.compare(first.hash(), genesis.hash()) === 0) return
   throw new NodeError('NODE_WRONG_GENESIS', `${node} has a different genesis block for channel ${channel}`, { node, channel })
+}
+
+/**
+ * Checks a validated block against the config block with which the organization has joined, if it has that number.
+ *
+ * @param isApplied whether the block changes the config. An invalid one leaves the unchecked config in force.
+ * @throws ConsortiumError CONSORTIUM_FOREIGN_BLOCK
+ */
+export function checkJoinBlock(channel: string, joinBlock: Block | undefined, block: Block, isApplied: boolean): void {
+  if (block.number !== joinBlock?.number || (isApplied && Buffer.compare(block.hash(), joinBlock.hash()) === 0)) return
+  const message = `block ${block.number} does not apply the config with which the organization has joined; confirm the hashes of both blocks with other members, delete public/channels/${channel}.join in the data folder, and join again`
+  throw new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
 }

@@ -1,7 +1,7 @@
 import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
 import { configEdits, joinChannel, type ListedNode, startNetwork } from '@heddle/core'
 import { applicationOrganizationOf, genesisNodesOf, ordererOrganizationOf } from '@heddle/core/host'
-import { MSPPrincipalClassification } from '@heddle/core/model'
+import { Block, MSPPrincipalClassification } from '@heddle/core/model'
 import { expect, it } from 'vitest'
 import { text } from '../support/network/asset.fixture.ts'
 import { CHANNEL, Consortium, eventually, type Member } from '../support/network/consortium.fixture.ts'
@@ -150,4 +150,26 @@ it('orderers that are added for a migration only follow a solo channel, and then
   await seller.network.channel(CHANNEL).migrate({ ordering: 'raft' })
   await seller.network.orderer('orderer0.seller').stop()
   await commit(buyer, 'b', seller)
+})
+
+it('a peer runs no chaincode on a chain that lacks the block with which it has joined', { timeout: TIMEOUT_MS }, async () => {
+  await using consortium = await Consortium.create('solo')
+  const buyer = await consortium.member('Buyer', 'peer0')
+  const seller = await consortium.member('Seller', 'peer0', 'orderer0')
+  await consortium.found()
+  await commit(seller, 'a', buyer)
+  const next = seller.network.peers[0]!.height(CHANNEL)
+  const configBlock = Block.create(next, new Uint8Array(32), [consortium.genesis.envelope(0).bytes])
+  await joinChannel(buyer.config, consortium.genesis, { configBlock })
+  await buyer.start()
+
+  const secret = { arguments: ['price'], transient: { value: Buffer.from('7') } }
+  const refused = (call: Promise<unknown>) => expect(call).rejects.toThrow('not a member yet')
+  await Promise.all([
+    refused(buyer.contract.submit('hide', secret)),
+    refused(buyer.contract.evaluate('hide', { ...secret, endorsingOrganizations: ['SellerMSP'] })),
+    refused(buyer.contract.evaluate('get', { arguments: ['a'], endorsingOrganizations: ['BuyerMSP'] })),
+  ])
+  await consortium.update((config) => configEdits.setBatchTimeout(config, 300), [seller])
+  await eventually(() => expect(buyer.network.peers[0]!.status().channels[0]!.halted?.message).toContain('has joined'))
 })

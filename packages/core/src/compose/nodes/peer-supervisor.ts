@@ -179,6 +179,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     const origin = this.snapshotJoins.originOf(parent, record)
     const scope = this.addChannelScope(parent, record).set(LedgerOriginToken, {
       ...origin,
+      joinBlock: record.joinBlock,
       progress: (stage, records) => {
         this.activity = `${stage} the snapshot of channel ${channel}: ${records} records`
         origin.progress(stage, records)

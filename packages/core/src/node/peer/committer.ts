@@ -24,6 +24,7 @@ import type { Logger } from '../../ports/logger.ts'
 import type { BlockWriteSet } from '../../ports/private-data.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { NodeError } from '../errors.ts'
+import { checkJoinBlock } from '../open-chain.ts'
 import { ChannelProgress } from './channel-progress.ts'
 import { CommitNotifier } from './commit-notifier.ts'
 import { PeerChannelMetrics } from './peer-channel-metrics.ts'
@@ -43,6 +44,8 @@ export interface CommitterOptions extends CommitSettings {
   readonly config: ChannelConfig
   /** The number of the block that carried `config`. */
   readonly configBlock: number
+  /** The config block that the organization checked when it joined. The chain must contain it. */
+  readonly joinBlock?: Block | undefined
   /** Lets the other nodes of this process run. Absent if none of them ever waits for a disk. */
   readonly yieldToEventLoop?: () => Promise<void>
 }
@@ -130,6 +133,11 @@ export class Committer {
   /** Set if the channel is shared with Fabric. */
   get fabric(): FabricChannelConfig | undefined {
     return this.options.fabric
+  }
+
+  /** Whether the ledger still ends before the join block, under a config that the organization has not checked. */
+  get precedesJoinBlock(): boolean {
+    return this.committed <= (this.options.joinBlock?.number ?? -1)
   }
 
   get running(): boolean {
@@ -321,6 +329,7 @@ export class Committer {
             this.validator.validate(this.validator.prepare(block), context),
           )
         }
+        checkJoinBlock(this.channel, this.options.joinBlock, block, validated.nextConfig !== undefined)
         const obtaining = ledger.privateData.prepare(block, validated.flags, (wanted) => this.collect(block, wanted))
         if (obtaining !== undefined) {
           await obtaining

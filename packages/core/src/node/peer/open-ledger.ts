@@ -20,6 +20,7 @@ import type { SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 export interface LedgerOrigin {
   /** Undefined if the process knows the channel only from a snapshot. */
   readonly genesis: Block | undefined
+  readonly joinBlock?: CommitterOptions['joinBlock']
   /** Stores a base snapshot, which takes precedence over the genesis block, and returns it. */
   readonly createBase?: (() => Promise<SnapshotReader>) | undefined
   /** It may throw to abort. */
@@ -64,10 +65,12 @@ export async function committerOptions(
   provider: IdentityProvider,
   { disk }: Environment,
   settings: CommitSettings,
+  { joinBlock }: LedgerOrigin,
 ): Promise<CommitterOptions> {
   return {
     config: await ledger.config(provider),
     configBlock: await lastConfigBlock(ledger),
+    joinBlock,
     ...settings,
     ...(disk.realPath('') === undefined ? {} : { yieldToEventLoop }),
   }

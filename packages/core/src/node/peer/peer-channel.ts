@@ -105,10 +105,10 @@ export class PeerChannel {
 
   /**
    * The error for clients of a peer that has not yet committed the block that admits its own organization. Its config would reject all of
-   * them. Undefined once the peer has that block.
+   * them, or accept others in their name. Undefined once the peer has that block.
    */
   get notYetMember(): NodeError | undefined {
-    if (this.hasBeenMember) return undefined
+    if (this.hasBeenMember && !this.committer.precedesJoinBlock) return undefined
     const { channel, node, mspId, committed } = this
     return new NodeError(
       'NODE_CATCHING_UP',
@@ -157,7 +157,11 @@ export class PeerChannel {
       },
       snapshot: (holder) => ledger.snapshot(holder),
       hasTransaction: (txId) => ledger.hasTransaction(txId),
-      chaincode: (definition) => chaincodes.find(definition),
+      chaincode: (definition) => {
+        const { notYetMember } = this
+        if (notYetMember !== undefined) throw notYetMember
+        return chaincodes.find(definition)
+      },
       packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
       distribute: (...parameters) => this.privateData.distribute(...parameters),
       applyIndex: (definition, query, collection) => applyNamedIndex(query, chaincodes.indexesOf(definition) ?? [], collection),

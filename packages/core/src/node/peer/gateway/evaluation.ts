@@ -42,7 +42,9 @@ export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeRe
   const { transactionId } = call
   const isLimitedToOwnOrg = proposal.transient.size > 0 && call.organizations === undefined
   const organizations = isLimitedToOwnOrg ? [mspId] : call.organizations
-  const candidates = evaluation.candidates.filter(({ endpoint }) => organizations?.includes(endpoint.mspId) ?? true)
+  // The config from before the organization joined does not say reliably whose peer a node is.
+  const trusted = proposal.transient.size > 0 && peer.notYetMember !== undefined ? [] : evaluation.candidates
+  const candidates = trusted.filter(({ endpoint }) => organizations?.includes(endpoint.mspId) ?? true)
   const failures: Failed[] = []
   const details = (): ErrorDetail[] => failures.map(({ candidate, error }) => detailOf(candidate, error))
   const refusal = ({ candidate, error }: Failed): EvaluateError => {
