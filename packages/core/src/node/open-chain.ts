@@ -28,7 +28,7 @@ export async function checkGenesis(store: BlockStore, genesis: Block, node: stri
 /**
  * Checks a validated block against the config block with which the organization has joined, if it has that number.
  *
- * @param isApplied whether the block changes the config. An invalid one leaves the unchecked config in force.
+ * @param isApplied whether the block changes the config. An invalid one leaves the unchecked config in effect.
  * @throws ConsortiumError CONSORTIUM_FOREIGN_BLOCK
  */
 export function checkJoinBlock(channel: string, joinBlock: Block | undefined, block: Block, isApplied: boolean): void {
