@@ -8,5 +8,5 @@ it.each([
   ['url', 'postgres://me:hun/t@er2@db/state', 'postgres://me:(not shown)@db/state'],
   ['url', 'postgres://db/state?password=hunter2&ssl=1', 'postgres://db/state?password=(not shown)&ssl=1'],
   ['url', 'postgres://me@db:5432/state', 'postgres://me@db:5432/state'],
-  ['url', 'https://registry:8443/@scope/name', 'https://registry:8443/@scope/name'],
+  ['url', 'postgres://me:2/hunter@db/state', 'postgres://me:(not shown)@db/state'],
 ])('shows %s: %s as %s', (name, value, shown) => expect(withoutCredentials(name, value)).toBe(shown))

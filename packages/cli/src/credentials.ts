@@ -6,5 +6,6 @@ const HIDDEN = '(not shown)'
 /** Returns the value of a setting with its credentials hidden, as far as its name or form shows them. The chart repeats this rule. */
 export function withoutCredentials(name: string, value: string): string {
   if (value !== '' && (SECRET_NAME.test(name) || hasPrivateKey(value))) return HIDDEN
-  return value.replace(/([?&]\w*password=)[^&]+/gi, `$1${HIDDEN}`).replace(/(\/\/[^:/]*:)(?!\d+\/).+@/, `$1${HIDDEN}@`)
+  // A port and a path with an `@` cannot be told from a password with a slash, and count as one.
+  return value.replace(/([?&]\w*password=)[^&]+/gi, `$1${HIDDEN}`).replace(/(\/\/[^:/]*:).+@/, `$1${HIDDEN}@`)
 }

@@ -120,6 +120,7 @@ it.each([
   ['network.stateDb.options.env.DB_PASS=hunter2', /DB_PASS/],
   ['network.stateDb.options.url=postgres://db/state?ssl=1&password=hunter2', /a URL with a password/],
   ['network.storage.folder=/tmp', /network.storage.folder/],
+  ['network.stateDb.options.url=postgres://me:2/hunter@db/state', /a URL with a password/],
   ['network.stateDb.options.url=postgres://me@host:$hunter2@db/state', /a URL with a password/],
   ['probes.channels={other}', /probes.channels/],
   ['network.stateDb.options.key=-----BEGIN PRIVATE KEY-----', /network has a private key/],

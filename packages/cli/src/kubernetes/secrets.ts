@@ -77,16 +77,15 @@ export function inputVariables({ services, notes }: Project, node: string): File
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export function checkPublic(value: unknown, path: readonly string[] = []): void {
+export function checkPublic(value: unknown, path: readonly string[] = [], isLabel = false): void {
   if (typeof value === 'object' && value !== null) {
     // Beside a PIN, `token` is the label of a PKCS#11 token.
-    for (const [name, each] of Object.entries(value))
-      if (name !== 'token' || !('pin' in value)) checkPublic(each, [...path, name])
+    for (const [name, each] of Object.entries(value)) checkPublic(each, [...path, name], name === 'token' && 'pin' in value)
     return
   }
   // Of a variable, only the default is written down.
   const text = `${value as string}`.replace(/\$\{\w+(?::?\?[^}]*|:?-([^}]*))?\}/g, '$1')
-  if (withoutCredentials(path.at(-1)!, text) !== text)
+  if (withoutCredentials(isLabel ? 'label' : path.at(-1)!, text) !== text)
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
       `${path.join('.')} has a credential, which must not go into a ConfigMap; refer to a file or a variable instead`,
