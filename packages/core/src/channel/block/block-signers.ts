@@ -1,17 +1,10 @@
 import { SerializedIdentity } from '../../model/messages/identities.ts'
-import {
-  type MSPPrincipal,
-  MSPPrincipalClassification,
-  MSPRole,
-  MSPRoleType,
-  rolePrincipal,
-} from '../../model/messages/msp-principal.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
+import { type MSPPrincipal, MSPPrincipalClassification, MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelGroupOf } from '../config/config-map.ts'
 import { consenterKey, findConsenter } from '../config/consenters.ts'
 import { fabricMspOf, hasOrdererRole } from '../genesis/default-policies.ts'
-import { isSatisfiableWith, mspIdOf } from '../policy/satisfiability.ts'
+import { isSatisfiableWith, mspIdOf, roleOf } from '../policy/satisfiability.ts'
 import { memberOf } from '../policy/signed-data.ts'
 
 /** The policy that a block's signatures must satisfy. */
@@ -80,8 +73,7 @@ export function acceptsBlocksOfNonOrderers(channel: ChannelConfig, orderingMspId
     const mspId = mspIdOf(principal)
     if (mspId === undefined) return true
     if (!orderingMspIds.includes(mspId)) return membership.mspIds.includes(mspId)
-    if (principal.principalClassification === ROLE)
-      return decoded(() => MSPRole.decode(principal.principal).role) !== MSPRoleType.ORDERER
+    if (principal.principalClassification === ROLE) return roleOf(principal) !== MSPRoleType.ORDERER
     if (principal.principalClassification !== IDENTITY) return true
     const identity = memberOf(membership, principal.principal)
     if (identity === undefined || !distinguishesOrderers(channel, mspId)) return false

@@ -1,8 +1,7 @@
-import { type MSPPrincipal, MSPPrincipalClassification, MSPRole, MSPRoleType } from '../../model/messages/msp-principal.ts'
+import { type MSPPrincipal, MSPRoleType } from '../../model/messages/msp-principal.ts'
 import type { SignaturePolicy } from '../../model/messages/policies.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
 import type { PolicyShape } from './policy.ts'
-import { mspIdOf } from './satisfiability.ts'
+import { mspIdOf, roleOf } from './satisfiability.ts'
 
 /** Every subset of a policy's principals is tried, so a policy with more is not analyzed. */
 const MAX_PRINCIPALS = 12
@@ -48,9 +47,5 @@ function isSame(a: MSPPrincipal, b: MSPPrincipal): boolean {
 }
 
 function satisfies(held: MSPPrincipal, wanted: MSPPrincipal): boolean {
-  if (isSame(held, wanted)) return true
-  const isRole = wanted.principalClassification === MSPPrincipalClassification.ROLE
-  return (
-    isRole && decoded(() => MSPRole.decode(wanted.principal).role) === MSPRoleType.MEMBER && mspIdOf(held) === mspIdOf(wanted)
-  )
+  return isSame(held, wanted) || (roleOf(wanted) === MSPRoleType.MEMBER && mspIdOf(held) === mspIdOf(wanted))
 }

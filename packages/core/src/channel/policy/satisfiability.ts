@@ -87,3 +87,8 @@ export function mspIdOf(principal: MSPPrincipal | undefined): string | undefined
     return kind === MSPPrincipalClassification.IDENTITY ? SerializedIdentity.decode(bytes).mspid : undefined
   })
 }
+
+/** Returns the role that a principal requires, as an `MSPRoleType`, or undefined for another kind of principal. */
+export function roleOf({ principalClassification: kind, principal }: MSPPrincipal): number | undefined {
+  return kind === MSPPrincipalClassification.ROLE ? decoded(() => MSPRole.decode(principal).role) : undefined
+}

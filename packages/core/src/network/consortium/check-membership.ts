@@ -6,13 +6,12 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consenterKey } from '../../channel/config/consenters.ts'
 import { trustAnchorOf } from '../../channel/config/trust-anchor.ts'
 import { fabricMspOf } from '../../channel/genesis/default-policies.ts'
-import { isSatisfiableWith, mspIdOf } from '../../channel/policy/satisfiability.ts'
+import { isSatisfiableWith, mspIdOf, roleOf } from '../../channel/policy/satisfiability.ts'
 import { formatAddress } from '../../model/address.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import type { FabricMSPConfig } from '../../model/messages/msp-config.ts'
-import { type MSPPrincipal, MSPPrincipalClassification, MSPRole, MSPRoleType } from '../../model/messages/msp-principal.ts'
+import { type MSPPrincipal, MSPRoleType } from '../../model/messages/msp-principal.ts'
 import { readCertificate } from '../../model/pem.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
 import type { OrganizationBundle } from '../../pki/bundle.ts'
 import { mspConfig } from '../../pki/ca/msp-definition.ts'
 import { presentedCertificate } from '../../pki/ca/presented-certificate.ts'
@@ -137,8 +136,6 @@ function policyChange({ policies }: ChannelConfig, { path, group, mspId }: Membe
 function widenedPolicy({ policies }: ChannelConfig, { section, path, group, msp, mspId }: MemberGroup): string | undefined {
   if (section === 'application' && !group.policies.has('Endorsement')) return `no policy ${path}/Endorsement`
   const roles = { Admins: MSPRoleType.ADMIN, ...(msp?.fabricNodeOus?.enable && { Endorsement: MSPRoleType.PEER }) }
-  const roleOf = ({ principalClassification, principal }: MSPPrincipal): number | undefined =>
-    principalClassification === MSPPrincipalClassification.ROLE ? decoded(() => MSPRole.decode(principal).role) : undefined
   for (const [name, role] of Object.entries(roles)) {
     const shape = policies.policy(`${path}/${name}`)?.shape
     if (shape !== undefined && isSatisfiableWith(shape, (each) => mspIdOf(each) !== mspId || roleOf(each) !== role))
