@@ -33,6 +33,6 @@ export async function checkGenesis(store: BlockStore, genesis: Block, node: stri
  */
 export function checkJoinBlock(channel: string, joinBlock: Block | undefined, block: Block, isApplied: boolean): void {
   if (block.number !== joinBlock?.number || (isApplied && Buffer.compare(block.hash(), joinBlock.hash()) === 0)) return
-  const message = `block ${block.number} does not apply the config with which the organization has joined; confirm the hashes of both blocks with other members, delete public/channels/${channel}.join in the data folder, and join again`
+  const message = `block ${block.number} does not apply the config with which the organization has joined; join again with a config block after block ${block.number}, whose hash other members have confirmed, and restart the nodes`
   throw new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
 }

@@ -163,6 +163,8 @@ it('a peer runs no chaincode on a chain that lacks the block with which it has j
   await joinChannel(buyer.config, consortium.genesis, { configBlock })
   await buyer.start()
 
+  const status = () => buyer.network.peers[0]!.status().channels[0]!
+  expect(status().catchingUp).toEqual({ ordered: next + 1 })
   const secret = { arguments: ['price'], transient: { value: Buffer.from('7') } }
   const refused = (call: Promise<unknown>) => expect(call).rejects.toThrow('not a member yet')
   await Promise.all([
@@ -171,5 +173,11 @@ it('a peer runs no chaincode on a chain that lacks the block with which it has j
     refused(buyer.contract.evaluate('get', { arguments: ['a'], endorsingOrganizations: ['BuyerMSP'] })),
   ])
   await consortium.update((config) => configEdits.setBatchTimeout(config, 300), [seller])
-  await eventually(() => expect(buyer.network.peers[0]!.status().channels[0]!.halted?.message).toContain('has joined'))
+  await eventually(() => expect(status().halted?.message).toContain('has joined'))
+  expect(status().catchingUp).toBeUndefined()
+
+  const later = await consortium.update((config) => configEdits.setBatchTimeout(config, 200), [seller])
+  await joinChannel(buyer.config, consortium.genesis, { configBlock: later })
+  await buyer.start()
+  await commit(seller, 'b', buyer)
 })

@@ -135,9 +135,10 @@ export class Committer {
     return this.options.fabric
   }
 
-  /** Whether the ledger still ends before the join block, under a config that the organization has not checked. */
-  get precedesJoinBlock(): boolean {
-    return this.committed <= (this.options.joinBlock?.number ?? -1)
+  /** The height with the join block, while the ledger ends before it, under a config that the organization has not checked. */
+  get pendingJoinHeight(): number | undefined {
+    const { joinBlock } = this.options
+    return joinBlock !== undefined && this.committed <= joinBlock.number ? joinBlock.number + 1 : undefined
   }
 
   get running(): boolean {

@@ -32,7 +32,7 @@ export interface PeerChannelStatus {
   /** The number of blocks that were accepted and are not committed yet. */
   readonly pending: number
   readonly configSequence: number
-  /** The orderers' height while the peer is far behind it; otherwise undefined. */
+  /** The height to reach while the peer is far behind the orderers, or lacks the config block with which it has joined. */
   readonly catchingUp: { readonly ordered: number } | undefined
   readonly halted: { readonly code: string; readonly message: string } | undefined
   /** Describes a damaged block that the node has read. */
@@ -108,7 +108,7 @@ export class PeerChannel {
    * them, or accept others in their name. Undefined once the peer has that block.
    */
   get notYetMember(): NodeError | undefined {
-    if (this.hasBeenMember && !this.committer.precedesJoinBlock) return undefined
+    if (this.hasBeenMember && this.committer.pendingJoinHeight === undefined) return undefined
     const { channel, node, mspId, committed } = this
     return new NodeError(
       'NODE_CATCHING_UP',
@@ -125,7 +125,8 @@ export class PeerChannel {
   }
 
   status(): PeerChannelStatus {
-    const { committer, catchUpTarget } = this
+    const { committer } = this
+    const ordered = this.catchUpTarget ?? (committer.running ? committer.pendingJoinHeight : undefined)
     const failure: (Error & { code?: string }) | undefined = committer.failure
     return {
       channel: this.channel,
@@ -133,7 +134,7 @@ export class PeerChannel {
       first: this.ledger.first,
       pending: committer.pending,
       configSequence: committer.config.sequence,
-      catchingUp: catchUpTarget === undefined ? undefined : { ordered: catchUpTarget },
+      catchingUp: ordered === undefined ? undefined : { ordered },
       halted: failure === undefined ? undefined : { code: failure.code ?? 'UNKNOWN', message: failure.message },
       damage: this.blockStore.damage,
       isMaintenance: committer.config.ordering.maintenance,
