@@ -4,7 +4,7 @@
 import { createPrivateKey } from 'node:crypto'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
-import { keyFingerprint, raftConsenters } from '../channel/config/raft-consenters.ts'
+import { privateKeyFingerprint, raftConsenters } from '../channel/config/raft-consenters.ts'
 import { type NetworkConfig } from '../config/definition.ts'
 import { type OrderingConfig } from '../ports/ordering-service.ts'
 import { DataFolder } from '../storage/data-folder.ts'
@@ -32,7 +32,9 @@ export async function findClusterKey(
   const keys = [await readClusterKey(folder, node)]
   for (const path of [new DataFolder(folder).tls(node), adopted])
     for (const side of ['client', 'server'] as const) keys.push((await readTlsPair(path, side).catch(() => undefined))?.key)
-  return keys.find((pem) => pem !== undefined && consenters.some(({ key }) => key !== undefined && key === keyFingerprint(pem)))
+  return keys.find(
+    (pem) => pem !== undefined && consenters.some(({ key }) => key !== undefined && key === privateKeyFingerprint(pem)),
+  )
 }
 
 /** Makes a key (PEM) the orderer's cluster key. */

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { type ChannelConfig, type MspDefinition, serializeIdentity } from '@heddle/core'
 import {
   checkServable,
-  hasPrivateKey,
   isP256,
   keyFingerprint,
+  privateKeyFingerprint,
   readMspFolder,
   readTlsPair,
   replaceMspIdentity,
@@ -35,7 +35,7 @@ export async function readIdentity(folder: string, mspId: string): Promise<Crede
   const { definition, certificate } = await readMspFolder(folder, mspId)
   if (certificate === undefined) throw badSource(`${folder} has no signcerts; give the MSP folder of a node or user`)
   const pair = await readTlsPair(folder, 'client')
-  if (pair === undefined || keyFingerprint(pair.key) !== keyFingerprint(certificate) || !isP256(pair.key))
+  if (pair === undefined || privateKeyFingerprint(pair.key) !== keyFingerprint(certificate) || !isP256(pair.key))
     throw badSource(`${join(folder, 'keystore')} lacks the key of the certificate in signcerts, as an ECDSA key on P-256`)
   return { definition, certificate, privateKey: pair.key }
 }
@@ -52,7 +52,7 @@ export async function readUser(folder: string, mspId: string): Promise<Credentia
 /** @throws AdoptionError ADOPT_BAD_SOURCE */
 export async function readKeyPair([certificateFile, keyFile]: readonly [string, string]): Promise<KeyPair> {
   const [certificate, key] = [await readSourceFile(certificateFile), await readSourceFile(keyFile)]
-  if (hasPrivateKey(key) && (keyFingerprint(key) ?? '') === keyFingerprint(certificate)) return { certificate, key }
+  if ((privateKeyFingerprint(key) ?? '') === keyFingerprint(certificate)) return { certificate, key }
   throw badSource(`${keyFile} is not the key of the certificate ${certificateFile}`)
 }
 

@@ -19,6 +19,7 @@ import {
   nodesOf,
   parseAddress,
   parseChaincodePackage,
+  privateKeyFingerprint,
   tlsAuthoritiesOf,
 } from '@heddle/core/host'
 import { HeddleError, SerializedIdentity, sha256Hex } from '@heddle/core/model'
@@ -240,7 +241,7 @@ function ownConsenter({ privateKey, client, server }: Credentials, channels: rea
   const consenters = channels.flatMap(({ config }) => nodesOf(config)).filter(({ isConsenter }) => isConsenter)
   for (const key of [privateKey, (client ?? server)!.key]) {
     const found = consenters.find(
-      ({ identity }) => keyFingerprint(SerializedIdentity.decode(identity).idBytes) === keyFingerprint(key),
+      ({ identity }) => keyFingerprint(SerializedIdentity.decode(identity).idBytes) === privateKeyFingerprint(key),
     )
     if (found !== undefined && !isP256(key))
       throw badSource('the TLS key by which its channels know this orderer is not an ECDSA key on P-256')

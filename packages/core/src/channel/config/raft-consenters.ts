@@ -1,10 +1,10 @@
 // Raft's metadata names each consenter by a certificate: Heddle writes the enrollment certificate there, and Fabric the TLS certificate.
 
-import { createPublicKey } from 'node:crypto'
+import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto'
 import { type Address } from '../../model/address.ts'
 import { EtcdRaftConfigMetadata } from '../../model/messages/etcdraft.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { hasPrivateKey, readCertificate } from '../../model/pem.ts'
+import { readCertificate } from '../../model/pem.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import { sha256Hex } from '../../model/sha256.ts'
 import { type OrderingConfig } from '../../ports/ordering-service.ts'
@@ -30,7 +30,7 @@ export function raftConsenters(ordering: OrderingConfig): readonly RaftEntry[] {
     const metadata = isRaft ? decoded(() => EtcdRaftConfigMetadata.decode(ordering.consensusMetadata)) : undefined
     const consenters = metadata?.consenters.map(({ host, port, clientTlsCert }) => {
       const certificate = Buffer.from(clientTlsCert).toString()
-      return { address: { host, port }, certificate, key: keyFingerprint(Buffer.from(certificate)) }
+      return { address: { host, port }, certificate, key: keyFingerprint(certificate) }
     })
     lists.set(ordering, consenters ?? [])
   }
@@ -53,11 +53,19 @@ export function consensusIdentity(ordering: OrderingConfig, identity: Uint8Array
   return identities.get(consenter)!
 }
 
-/** Returns the SHA-256, in hex, of the SubjectPublicKeyInfo of a certificate, or of a private key in a PEM string; undefined if it is neither. */
-export function keyFingerprint(pem: string | Uint8Array): string | undefined {
+/** Returns the SHA-256, in hex, of the SubjectPublicKeyInfo of a certificate; undefined if it is not a certificate. */
+export function keyFingerprint(certificate: string | Uint8Array): string | undefined {
+  return fingerprint(() => readCertificate(certificate).publicKey)
+}
+
+/** Returns the {@link keyFingerprint} of the certificates for a private key in PEM; undefined if it is not a private key. */
+export function privateKeyFingerprint(pem: string): string | undefined {
+  return fingerprint(() => createPublicKey(createPrivateKey(pem)))
+}
+
+function fingerprint(readKey: () => KeyObject): string | undefined {
   try {
-    const key = typeof pem === 'string' && hasPrivateKey(pem) ? createPublicKey(pem) : readCertificate(pem).publicKey
-    return sha256Hex(key.export({ type: 'spki', format: 'der' }))
+    return sha256Hex(readKey().export({ type: 'spki', format: 'der' }))
   } catch {
     return undefined
   }

@@ -1,9 +1,10 @@
+import { generateKeyPairSync } from 'node:crypto'
 import { expect, it } from 'vitest'
 import { rootAuthority } from '../../../test/support/identity/msp.fixture.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { pemBlock } from '../../model/pem.ts'
 import { consenterKey } from './consenters.ts'
-import { keyFingerprint } from './raft-consenters.ts'
+import { keyFingerprint, privateKeyFingerprint } from './raft-consenters.ts'
 import { trustAnchorOf } from './trust-anchor.ts'
 
 const [decoy, real] = [rootAuthority('decoy').certificate, rootAuthority('real').certificate]
@@ -23,4 +24,11 @@ it.each([
   const entry = Buffer.concat(parts.map((each) => Buffer.from(each)))
   expect(pemBlock(entry).bytes).toEqual(pemBlock(real).bytes)
   expect(namesOf(entry)).toEqual(namesOf(Buffer.from(real)))
+})
+
+it('takes no private key for a certificate, and no certificate for a private key', () => {
+  const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
+  expect([keyFingerprint(key), privateKeyFingerprint(real)]).toEqual([undefined, undefined])
+  expect(privateKeyFingerprint(real + key)).toBe(privateKeyFingerprint(key))
+  expect(keyFingerprint(real.replaceAll('CERTIFICATE', 'PRIVATE KEY') + decoy)).toBe(keyFingerprint(real))
 })

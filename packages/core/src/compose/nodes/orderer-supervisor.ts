@@ -1,5 +1,5 @@
 import { type ChannelConfig } from '../../channel/config/channel-config.ts'
-import { keyFingerprint } from '../../channel/config/raft-consenters.ts'
+import { privateKeyFingerprint } from '../../channel/config/raft-consenters.ts'
 import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { OrdererChannels } from '../../node/orderer/orderer-channels.ts'
@@ -150,10 +150,10 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
     if (network.folder === undefined || signer === undefined) return
     const { findClusterKey, readClusterKey, writeClusterKey } = await import('../../pki/cluster-key.ts')
     const key = await (channel ? findClusterKey(network, name, channel.ordering) : readClusterKey(network.folder, name))
-    if (key === undefined || (channel && keyFingerprint(key) === this.member.tlsKey)) return
+    if (key === undefined || (channel && privateKeyFingerprint(key) === this.member.tlsKey)) return
     const tls = await delegateTls(this.member, signer, key)
     if (channel) await writeClusterKey(network.folder, name, key)
-    this.rotate({ ...this.member, tls, tlsKey: keyFingerprint(key) })
+    this.rotate({ ...this.member, tls, tlsKey: privateKeyFingerprint(key) })
   }
 
   private async closeChannel(channel: string): Promise<void> {
