@@ -7,7 +7,7 @@
 {{- end }}
 {{- end }}
 {{- $written := regexReplaceAll `\$\{\w+(?::?\?[^}]*|:?-([^}]*))?\}` (toRawJson .Values.network) "${1}" }}
-{{- if regexMatch `PRIVATE KEY-----|//[^/:"]*:[^"]+@|[?&]\w*password=[^&"]` $written }}
+{{- if regexMatch `PRIVATE KEY-----|//[^/:"]*:[^"]+@|(?i:password)=[^&"]` $written }}
 {{- fail "network has a private key or a URL with a password, which must not go into a ConfigMap: refer to a file or a variable" }}
 {{- end }}
 {{- if ne (dig "storage" "folder" "" .Values.network) "/data" }}

@@ -7,5 +7,5 @@ const HIDDEN = '(not shown)'
 export function withoutCredentials(name: string, value: string): string {
   if (value !== '' && (SECRET_NAME.test(name) || hasPrivateKey(value))) return HIDDEN
   // A port and a path with an `@` cannot be told from a password with a slash, and count as one.
-  return value.replace(/([?&]\w*password=)[^&]+/gi, `$1${HIDDEN}`).replace(/(\/\/[^:/]*:).+@/, `$1${HIDDEN}@`)
+  return value.replace(/(password=)[^&]+/gi, `$1${HIDDEN}`).replace(/(\/\/[^:/]*:).+@/, `$1${HIDDEN}@`)
 }
