@@ -25,7 +25,8 @@ export async function userTls(folder: string, kind: OrganizationKind, organizati
  */
 export function nodeIdentityCheck(node: string, host: string): (name: string, certificate: PeerCertificate) => Error | undefined {
   return (_, certificate) => {
-    const isOfSibling = String(certificate.subject?.CN).endsWith(node.slice(node.indexOf('.')))
+    const name = String(certificate.subject?.CN)
+    const isOfSibling = name !== node && name.endsWith(node.slice(node.indexOf('.')))
     const error = checkServerIdentity(node, certificate)
     return error === undefined || isOfSibling ? error : checkServerIdentity(host, certificate)
   }
