@@ -128,7 +128,7 @@ export class ChannelRegistry {
     if (joinBlock !== undefined) this.directory.follow(channelConfigFromBlock(genesis, organizations.provider))
     this.directory.follow(joined)
     const { peers, orderers } = nodesIn(config, joined)
-    return { name, genesis, joinBlock, peers: new Set(peers), orderers: new Set(orderers) }
+    return { name, genesis, peers: new Set(peers), orderers: new Set(orderers) }
   }
 }
 

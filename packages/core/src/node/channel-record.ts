@@ -5,8 +5,6 @@ export interface ChannelRecord {
   readonly name: string
   /** Undefined while only peers that joined by a snapshot know the channel. */
   genesis: Block | undefined
-  /** The later config block with which the organization has joined, if it is not a founder. */
-  readonly joinBlock?: Block | undefined
   /** Node names. */
   readonly peers: Set<string>
   readonly orderers: Set<string>

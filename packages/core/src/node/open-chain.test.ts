@@ -1,9 +1,12 @@
 import { expect, it } from 'vitest'
 import { Block } from '../model/block.ts'
+import { TxValidationCode } from '../model/validation-code.ts'
 import { checkJoinBlock } from './open-chain.ts'
 
 it('accepts the join block only if its config takes effect', () => {
   const block = Block.create(5, new Uint8Array(32), [Uint8Array.of(1)])
-  expect(() => checkJoinBlock('main', block, block, true)).not.toThrow()
-  expect(() => checkJoinBlock('main', block, block, false)).toThrow('block 5 does not apply the config')
+  expect(() => checkJoinBlock('main', block, block, Uint8Array.of(TxValidationCode.VALID))).not.toThrow()
+  expect(() => checkJoinBlock('main', block, block, Uint8Array.of(TxValidationCode.INVALID_CONFIG_TRANSACTION))).toThrow(
+    'block 5 does not apply the config',
+  )
 })

@@ -1,4 +1,6 @@
 import type { Block } from '../model/block.ts'
+import { BlockMetadataIndex } from '../model/messages/common.ts'
+import { TxValidationCode } from '../model/validation-code.ts'
 import { ConsortiumError } from '../pki/errors.ts'
 import type { BlockStore } from '../ports/block-store.ts'
 import { NodeError } from './errors.ts'
@@ -28,11 +30,17 @@ export async function checkGenesis(store: BlockStore, genesis: Block, node: stri
 /**
  * Checks a validated block against the config block with which the organization has joined, if it has that number.
  *
- * @param isApplied whether the block changes the config. An invalid one leaves the unchecked config in effect.
+ * @param flags the validation codes. An invalid config transaction leaves the unchecked config in effect.
  * @throws ConsortiumError CONSORTIUM_FOREIGN_BLOCK
  */
-export function checkJoinBlock(channel: string, joinBlock: Block | undefined, block: Block, isApplied: boolean): void {
+export function checkJoinBlock(
+  channel: string,
+  joinBlock: Block | undefined,
+  block: Block,
+  flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER),
+): void {
+  const isApplied = flags[0] === TxValidationCode.VALID
   if (block.number !== joinBlock?.number || (isApplied && Buffer.compare(block.hash(), joinBlock.hash()) === 0)) return
-  const message = `block ${block.number} does not apply the config with which the organization has joined; join again with a config block after block ${block.number}, whose hash other members have confirmed, and restart the nodes`
+  const message = `block ${block.number} does not apply the config with which the organization has joined; get the latest config block, join again with the hashes that other members confirm, and restart the nodes`
   throw new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
 }

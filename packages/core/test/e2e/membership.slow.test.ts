@@ -1,5 +1,5 @@
 import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
-import { configEdits, joinChannel, type ListedNode, startNetwork } from '@heddle/core'
+import { configEdits, foundChannel, inspectConfigBlock, joinChannel, type ListedNode, startNetwork } from '@heddle/core'
 import { applicationOrganizationOf, genesisNodesOf, ordererOrganizationOf } from '@heddle/core/host'
 import { Block, MSPPrincipalClassification } from '@heddle/core/model'
 import { expect, it } from 'vitest'
@@ -172,12 +172,37 @@ it('a peer runs no chaincode on a chain that lacks the block with which it has j
     refused(buyer.contract.evaluate('hide', { ...secret, endorsingOrganizations: ['SellerMSP'] })),
     refused(buyer.contract.evaluate('get', { arguments: ['a'], endorsingOrganizations: ['BuyerMSP'] })),
   ])
-  await consortium.update((config) => configEdits.setBatchTimeout(config, 300), [seller])
+  const real = await consortium.update((config) => configEdits.setBatchTimeout(config, 300), [seller])
   await eventually(() => expect(status().halted?.message).toContain('has joined'))
   expect(status().catchingUp).toBeUndefined()
 
-  const later = await consortium.update((config) => configEdits.setBatchTimeout(config, 200), [seller])
-  await joinChannel(buyer.config, consortium.genesis, { configBlock: later })
-  await buyer.start()
+  const replaceWith = async (block: Block) => {
+    await expect(joinChannel(buyer.config, consortium.genesis, { configBlock: block })).rejects.toThrow('give the hashes')
+    const [hash, configHash] = [consortium.genesis, block].map((each) => inspectConfigBlock(each).hash)
+    await joinChannel(buyer.config, consortium.genesis, { configBlock: block, hash, configHash })
+    await buyer.start()
+  }
+  await replaceWith(real)
   await commit(seller, 'b', buyer)
+
+  // The ledger now has that number when the peer starts.
+  await replaceWith(configBlock)
+  expect(status().halted?.message).toContain('has joined')
+  await expect(buyer.contract.evaluate('get', { arguments: ['a'], endorsingOrganizations: ['BuyerMSP'] })).rejects.toThrow()
+  await expect(
+    buyer.contract.evaluate('get', { ...secret, arguments: ['a'], endorsingOrganizations: ['SellerMSP'] }),
+  ).rejects.toThrow()
+  await replaceWith(real)
+  await commit(seller, 'c', buyer)
+})
+
+it('a peer that joins while it runs waits for the join block too', { timeout: TIMEOUT_MS }, async () => {
+  await using consortium = await Consortium.create('solo')
+  const buyer = await consortium.member('Buyer', 'peer0', 'orderer0')
+  await consortium.member('Seller', 'peer0')
+  const bundles = [await buyer.bundle()]
+  await consortium.found()
+  const genesis = await foundChannel({ name: 'second', base: import.meta.url, ordering: 'solo', bundles })
+  await buyer.network.joinChannel(genesis, { configBlock: Block.create(7, new Uint8Array(32), [genesis.envelope(0).bytes]) })
+  expect(buyer.network.peers[0]!.status().channels[1]).toMatchObject({ channel: 'second', catchingUp: { ordered: 8 } })
 })

@@ -179,7 +179,11 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     const origin = this.snapshotJoins.originOf(parent, record)
     const scope = this.addChannelScope(parent, record).set(LedgerOriginToken, {
       ...origin,
-      joinBlock: record.joinBlock,
+      readJoinBlock: async () => {
+        const { consortium, folder } = parent.get(Context.Config)
+        if (!consortium || folder === undefined) return undefined
+        return (await import('../../pki/stored-genesis.ts')).readJoinBlock(folder, channel)
+      },
       progress: (stage, records) => {
         this.activity = `${stage} the snapshot of channel ${channel}: ${records} records`
         origin.progress(stage, records)

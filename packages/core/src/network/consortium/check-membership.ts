@@ -81,7 +81,7 @@ function mspChange(given: FabricMSPConfig | undefined, own: FabricMSPConfig): st
   }
   for (const [field, what] of Object.entries(lists) as [keyof typeof lists, string][]) {
     const [added, removed] = [missingIn(own[field], given[field]), missingIn(given[field], own[field])]
-    if (added !== undefined) return `a ${what} that is not its own (${added})`
+    if (added !== undefined) return `${/^[ai]/.test(what) ? 'an' : 'a'} ${what} that is not its own (${added})`
     if (removed !== undefined) return `an MSP without its ${what} (${removed})`
     if (!given[field].every((each) => isAuthentic(each, own[field], own))) return `an altered copy of its ${what}`
   }

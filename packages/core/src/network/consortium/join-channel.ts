@@ -20,7 +20,10 @@ export interface JoinChannelOptions {
   readonly configBlock?: Block | undefined
   /** The expected hash of the genesis block, in hex, as another member has confirmed it. */
   readonly hash?: string | undefined
-  /** The expected hash of `configBlock`. Neither block authenticates the other, so give both hashes or neither. */
+  /**
+   * The expected hash of `configBlock`. Neither block authenticates the other, so give both hashes or neither.
+   * Required to replace a stored config block with one that is not newer.
+   */
   readonly configHash?: string | undefined
 }
 
@@ -89,10 +92,16 @@ export async function joinChannel(
   const known = await findGenesis(folder, channel)
   checkSame(known)
   const stored = known && ((await readJoinBlock(folder, channel)) ?? known)
+  const isConflict = stored !== undefined && given.number > 0 && stored.number >= given.number && hashOf(stored) !== hashOf(given)
+  if (isConflict && configHash === undefined)
+    throw foreign(
+      `the organization has joined with block ${stored.number}, ${hashOf(stored)}; to replace it with this one, give the hashes that other members confirm`,
+    )
   // A block that was accepted once is not checked again, because nodes and certificates may have changed since.
-  const isAccepted = stored !== undefined && stored.number >= given.number
+  const isAccepted = stored !== undefined && stored.number >= given.number && !isConflict
   const isShared = fabricSettings(config, channel, genesis) !== undefined
-  const warnings = isAccepted ? [] : checkMembership(givenConfig, await exportBundle(config), isShared)
+  const warnings = isAccepted ? [] : [...checkMembership(givenConfig, await exportBundle(config), isShared)]
+  if (isConflict) warnings.push(`block ${given.number} replaces the stored block ${stored.number}; restart the nodes`)
   if (isShared && !isAccepted) {
     checkServable(givenConfig)
     await claimConsenters(config, givenConfig)

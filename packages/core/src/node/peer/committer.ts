@@ -46,6 +46,8 @@ export interface CommitterOptions extends CommitSettings {
   readonly configBlock: number
   /** The config block that the organization checked when it joined. The chain must contain it. */
   readonly joinBlock?: Block | undefined
+  /** The ledger's block with the number of `joinBlock`, if it has one. */
+  readonly storedAtJoin?: Block | undefined
   /** Lets the other nodes of this process run. Absent if none of them ever waits for a disk. */
   readonly yieldToEventLoop?: () => Promise<void>
 }
@@ -103,6 +105,11 @@ export class Committer {
     this.current = { config: options.config, blockNumber: options.configBlock }
     this.acceptedHeight = ledger.height
     this.acceptedHash = ledger.blocks.lastHash ?? new Uint8Array(0)
+    try {
+      if (options.storedAtJoin !== undefined) checkJoinBlock(channel, options.joinBlock, options.storedAtJoin)
+    } catch (error) {
+      this.halt(error)
+    }
   }
 
   /** The number of accepted blocks, committed or not. It is also the number of the block that is needed next. */
@@ -330,7 +337,7 @@ export class Committer {
             this.validator.validate(this.validator.prepare(block), context),
           )
         }
-        checkJoinBlock(this.channel, this.options.joinBlock, block, validated.nextConfig !== undefined)
+        checkJoinBlock(this.channel, this.options.joinBlock, block, validated.flags)
         const obtaining = ledger.privateData.prepare(block, validated.flags, (wanted) => this.collect(block, wanted))
         if (obtaining !== undefined) {
           await obtaining

@@ -20,7 +20,8 @@ import type { SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 export interface LedgerOrigin {
   /** Undefined if the process knows the channel only from a snapshot. */
   readonly genesis: Block | undefined
-  readonly joinBlock?: CommitterOptions['joinBlock']
+  /** Returns the later config block with which the organization has joined, possibly after this process started. */
+  readonly readJoinBlock?: () => Promise<Block | undefined>
   /** Stores a base snapshot, which takes precedence over the genesis block, and returns it. */
   readonly createBase?: (() => Promise<SnapshotReader>) | undefined
   /** It may throw to abort. */
@@ -65,12 +66,16 @@ export async function committerOptions(
   provider: IdentityProvider,
   { disk }: Environment,
   settings: CommitSettings,
-  { joinBlock }: LedgerOrigin,
+  { readJoinBlock }: LedgerOrigin,
 ): Promise<CommitterOptions> {
+  const joinBlock = await readJoinBlock?.()
+  const isStored = joinBlock !== undefined && joinBlock.number >= ledger.first && joinBlock.number < ledger.height
   return {
     config: await ledger.config(provider),
     configBlock: await lastConfigBlock(ledger),
     joinBlock,
+    // The store reports a damaged block, which must not keep the peer from starting.
+    storedAtJoin: isStored ? await ledger.blocks.get(joinBlock.number).catch(() => undefined) : undefined,
     ...settings,
     ...(disk.realPath('') === undefined ? {} : { yieldToEventLoop }),
   }
