@@ -142,7 +142,7 @@ export class Committer {
     return this.options.fabric
   }
 
-  /** The height with the join block, while the ledger ends before it, under a config that the organization has not checked. */
+  /** The height at which the ledger will contain the join block. Undefined if it already does, or if there is no such block. */
   get pendingJoinHeight(): number | undefined {
     const { joinBlock } = this.options
     return joinBlock !== undefined && this.committed <= joinBlock.number ? joinBlock.number + 1 : undefined

@@ -69,15 +69,23 @@ export async function committerOptions(
   { readJoinBlock }: LedgerOrigin,
 ): Promise<CommitterOptions> {
   const joinBlock = await readJoinBlock?.()
-  const isStored = joinBlock !== undefined && joinBlock.number >= ledger.first && joinBlock.number < ledger.height
   return {
     config: await ledger.config(provider),
     configBlock: await lastConfigBlock(ledger),
     joinBlock,
-    // The store reports a damaged block, which must not keep the peer from starting.
-    storedAtJoin: isStored ? await ledger.blocks.get(joinBlock.number).catch(() => undefined) : undefined,
+    storedAtJoin: joinBlock && (await intactBlock(ledger, joinBlock.number)),
     ...settings,
     ...(disk.realPath('') === undefined ? {} : { yieldToEventLoop }),
+  }
+}
+
+/** Returns undefined if the ledger lacks the block or it is damaged. Damage makes a peer unready, but does not keep it from starting. */
+async function intactBlock({ blocks, first, height }: PeerLedger, number: number): Promise<Block | undefined> {
+  try {
+    return number >= first && number < height ? await blocks.get(number) : undefined
+  } catch (error) {
+    if (blocks.damage === undefined) throw error
+    return undefined
   }
 }
 

@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest'
+import { Block } from '../../model/block.ts'
+import { committerOptions } from './open-ledger.ts'
+
+const joinBlock = Block.create(3, new Uint8Array(32), [])
+const failure = new Error('the read failed')
+
+function openUnreadable(damage?: string) {
+  const ledger = {
+    first: 0,
+    height: 5,
+    blocks: { damage, get: () => Promise.reject(failure) },
+    state: { get: async () => ({ version: { blockNumber: 0 } }) },
+    config: async () => ({}),
+  }
+  const args = [ledger, {}, { disk: { realPath: () => undefined } }, {}, { readJoinBlock: async () => joinBlock }]
+  return committerOptions(...(args as unknown as Parameters<typeof committerOptions>))
+}
+
+it('does not skip the check of the join block when a read fails', async () => {
+  await expect(openUnreadable()).rejects.toBe(failure)
+})
+
+it('opens a ledger whose store reports that block as damaged', async () => {
+  expect(await openUnreadable('block 3 is damaged')).toMatchObject({ joinBlock, storedAtJoin: undefined })
+})
