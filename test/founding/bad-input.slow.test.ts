@@ -294,6 +294,22 @@ describe('joining', () => {
     expect(await files()).toEqual(before)
     expect(await joinChannel(config, genesis, { configBlock, hash, configHash })).toMatchObject({ isNew: true, hash })
   })
+
+  it('keeps the newer config block when an earlier join is repeated', async () => {
+    const genesis = await found('repeated', buyer, seller)
+    const [earlier, later] = [5, 9].map((number) => {
+      const configBlock = edited(genesis, (given) => ({ ...given, sequence: number }), number)
+      return { configBlock, hash: inspectConfigBlock(genesis).hash, configHash: inspectConfigBlock(configBlock).hash }
+    })
+    await joinChannel(config, genesis, earlier)
+    await joinChannel(config, genesis, later)
+    await expect(joinChannel(config, genesis, earlier)).rejects.toMatchObject(refusal('CONSORTIUM_FOREIGN_BLOCK', 'is not newer'))
+    await expect(joinChannel(config, genesis, { configBlock: earlier!.configBlock, replace: true })).rejects.toMatchObject(
+      refusal('NETWORK_BAD_ARGUMENT', 'the hashes of both blocks'),
+    )
+    const { warnings } = await joinChannel(config, genesis, { ...earlier, replace: true })
+    expect(warnings).toContainEqual(expect.stringContaining('block 5 replaces the stored block 9'))
+  })
 })
 
 it.each<[string, object]>([

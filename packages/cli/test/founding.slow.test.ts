@@ -175,6 +175,7 @@ it('founds a channel that stopped and running nodes join', async () => {
   const twice = ['channel', 'join', at('main.block'), at('main.block'), ...configOf('Org1'), '--hash', String(hash)]
   expect(await failure(...twice)).toContain('--config-hash')
   expect(await failure(...twice, '--config-hash', 'beef')).toContain('not beef')
+  expect(await failure(...twice.slice(0, -2), '--replace')).toContain('the hashes of both blocks')
   const joinAs = async (name: string) =>
     (await heddle('channel', 'join', at('main.block'), ...configOf(name), '--hash', String(hash))).nodes
   expect(await joinAs('Org1')).toMatchObject([{ node: 'peer0.org1', isStopped: true }])

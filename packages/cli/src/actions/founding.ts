@@ -22,6 +22,7 @@ export interface JoinOptions {
   readonly config: string
   readonly hash?: string
   readonly configHash?: string
+  readonly replace?: true
   readonly json?: true
 }
 
@@ -63,8 +64,8 @@ export async function inspectBlock(file: string, options: { readonly json?: true
 export async function join(file: string, laterFile: string | undefined, options: JoinOptions, output: Output): Promise<void> {
   const genesis = await readBlock(file)
   const configBlock = laterFile === undefined ? undefined : await readBlock(laterFile)
-  const { hash, configHash } = options
-  const joined = await joinChannel(await loadConfigFile(options.config), genesis, { configBlock, hash, configHash })
+  const { hash, configHash, replace } = options
+  const joined = await joinChannel(await loadConfigFile(options.config), genesis, { configBlock, hash, configHash, replace })
   const { channel, peers, orderers } = joined
   const members = [...orderers, ...peers]
   // Loaded again, so that it has the channel.

@@ -142,6 +142,7 @@ ${example(
       '--config-hash <hex>',
       'refuse the config block unless it has this hash; with two blocks, give both hashes or neither',
     )
+    .option('--replace', 'replace a forged config block, even with one that is not newer; requires both hashes')
     .option('--json', 'print one JSON object')
     .addHelpText(
       'after',

@@ -41,6 +41,6 @@ export function checkJoinBlock(
 ): void {
   const isApplied = flags[0] === TxValidationCode.VALID
   if (block.number !== joinBlock?.number || (isApplied && Buffer.compare(block.hash(), joinBlock.hash()) === 0)) return
-  const message = `block ${block.number} does not apply the config with which the organization has joined; get the latest config block, join again with the hashes that other members confirm, and restart the nodes`
+  const message = `block ${block.number} does not apply the config with which the organization has joined; get the latest config block, join again with --replace and the hashes that other members confirm, and restart the nodes`
   throw new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
 }

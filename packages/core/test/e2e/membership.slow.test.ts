@@ -177,9 +177,9 @@ it('a peer runs no chaincode on a chain that lacks the block with which it has j
   expect(status().catchingUp).toBeUndefined()
 
   const replaceWith = async (block: Block) => {
-    await expect(joinChannel(buyer.config, consortium.genesis, { configBlock: block })).rejects.toThrow('give the hashes')
+    await expect(joinChannel(buyer.config, consortium.genesis, { configBlock: block })).rejects.toThrow('is not newer')
     const [hash, configHash] = [consortium.genesis, block].map((each) => inspectConfigBlock(each).hash)
-    await joinChannel(buyer.config, consortium.genesis, { configBlock: block, hash, configHash })
+    await joinChannel(buyer.config, consortium.genesis, { configBlock: block, hash, configHash, replace: true })
     await buyer.start()
   }
   await replaceWith(real)
@@ -188,10 +188,12 @@ it('a peer runs no chaincode on a chain that lacks the block with which it has j
   // The ledger now has that number when the peer starts.
   await replaceWith(configBlock)
   expect(status().halted?.message).toContain('has joined')
-  await expect(buyer.contract.evaluate('get', { arguments: ['a'], endorsingOrganizations: ['BuyerMSP'] })).rejects.toThrow()
+  await expect(buyer.contract.evaluate('get', { arguments: ['a'], endorsingOrganizations: ['BuyerMSP'] })).rejects.toThrow(
+    'halted on peer0.buyer',
+  )
   await expect(
     buyer.contract.evaluate('get', { ...secret, arguments: ['a'], endorsingOrganizations: ['SellerMSP'] }),
-  ).rejects.toThrow()
+  ).rejects.toThrow('halted on peer0.buyer')
   await replaceWith(real)
   await commit(seller, 'c', buyer)
 })

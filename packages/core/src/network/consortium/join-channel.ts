@@ -20,11 +20,13 @@ export interface JoinChannelOptions {
   readonly configBlock?: Block | undefined
   /** The expected hash of the genesis block, in hex, as another member has confirmed it. */
   readonly hash?: string | undefined
-  /**
-   * The expected hash of `configBlock`. Neither block authenticates the other, so give both hashes or neither.
-   * Required to replace a stored config block with one that is not newer.
-   */
+  /** The expected hash of `configBlock`. Neither block authenticates the other, so give both hashes or neither. */
   readonly configHash?: string | undefined
+  /**
+   * Replaces a forged config block with `configBlock`, even if that is not newer. Requires both hashes. An orderer that
+   * `configBlock` does not list stops serving the channel when it restarts.
+   */
+  readonly replace?: boolean | undefined
 }
 
 /** The result of {@link joinChannel}. */
@@ -59,12 +61,14 @@ export async function joinChannel(
       "only the configuration of a single organization can join a channel; it has 'consortium: true', as `heddle org init` writes it"
     throw new NetworkError('NETWORK_BAD_ARGUMENT', message)
   }
-  const { configBlock, hash, configHash } = options
+  const { configBlock, hash, configHash, replace = false } = options
   if ((configHash !== undefined) !== (hash !== undefined && configBlock !== undefined)) {
     const message =
       'give a hash for each block, because neither block authenticates the other: hash (--hash) for the genesis block, and configHash (--config-hash) for a later config block'
     throw new NetworkError('NETWORK_BAD_ARGUMENT', message)
   }
+  if (replace && configHash === undefined)
+    throw new NetworkError('NETWORK_BAD_ARGUMENT', 'replace (--replace) requires a config block and the hashes of both blocks')
   const { channel } = validateConfigBlock(genesis)
   const foreign = (message: string) => new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
   if (genesis.number !== 0)
@@ -93,9 +97,9 @@ export async function joinChannel(
   checkSame(known)
   const stored = known && ((await readJoinBlock(folder, channel)) ?? known)
   const isConflict = stored !== undefined && given.number > 0 && stored.number >= given.number && hashOf(stored) !== hashOf(given)
-  if (isConflict && configHash === undefined)
+  if (isConflict && !replace)
     throw foreign(
-      `the organization has joined with block ${stored.number}, ${hashOf(stored)}; to replace it with this one, give the hashes that other members confirm`,
+      `the organization has joined with block ${stored.number}, ${hashOf(stored)}, and this one is not newer; if the stored block is forged, give the latest config block, both hashes and replace (--replace)`,
     )
   // A block that was accepted once is not checked again, because nodes and certificates may have changed since.
   const isAccepted = stored !== undefined && stored.number >= given.number && !isConflict
