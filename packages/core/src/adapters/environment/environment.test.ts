@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
+import { inspect, promisify } from 'node:util'
 import { describe, it } from 'vitest'
 import { HeddleError } from '../../model/errors.ts'
 import { manualClock, systemClock } from './clock.ts'
@@ -106,6 +106,13 @@ describe('random', () => {
     const seen = new Set(Array.from({ length: 2000 }, () => Buffer.from(random.bytes(24)).toString('hex')))
     assert.equal(seen.size, 2000)
     assert.equal(random.bytes(100_000).length, 100_000)
+  })
+
+  it('does not show its next bytes when it is logged', () => {
+    const random = systemRandom()
+    random.bytes(1)
+    const logged = inspect(random).replaceAll(' ', '')
+    assert.ok(!logged.includes(Buffer.from(random.bytes(16)).toString('hex')))
   })
 })
 

@@ -6,18 +6,19 @@ const POOL_BYTES = 4096
 
 /** Random numbers from the operating system, suitable for keys and nonces. */
 class SystemRandom implements Random {
-  private readonly pool = Buffer.allocUnsafeSlow(POOL_BYTES)
+  /** Hidden from `inspect`, so that logging a client does not reveal its next nonces. */
+  readonly #pool = Buffer.alloc(POOL_BYTES)
   private used = POOL_BYTES
 
   bytes(length: number): Uint8Array {
     if (length > POOL_BYTES / 4) return randomFillSync(new Uint8Array(length))
     if (this.used + length > POOL_BYTES) {
-      randomFillSync(this.pool)
+      randomFillSync(this.#pool)
       this.used = 0
     }
-    const bytes = new Uint8Array(this.pool.subarray(this.used, this.used + length))
+    const bytes = new Uint8Array(this.#pool.subarray(this.used, this.used + length))
     // Erase the returned bytes from the pool, because they may be the caller's secret.
-    this.pool.fill(0, this.used, this.used + length)
+    this.#pool.fill(0, this.used, this.used + length)
     this.used += length
     return bytes
   }
