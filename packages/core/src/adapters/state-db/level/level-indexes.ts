@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import type { AbstractSnapshot } from 'abstract-level'
+import type { Snapshot } from 'classic-level'
 import { Mutex } from '../../../concurrency/mutex.ts'
 import type { IndexDefinition, StateWrite, VersionedValue } from '../../../ports/state-db.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
@@ -70,7 +70,7 @@ export class LevelIndexes {
   }
 
   /** Returns the indexes that are complete in a snapshot. */
-  ready(namespace: string, snapshot: AbstractSnapshot): OrderedIndex[] {
+  ready(namespace: string, snapshot: Snapshot): OrderedIndex[] {
     return this.catalog(namespace, snapshot).flatMap(({ state, definition }) =>
       state === 'ready' ? new OrderedIndex(definition) : [],
     )
@@ -101,7 +101,7 @@ export class LevelIndexes {
     }
   }
 
-  scan(namespace: string, { id }: OrderedIndex, range: IndexRange, snapshot: AbstractSnapshot): IndexScan {
+  scan(namespace: string, { id }: OrderedIndex, range: IndexRange, snapshot: Snapshot): IndexScan {
     const prefix = prefixOf(namespace, id)
     let gte = Buffer.concat([prefix, range.from])
     let lt: Buffer = Buffer.concat([prefix, range.to])
@@ -188,7 +188,7 @@ export class LevelIndexes {
     }
   }
 
-  private catalog(namespace: string, snapshot?: AbstractSnapshot): readonly IndexRecord[] {
+  private catalog(namespace: string, snapshot?: Snapshot): readonly IndexRecord[] {
     const key = `x${nameKey(namespace)}`
     const bytes = this.store.db.getSync(key, { snapshot } as never) as Buffer | undefined
     return bytes === undefined ? [] : JSON.parse(Buffer.from(decodeValue('', key, bytes).value).toString())

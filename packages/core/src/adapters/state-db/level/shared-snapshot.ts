@@ -1,4 +1,4 @@
-import type { AbstractSnapshot } from 'abstract-level'
+import type { Snapshot } from 'classic-level'
 import type { Height } from '../../../ports/state-db.ts'
 import { systemClock } from '../../environment/clock.ts'
 import { StateError } from '../memory/errors.ts'
@@ -10,14 +10,14 @@ const READERS_TIMEOUT_MS = 35_000
 
 /** A reference-counted LevelDB snapshot that all readers at the same height share. */
 export class SharedSnapshot {
-  readonly level: AbstractSnapshot
+  readonly level: Snapshot
   readonly batch: number
   readonly height: Height | undefined
   private holders = 0
   /** Called when the last holder is removed. */
   onClose: (() => void) | undefined
 
-  constructor(level: AbstractSnapshot, batch: number, height: Height | undefined) {
+  constructor(level: Snapshot, batch: number, height: Height | undefined) {
     this.level = level
     this.batch = batch
     this.height = height
