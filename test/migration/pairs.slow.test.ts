@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
+import { isFull } from '../system/support/settings.ts'
 import { dataFolder, expectIntact, Load, SETUPS, type SetupName, typeOf } from './migration.fixture.ts'
 
 const names = Object.keys(SETUPS) as SetupName[]
-const pairs = names.flatMap((from) => names.filter((to) => to !== from).map((to) => [from, to] as const))
+// Each test migrates back too, so half of the pairs cover both directions.
+const pairs = names.flatMap((from, i) => names.filter((_, j) => (isFull ? j !== i : j > i)).map((to) => [from, to] as const))
 
 test.each(pairs)('migrates from %s to %s under load, restarts, and migrates back', async (from, to) => {
   const start = dataFolder()

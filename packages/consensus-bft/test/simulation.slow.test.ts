@@ -4,15 +4,17 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { type OrderingSubject, planOf, simulate } from '@heddle/testkit/simulator'
 import { describe, expect, it } from 'vitest'
+import { checkMutant } from '../../testkit/sim/mutations.ts'
 import { mutants } from '../sim/mutants.ts'
 import subject from '../sim/subject.ts'
 
 const MUTATIONS_TIMEOUT_MS = 900_000
+const isFull = process.env.HEDDLE_TEST_FULL === '1'
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, seed) => seed)
 
 // Every test run covers a few seeds; `npm run sim -- --plugin bft --seeds 0..2000` runs thousands.
 describe('BFT under simulation', () => {
-  it.each(seeds(30))('seed %i', async (seed) => {
+  it.each(seeds(isFull ? 30 : 10))('seed %i', async (seed) => {
     const { violations } = await simulate(subject, planOf(subject, seed))
     expect(violations).toEqual([])
   })
@@ -37,9 +39,14 @@ describe('BFT under simulation', () => {
     },
   )
 
+  it('has mutants that still apply to the code', () => {
+    for (const mutant of mutants) checkMutant(mutant)
+  })
+
   it(
     'detects every mutant',
-    async () => {
+    async ({ skip }) => {
+      skip(!isFull, 'it takes minutes, so it needs --full')
       const main = fileURLToPath(new URL('../../testkit/sim/main.ts', import.meta.url))
       const { stdout } = await promisify(execFile)(process.execPath, [
         main,

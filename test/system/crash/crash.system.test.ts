@@ -4,10 +4,10 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { isFull, suiteSeed } from '../support/settings.ts'
 import { type CampaignReport, campaign, type Examination, killDuringFirstStart, PEERS } from './campaign.ts'
 
-const KILLS = isFull ? 300 : 50
+const KILLS = isFull ? 300 : 15
 /** The number of kills within which a loss must appear when nothing is synced. */
 const KILLS_WITHOUT_FSYNC = 10
-const FIRST_STARTS = 6
+const FIRST_STARTS = isFull ? 6 : 3
 
 const seed = suiteSeed()
 const log = (line: string): void => void process.stderr.write(`crash: ${line}\n`)

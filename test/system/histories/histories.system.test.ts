@@ -8,7 +8,7 @@ const size = positiveNumber('HEDDLE_HISTORY_SIZE', 200)
 const rounds = positiveNumber('HEDDLE_HISTORY_ROUNDS', 3)
 
 describe('a random history agrees with the model', () => {
-  for (const seed of seedRange(isFull ? 100 : 5))
+  for (const seed of seedRange(isFull ? 100 : 2))
     it(`seed ${seed}`, async ({ annotate }) => {
       // In a hard history, nodes fail two at a time while chaincode is upgraded and peers are added.
       const { complaints, plan, attempts, blocks, events, codes, faults, refused } = await runHistory({

@@ -10,7 +10,8 @@ import { networkCampaign } from './network-campaign.ts'
 import { GIVEN_BROKERS, log } from './test-cluster.ts'
 import { channelInfo, errorOf, MAX_RECORD_BYTES, provider, some, uniquePrefix } from './test-logs.ts'
 
-const KILLS = isFull ? 40 : 10
+/** Three rounds kill the partition's leader, the controller and another broker. */
+const KILLS = isFull ? 40 : 3
 /** Endorsement and peers compete with the brokers for CPU, so a complete network gets fewer rounds. */
 const NETWORK_KILLS = Math.ceil(KILLS / 4)
 

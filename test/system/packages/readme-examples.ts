@@ -5,6 +5,7 @@ import { basename, join } from 'node:path'
 import { it } from 'vitest'
 import { root } from '../../source-tree.ts'
 import { once } from '../support/once.ts'
+import { isFull } from '../support/settings.ts'
 import { type Installed, PACKAGES, type Package, shell, type Workspace } from './workspace.ts'
 
 /** The code blocks of a README up to the sentence "It prints `TEXT`". */
@@ -31,9 +32,15 @@ export function firstExample(folder: string): Example {
   return { script, files, prints }
 }
 
-/** Runs the first example of each package in an empty folder. Each has its own installation, so a missing dependency shows. */
+/** The example of the CLI installs every package. */
+const CLI = '@heddle/cli'
+
+/**
+ * Runs the first example of each package in an empty folder. In the long form each has its own installation, so a missing dependency
+ * shows. In the short form core has its own, and the others link to that of the CLI.
+ */
 export function readmeTests(workspace: Workspace): Installed {
-  async function run({ folder }: Package): Promise<string> {
+  async function run({ name, folder }: Package): Promise<string> {
     const { script, files, prints } = firstExample(folder)
     // Fabric's usual ports may be in use, so they move to a random place below the ephemeral range.
     const prefix = randomInt(1_200, 3_000)
@@ -43,12 +50,13 @@ export function readmeTests(workspace: Workspace): Installed {
       basename(folder),
       Object.fromEntries(Object.entries(files).map(([name, code]) => [name, local(code)])),
     )
-    const output = await shell(cwd, local(script))
+    const isLinked = !isFull && name !== CLI && name !== '@heddle/core'
+    const commands = isLinked ? script.replace(/^npm install .*/m, `ln -s '${await runs.get(CLI)!()}/node_modules'`) : script
+    const output = await shell(cwd, local(commands))
     assert.ok(output.split('\n').includes(prints), `expected the line "${prints}" in:\n${output}`)
     return cwd
   }
   const runs = new Map(PACKAGES.map((each) => [each.name, once(() => run(each))]))
-  for (const [name, run] of runs) it(`${name}: the README's first example runs as written`, run)
-  // The example of the CLI installs every package.
-  return runs.get('@heddle/cli')!
+  for (const [name, run] of runs) it(`${name}: the README's first example runs`, run)
+  return runs.get(CLI)!
 }

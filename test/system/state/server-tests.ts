@@ -8,6 +8,7 @@ import type { StateServerOptions } from '@heddle/core/plugin/state-tools'
 import { TcpProxy } from '@heddle/testkit'
 import { retrying } from '../../../packages/testkit/src/backend.ts'
 import { drain } from '../../../packages/testkit/src/state-db-conformance/subject.ts'
+import { isFull } from '../support/settings.ts'
 import { SERVER_TLS } from './servers.ts'
 import type { StoreTest } from './store-suite.ts'
 import { CouchStore, peerContext, put, type ServerStore, withStore } from './stores.ts'
@@ -88,7 +89,10 @@ export function serverTests(test: StoreTest): void {
     })
   }
 
-  test('a batch that is longer than a string in base64 or hex is committed, and found after a restart', async (store) => {
+  test('a batch that is longer than a string in base64 or hex is committed, and found after a restart', async (store, {
+    skip,
+  }) => {
+    skip(!isFull, 'it writes 400 MB, so it needs --full')
     const [options, context] = [store.options(), peerContext()]
     const version = { blockNumber: 1, txNumber: 0 }
     const [value, metadata] = [Uint8Array.of(1), Buffer.alloc(9 << 20, 1)]
