@@ -37,7 +37,7 @@ const CLI = '@heddle/cli'
 
 /**
  * Runs the first example of each package in an empty folder. In the long form each has its own installation, so a missing dependency
- * shows. In the short form core has its own, and the others link to that of the CLI.
+ * shows. In the short form core has its own, and those that install only our packages link to that of the CLI.
  */
 export function readmeTests(workspace: Workspace): Installed {
   async function run({ name, folder }: Package): Promise<string> {
@@ -51,7 +51,9 @@ export function readmeTests(workspace: Workspace): Installed {
       Object.fromEntries(Object.entries(files).map(([name, code]) => [name, local(code)])),
     )
     const isLinked = !isFull && name !== CLI && name !== '@heddle/core'
-    const commands = isLinked ? script.replace(/^npm install .*/m, `ln -s '${await runs.get(CLI)!()}/node_modules'`) : script
+    const commands = isLinked
+      ? script.replace(/^npm install( CLONE\S+)+$/m, `ln -s '${await runs.get(CLI)!()}/node_modules'`)
+      : script
     const output = await shell(cwd, local(commands))
     assert.ok(output.split('\n').includes(prints), `expected the line "${prints}" in:\n${output}`)
     return cwd
