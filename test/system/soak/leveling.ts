@@ -14,8 +14,7 @@ interface LevelingRule {
 export const RULES = {
   // V8 enlarges its young generation in steps, at any time.
   residentMiB: { percentile: 0.5, share: 0.1, slack: 32 },
-  // The heap is a sawtooth, and only its low points show what survives garbage collection.
-  heapMiB: { percentile: 0.05, share: 0.1, slack: 4 },
+  heapMiB: { percentile: 0.5, share: 0.1, slack: 4 },
   descriptors: { percentile: 0.5, share: 0, slack: 4 },
   // Times depend on what else the machine does, so they are judged by their better samples, and loosely.
   cpuMsPerTransaction: { percentile: 0.25, share: 0.5, slack: 0 },

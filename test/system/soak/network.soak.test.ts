@@ -148,9 +148,11 @@ async function steadyPhase(explorer: ExplorerPage) {
     loadAverages.push(loadavg()[0]!)
     await explorer.visitNext()
     if (sampler.samples.length % 6 !== 0) return
-    const of = (series: string): string => nodes.map((name) => Math.round(values[name]![series] ?? 0)).join(' ')
+    const of = (series: string): string =>
+      nodes.map((name) => sampler.series('steady', name, series).at(-1)?.toFixed(1)).join(' ')
+    const memory = `resident MiB ${of('residentMiB')}, heap MiB ${of('heapMiB')}`
     const latency = `p50 ${values.clients!.submitP50Ms ?? '-'} ms`
-    log(`minute ${Math.round(seconds / 60)}: ${latency}, CPU ms/tx ${of('cpuMsPerTransaction')}, MiB ${of('residentMiB')}`)
+    log(`minute ${Math.round(seconds / 60)}: ${latency}, CPU ms/tx ${of('cpuMsPerTransaction')}, ${memory}`)
   }
   log(`${options.rate} calls per second for ${options.minutes} minutes; figures are for ${nodes.join(', ')}`)
   await underLoad(SAMPLE_INTERVAL_MS, sample, () => pause(options.minutes * 60_000, undefined, { ref: false }))

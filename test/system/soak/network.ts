@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/core'
 import { freePorts } from '@heddle/testkit'
+import type { NodeOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { createNetworkFolder, NodeProcesses } from '../support/node-processes.ts'
 
@@ -75,9 +76,18 @@ export class SoakNetwork extends NodeProcesses {
     this.endpoints = await Promise.all(this.peers.map((peer) => this.endpointOf(peer, addresses.services[peer]!)))
   }
 
+  /** Returns the size of a node's heap and buffers after a garbage collection. */
+  heapBytes(name: string): Promise<number> {
+    return this.children.get(name)!.request('heap')
+  }
+
   override async close(keep: boolean): Promise<void> {
     await this.connection?.stop()
     await super.close(keep)
+  }
+
+  protected override optionsOf(): NodeOptions {
+    return { ipc: 'json', execArgv: ['--expose-gc', '--import', new URL('./report-heap.ts', import.meta.url).href] }
   }
 
   private async endpointOf(peer: string, address: string): Promise<Endpoint> {

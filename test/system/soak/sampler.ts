@@ -4,6 +4,11 @@ import type { Journal } from './journal.ts'
 import type { SoakNetwork } from './network.ts'
 
 const MIB = 2 ** 20
+/**
+ * The heap is measured in one of this many samples of the steady load. Its metric will not do: that includes up to 25 MiB of
+ * garbage, which V8 can leave for minutes. An overload gets no forced collection, which would lower its peak.
+ */
+const HEAP_PERIOD_SAMPLES = 6
 
 /** The state of the run at one time. Rates and latencies cover the time since the previous sample. */
 export interface Sample {
@@ -13,7 +18,7 @@ export interface Sample {
   readonly values: Readonly<Record<string, Readonly<Record<string, number>>>>
 }
 
-/** Samples the nodes through their metrics, as an operator would. */
+/** Samples the nodes, the clients and the explorer's page. */
 export class Sampler {
   readonly samples: Sample[] = []
   private readonly network: SoakNetwork
@@ -35,8 +40,9 @@ export class Sampler {
     for (const [operation, latencies] of this.journal.takeLatencies())
       for (const percent of [50, 99]) clients[`${operation}P${percent}Ms`] = percentile(latencies, percent / 100)
     const { orderers, peers } = this.network
+    const withHeap = phase === 'steady' && this.samples.length % HEAP_PERIOD_SAMPLES === 0
     const nodes = await Promise.all(
-      [...orderers, ...peers].map(async (name) => [name, await this.node(name, transactions)] as const),
+      [...orderers, ...peers].map(async (name) => [name, await this.node(name, transactions, withHeap)] as const),
     )
     const all = [...nodes, ['clients', clients], ['explorer page', { heapMiB: (await this.page.heapBytes()) / MIB }]] as const
     const sample = { seconds: Math.round(seconds), phase, values: Object.fromEntries(all.map(([name, of]) => [name, tidy(of)])) }
@@ -49,13 +55,13 @@ export class Sampler {
     return this.samples.flatMap((sample) => (sample.phase === phase ? (sample.values[subject]?.[name] ?? []) : []))
   }
 
-  private async node(name: string, transactions: number): Promise<Record<string, number>> {
+  private async node(name: string, transactions: number, withHeap: boolean): Promise<Record<string, number>> {
     const metric = await this.network.scrape(name)
     const increase = (counter: string): number => this.increase(`${name} ${counter}`, metric(counter))
     const meanMs = (histogram: string): number => (1000 * increase(`${histogram}_sum`)) / increase(`${histogram}_count`)
     return {
       residentMiB: metric('process_resident_memory_bytes') / MIB,
-      heapMiB: (metric('nodejs_heap_size_used_bytes') + metric('nodejs_external_memory_bytes')) / MIB,
+      ...(withHeap && { heapMiB: (await this.network.heapBytes(name)) / MIB }),
       descriptors: metric('process_open_fds'),
       cpuMsPerTransaction: (1000 * increase('process_cpu_seconds_total')) / transactions,
       eventLoopP99Ms: 1000 * metric('nodejs_eventloop_lag_p99_seconds'),

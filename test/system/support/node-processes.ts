@@ -25,7 +25,7 @@ export class NodeProcesses {
   readonly orderers: readonly string[]
   readonly peers: readonly string[]
   protected readonly config: string
-  private readonly children = new Map<string, Child>()
+  protected readonly children = new Map<string, Child>()
   private readonly operationsPorts = new Map<string, number>()
 
   constructor(folder: string, orderers: readonly string[], peers: readonly string[]) {
