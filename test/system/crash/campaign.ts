@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { verifyFolder } from '@heddle/core'
 import { seededRandom } from '@heddle/core/testing'
 import { type Acknowledged, LedgerModel } from './ledger-model.ts'
-import { ledgerFolder, type OlderCopy, removeDatabases, restoreCopy, takeCopy } from './older-copy.ts'
+import { CASES, ledgerFolder, type OlderCopy, removeDatabases, restoreCopy, takeCopy } from './older-copy.ts'
 import type { ProcessOptions, ReportLine } from './report-line.ts'
 import { type KillPlan, type RunResult, runProcess } from './run-process.ts'
 
@@ -16,7 +16,7 @@ const MIN_KILL_DELAY_MS = 50
 const MAX_KILL_DELAY_MS = 800
 /** The share of processes that are killed during startup. */
 const STARTUP_KILL_SHARE = 0.35
-/** After this many kills, older databases are restored and the ledger is examined from block 0. */
+/** After at most this many kills, older databases are restored and the ledger is examined from block 0. */
 const RESTORE_PERIOD_KILLS = 10
 /** The number of transactions with an unknown outcome that are resent after a kill. */
 const MAX_RESENT = 16
@@ -113,8 +113,9 @@ class Campaign {
   }
 
   async run(): Promise<CampaignReport> {
-    const { kills } = this.options
-    const period = Math.min(RESTORE_PERIOD_KILLS, Math.max(2, kills))
+    const { kills, withoutFsync } = this.options
+    // Short enough to restore every case. The control restores nothing, so that only the missing syncs can explain its loss.
+    const period = withoutFsync ? kills : Math.min(RESTORE_PERIOD_KILLS, Math.max(2, Math.floor((kills - 1) / CASES.length)))
     while (this.kills < kills && this.loss === undefined) {
       const { kills: before } = this
       const restored = this.prepare(period)

@@ -3,6 +3,7 @@ import { seededRandom } from '@heddle/core'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { isFull, suiteSeed } from '../support/settings.ts'
 import { type CampaignReport, campaign, type Examination, killDuringFirstStart, PEERS } from './campaign.ts'
+import { CASES } from './older-copy.ts'
 
 const KILLS = isFull ? 300 : 15
 /** The number of kills within which a loss must appear when nothing is synced. */
@@ -28,10 +29,13 @@ describe(`a network is killed ${KILLS} times under load`, () => {
     report = await campaign({ kills: KILLS, seed, withoutFsync: false, log })
   }, KILLS * 30_000)
 
-  function expectSound(occasion: Examination['occasion']): void {
+  function expectSound(occasion: Examination['occasion'], times = 1): void {
     const examinations = report.examinations.filter((each) => each.occasion === occasion)
     expect(examinations.filter(({ complaints }) => complaints.length > 0)).toEqual([])
-    expect(examinations.length, `the campaign ended after kill ${report.kills}, without this examination`).toBeGreaterThan(0)
+    expect(
+      examinations.length,
+      `the campaign ended after kill ${report.kills}, with too few examinations`,
+    ).toBeGreaterThanOrEqual(times)
   }
 
   it('a new network starts', () => expectSound('first start'))
@@ -40,7 +44,7 @@ describe(`a network is killed ${KILLS} times under load`, () => {
     await annotate(JSON.stringify({ kills, killsDuringStart, acknowledged, blocks, refused }))
     expectSound('kill')
   })
-  it('older copies of the state, the history and the block index catch up', () => expectSound('older databases'))
+  it('older copies of the state, the history and the block index catch up', () => expectSound('older databases', CASES.length))
   it('after the last kill the ledger is complete from block 0', () => expectSound('last kill'))
   for (const peer of PEERS) it(`the ledger of ${peer} verifies and replays to its state`, () => expectSound(`verified ${peer}`))
 })

@@ -7,7 +7,7 @@ const DATABASES = ['state', 'history', 'blocks-index'] as const
 export type Database = (typeof DATABASES)[number]
 
 /** Which databases of which node are restored. The cases cover each way in which they can diverge. */
-const CASES: readonly { readonly node: string; readonly databases: readonly Database[] }[] = [
+export const CASES: readonly { readonly node: string; readonly databases: readonly Database[] }[] = [
   { node: 'peer0.org1', databases: ['state'] },
   { node: 'peer0.org2', databases: ['state', 'history', 'blocks-index'] },
   { node: 'orderer0.orderer', databases: ['blocks-index'] },

@@ -12,8 +12,8 @@ import { channelInfo, errorOf, MAX_RECORD_BYTES, provider, some, uniquePrefix } 
 
 /** Three rounds kill the partition's leader, the controller and another broker. */
 const KILLS = isFull ? 40 : 3
-/** Endorsement and peers compete with the brokers for CPU, so a complete network gets fewer rounds. */
-const NETWORK_KILLS = Math.ceil(KILLS / 4)
+/** Endorsement and peers compete with the brokers for CPU, so a complete network has a shorter long form. */
+const NETWORK_KILLS = isFull ? 10 : 3
 
 describe.skipIf(GIVEN_BROKERS.length > 0)('three brokers', () => {
   let cluster: KafkaCluster
