@@ -13,9 +13,8 @@ export const ENVELOPE_OVERHEAD_BYTES = 16
 export const INBOX_MESSAGES = 256
 export const INBOX_BYTES = 16 * 1024 * 1024
 
-/** The envelopes that one other consenter may have in this node's pool. A single envelope may exceed the bytes. */
-export const FORWARDED_ENVELOPES = 10_000
-export const FORWARDED_BYTES = 32 * 1024 * 1024
+/** The total `queueWeight` of the envelopes that one other consenter may have in this node's pool. A single envelope may exceed it. */
+export const FORWARDED_WEIGHT = 64 * 1024 * 1024
 /** After a forwarded config transaction, its sender's next one waits this many times as long as the verification took. */
 export const CONFIG_REST_FACTOR = 9
 /** The longest such wait unless the transaction was invalid. A correct sender must get its updates in well before it complains. */

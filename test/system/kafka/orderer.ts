@@ -65,7 +65,7 @@ export async function startOrderer(
   const random = seededRandom(`${name} ${process.pid} ${process.hrtime.bigint()}`)
   const disk = fileDisk(folder)
   const environment: Environment = { clock: systemClock, random, disk, transport, logger: silentLogger, metrics: noMetrics }
-  const store = await BlockFileStore.open({ disk, folder: 'blocks', random, logger: silentLogger }, { transactions: false })
+  const store = await BlockFileStore.open({ disk, folder: 'blocks', random, logger: silentLogger })
   if (store.height === 0) {
     await store.append(
       genesisBlock(

@@ -46,10 +46,7 @@ export async function startOrderingNode(
     logger: silentLogger,
     metrics: noMetrics,
   }
-  const store = await BlockFileStore.open(
-    { disk, folder: `ledgers/${CHANNEL}/blocks`, random, logger: silentLogger },
-    { transactions: false },
-  )
+  const store = await BlockFileStore.open({ disk, folder: `ledgers/${CHANNEL}/blocks`, random, logger: silentLogger })
   if (store.height === 0) await store.append(Block.decode(Buffer.from(plan.genesis, 'base64')))
   const context = { node: name, mspId: own.mspId, identity: deps.identity, environment, signatures: deps.pool }
   const consenter = await raft.create(context, plan.raft)
@@ -76,6 +73,7 @@ export async function startOrderingNode(
       const submission: Submission = {
         envelope: view,
         size: view.payload.length + view.signature.length,
+        cost: 0,
         configSequence: host.config.sequence,
       }
       try {

@@ -94,7 +94,7 @@ export class EnvelopePool {
     // Forwarded envelopes have bypassed the fair shares of this node's ingress, so they take turns with those that passed it.
     const isSubmitted = oldest !== undefined && oldest.waiters.length > 0
     for (const submission of alternate(this.transactions(isSubmitted), this.transactions(!isSubmitted))) {
-      const [full] = cutter.ordered(submission.envelope, submission.size)
+      const [full] = cutter.ordered(submission.envelope, submission.size, submission.cost)
       if (full !== undefined) return { envelopes: full, isConfig: false }
     }
     return { envelopes: cutter.cut(), isConfig: false }

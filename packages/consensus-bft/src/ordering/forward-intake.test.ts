@@ -30,7 +30,7 @@ function setUp() {
       fake.verified++
       if (isConfig) clock.advance(VERIFY_MS)
       if (Buffer.from(envelope.data).includes('invalid')) throw new OrderError('ORDER_CONFIG_REFUSED', 'invalid')
-      return [{ envelope, size: 1, configSequence: fake.config.sequence }]
+      return [{ envelope, size: 1, cost: 0, configSequence: fake.config.sequence }]
     },
     cutter() {
       const batch: unknown[] = []
@@ -96,6 +96,6 @@ it("gives this node's clients half of a batch, however many envelopes were forwa
   // Forwarding a client's envelope first does not delay it either.
   await intake.admit(1, transaction('a'), 0)
   for (const txId of ['a', 'b', 'c'])
-    void pool.submit({ envelope: new EnvelopeView(transaction(txId)), size: 1, configSequence: 0 })
+    void pool.submit({ envelope: new EnvelopeView(transaction(txId)), size: 1, cost: 0, configSequence: 0 })
   expect(pool.nextBatch().envelopes.map(({ txId }) => txId)).toEqual(['junk0', 'a', 'junk1', 'b'])
 })

@@ -1,8 +1,8 @@
 import { EnvelopeView } from '@heddle/core/model'
 import { type ChannelHost, OrderError } from '@heddle/core/plugin/ordering-service'
-import { replayKey } from '@heddle/core/plugin/ordering-tools'
+import { queueWeight, replayKey } from '@heddle/core/plugin/ordering-tools'
 import { type Clock, KeyedMutex, sleep } from '@heddle/core/plugin/utilities'
-import { CONFIG_REST_FACTOR, FORWARDED_BYTES, FORWARDED_ENVELOPES, MAX_CONFIG_REST_MS } from '../limits.ts'
+import { CONFIG_REST_FACTOR, FORWARDED_WEIGHT, MAX_CONFIG_REST_MS } from '../limits.ts'
 import { type EnvelopePool, isConfig } from './envelope-pool.ts'
 
 export interface ForwardIntakeDeps {
@@ -22,7 +22,7 @@ type Dropped = 'duplicate' | 'overflow' | 'invalid-envelope' | 'wrong-config'
  */
 export class ForwardIntake {
   private readonly deps: ForwardIntakeDeps
-  private readonly quotas = new Map<number, { envelopes: number; bytes: number }>()
+  private readonly quotas = new Map<number, number>()
   private readonly configTurns = new KeyedMutex()
 
   constructor(deps: ForwardIntakeDeps) {
@@ -35,20 +35,15 @@ export class ForwardIntake {
    * @param sequence the sender's config sequence
    */
   async admit(from: number, bytes: Uint8Array, sequence: number): Promise<Dropped | undefined> {
-    const quota = this.quotas.get(from) ?? { envelopes: 0, bytes: 0 }
-    const { length } = bytes
-    if (quota.envelopes >= FORWARDED_ENVELOPES || quota.bytes >= FORWARDED_BYTES) return 'overflow'
-    const charge = (sign: 1 | -1): void => {
-      quota.envelopes += sign
-      quota.bytes += sign * length
-    }
-    this.quotas.set(from, quota)
-    charge(1)
-    const release = (): void => charge(-1)
+    const { quotas } = this
+    if ((quotas.get(from) ?? 0) >= FORWARDED_WEIGHT) return 'overflow'
+    // The copy lets the rest of the message be collected.
+    const envelope = new EnvelopeView(new Uint8Array(bytes))
+    const charge = (weight: number): void => void quotas.set(from, (quotas.get(from) ?? 0) + weight)
+    charge(queueWeight(envelope))
+    const release = (): void => charge(-queueWeight(envelope))
     let dropped: Dropped | undefined
     try {
-      // The copy lets the rest of the message be collected.
-      const envelope = new EnvelopeView(new Uint8Array(bytes))
       dropped = await (isConfig(envelope) ? this.addInTurn(from, envelope, sequence, release) : this.add(envelope, release))
     } catch {
       dropped = 'invalid-envelope'

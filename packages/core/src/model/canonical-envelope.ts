@@ -10,17 +10,6 @@ export function isCanonicalEnvelope(bytes: Uint8Array): boolean {
   return knownFieldsEnd(bytes) === bytes.length
 }
 
-/** Returns the size of the payload plus the signature without parsing them, or undefined if the envelope is not canonical. */
-export function canonicalEnvelopeSize(bytes: Uint8Array): number | undefined {
-  if (!isCanonicalEnvelope(bytes)) return undefined
-  const headerAt = (start: number): number => {
-    let at = start + 1
-    while (bytes[at]! > 0x7f) at++
-    return at + 1 - start
-  }
-  return bytes.length - headerAt(0) - headerAt(fieldEnd(bytes, 0, 0x0a)!)
-}
-
 /**
  * Whether Fabric accepts the bytes as an entry of a block. This is like {@link isCanonicalEnvelope}, except that
  * unknown fields may follow the declared ones, because Go preserves unknown fields and writes them last.

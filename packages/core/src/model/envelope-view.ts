@@ -4,6 +4,7 @@ import { decodeChannelHeader, decodeEnvelope, decodePayload, decodeSignatureHead
 import type { ChannelHeader, Envelope, Payload, SignatureHeader } from './messages/common.ts'
 import { plainBytes } from './protobuf/reader.ts'
 import { sha256Hex } from './sha256.ts'
+import { type Cost, envelopeCost } from './transaction-cost.ts'
 
 const NONE = new Uint8Array(0)
 
@@ -22,6 +23,7 @@ export class EnvelopeView {
   private signer: SignatureHeader | undefined
   private endorserTransaction: EndorserTransactionView | undefined
   private digest: string | undefined
+  private knownCost: Cost | undefined
   private lastCompute: ((view: EnvelopeView) => unknown) | undefined
   private lastResult: unknown
 
@@ -93,6 +95,12 @@ export class EnvelopeView {
   get transaction(): EndorserTransactionView {
     this.endorserTransaction ??= new EndorserTransactionView(this.data)
     return this.endorserTransaction
+  }
+
+  /** The work that the envelope causes on a peer. Unlike the other getters, it never throws. */
+  get cost(): Cost {
+    this.knownCost ??= envelopeCost(this)
+    return this.knownCost
   }
 
   /** See {@link isCanonicalEnvelope}. */

@@ -30,5 +30,6 @@ export {
 } from '../flow/order/leader/pipeline-messages.ts'
 export { MAX_CONFIG_SIZE_FACTOR } from '../flow/order/limits.ts'
 export { replayKey } from '../flow/order/ordered-envelopes.ts'
+export { queueWeight, submissionOf } from '../flow/order/submission.ts'
 export { uniqueNumber } from '../flow/order/unique-number.ts'
 export type { OrderingLoad } from '../ports/ordering-service.ts'

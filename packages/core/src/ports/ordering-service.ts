@@ -45,6 +45,8 @@ export interface Submission {
   readonly envelope: EnvelopeView
   /** The size that counts toward batch limits: the payload plus the signature, in bytes. */
   readonly size: number
+  /** What the envelope adds to the cost of its block. Pass it to the block cutter. */
+  readonly cost: number
   readonly configSequence: number
 }
 
@@ -107,8 +109,9 @@ export interface BlockCutter<T> {
    * afterward, the item is in the last of them.
    *
    * @param size the `size` of the item's submission, in bytes
+   * @param cost the `cost` of the item's submission. Without it, only the batch size bounds the work that a block causes on peers.
    */
-  ordered(item: T, size: number): readonly (readonly T[])[]
+  ordered(item: T, size: number, cost?: number): readonly (readonly T[])[]
   /** Removes and returns the pending batch, which may be empty. */
   cut(): readonly T[]
 }
@@ -216,15 +219,24 @@ export interface BlockProducer {
    * come from `signBlock` or pass `verifyBlockSignature` are verified before the block is stored. Invalid ones are
    * dropped, and the channel halts if no quorum remains.
    *
-   * @throws OrderError ORDER_DECISION_GAP, ORDER_BAD_DECISION, ORDER_HALTED, or ORDER_HANDED_OVER after a migration
+   * @throws OrderError ORDER_DECISION_GAP, ORDER_BAD_DECISION (also for a block that peers would refuse), ORDER_HALTED, or
+   * ORDER_HANDED_OVER after a migration
    */
   decide(decision: Decision): Decided
   /** Stops the channel on this node. Use it for broken invariants and disk failures. With ORDER_CHAIN_DIVERGED, it also stops serving blocks. */
   halt(reason: Error): void
 }
 
-/** Revalidates submissions that were accepted under an earlier configuration. */
+/** Checks submissions that another orderer has accepted, or that were accepted under an earlier configuration. */
 export interface SubmissionChecker {
+  /**
+   * Returns the submission for an envelope that another orderer has forwarded. It checks what peers require of a block's entries, and the
+   * size and cost, but trusts that orderer to have verified the signature. A Byzantine fault tolerant plugin must use `verify` instead.
+   *
+   * @param isConfig whether the envelope is said to be a config envelope, which must still pass `verify`
+   * @throws OrderError
+   */
+  forwarded(envelope: Uint8Array, isConfig: boolean, configSequence: number): Submission
   /**
    * Reruns the ingress filters if the configuration has changed, and returns the submission with the current sequence.
    *
@@ -254,8 +266,8 @@ export interface BlockProposalSupport {
    */
   verify(batch: Batch): Promise<readonly Submission[]>
   /**
-   * Returns the number of the block that contains an envelope, once that block is durable, or undefined if the chain of
-   * this BFT channel does not contain it. The host answers clients' late copies in this way, and never submits them.
+   * Returns the number of the block that contains an envelope, once that block is durable, or undefined if the chain
+   * does not contain it. The host answers clients' late copies in this way, and never submits them.
    *
    * @throws OrderError ORDER_DUPLICATE_TRANSACTION if the chain has a different envelope with the same `replayKey`
    */

@@ -168,7 +168,7 @@ describe('rejects a config update', () => {
     const flood = root()
     const policy = flood.policies.get('Readers')!
     for (let i = 0; i < 10_000; i++) flood.policies.set(`P${i}`, { ...policy, version: 0 })
-    expect(await refused(await updateOf(writeSet(flood), [mallory]))).toBe('CONFIG_UPDATE_NOT_AUTHORIZED')
+    expect(await refused(await updateOf(writeSet(flood), [mallory]))).toBe('ORDER_TOO_LARGE')
 
     for (const depth of [60, 150, 5_000]) {
       const deep = root()
@@ -186,14 +186,14 @@ describe('rejects a config update', () => {
     await expectHealthy(network)
   })
 
-  it('with thousands of signatures, verifying only one per signer', async () => {
+  it('with as many signatures as its cost allows, verifying only one per signer', async () => {
     const update = slower()
     const one = await signature(update, mallory)
     const header = SignatureHeader.encode({ creator: mallory.identity, nonce: random.bytes(24) })
-    // Thousands of copies of one valid signature, and thousands of invalid ones from another signer.
+    // Copies of one valid signature, and invalid ones from another signer.
     const eve = await member(network, 'Org2', 'eve')
     const other = SignatureHeader.encode({ creator: eve.identity, nonce: random.bytes(24) })
-    const signatures = Array.from({ length: 5_000 }, (_, i) =>
+    const signatures = Array.from({ length: 100 }, (_, i) =>
       i % 2 === 0 ? one : { signatureHeader: i % 3 === 0 ? header : other, signature: one.signature },
     )
     const before = network.signatureWork.verifications
@@ -210,7 +210,7 @@ describe('rejects a config update', () => {
       signature: Uint8Array.of(1),
     }))
     const data = ConfigUpdateEnvelope.encode({ configUpdate: ConfigUpdate.encode(update), signatures })
-    expect(await refused(envelopeOf(data))).toBe('CONFIG_UPDATE_NOT_AUTHORIZED')
+    expect(await refused(envelopeOf(data))).toBe('ORDER_TOO_LARGE')
   })
 
   it('when the queue is full, and serves an honest one afterward', async () => {

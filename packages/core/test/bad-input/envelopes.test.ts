@@ -213,8 +213,8 @@ describe('every peer gives an ordered but invalid envelope the same code and wri
       () => changed(({ action }) => action.endorsements.splice(0)),
       [TxValidationCode.ENDORSEMENT_POLICY_FAILURE, TxValidationCode.INVALID_ENDORSER_TRANSACTION],
     ],
-    'one endorsement a thousand times': [
-      () => changed(({ action }) => action.endorsements.splice(0, 2, ...Array(1000).fill(action.endorsements[0]))),
+    'one endorsement a hundred times': [
+      () => changed(({ action }) => action.endorsements.splice(0, 2, ...Array(100).fill(action.endorsements[0]))),
       [TxValidationCode.ENDORSEMENT_POLICY_FAILURE],
     ],
     'endorsements by untrusted identities that claim to be peers': [

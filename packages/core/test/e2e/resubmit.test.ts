@@ -1,8 +1,9 @@
 import { createNetwork, definePlugin, type Network, seededRandom } from '@heddle/core'
 import { type Consenter, OrderError, orderingFromLog } from '@heddle/core/plugin/ordering'
 import { MemoryLogs } from '@heddle/testkit'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
+import { componentsOf } from '../support/network-components.ts'
 
 /** The orderers that accept an envelope and drop it. */
 let deaf: Set<string>
@@ -69,7 +70,9 @@ describe('a resubmitted transaction', () => {
     const transaction = await network.gateway('Org1').contract('asset').newProposal('add', 'n', '1').endorse()
     const commit = await transaction.submit()
     expect(await commit.getStatus()).toMatchObject({ successful: true })
-    for (const { name } of network.orderers) deaf.add(name)
+    // An orderer that has the block would answer the copy without its plugin.
+    for (const { name } of network.orderers)
+      vi.spyOn(componentsOf(network).nodes.orderers.get(name)!.host('main')!, 'broadcast').mockReturnValue(new Promise(() => {}))
     const again = network.gateway('Org1', { timeouts: { submit: 50 } }).newTransaction(transaction.getBytes())
     await expect(again.submit()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', duty: 'ask-status' })
     expect(await commit.getStatus()).toMatchObject({ successful: true })

@@ -10,7 +10,7 @@ it('offers no option to disable the index that peers use to detect replays', asy
   await expect(createNetwork({ ...options, blockStore })).rejects.toMatchObject({ code: 'PLUGIN_BAD_OPTIONS' })
 })
 
-it('indexes transactions on peers but not on orderers, and ignores a replay', async () => {
+it('indexes transactions on peers and on orderers, and ignores a replay', async () => {
   await using network = await createNetwork(options)
   const add = vi.spyOn(MemoryBlockIndex.prototype, 'add')
   onTestFinished(() => add.mockRestore())
@@ -18,7 +18,7 @@ it('indexes transactions on peers but not on orderers, and ignores a replay', as
   const old = await contract.newProposal('put', 'a', 'old').endorse()
   await (await old.submit()).getStatus()
   await network.channel('main').synchronize()
-  expect(add.mock.calls.map(([{ transactions }]) => transactions.length)).toEqual([0, 1, 1])
+  expect(add.mock.calls.map(([{ transactions }]) => transactions.length)).toEqual([1, 1, 1])
   await contract.submit('put', 'a', 'new')
   await old.submit()
   await contract.submit('put', 'b', 'after the replay')

@@ -209,10 +209,7 @@ export class SimNode {
       logger: environment.logger,
       index: this.blockIndex.mount(incarnation),
     }
-    const store = await BlockFileStore.open(location, {
-      segmentBytes: world.segmentBytes,
-      transactions: plan.byzantine !== undefined,
-    })
+    const store = await BlockFileStore.open(location, { segmentBytes: world.segmentBytes })
     if (!incarnation.alive) return
     this.store = store
     if (!this.faulty) {

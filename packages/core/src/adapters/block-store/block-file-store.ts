@@ -1,8 +1,7 @@
 import { LRUCache } from 'lru-cache'
 import { InFlightMap } from '../../concurrency/in-flight.ts'
 import type { Block } from '../../model/block.ts'
-import { BlockMetadataIndex, Metadata } from '../../model/messages/common.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
+import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { ledgerTransactionId } from '../../model/transaction-id.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
 import { type BlockStore, type ChainStart, PrunedError, type TransactionLocation } from '../../ports/block-store.ts'
@@ -38,11 +37,6 @@ export interface BlockFilesOptions {
   readonly segmentBytes?: number
   /** The serialized size of the read cache. Default 8 MiB, enough for readers that traverse the chain close together. */
   readonly cacheBytes?: number
-  /**
-   * Whether all transactions are indexed by ID. Default true. An orderer needs only those of BFT blocks, to reject replays,
-   * and these are always indexed.
-   */
-  readonly transactions?: boolean
 }
 
 export interface BlockFileStoreDeps {
@@ -55,7 +49,7 @@ export interface BlockFileStoreDeps {
   readonly index?: BlockIndex
 }
 
-const DEFAULTS: Required<BlockFilesOptions> = { segmentBytes: 64 << 20, cacheBytes: 8 << 20, transactions: true }
+const DEFAULTS: Required<BlockFilesOptions> = { segmentBytes: 64 << 20, cacheBytes: 8 << 20 }
 /** The number of earlier files that stay open for reading. */
 const MAX_OPEN_FILES = 16
 
@@ -111,6 +105,16 @@ export class BlockFileStore implements BlockStore {
   /** Opens or creates a store and recovers from a crash. Throws BlockStoreError or DiskError. */
   static async open(deps: BlockFileStoreDeps, given: BlockFilesOptions = {}): Promise<BlockFileStore> {
     const options = { ...DEFAULTS, ...given }
+    const store = await BlockFileStore.openIndexed(deps, options)
+    if (!(await store.lacksTransactionIds())) return store
+    const { disk, folder, logger } = deps
+    logger.warn({ blocks: store.height }, 'the block index lacks transaction IDs; rebuilding it from the block files, once')
+    await store.close()
+    await disk.remove(`${folder}-index`)
+    return BlockFileStore.openIndexed(deps, options)
+  }
+
+  private static async openIndexed(deps: BlockFileStoreDeps, options: Required<BlockFilesOptions>): Promise<BlockFileStore> {
     const { disk, folder, logger } = deps
     await disk.makeFolder(folder)
     const index = await openIndex(deps)
@@ -118,9 +122,7 @@ export class BlockFileStore implements BlockStore {
       // LRUCache requires a positive size. No block fits in one byte, so 0 still disables the cache.
       const cache = new LRUCache<number, Block>({ maxSize: Math.max(1, options.cacheBytes) })
       const start = await readStart(disk, folder)
-      const at = await recover(disk, folder, start, index, logger, (block, location) =>
-        index.add(entryOf(block, location, options.transactions)),
-      )
+      const at = await recover(disk, folder, start, index, logger, (block, location) => index.add(entryOf(block, location)))
       return new BlockFileStore(deps, options, index, cache, start, at)
     } catch (error) {
       await index.close()
@@ -203,6 +205,26 @@ export class BlockFileStore implements BlockStore {
     const read = async () => location && readEnvelope(await this.segmentOf(location), location, txNumber)
     // Reading the whole block overcomes or reports whatever went wrong.
     return (await read().catch(() => undefined)) ?? (await this.get(blockNumber))?.data[txNumber]
+  }
+
+  /**
+   * Whether an orderer of release 0.3 wrote the index, or its last part. It left out the IDs of all but BFT blocks. A rebuilt index would end
+   * at a damaged block, so a store with one keeps its index.
+   */
+  private async lacksTransactionIds(): Promise<boolean> {
+    const { index, first } = this
+    if (this.deps.index !== undefined || index.height <= first) return false
+    try {
+      const ends = await Promise.all([first, index.height - 1].map((number) => this.load(number)))
+      const ids = new Set(ends.flatMap((block) => (block.data.length > 0 && ledgerTransactionId(block.envelope(0))) || []))
+      if (index.known([...ids]).size === ids.size) return false
+      for (let number = first; number < this.height; number++) await this.load(number)
+      return true
+    } catch {
+      return false
+    } finally {
+      this.cache.clear()
+    }
   }
 
   /** Otherwise only the client that asked for a damaged block would learn of it. */
@@ -354,7 +376,7 @@ export class BlockFileStore implements BlockStore {
     let offset = typeof appended === 'number' ? appended : await appended
     return blocks.map((block, i) => {
       const length = lengths[i]!
-      const entry = entryOf(block, { segment: segment.index, offset, length }, this.options.transactions)
+      const entry = entryOf(block, { segment: segment.index, offset, length })
       offset += FRAME_HEADER_BYTES + length
       return entry
     })
@@ -428,17 +450,9 @@ async function openIndex({ disk, folder, logger, index: given }: BlockFileStoreD
   return fresh
 }
 
-function entryOf(block: Block, location: BlockLocation, withTransactions: boolean): IndexEntry {
-  const { segment, offset, length } = location
-  const transactions = withTransactions || isBftBlock(block) ? transactionsOf(block) : []
-  const envelopes = withTransactions ? envelopeTable(block) : undefined
+function entryOf(block: Block, { segment, offset, length }: BlockLocation): IndexEntry {
+  const [envelopes, transactions] = [envelopeTable(block), transactionsOf(block)]
   return { number: block.number, hash: block.hash(), segment, offset, length, envelopes, transactions }
-}
-
-/** Only the consenters of a BFT channel sign by id. */
-function isBftBlock(block: Block): boolean {
-  const metadata = decoded(() => Metadata.decode(block.metadataAt(BlockMetadataIndex.SIGNATURES)))
-  return metadata?.signatures.some(({ identifierHeader }) => identifierHeader.length > 0) === true
 }
 
 function transactionsOf(block: Block): IndexEntry['transactions'] {

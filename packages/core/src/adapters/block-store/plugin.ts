@@ -3,7 +3,7 @@ import { ledgerFolder } from '../../storage/data-folder.ts'
 import type { BlockFilesOptions } from './block-file-store.ts'
 
 /** The default block store: indexed append-only files on the node's disk. */
-export const fileBlockStore: Plugin<'blockStore', Omit<BlockFilesOptions, 'transactions'>> = {
+export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
   name: '@heddle/core/block-files',
   provides: 'blockStore',
   api: 1,
@@ -26,7 +26,7 @@ export const fileBlockStore: Plugin<'blockStore', Omit<BlockFilesOptions, 'trans
       },
     },
   },
-  create({ environment, role }, options) {
+  create({ environment }, options) {
     const { disk, random, logger } = environment
     const open = async (channel: string) => {
       // Loaded on demand, because it brings in native code.
@@ -38,8 +38,7 @@ export const fileBlockStore: Plugin<'blockStore', Omit<BlockFilesOptions, 'trans
           random: random.fork(`block files of ${channel}`),
           logger: logger.child({ subsystem: 'ledger', channel }),
         },
-        // Not configurable: a peer without the transaction index would commit duplicate transactions.
-        { ...options, transactions: role !== 'orderer' },
+        options,
       )
     }
     return {

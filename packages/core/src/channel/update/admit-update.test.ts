@@ -121,17 +121,6 @@ it.each(['data', 'header'])('does not vote for a config transaction with padding
   })
 })
 
-it('refuses very many signatures or elements before it looks at them', async () => {
-  const update = computeConfigUpdate('trade', channel.config, padded(channel.config, 'Org2', 1))
-  const data = ConfigUpdateEnvelope.encode({ configUpdate: ConfigUpdate.encode(update), signatures: Array(1000).fill({}) })
-  const header = { channelHeader: ChannelHeader.encode({ type: HeaderType.CONFIG_UPDATE, channelId: 'trade' }) }
-  await expect(admit(channel, Envelope.encode({ payload: Payload.encode({ header, data }) }))).rejects.toThrow(
-    /more than \d+ signatures/,
-  )
-  for (let i = 0; i < 6000; i++) update.writeSet!.values.set(`V${i}`, extra)
-  await expect(admit(channel, await signedUpdate(update, admin2))).rejects.toThrow(/more than \d+ elements/)
-})
-
 it('refuses an update without a valid signature, even if its mod_policy needs none', async () => {
   const open = load(setPolicy(channel.config, `${ORG2}/Admins`, signaturePolicy(outOf(0, signedBy('Org2MSP')))))
   const edited = padded(open.config, 'Org2', 1)

@@ -1,21 +1,15 @@
 import type { EnvelopeView } from '../../model/envelope-view.ts'
-import { type ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
-import { type DecodeLimits, defaultDecodeLimits } from '../../model/protobuf/limits.ts'
+import type { ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { type ConfigElement, type ConfigMap, channelGroupOf, configMap } from '../config/config-map.ts'
+import { type ConfigElement, type ConfigMap, configMap } from '../config/config-map.ts'
 import { checkConsensusMigration } from '../config/config-transition.ts'
 import { ChannelError, ConfigUpdateError } from '../errors.ts'
+import { changesOf } from './authorize-update.ts'
 import { checkConsenters } from './check-consenters.ts'
 import { computeConfigUpdate } from './compute-update.ts'
-import { type AppliedUpdate, authorizeEnvelope, decodingUpdate, loadUpdate } from './config-transaction.ts'
-import {
-  MAX_NEW_ELEMENTS,
-  MAX_UPDATE_FRAMING_BYTES,
-  MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION,
-  MIN_SIGNATURE_BYTES,
-} from './limits.ts'
+import { type AppliedUpdate, authorizeEnvelope, decodingUpdate, loadUpdate, readUpdate } from './config-transaction.ts'
+import { MAX_UPDATE_FRAMING_BYTES, MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION } from './limits.ts'
 import { checkQuotas, organizationGroups } from './organization-quota.ts'
 import { checkPrecondition } from './precondition.ts'
 
@@ -33,7 +27,6 @@ export async function admitConfigUpdate(
   envelope: EnvelopeView,
   provider: IdentityProvider,
 ): Promise<AppliedUpdate> {
-  decodingUpdate(() => checkCounts(current, envelope))
   const authorized = await authorizeEnvelope(current, envelope, provider)
   const { update, changes, signers, channelGroup } = authorized
   // An organization can give its own elements a mod_policy that no signature is needed for.
@@ -53,25 +46,16 @@ export async function admitConfigUpdate(
 }
 
 /**
- * Bounds the work that any client can cause before the signatures are known.
+ * Rejects an update that refers to versions which the channel has left behind. It verifies no signature. An update with versions that the
+ * channel has not reached passes, because it may follow one that is still being ordered.
  *
- * @throws ConfigUpdateError, DecodeError
+ * @throws ConfigUpdateError, ChannelError
  */
-function checkCounts({ config }: ChannelConfig, { data }: EnvelopeView): void {
-  const root = channelGroupOf(config)
-  const signatures = Math.floor(framingLimit(root) / MIN_SIGNATURE_BYTES)
-  const { configUpdate } = withAtMost(signatures, 'signatures', (limits) => ConfigUpdateEnvelope.decode(data, limits))
-  // The read set and the write set may each list every element.
-  withAtMost(2 * configMap(root).size + MAX_NEW_ELEMENTS, 'elements', (limits) => ConfigUpdate.decode(configUpdate, limits))
-}
-
-function withAtMost<T>(limit: number, what: string, decode: (limits: DecodeLimits) => T): T {
+export function checkNotStale(current: ChannelConfig, envelope: EnvelopeView): void {
   try {
-    return decode({ ...defaultDecodeLimits, maxElements: limit })
+    changesOf(current, readUpdate(envelope).update)
   } catch (error) {
-    if (!(error instanceof DecodeError) || error.code !== 'DECODE_TOO_MANY') throw error
-    const message = `orderers authorize no update of this channel that has more than ${limit} ${what}`
-    throw new ConfigUpdateError('CONFIG_UPDATE_NOT_AUTHORIZED', message, { limit })
+    if (!(error instanceof ConfigUpdateError) || error.data.isAhead !== true) throw error
   }
 }
 

@@ -133,7 +133,8 @@ function readConfigEnvelope(view: EnvelopeView): ConfigEnvelope {
   })
 }
 
-function readUpdate(view: EnvelopeView): { envelope: ConfigUpdateEnvelope; update: ConfigUpdate } {
+/** @throws ConfigUpdateError CONFIG_UPDATE_MALFORMED */
+export function readUpdate(view: EnvelopeView): { envelope: ConfigUpdateEnvelope; update: ConfigUpdate } {
   return decodingUpdate(() => {
     checkType(view, HeaderType.CONFIG_UPDATE)
     const envelope = ConfigUpdateEnvelope.decode(view.data)

@@ -15,10 +15,8 @@ export const MIN_CRL_QUOTA_BYTES = 4096
 export const UPDATE_OVERHEAD_BYTES = 4096
 /** The allowance for one organization's signature on an update, with its certificate, and for the framing of its group. */
 export const SIGNATURE_ALLOWANCE_BYTES = 2048
-/** The elements that an update may list beyond the current ones: enough to admit 300 organizations at once. */
+/** The elements that a proposed configuration may have beyond the current ones: enough to admit 300 organizations at once. */
 export const MAX_NEW_ELEMENTS = 5_000
-/** A signature with its certificate is longer than this. */
-export const MIN_SIGNATURE_BYTES = 512
 /** What an update's envelope may hold apart from the values and policies that it changes: headers, names and signatures. */
 export const MAX_UPDATE_FRAMING_BYTES = 64 * 1024
 /** The further framing for each organization: enough for several signatures. */

@@ -24,7 +24,7 @@ import {
   simulationLimits,
 } from './limits.ts'
 import { checkCreator, checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
-import { respond } from './proposal-response.ts'
+import { checkCost, respond } from './proposal-response.ts'
 import { ReadBudget } from './read-budget.ts'
 import { RunningDefinitions } from './running-definitions.ts'
 import { SimulationQueue, type SimulationTurn } from './simulation-queue.ts'
@@ -283,6 +283,9 @@ export class Endorser {
       const answer = respond(proposal, outcome, results, unsigned)
       // Fabric's endorser adds no interest to a refusal.
       if (simulator === undefined || answer.payload.length === 0) return answer
+      // Fabric's clients ask for an endorsement of their queries too, which are never ordered.
+      if (results!.hasWrites && outcome.response.status < 400)
+        checkCost(proposal, answer.payload, this.signer.identity, channel!.config)
       answer.interest = interest && !unsigned ? await simulator.interest((name) => this.isSystem(name)) : undefined
       if (results!.privateSets.length === 0 || outcome.response.status >= 400) return answer
       // Distribution waits for other peers, and on some stores a snapshot holds up commits.

@@ -1,12 +1,17 @@
 import { errorFamily } from '../../model/errors.ts'
 
-/** The reason why an endorser rejected a proposal before any chaincode ran. */
+/** The reason why an endorser rejected a proposal or its result. Failures of the chaincode are ChaincodeErrors. */
 export class EndorserError extends errorFamily('EndorserError', {
   ENDORSER_BAD_PROPOSAL: {
     duty: 'fix-input',
     meaning: 'The proposal is malformed or inconsistent; `data.reason` has the details.',
   },
   ENDORSER_PROPOSAL_TOO_LARGE: { duty: 'fix-input', meaning: 'The proposal exceeds the size limit.' },
+  ENDORSER_RESULT_TOO_COSTLY: {
+    duty: 'fix-input',
+    meaning:
+      'Orderers would refuse the transaction for its cost. `data` has `cost`, `maximum` and `largestPart`. Split the work into smaller transactions.',
+  },
   ENDORSER_REFUSED_FOR_FABRIC: {
     duty: 'fix-input',
     meaning:

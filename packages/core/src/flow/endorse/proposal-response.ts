@@ -1,12 +1,16 @@
-import { encodeProposalResponsePayload } from '../../model/hot-encoder.ts'
+import { encodeProposalResponsePayload, encodeTransactionPayload } from '../../model/hot-encoder.ts'
 import { ChaincodeEvent } from '../../model/messages/chaincode-event.ts'
 import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
+import { type CostContext, costExcess, payloadCost } from '../../model/transaction-cost.ts'
 import type { ChaincodeResponse } from '../../ports/chaincode.ts'
+import { EndorserError } from './errors.ts'
 import type { ParsedProposal } from './proposal.ts'
 import type { SimulationResults } from './simulator.ts'
 import type { Outcome } from './transaction-context.ts'
 
 const NONE = new Uint8Array(0)
+/** No simulation this small comes near the maximum cost, so ordinary transactions are not encoded just to be measured. */
+const MIN_COSTLY_BYTES = 16 * 1024
 
 /**
  * Returns the response to a simulated proposal, without an endorsement.
@@ -24,6 +28,17 @@ export function respond(
   const hasPayload = !unsigned && (response.status < 400 || response.status >= 500)
   const payload = hasPayload ? responsePayload(proposal, outcome, results) : NONE
   return { version: 0, timestamp: undefined, response, payload, endorsement: undefined, interest: undefined }
+}
+
+/**
+ * Refuses a result that orderers would refuse even with a single endorsement, so that the client learns of it before it collects more.
+ *
+ * @throws EndorserError ENDORSER_RESULT_TOO_COSTLY
+ */
+export function checkCost(proposal: ParsedProposal, payload: Uint8Array, endorser: Uint8Array, config: CostContext): void {
+  if (proposal.bytes.length + payload.length < MIN_COSTLY_BYTES) return
+  const excess = costExcess(payloadCost(encodeTransactionPayload(proposal, payload, [{ endorser, signature: NONE }])), config)
+  if (excess !== undefined) throw new EndorserError('ENDORSER_RESULT_TOO_COSTLY', excess.message, excess.data)
 }
 
 /** Encodes the protos.ProposalResponsePayload, which must be identical on every endorser of the transaction. */

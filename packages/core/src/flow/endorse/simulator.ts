@@ -24,6 +24,7 @@ export interface SimulationResults {
   readonly bytes: Uint8Array
   /** The private writes in plaintext. `bytes` has only their hashes. */
   readonly privateSets: readonly PrivateWriteSet[]
+  readonly hasWrites: boolean
 }
 
 export interface Page {
@@ -252,7 +253,7 @@ export class TransactionSimulator {
     if (this.failed) throw this.failure
     for (const record of this.ranges) this.set.range(record.namespace, record.done())
     this.ranges.length = 0
-    return { bytes: this.set.encode(), privateSets: this.set.privateSets() }
+    return { bytes: this.set.encode(), privateSets: this.set.privateSets(), hasWrites: this.wrote }
   }
 
   /** Returns the chaincode interest with which discovery finds further endorsers. Call it before `release`. */

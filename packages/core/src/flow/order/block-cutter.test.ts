@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { BatchCutter } from './block-cutter.ts'
+import { MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
+import { BATCH_CEILING, BatchCutter } from './block-cutter.ts'
 
 const limits = { maxMessageCount: 3, absoluteMaxBytes: 1_000, preferredMaxBytes: 100 }
 
@@ -91,4 +92,12 @@ it.each([
   const cutter = new BatchCutter<number>(() => ({ maxMessageCount: most, absoluteMaxBytes: most, preferredMaxBytes: most }))
   const batches = Array.from({ length: count + 1 }, (_, i) => cutter.ordered(i, size)).flat()
   expect(batches.map(({ length }) => length)).toEqual([count])
+})
+
+it('cuts a batch before its cost exceeds the maximum, and gives a costlier item a batch of its own', () => {
+  const cutter = new BatchCutter<string>(() => BATCH_CEILING)
+  const half = MAX_BLOCK_COST / 2
+  expect(['a', 'b', 'c'].map((item) => cutter.ordered(item, 1, half))).toEqual([[], [], [['a', 'b']]])
+  expect(cutter.ordered('d', 1, half)).toEqual([])
+  expect(cutter.ordered('large', 1, MAX_BLOCK_COST + 1)).toEqual([['c', 'd'], ['large']])
 })

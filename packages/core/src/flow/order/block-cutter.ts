@@ -1,3 +1,4 @@
+import { MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
 import type { BlockCutter, OrderingConfig } from '../../ports/ordering-service.ts'
 
 /**
@@ -16,11 +17,14 @@ export const BATCH_CEILING: OrderingConfig['batchSize'] = Object.freeze({
  * - An item that would push the batch over `preferredMaxBytes` cuts the pending batch and starts the next.
  * - A batch that reaches `maxMessageCount` is cut.
  *
+ * It treats MAX_BLOCK_COST like `preferredMaxBytes`.
+ *
  * The limits are read for each item, so a new configuration takes effect without a new cutter.
  */
 export class BatchCutter<T> implements BlockCutter<T> {
   private items: T[] = []
   private bytes = 0
+  private cost = 0
   private readonly limits: () => OrderingConfig['batchSize']
 
   constructor(limits: () => OrderingConfig['batchSize']) {
@@ -39,14 +43,16 @@ export class BatchCutter<T> implements BlockCutter<T> {
     return this.items[0]
   }
 
-  ordered(item: T, size: number): readonly (readonly T[])[] {
+  ordered(item: T, size: number, cost = 0): readonly (readonly T[])[] {
     const limits = this.limits()
     const maxMessageCount = Math.min(limits.maxMessageCount, BATCH_CEILING.maxMessageCount)
     const preferredMaxBytes = Math.min(limits.preferredMaxBytes, BATCH_CEILING.preferredMaxBytes)
-    if (size > preferredMaxBytes) return this.items.length === 0 ? [[item]] : [this.cut(), [item]]
-    const previous = this.items.length > 0 && this.bytes + size > preferredMaxBytes ? this.cut() : undefined
+    if (size > preferredMaxBytes || cost > MAX_BLOCK_COST) return this.items.length === 0 ? [[item]] : [this.cut(), [item]]
+    const overflows = this.bytes + size > preferredMaxBytes || this.cost + cost > MAX_BLOCK_COST
+    const previous = overflows ? this.cut() : undefined
     this.items.push(item)
     this.bytes += size
+    this.cost += cost
     const full = this.items.length >= maxMessageCount ? this.cut() : undefined
     if (previous === undefined) return full === undefined ? NO_BATCHES : [full]
     return full === undefined ? [previous] : [previous, full]
@@ -56,6 +62,7 @@ export class BatchCutter<T> implements BlockCutter<T> {
     const batch = this.items
     this.items = []
     this.bytes = 0
+    this.cost = 0
     return batch
   }
 }

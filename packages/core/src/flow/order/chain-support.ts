@@ -14,9 +14,9 @@ import { CatchUp } from './catch-up.ts'
 import { ConfigProcessor } from './config-processor.ts'
 import { OrderError } from './errors.ts'
 import { FurthestPeerFinder } from './furthest-peer.ts'
-import { InFlightEnvelopes, type InFlightLimits } from './in-flight-envelopes.ts'
+import { InFlightEnvelopes } from './in-flight-envelopes.ts'
 import { IngressFilters } from './ingress-filters.ts'
-import { DEFAULT_IN_FLIGHT_LIMITS } from './limits.ts'
+import { DEFAULT_IN_FLIGHT_CAPACITY } from './limits.ts'
 import type { MigrationSupport } from './migration/epoch.ts'
 import { OrderedChain, type OrderedChainEvents } from './ordered-chain.ts'
 import { PluginHost } from './plugin-host.ts'
@@ -39,7 +39,8 @@ export interface OrderingOptions extends RecoveryOptions {
   readonly isSharedWithFabric?: boolean
   /** Default: the orderer has one plugin, and rejects a change of consensus type. */
   readonly migration?: MigrationSupport
-  readonly limits?: InFlightLimits
+  /** The total `queueWeight` of the envelopes in flight. */
+  readonly capacity?: number
   /** Called when a config block was decided or fetched, before the next decision. */
   readonly onConfig?: (next: ChannelConfig) => void
 }
@@ -140,7 +141,7 @@ export class ChainSupport {
     this.configs = configs
     this.catchUp = catchUp
     this.recovery = recovery
-    this.inFlight = new InFlightEnvelopes(deps.limits ?? DEFAULT_IN_FLIGHT_LIMITS)
+    this.inFlight = new InFlightEnvelopes(deps.capacity ?? DEFAULT_IN_FLIGHT_CAPACITY)
     this.channelHost = new PluginHost({
       ...deps,
       inFlight: this.inFlight,

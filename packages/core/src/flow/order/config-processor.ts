@@ -1,5 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { admitConfigUpdate } from '../../channel/update/admit-update.ts'
+import { admitConfigUpdate, checkNotStale } from '../../channel/update/admit-update.ts'
 import { type AppliedUpdate, extractConfigUpdate, validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import { isForced } from '../../channel/update/force.ts'
 import { MAX_UPDATE_FRAMING_BYTES } from '../../channel/update/limits.ts'
@@ -13,8 +13,9 @@ import type { IdentityProvider, Signer } from '../../ports/identity.ts'
 import type { ConfigSubmission, Consenter } from '../../ports/ordering-service.ts'
 import type { Random } from '../../ports/random.ts'
 import { OrderError } from './errors.ts'
-import { checked, envelopeSize, type IngressFilters } from './ingress-filters.ts'
+import { checked, type IngressFilters } from './ingress-filters.ts'
 import { type MigrationSupport, withinEpoch } from './migration/epoch.ts'
+import { submissionOf } from './submission.ts'
 
 const NONCE_BYTES = 24
 
@@ -43,10 +44,14 @@ export class ConfigProcessor {
     this.deps = deps
   }
 
-  /** Authenticates a CONFIG_UPDATE envelope, and returns the name of its queue. Clients cannot crowd out their administrators. */
+  /**
+   * Authenticates a CONFIG_UPDATE envelope, and returns the name of its queue. Clients cannot crowd out their administrators. A stale update
+   * is refused here, because anybody can copy one from a config block, and it would use up the turns of its signer.
+   */
   async submitterOf(update: EnvelopeView): Promise<string> {
     const current = this.deps.config()
     await checked((done) => this.deps.filters.check(current, update, 'config-update', done))
+    await asOrderError(async () => checkNotStale(current, update))
     const identity = current.membership.identity(update.creator)
     const isAdmin = current.membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.ADMIN))
     return `${identity.mspId}.${isAdmin ? 'admin' : 'member'}`
@@ -104,9 +109,7 @@ export class ConfigProcessor {
       deps.filters.assertConfigSize(current, envelope)
       if (deps.config() !== current) continue
       return {
-        envelope,
-        size: envelopeSize(envelope),
-        configSequence: current.sequence,
+        ...submissionOf(envelope, current.sequence),
         next: withinEpoch(current.ordering, next.ordering),
         isForced: isForcedIn(update),
       }
@@ -153,9 +156,7 @@ export class ConfigProcessor {
     assertUnpadded(envelope, data)
     await asOrderError(() => validateConfigTransaction(current, envelope, provider))
     return {
-      envelope,
-      size: envelopeSize(envelope),
-      configSequence: current.sequence,
+      ...submissionOf(envelope, current.sequence),
       next: withinEpoch(current.ordering, next.ordering),
       isForced: isForcedIn(update),
     }

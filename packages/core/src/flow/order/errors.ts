@@ -23,11 +23,12 @@ export class OrderError extends errorFamily('OrderError', {
   ORDER_DUPLICATE_TRANSACTION: {
     duty: 'fix-input',
     meaning:
-      'A BFT channel orders each transaction ID once, and has already ordered this one. Query its commit status, or create a new proposal.',
+      'The chain has a different transaction with this ID, so peers would reject this one. Query its commit status, or create a new proposal.',
   },
   ORDER_TOO_LARGE: {
     duty: 'fix-input',
-    meaning: "The payload and signature exceed the channel's AbsoluteMaxBytes. Send less data per transaction.",
+    meaning:
+      "The payload and signature exceed the channel's AbsoluteMaxBytes, or the transaction's cost exceeds the maximum. In that case `data` has `cost`, `maximum` and `largestPart`. Split the work into smaller transactions.",
   },
   ORDER_IDENTITY_EXPIRED: { duty: 'fix-input', meaning: "The sender's certificate has expired. Enroll again." },
   ORDER_EXCEEDS_PROTOCOL_LIMIT: {

@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { Envelope } from '../../model/messages/common.ts'
 import { InFlightEnvelopes } from './in-flight-envelopes.ts'
-import { DEFAULT_IN_FLIGHT_LIMITS } from './limits.ts'
+import { DEFAULT_IN_FLIGHT_CAPACITY } from './limits.ts'
 
 const signature = Buffer.alloc(70, 7)
 const view = (payload: string) => new EnvelopeView(Envelope.encode({ payload: Buffer.from(payload), signature }))
 
 describe('envelopes in flight', () => {
   it('finds a duplicate only if all bytes match, not just length and signature', () => {
-    const inFlight = new InFlightEnvelopes(DEFAULT_IN_FLIGHT_LIMITS)
+    const inFlight = new InFlightEnvelopes(DEFAULT_IN_FLIGHT_CAPACITY)
     const first = inFlight.add(view('pay 10 to Ann'))
     void first.wait(undefined)
     expect(inFlight.findDuplicate(view('pay 10 to Ann'))).toBe(first)
@@ -17,7 +17,7 @@ describe('envelopes in flight', () => {
   })
 
   it('tracks and removes envelopes with colliding lookup keys separately', () => {
-    const inFlight = new InFlightEnvelopes(DEFAULT_IN_FLIGHT_LIMITS)
+    const inFlight = new InFlightEnvelopes(DEFAULT_IN_FLIGHT_CAPACITY)
     const [ann, bob] = [inFlight.add(view('pay 10 to Ann')), inFlight.add(view('pay 10 to Bob'))]
     for (const each of [ann, bob]) void each.wait(undefined)
     inFlight.remove(bob)

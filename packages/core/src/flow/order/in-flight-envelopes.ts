@@ -4,13 +4,7 @@ import { type InFlightHandle, InFlightMap, InFlightSet } from '../../concurrency
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import type { Ordered } from '../../ports/ordering-service.ts'
 import { OrderError } from './errors.ts'
-
-export interface InFlightLimits {
-  /** The maximum number of envelopes whose outcome is pending. */
-  readonly envelopes: number
-  /** The maximum total size of those envelopes. */
-  readonly bytes: number
-}
+import { queueWeight } from './submission.ts'
 
 /** An envelope in flight, and the callers that wait for its outcome. */
 export class PendingEnvelope {
@@ -19,7 +13,7 @@ export class PendingEnvelope {
   submitted = false
   /** The envelope's entry in the in-flight set. */
   handle: InFlightHandle<PendingEnvelope> | undefined
-  /** The envelope's part of the in-flight limits. */
+  /** The envelope's part of the capacity. */
   lease: Lease | undefined
   private outcome: PromiseWithResolvers<Ordered> | undefined
   private result: { readonly ordered: Ordered } | { readonly error: Error } | undefined
@@ -100,6 +94,8 @@ export class PendingEnvelope {
 }
 
 const UNVERIFIED = anonymous('')
+/** That of an ordinary transaction. */
+const MIN_UNVERIFIED_WEIGHT = 12_500
 
 function ignore(): void {}
 
@@ -117,20 +113,19 @@ function keyOf(bytes: Uint8Array): number {
  * The bounded set of envelopes whose outcome is pending. A resent envelope shares the outcome of the original.
  * Duplicates are looked up by their last bytes, which needs no decoding, and then compared in full.
  *
- * The limits apply twice: to the envelopes whose signature is not verified yet, and to the others, whose senders share them.
+ * The capacity applies twice: to the envelopes whose signature is not verified yet, and to the others, whose senders share them.
  */
 export class InFlightEnvelopes {
-  private readonly limits: InFlightLimits
   private readonly joinable = new InFlightMap<number, PendingEnvelope>()
   private readonly all = new InFlightSet<PendingEnvelope>()
   private readonly unverified: FairPool
   private readonly verified: FairPool
   private totalBytes = 0
 
-  constructor(limits: InFlightLimits) {
-    this.limits = limits
-    this.unverified = new FairPool(limits.bytes)
-    this.verified = new FairPool(limits.bytes)
+  /** @param capacity the total `queueWeight` of the envelopes */
+  constructor(capacity: number) {
+    this.unverified = new FairPool(capacity)
+    this.verified = new FairPool(capacity)
   }
 
   get count(): number {
@@ -151,7 +146,8 @@ export class InFlightEnvelopes {
   /** @throws OrderError ORDERER_OVERLOADED */
   add(view: EnvelopeView): PendingEnvelope {
     const entry = new PendingEnvelope(view)
-    entry.lease = this.take(this.unverified, UNVERIFIED, view)
+    // The cost is not used yet, because anybody can forge a small envelope with a high one.
+    entry.lease = this.take(this.unverified, UNVERIFIED, Math.max(view.bytes.length, MIN_UNVERIFIED_WEIGHT))
     entry.handle = this.all.add(entry)
     this.totalBytes += view.bytes.length
     const key = keyOf(view.bytes)
@@ -167,7 +163,7 @@ export class InFlightEnvelopes {
   charge(entry: PendingEnvelope, sender: Tenant): void {
     if (entry.settled) return
     entry.lease?.release()
-    entry.lease = this.take(this.verified, sender, entry.view)
+    entry.lease = this.take(this.verified, sender, queueWeight(entry.view))
   }
 
   remove(entry: PendingEnvelope): void {
@@ -182,12 +178,14 @@ export class InFlightEnvelopes {
     return this.all.all()
   }
 
-  private take(pool: FairPool, sender: Tenant, view: EnvelopeView): Lease {
-    const { limits } = this
-    // A minimum weight makes one pool enforce both limits.
-    const lease = pool.take(sender, Math.max(view.bytes.length, Math.floor(limits.bytes / limits.envelopes)))
+  private take(pool: FairPool, sender: Tenant, weight: number): Lease {
+    const lease = pool.take(sender, weight)
     if (lease !== undefined) return lease
-    const message = `the sender has used its share of the ${limits.envelopes} envelopes or ${limits.bytes} bytes that may be in flight`
-    throw new OrderError('ORDERER_OVERLOADED', message, { envelopes: this.all.size, bytes: this.totalBytes, limits })
+    const message = `the sender has used its share of the orderer's capacity, and ${this.all.size} envelopes are in flight`
+    throw new OrderError('ORDERER_OVERLOADED', message, {
+      envelopes: this.all.size,
+      bytes: this.totalBytes,
+      capacity: pool.limit,
+    })
   }
 }

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { ordererAdmin, plainDefinition, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { envelope, settled, testOrderer, textsOf } from '../../../test/support/order/ordering.fixture.ts'
+import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { setMaintenance } from '../../channel/update/edit-config.ts'
 import { Envelope, HeaderType } from '../../model/messages/common.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
@@ -228,11 +229,12 @@ describe('ingress', () => {
     await configured
   })
 
-  it("accepts another organization's envelope while one has filled the in-flight limit", async () => {
-    await using orderer = await testOrderer({ options: { limits: { envelopes: 2, bytes: 1e6 } } })
-    const accepted = [orderer.host.broadcast(await envelope('a')), orderer.host.broadcast(await envelope('b'))]
+  it("accepts another organization's envelope while one has filled the capacity with the cost of small ones", async () => {
+    await using orderer = await testOrderer({ options: { capacity: 100_000 } })
+    const costly = () => transaction({ cc: { kv: { writes: Array(9_000).fill({}) } } })
+    const accepted = [orderer.host.broadcast(await costly()), orderer.host.broadcast(await costly())]
     await settled()
-    await expect(orderer.host.broadcast(await envelope('c'))).rejects.toEqual(code('ORDERER_OVERLOADED'))
+    await expect(orderer.host.broadcast(await costly())).rejects.toEqual(code('ORDERER_OVERLOADED'))
     accepted.push(orderer.host.broadcast(await envelope('d', { signer: ordererAdmin })))
     await settled()
     orderer.consensus.decideAll()
@@ -240,7 +242,7 @@ describe('ingress', () => {
   })
 
   it('rejects envelopes beyond the in-flight limit with a typed error, and accepts again when there is room', async () => {
-    await using orderer = await testOrderer({ options: { limits: { envelopes: 2, bytes: 1e6 } } })
+    await using orderer = await testOrderer({ options: { capacity: 25_000 } })
     const first = [orderer.host.broadcast(await envelope('a')), orderer.host.broadcast(await envelope('b'))]
     await expect(orderer.host.broadcast(await envelope('c'))).rejects.toEqual(code('ORDERER_OVERLOADED'))
     await settled()

@@ -3,8 +3,9 @@ import { isOverfull } from '../../channel/update/organization-quota.ts'
 import { InFlightMap, InFlightSet } from '../../concurrency/in-flight.ts'
 import { microtask } from '../../concurrency/microtask.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
+import { decodeTransaction } from '../../model/hot-codec.ts'
 import { HeaderType } from '../../model/messages/common.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
+import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { PublicKey } from '../../ports/crypto-provider.ts'
@@ -13,14 +14,10 @@ import { BATCH_CEILING } from './block-cutter.ts'
 import { OrderError } from './errors.ts'
 import { MAX_CONFIG_SIZE_FACTOR, MAX_PENDING_SLOW_SIGNATURES } from './limits.ts'
 import { memberOf } from './member-of.ts'
+import { costRefusal, envelopeSize } from './submission.ts'
 
 /** The length of a hex-encoded SHA-256 hash. */
 const TRANSACTION_ID_LENGTH = 64
-
-/** Returns the size that counts toward batch limits: the payload plus the signature, in bytes. */
-export function envelopeSize(envelope: EnvelopeView): number {
-  return envelope.payload.length + envelope.signature.length
-}
 
 /** Whether an envelope is a normal transaction or a config update. */
 export type EnvelopeClass = 'normal' | 'config-update'
@@ -44,7 +41,7 @@ interface QueuedCheck {
 
 /**
  * The filters that an envelope must pass before it reaches consensus. They follow the rules and order of Fabric's
- * orderer/common/msgprocessor: format, size, expiry of the sender's certificate, signature and Writers policy.
+ * orderer/common/msgprocessor: format, size and cost, expiry of the sender's certificate, signature and Writers policy.
  *
  * Signature checks that start in the same tick go to the identity provider as one batch for each kind of key. Hundreds may be in flight.
  */
@@ -85,12 +82,33 @@ export class IngressFilters {
   }
 
   /**
+   * Like `classify`, for an envelope that another orderer presents as a normal transaction.
+   *
+   * @throws OrderError
+   */
+  assertNormal(envelope: EnvelopeView): void {
+    if (this.classify(envelope) === 'normal') return
+    throw new OrderError('ORDER_UNSUPPORTED_TYPE', 'a config update cannot be ordered as a transaction', { type: envelope.type })
+  }
+
+  /**
    * Checks the envelope in which another orderer wrapped a config update, as a peer will. A peer that flags the envelope
    * keeps the old configuration, while the orderers move on to the new one.
    *
    * @throws OrderError
    */
   async passConfig(config: ChannelConfig, envelope: EnvelopeView): Promise<void> {
+    this.assertConfig(config, envelope)
+    const identity = memberOf(config, envelope.creator, 'sender', Number.NEGATIVE_INFINITY)
+    await checked((done) => this.checkSignature(config, envelope, identity, done))
+  }
+
+  /**
+   * Applies the checks of `passConfig` that precede the signature.
+   *
+   * @throws OrderError
+   */
+  assertConfig(config: ChannelConfig, envelope: EnvelopeView): void {
     const { type, isOwnId } = this.readHeader(envelope)
     if (type !== HeaderType.CONFIG)
       throw new OrderError('ORDER_UNSUPPORTED_TYPE', `a config batch holds an envelope of type ${type}`, { type })
@@ -98,8 +116,6 @@ export class IngressFilters {
       throw new OrderError('ORDER_MALFORMED_ENVELOPE', 'the config envelope has an epoch or lacks a nonce')
     if (!isOwnId) throw foreignId(envelope)
     this.assertConfigSize(config, envelope)
-    const identity = memberOf(config, envelope.creator, 'sender', Number.NEGATIVE_INFINITY)
-    await checked((done) => this.checkSignature(config, envelope, identity, done))
   }
 
   private readHeader(envelope: EnvelopeView): { readonly type: number; readonly isOwnId: boolean } {
@@ -170,7 +186,9 @@ export class IngressFilters {
     if (kind === 'normal' && config.ordering.maintenance) {
       throw new OrderError('ORDER_MAINTENANCE', `channel ${this.channel} is in maintenance mode`, { channel: this.channel })
     }
-    this.assertSize(config, envelope)
+    this.assertAffordable(config, envelope)
+    if (isProposal(envelope))
+      throw new OrderError('ORDER_UNSUPPORTED_TYPE', 'the envelope is a signed proposal; submit the endorsed transaction')
     return this.sender(config, envelope, expiry === 'check-expiry' ? this.clock.now() : Number.NEGATIVE_INFINITY)
   }
 
@@ -212,6 +230,17 @@ export class IngressFilters {
   assertConfigSize(config: ChannelConfig, envelope: EnvelopeView): void {
     const needsRoom = envelopeSize(envelope) > config.ordering.batchSize.absoluteMaxBytes && isOverfull(config)
     this.assertSize(config, envelope, needsRoom ? MAX_CONFIG_SIZE_FACTOR : 1)
+  }
+
+  /**
+   * Checks the size and the cost of a transaction or config update.
+   *
+   * @throws OrderError ORDER_TOO_LARGE
+   */
+  assertAffordable(config: ChannelConfig, envelope: EnvelopeView): void {
+    this.assertSize(config, envelope)
+    const refusal = costRefusal(envelope, config)
+    if (refusal !== undefined) throw refusal
   }
 
   private assertSize(config: ChannelConfig, envelope: EnvelopeView, factor = 1): void {
@@ -299,6 +328,16 @@ export class IngressFilters {
  */
 function hasOwnId({ txId, nonce, creator }: EnvelopeView): boolean {
   return txId.length !== TRANSACTION_ID_LENGTH || transactionId(nonce, creator) === txId
+}
+
+/**
+ * A signed proposal has the layout of an envelope, so any endorser could have it ordered. That would use up the client's share and its
+ * transaction ID, and publish the transient data. The proposal's input reads as an action that has only a header.
+ */
+function isProposal(envelope: EnvelopeView): boolean {
+  if (envelope.type !== HeaderType.ENDORSER_TRANSACTION) return false
+  const action = decoded(() => decodeTransaction(envelope.data).actions[0])
+  return action !== undefined && action.header.length > 0 && action.payload.length === 0
 }
 
 function foreignId({ txId }: EnvelopeView): OrderError {

@@ -1,8 +1,8 @@
 /**
- * The bounds on envelopes in flight per channel: several times Fabric's largest usual batch (500 envelopes, 10 MB).
+ * The total `queueWeight` of a channel's envelopes in flight: about 20,000 ordinary transactions, which is many times Fabric's largest usual batch.
  * A longer queue would only add latency and memory use.
  */
-export const DEFAULT_IN_FLIGHT_LIMITS = { envelopes: 20_000, bytes: 256 * 1024 * 1024 }
+export const DEFAULT_IN_FLIGHT_CAPACITY = 256 * 1024 * 1024
 /** The envelopes that may wait for a slow key's verification. Anyone can forge them, so they must leave most of the above to the others. */
 export const MAX_PENDING_SLOW_SIGNATURES = 1_000
 /** The config updates of one submitter that may be queued or in flight, and the bytes beyond which no further one is queued. */

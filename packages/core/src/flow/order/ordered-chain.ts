@@ -1,4 +1,4 @@
-import { isConfigBlock } from '../../channel/block/block-acceptance.ts'
+import { checkData, isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import { blockSigningIdentity } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
@@ -9,6 +9,7 @@ import type { Block } from '../../model/block.ts'
 import { blockHeaderBytes } from '../../model/block-header.ts'
 import { isWellFormedBlockEntry } from '../../model/canonical-envelope.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
+import { messageOf } from '../../model/errors.ts'
 import { SignatureHeader } from '../../model/messages/common.ts'
 import { sha256 } from '../../model/sha256.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
@@ -193,9 +194,9 @@ export class OrderedChain {
     return draft
   }
 
-  /** See `BlockProposalSupport.blockOf`. */
-  async blockOf(envelope: EnvelopeView): Promise<number | undefined> {
-    const number = await this.envelopes.blockOf(envelope)
+  /** See `BlockProposalSupport.blockOf` and `OrderedEnvelopes.blockOf`. */
+  async blockOf(envelope: EnvelopeView, authenticate?: () => Promise<void>): Promise<number | undefined> {
+    const number = await this.envelopes.blockOf(envelope, authenticate)
     if (number !== undefined) await this.writer.durable(number)
     return number
   }
@@ -234,9 +235,7 @@ export class OrderedChain {
     const known = this.drafted.get(batch)
     const isKnown = known?.number === parent.number + 1 && Buffer.compare(known.header.previousHash, parent.headerHash) === 0
     const block = isKnown ? known : nextBlock(parent, batch)
-    // The data hash covers only the concatenated envelopes, so the header fixes neither their boundaries nor the flag.
-    if (this.isBft && !isKnown && !(block.data.every(isWellFormedBlockEntry) && isConfigBlock(block) === batch.isConfig))
-      throw new OrderError('ORDER_BAD_DECISION', 'the batch has a malformed envelope or a wrong isConfig flag', this.errorData())
+    if (!isKnown) this.assertAcceptable(block, batch.isConfig)
     const next = batch.isConfig ? this.nextConfig(block) : undefined
     const migrated = next !== undefined && next.ordering.consensusType !== this.current.ordering.consensusType
     // The metadata of one consensus type is meaningless to another. But BFT consenters may have signed it without the batch.
@@ -311,6 +310,18 @@ export class OrderedChain {
       `configuration ${next.sequence} does not follow ${this.current.sequence}`,
       this.errorData(),
     )
+  }
+
+  /** A signed block that peers refuse would stop them for good, and so would one whose configuration only they apply. */
+  private assertAcceptable(block: Block, isConfig: boolean): void {
+    try {
+      checkData(block, this.deps.channel)
+    } catch (cause) {
+      throw new OrderError('ORDER_BAD_DECISION', `peers would refuse the block: ${messageOf(cause)}`, this.errorData(), { cause })
+    }
+    // The data hash covers only the concatenated envelopes, so the header fixes neither their boundaries nor the flag.
+    if (isConfigBlock(block) !== isConfig || (isConfig && !isWellFormedBlockEntry(block.data[0]!)))
+      throw new OrderError('ORDER_BAD_DECISION', 'the batch has a malformed envelope or a wrong isConfig flag', this.errorData())
   }
 
   private assertValidBatch(batch: Batch): void {

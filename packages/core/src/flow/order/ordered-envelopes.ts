@@ -1,5 +1,6 @@
 import { extractConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { andThen } from '../../concurrency/awaitable.ts'
+import { Mutex } from '../../concurrency/mutex.ts'
 import type { Block } from '../../model/block.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { HeaderType } from '../../model/messages/common.ts'
@@ -12,7 +13,7 @@ import { OrderError } from './errors.ts'
 import { MAX_REMEMBERED_CONFIG_UPDATES } from './limits.ts'
 
 /**
- * Returns the key under which a BFT channel orders an envelope at most once. For a transaction it is the ID in the ledger's
+ * Returns the key under which a channel recognizes an envelope that it has ordered. For a transaction it is the ID in the ledger's
  * index. For a config update it is derived from the client's envelope, so it is the same for the CONFIG envelopes in
  * which different orderers wrap that update.
  *
@@ -36,12 +37,15 @@ interface Pending {
 
 /**
  * Finds the envelopes that a chain already contains. Durable transactions are looked up in the block store's index, which
- * covers the whole chain and survives a restart. Only the blocks that are not durable yet, and the last few config
- * updates, are held in memory. An older config update cannot be replayed either, because its versions are stale.
+ * covers the whole chain and survives a restart. A BFT channel, where every late copy must be recognized, also holds in memory
+ * the blocks that are not durable yet, and the last few config updates. Any other config update cannot be replayed either, because its
+ * versions are stale.
  */
 export class OrderedEnvelopes {
   private readonly store: BlockStore
   private readonly pending = new Map<string, Pending>()
+  /** A small request can name a large transaction, so only one is read at a time. */
+  private readonly reads = new Mutex()
   /** The latest config updates, newest first. */
   private readonly configs: { readonly key: string; readonly number: number }[] = []
 
@@ -95,22 +99,42 @@ export class OrderedEnvelopes {
   /**
    * Returns the number of the block that contains an envelope, which may not be durable yet.
    *
+   * @param authenticate called unless the chain has exactly these bytes. It rejects an envelope that its creator did not sign.
    * @throws OrderError ORDER_DUPLICATE_TRANSACTION if the chain has a different transaction with the same ID
    */
-  async blockOf(envelope: EnvelopeView): Promise<number | undefined> {
+  async blockOf(envelope: EnvelopeView, authenticate?: () => Promise<void>): Promise<number | undefined> {
     const key = replayKey(envelope)
     if (envelope.type === HeaderType.CONFIG || envelope.type === HeaderType.CONFIG_UPDATE)
       return this.configs.find((each) => each.key === key)?.number
-    const found = this.pending.get(key) ?? (await this.stored(key))
-    // The signature may differ, because a client can sign the same payload again.
-    if (found === undefined || Buffer.compare(found.envelope.payload, envelope.payload) === 0) return found?.number
+    const pending = this.pending.get(key)
+    const found = pending === undefined ? await this.reads.run(() => this.stored(key, envelope)) : compare(pending, envelope)
+    if (found === undefined || found.isCopy) return found?.number
+    await authenticate?.()
+    if (found.hasSamePayload) return found.number
     const message = `block ${found.number} contains a different transaction with the ID ${key}`
     throw new OrderError('ORDER_DUPLICATE_TRANSACTION', message, { txId: key, blockNumber: found.number })
   }
 
-  private async stored(txId: string): Promise<Pending | undefined> {
-    const location = await this.store.transaction(txId)
-    const block = location && (await this.store.get(location.blockNumber))
-    return location && block && { number: block.number, envelope: block.envelope(location.txNumber) }
+  private async stored(txId: string, other: EnvelopeView): Promise<Comparison | undefined> {
+    const { store } = this
+    const location = await store.transaction(txId)
+    if (location === undefined) return undefined
+    const { blockNumber: number, txNumber } = location
+    const bytes =
+      store.envelope === undefined ? (await store.get(number))?.data[txNumber] : await store.envelope(number, txNumber)
+    return bytes && compare({ number, envelope: new EnvelopeView(bytes) }, other)
   }
+}
+
+/** How an envelope relates to the one with the same ID in block `number`. */
+interface Comparison {
+  readonly number: number
+  readonly isCopy: boolean
+  /** The signature may still differ, because a client can sign the same payload again. */
+  readonly hasSamePayload: boolean
+}
+
+function compare({ number, envelope }: Pending, other: EnvelopeView): Comparison {
+  const hasSamePayload = Buffer.compare(envelope.payload, other.payload) === 0
+  return { number, hasSamePayload, isCopy: hasSamePayload && Buffer.compare(envelope.signature, other.signature) === 0 }
 }

@@ -1,6 +1,7 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { extractConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { andThen } from '../../concurrency/awaitable.ts'
+import { anonymous } from '../../concurrency/fair-queue.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
@@ -18,11 +19,12 @@ import { type ChainSupport, ChainSupportToken, type OrderingOptions, OrderingOpt
 import { ConfigScheduler } from './config-scheduler.ts'
 import { OrderError } from './errors.ts'
 import type { InFlightEnvelopes, PendingEnvelope } from './in-flight-envelopes.ts'
-import { envelopeSize } from './ingress-filters.ts'
+import { checked } from './ingress-filters.ts'
 import type { Epoch, Handover } from './migration/epoch.ts'
 import type { OrderedChain } from './ordered-chain.ts'
 import { replayKey } from './ordered-envelopes.ts'
 import { OrderingMetrics } from './ordering-metrics.ts'
+import { submissionOf } from './submission.ts'
 
 /** The status of one channel on one orderer, for operators. */
 export interface OrderingStatus {
@@ -43,6 +45,9 @@ export interface OrderingStatus {
   readonly notReadyReason: string | undefined
   readonly consensus: Readonly<Record<string, unknown>>
 }
+
+/** The share of the orderer's capacity for copies of ordered transactions. Anybody can send those, so their signers are not charged. */
+const COPIES = anonymous('copies')
 
 export const OrderingHostToken = coreToken<OrderingHost>('OrderingHost')
 
@@ -148,7 +153,7 @@ export class OrderingHost {
 
   /**
    * Filters an envelope, submits it to consensus, and resolves when it is in a durable block. Resending an envelope
-   * that is still in flight returns the outcome of the original.
+   * that is in flight or in the chain returns the outcome of the original.
    *
    * @throws OrderError whose duty tells the caller what to do; ORDERER_OVERLOADED if too many envelopes are in flight
    */
@@ -266,17 +271,17 @@ export class OrderingHost {
   }
 
   /**
-   * Answers a late copy with the block that contains the envelope, and otherwise calls `proceed` before the tip moves. The
-   * clients of a BFT channel send each envelope to all orderers, so a copy may arrive after its block.
+   * Answers a late copy with the block that contains the envelope, and otherwise calls `proceed` before the tip moves. Clients
+   * send a copy after an unknown outcome, and to all orderers of a BFT channel. An attacker takes copies from the blocks.
    */
   private unlessOrdered(entry: PendingEnvelope, proceed: () => void): void {
     const { chain } = this
     const { tip } = chain
     const fail = (error: unknown): void => this.fail(entry, error)
     try {
-      const known = chain.isBft ? chain.envelopes.findKnown([replayKey(entry.view)]) : undefined
+      const known = chain.envelopes.findKnown([replayKey(entry.view)])
       const done = andThen(known, (key) => {
-        if (key === undefined) return chain.tip === tip ? proceed() : this.unlessOrdered(entry, proceed)
+        if (key === undefined) return chain.tip === tip || !chain.isBft ? proceed() : this.unlessOrdered(entry, proceed)
         return this.answerLateCopy(entry)
       })
       if (done instanceof Promise) done.catch(fail)
@@ -286,13 +291,17 @@ export class OrderingHost {
   }
 
   private async answerLateCopy(entry: PendingEnvelope): Promise<void> {
+    const { chain, support } = this
+    const { view } = entry
+    this.inFlight.charge(entry, COPIES)
     // From here on, a failure must not report the envelope as not ordered.
     entry.submitted = true
-    this.settle(entry, { blockNumber: (await this.chain.blockOf(entry.view))! })
+    const authenticate = (): Promise<void> => checked((done) => support.filters.check(chain.config, view, 'normal', done))
+    this.settle(entry, { blockNumber: (await chain.blockOf(view, authenticate))! })
   }
 
   private submit(entry: PendingEnvelope, configSequence: number): void {
-    const submission = { envelope: entry.view, size: envelopeSize(entry.view), configSequence }
+    const submission = submissionOf(entry.view, configSequence)
     let ordering: Promise<Ordered>
     try {
       this.inFlight.charge(entry, this.chain.config.membership.identity(entry.view.creator))

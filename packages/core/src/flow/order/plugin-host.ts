@@ -1,5 +1,5 @@
 import { consenterNode } from '../../channel/config/consenters.ts'
-import type { EnvelopeView } from '../../model/envelope-view.ts'
+import { EnvelopeView } from '../../model/envelope-view.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type {
   Batch,
@@ -25,6 +25,7 @@ import type { CatchUp } from './catch-up.ts'
 import { type CompareChainsDeps, compareChains } from './compare-chains.ts'
 import type { FurthestPeerFinder } from './furthest-peer.ts'
 import type { ChannelRecovery } from './recovery/channel-recovery.ts'
+import { submissionOf } from './submission.ts'
 import { type VerifyBatchDeps, verifyBatch } from './verify-batch.ts'
 
 export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {
@@ -100,6 +101,17 @@ export class PluginHost implements ChannelHost {
 
   cutter<T>(): BlockCutter<T> {
     return new BatchCutter<T>(() => this.config.batchSize)
+  }
+
+  forwarded(bytes: Uint8Array, isConfig: boolean, configSequence: number): Submission {
+    const { chain, filters } = this.deps
+    const envelope = new EnvelopeView(bytes)
+    if (isConfig) filters.assertConfig(chain.config, envelope)
+    else {
+      filters.assertNormal(envelope)
+      filters.assertAffordable(chain.config, envelope)
+    }
+    return submissionOf(envelope, configSequence)
   }
 
   async recheck(submission: Submission): Promise<Submission> {

@@ -3,6 +3,7 @@ import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-chan
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { BftOrderers } from '../../../test/support/order/bft.fixture.ts'
 import { envelope, HeldStore, settled, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
+import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { setBatchTimeout, setConsensusType, setMaintenance, setPolicy } from '../../channel/update/edit-config.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { Envelope, HeaderType, Payload } from '../../model/messages/common.ts'
@@ -45,6 +46,15 @@ describe('a proposed batch of transactions', () => {
   ])('is rejected if it holds %s', async (_, expected, envelopes) => {
     await using orderers = await BftOrderers.create({ batchSize })
     await expect(verify(orderers, ...(await Promise.all(envelopes(orderers))))).rejects.toEqual(code(expected))
+  })
+
+  it('is rejected if a transaction or the whole batch costs too much', async () => {
+    await using orderers = await BftOrderers.create()
+    const writing = (keys: number) => transaction({ cc: { kv: { writes: Array(keys).fill({}) } } })
+    await expect(verify(orderers, await writing(150_000))).rejects.toEqual(code('ORDER_TOO_LARGE'))
+    const batch = await Promise.all([1, 2, 3].map(() => writing(100_000)))
+    await expect(verify(orderers, ...batch)).rejects.toEqual(code('ORDER_BAD_DECISION'))
+    expect(await verify(orderers, ...batch.slice(1))).toHaveLength(2)
   })
 
   it('may be a single envelope above the preferred size', async () => {

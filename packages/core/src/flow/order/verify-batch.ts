@@ -1,13 +1,15 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
+import { MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
 import type { Batch, Submission } from '../../ports/ordering-service.ts'
 import { BATCH_CEILING } from './block-cutter.ts'
 import type { ConfigProcessor } from './config-processor.ts'
 import { OrderError } from './errors.ts'
 import type { InFlightEnvelopes } from './in-flight-envelopes.ts'
-import { envelopeSize, type IngressFilters } from './ingress-filters.ts'
+import type { IngressFilters } from './ingress-filters.ts'
 import type { OrderedChain } from './ordered-chain.ts'
 import { replayKey } from './ordered-envelopes.ts'
+import { submissionOf } from './submission.ts'
 
 export interface VerifyBatchDeps {
   readonly chain: OrderedChain
@@ -29,11 +31,9 @@ export async function verifyBatch(deps: VerifyBatchDeps, batch: Batch): Promise<
     return inFlight.findDuplicate(view)?.view ?? view
   })
   if (batch.isConfig) return [await configs.verify(views[0]!)]
-  for (const view of views)
-    if (filters.classify(view) !== 'normal')
-      throw new OrderError('ORDER_UNSUPPORTED_TYPE', 'a config update cannot be ordered as a transaction', { type: view.type })
-  const submissions = views.map((envelope) => ({ envelope, size: envelopeSize(envelope), configSequence: config.sequence }))
-  assertBatchBytes(config, submissions)
+  for (const view of views) filters.assertNormal(view)
+  const submissions = views.map((envelope) => submissionOf(envelope, config.sequence))
+  if (count > 1) assertFits(config, submissions)
   const keys = views.map(replayKey)
   if (new Set(keys).size < count) throw new OrderError('ORDER_DUPLICATE_TRANSACTION', 'the batch repeats a transaction ID')
   const txId = await chain.envelopes.findKnown(keys)
@@ -42,11 +42,13 @@ export async function verifyBatch(deps: VerifyBatchDeps, batch: Batch): Promise<
   return submissions
 }
 
-/** Applies the block cutter's rule: only a batch of one envelope may exceed the preferred size. */
-function assertBatchBytes({ ordering }: ChannelConfig, submissions: readonly Submission[]): void {
+/** Applies the block cutter's rule: only a batch of one envelope may exceed the preferred size or the cost of a block. */
+function assertFits({ ordering }: ChannelConfig, submissions: readonly Submission[]): void {
   const limit = Math.min(ordering.batchSize.preferredMaxBytes, BATCH_CEILING.preferredMaxBytes)
   const bytes = submissions.reduce((sum, { size }) => sum + size, 0)
-  if (submissions.length > 1 && bytes > limit) throw badBatch(`the batch has ${bytes} bytes; the limit is ${limit}`)
+  if (bytes > limit) throw badBatch(`the batch has ${bytes} bytes; the limit is ${limit}`)
+  const cost = submissions.reduce((sum, each) => sum + each.cost, 0)
+  if (cost > MAX_BLOCK_COST) throw badBatch(`the batch costs ${cost}; the maximum is ${MAX_BLOCK_COST}`)
 }
 
 function badBatch(message: string): OrderError {

@@ -4,6 +4,7 @@ import { QUEUED } from '../../client/orderers/broadcast-endpoint.ts'
 import { commitHashIn } from '../../flow/commit/commit-hash.ts'
 import { OrderError } from '../../flow/order/errors.ts'
 import { memberOf } from '../../flow/order/member-of.ts'
+import { costRefusal } from '../../flow/order/submission.ts'
 import { readCollection } from '../../flow/private-data/collections.ts'
 import { limitRefusal } from '../../flow/validate/reached-limits.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
@@ -110,7 +111,7 @@ export class BridgeRoutes {
     memberOf(config, creator, 'sender', host.environment.clock.now())
     if (!(await host.verify(creator, payload, signature)))
       throw new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid')
-    const refusal = limitRefusal(envelope, config)
+    const refusal = costRefusal(envelope, config) ?? limitRefusal(envelope, config)
     if (refusal !== undefined) throw refusal
   }
 }

@@ -37,7 +37,7 @@ export const CONSENTER = describePort<Consenter>({
 
 export const CHANNEL_HOST = describePort<ChannelHost>({
   name: 'ChannelHost',
-  methods: ['cutter', 'recheck', 'recheckConfig', 'decide', 'pull', 'send', 'halt'],
+  methods: ['cutter', 'forwarded', 'recheck', 'recheckConfig', 'decide', 'pull', 'send', 'halt'],
 })
 
 const CHAINCODE_INSTANCE = describePort<ChaincodeInstance>({

@@ -142,7 +142,7 @@ export class Adversary implements Interposer {
 
   private cutter<T>(node: SimNode, inner: BlockCutter<T>): BlockCutter<T> {
     const tamper = (batch: readonly T[]) => this.active(node).reduce((result, { cut }) => cut?.(result) ?? result, batch)
-    return override(inner, { ordered: (item, size) => inner.ordered(item, size).map(tamper), cut: () => tamper(inner.cut()) })
+    return override(inner, { ordered: (...item) => inner.ordered(...item).map(tamper), cut: () => tamper(inner.cut()) })
   }
 
   private record({ incarnation }: SimNode, parts: Partial<FaultyProcess>): void {

@@ -4,6 +4,7 @@
 import { type Config, ConfigEnvelope, Envelope, EnvelopeView } from '@heddle/core/model'
 import type { Signer } from '@heddle/core/plugin/identity'
 import type { ChannelHost, Submission } from '@heddle/core/plugin/ordering-service'
+import { submissionOf as submissionFor } from '@heddle/core/plugin/ordering-tools'
 import { applyConfigUpdate, configEnvelope, setBatchSize, setConsensusType } from '@heddle/core/testing'
 import { keyedHashProvider, keyedHashSigner } from '../../ordering-conformance/keyed-hash-identity.ts'
 import { plainEnvelope } from '../../ordering-conformance/plain-envelope.ts'
@@ -22,8 +23,7 @@ import {
 const accomplice = keyedHashSigner('ClientMSP', 'client', 'accomplice')
 
 function submissionOf(host: ChannelHost, bytes: Uint8Array): Submission {
-  const envelope = new EnvelopeView(bytes)
-  return { envelope, size: envelope.payload.length + envelope.signature.length, configSequence: host.config.sequence }
+  return submissionFor(new EnvelopeView(bytes), host.config.sequence)
 }
 
 /** Makes the node's host accept everything, and counts the proposals that `isBad` recognizes. */

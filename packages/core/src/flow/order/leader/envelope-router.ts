@@ -3,15 +3,15 @@ import type { Timers } from '../../../concurrency/timers.ts'
 import type { Batch, ChannelHost, Ordered, Submission } from '../../../ports/ordering-service.ts'
 import type { BatchingOptions } from '../batch-pacer.ts'
 import { envelopeBytes } from '../block-assembly.ts'
-import type { OrderError } from '../errors.ts'
+import { OrderError } from '../errors.ts'
 import { uniqueNumber } from '../unique-number.ts'
 import type { LeaderDriver } from './driver.ts'
-import { ForwardReceiver } from './forward-receiver.ts'
+import { ForwardReceiver, type Origin } from './forward-receiver.ts'
 import { ForwardSender } from './forward-sender.ts'
 import { LeaderIntake, type LeaderIntakeDeps, RECHECK } from './leader-intake.ts'
 import { EXPIRY_CHECK_INTERVAL_MS } from './limits.ts'
-import type { Forward, ForwardAck, Rejection } from './pipeline-messages.ts'
-import { forwardedSubmission, rejectionError } from './rejections.ts'
+import type { Forward, ForwardAck, ForwardedEnvelope, Rejection } from './pipeline-messages.ts'
+import { rejectionError } from './rejections.ts'
 import { type PendingSubmission, Submissions, unavailable } from './submissions.ts'
 import { violation } from './violation.ts'
 
@@ -22,7 +22,7 @@ export interface RouterOptions {
   readonly submitTimeout: number
   /** How long an envelope that a leader has waits for its block before its outcome is reported as unknown. Default: 30,000. */
   readonly outcomeTimeout: number
-  /** The bytes of forwarded envelopes that the leader queues. Default: 64 MiB. */
+  /** The bytes of forwarded envelopes that the leader queues. A costly envelope counts for more. Default: 64 MiB. */
   readonly maxForwardedBytes: number
 }
 
@@ -69,12 +69,7 @@ export class EnvelopeRouter {
     })
     this.receiver = new ForwardReceiver({
       term: () => (this.intake.isLeader ? this.term : 0),
-      accept: ({ bytes, isConfig, configSequence }, origin) => {
-        const submission = forwardedSubmission(bytes, configSequence)
-        if (submission !== undefined) return this.intake.accept({ submission, isConfig, own: undefined, origin })
-        this.receiver.reject(origin, 'ORDER_MALFORMED_ENVELOPE', 'the envelope does not parse')
-        return true
-      },
+      accept: (envelope, origin) => this.acceptForwarded(envelope, origin),
       send,
     })
     this.intake = new LeaderIntake({
@@ -211,6 +206,19 @@ export class EnvelopeRouter {
     this.intake.stop()
     this.sender.stop()
     this.submissions.close('the orderer is stopping')
+  }
+
+  /** Returns false if the leader's queue is full. */
+  private acceptForwarded({ bytes, isConfig, configSequence }: ForwardedEnvelope, origin: Origin): boolean {
+    let submission: Submission
+    try {
+      submission = this.deps.host.forwarded(bytes, isConfig, configSequence)
+    } catch (error) {
+      if (!(error instanceof OrderError)) throw error
+      this.receiver.reject(origin, error.code, error.message)
+      return true
+    }
+    return this.intake.accept({ submission, isConfig, own: undefined, origin })
   }
 
   /** Routes in a microtask, so that envelopes that arrive together are sent together. */

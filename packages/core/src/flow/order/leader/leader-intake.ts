@@ -6,9 +6,10 @@ import type { BlockCutter, ChannelHost, ConfigSubmission, Submission } from '../
 import { type BatchingOptions, BatchPacer } from '../batch-pacer.ts'
 import { OrderError } from '../errors.ts'
 import { MAX_QUEUED_CONFIG_UPDATES } from '../limits.ts'
+import { queueWeight } from '../submission.ts'
 import type { LeaderDriver } from './driver.ts'
 import type { Origin } from './forward-receiver.ts'
-import { MAX_BATCH_BYTES, MIN_FORWARDED_BYTES } from './limits.ts'
+import { MAX_BATCH_BYTES } from './limits.ts'
 import { aborted, type PendingSubmission, type Submissions } from './submissions.ts'
 
 /** An envelope for this leader to order, either submitted locally or forwarded. */
@@ -33,7 +34,7 @@ export interface LeaderIntakeDeps {
   readonly driver: Pick<LeaderDriver, 'timing' | 'isInstant' | 'propose' | 'admitConfig'>
   /** The network's clock, which may be manual. */
   readonly batchClock: Clock
-  /** Maximum bytes of queued forwarded envelopes. Above it, followers must wait. */
+  /** The most that queued forwarded envelopes may weigh; see `queueWeight`. Above it, followers must wait. */
   readonly maxForwardedBytes: number
   /** Called when the driver has deferred a batch or a config update, which `resume` must retry. */
   readonly onDeferred: () => void
@@ -183,7 +184,7 @@ export class LeaderIntake {
         return false
       }
       this.forwarded++
-      this.forwardedBytes += Math.max(item.submission.size, MIN_FORWARDED_BYTES)
+      this.forwardedBytes += queueWeight(item.submission.envelope)
     }
     if (item.own !== undefined) this.deps.submissions.setState(item.own, 'held')
     if (item.isConfig) this.acceptConfig(item)
@@ -203,7 +204,7 @@ export class LeaderIntake {
     if (!this.isOpen) this.held.push(item)
     else if (item.submission.configSequence !== this.host.config.sequence) this.recheck(item)
     else {
-      for (const items of this.cutter.ordered(item, item.submission.size)) this.queue(items)
+      for (const items of this.cutter.ordered(item, item.submission.size, item.submission.cost)) this.queue(items)
       this.pacer.arrived(item.submission.envelope)
     }
   }
@@ -354,7 +355,7 @@ export class LeaderIntake {
     for (const { origin, submission } of items) {
       if (origin === undefined) continue
       this.forwarded = Math.max(0, this.forwarded - 1)
-      this.forwardedBytes = Math.max(0, this.forwardedBytes - Math.max(submission.size, MIN_FORWARDED_BYTES))
+      this.forwardedBytes = Math.max(0, this.forwardedBytes - queueWeight(submission.envelope))
     }
     if (this.isFull && this.forwardedBytes < this.deps.maxForwardedBytes / 2) {
       this.isFull = false

@@ -16,8 +16,6 @@ export const HEIGHT_POLL_HEARTBEATS = 10
 export const LEADERLESS_TIMEOUTS = 10
 /** Envelope bytes per proposal, regardless of the channel's batch limits, so that it fits in a log entry and in a message. */
 export const MAX_BATCH_BYTES = 64 << 20
-/** What a queued forwarded envelope counts for at least, since its bookkeeping takes memory too. */
-export const MIN_FORWARDED_BYTES = 512
 /** Interval between checks for expired submissions. */
 export const EXPIRY_CHECK_INTERVAL_MS = 250
 

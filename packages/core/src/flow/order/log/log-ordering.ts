@@ -4,6 +4,7 @@ import { sleep } from '../../../concurrency/sleep.ts'
 import { EnvelopeView } from '../../../model/envelope-view.ts'
 import { HeddleError, isTransient } from '../../../model/errors.ts'
 import { DecodeError } from '../../../model/protobuf/errors.ts'
+import { MAX_BLOCK_COST } from '../../../model/transaction-cost.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { LogRecord, OrderedLog, OrderedLogProvider } from '../../../ports/ordered-log.ts'
 import type {
@@ -17,13 +18,13 @@ import type {
 } from '../../../ports/ordering-service.ts'
 import { type BatchingOptions, BatchPacer } from '../batch-pacer.ts'
 import { LogError, OrderError } from '../errors.ts'
-import { envelopeSize } from '../ingress-filters.ts'
 import {
   LOG_MAX_PENDING_BLOCKS,
   LOG_READ_INITIAL_BACKOFF_MS,
   LOG_READ_MAX_BACKOFF_MS,
   LOG_READ_RECOVERED_AFTER_MS,
 } from '../limits.ts'
+import { envelopeSize } from '../submission.ts'
 import { checkedLog } from './checked-log.ts'
 import { cursorOf, encodeCursor, isVerifiable, LOG_START, type LogCursor, readAfter } from './log-cursor.ts'
 import { type AppendLimits, LogProducer } from './log-producer.ts'
@@ -47,6 +48,7 @@ export interface LogOrderingDeps {
  * handling of a record depends only on the records before it:
  * - All orderers skip a record written under an older configuration. Its producer rechecks it and appends it again.
  * - A batch is cut by the batch limits, a record with `cutAfter`, a TIME_TO_CUT for the next block, or a config record.
+ * - Readers ignore the cost, so that orderers of every release cut the same blocks. Producers bound it by setting `cutAfter`.
  * - Each block identifies the last consumed record, which is verified when reading resumes. See log-cursor.ts.
  */
 export class LogOrdering implements OrderingService {
@@ -144,6 +146,7 @@ export class LogOrdering implements OrderingService {
       chain,
       after: this.consumed.position,
       mayCut: (records) => this.isFree(records),
+      blockShare: () => MAX_BLOCK_COST / host.members.length,
       onFatalError: (cause) => {
         if (!this.abort.signal.aborted) this.host.halt(asLogError(cause))
       },
@@ -461,6 +464,7 @@ export class LogOrdering implements OrderingService {
       serial: 0,
       configSequence: this.host.config.sequence,
       envelope: EMPTY,
+      cost: 0,
       blockNumber,
       isAbandoned: () => false,
       appended: () => {},

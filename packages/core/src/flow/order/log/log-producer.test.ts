@@ -4,6 +4,7 @@ import { silentLogger } from '../../../adapters/environment/silent-logger.ts'
 import type { Logger } from '../../../ports/logger.ts'
 import { LogError } from '../errors.ts'
 import { LogProducer } from './log-producer.ts'
+import { LogRecordMessage } from './log-record.ts'
 
 it('logs when a readable log stops accepting records, and when it recovers', async () => {
   const logged: string[] = []
@@ -22,12 +23,13 @@ it('logs when a readable log stops accepting records, and when it recovers', asy
   }
   const deps = { log, clock, logger, producer: Uint8Array.of(1), chain: Uint8Array.of(2), after: new Uint8Array(0) }
   const limits = { records: 1, bytes: 1, retryFor: 30_000, parallel: 1 }
-  const producer = new LogProducer({ ...deps, limits, mayCut: () => false, onFatalError: () => {} })
+  const producer = new LogProducer({ ...deps, limits, mayCut: () => false, blockShare: () => 1_000, onFatalError: () => {} })
   const record = { class: 0, serial: 1, configSequence: 0, envelope: Uint8Array.of(1), blockNumber: 0 }
   const outcomes: string[] = []
   const push = (): void =>
     producer.push({
       ...record,
+      cost: 0,
       isAbandoned: () => false,
       appended: () => outcomes.push('appended'),
       failed: ({ code }) => outcomes.push(code),
@@ -69,13 +71,35 @@ it('fails immediately on LOG_NOT_READY, so that the client can try another order
     chain: Uint8Array.of(2),
     after: new Uint8Array(0),
   }
-  const producer = new LogProducer({ ...deps, limits, mayCut: () => false, onFatalError: () => {} })
+  const producer = new LogProducer({ ...deps, limits, mayCut: () => false, blockShare: () => 1_000, onFatalError: () => {} })
   const { promise: refused, resolve: failed } = Promise.withResolvers<unknown>()
   const record = { class: 0, serial: 1, configSequence: 0, envelope: Uint8Array.of(1), blockNumber: 0 }
-  producer.push({ ...record, isAbandoned: () => false, appended: () => {}, failed })
+  producer.push({ ...record, cost: 0, isAbandoned: () => false, appended: () => {}, failed })
   expect(await refused).toMatchObject({
     code: 'ORDER_UNAVAILABLE',
     message: 'the log is not accepting records: others are asked',
   })
   producer.stop()
+})
+
+it("cuts the batch with the record that uses up this orderer's share of the cost of a block", async () => {
+  const cuts: boolean[] = []
+  const log = {
+    start: async () => {},
+    stop: async () => {},
+    async append(records: readonly Uint8Array[]) {
+      cuts.push(...records.map((record) => LogRecordMessage.decode(record).cutAfter))
+      return Uint8Array.of(1)
+    },
+    async *read() {},
+  }
+  const ids = { producer: Uint8Array.of(1), chain: Uint8Array.of(2), after: new Uint8Array(0) }
+  const limits = { records: 100, bytes: 100, retryFor: 0, parallel: 1 }
+  const deps = { log, clock: manualClock(), logger: silentLogger, limits, mayCut: () => false, onFatalError: () => {} }
+  const producer = new LogProducer({ ...deps, ...ids, blockShare: () => 1_000 })
+  const record = { class: 0, serial: 1, configSequence: 0, envelope: Uint8Array.of(1), blockNumber: 0, isAbandoned: () => false }
+  const push = (cost: number) => new Promise<void>((appended, failed) => producer.push({ ...record, cost, appended, failed }))
+  await push(400)
+  await Promise.all([400, 400, 10, 5_000, 10].map(push))
+  expect(cuts).toEqual([false, false, true, false, true, false])
 })

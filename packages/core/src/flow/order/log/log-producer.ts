@@ -12,6 +12,8 @@ import { encodeRecords, type RecordFields } from './log-record-codec.ts'
 
 /** A record that is waiting to be appended. */
 export interface QueuedRecord extends RecordFields {
+  /** What the envelope adds to the cost of its block. */
+  readonly cost: number
   /** Returns whether the submitter has stopped waiting. */
   isAbandoned(): boolean
   /** Called when the log has acknowledged the record. */
@@ -33,6 +35,8 @@ export interface LogProducerDeps {
   readonly after: Position
   /** Returns whether the pipeline is idle apart from these `records`, so that the last of them may cut the batch. */
   readonly mayCut: (records: number) => boolean
+  /** Returns the cost that this orderer's records may add to one block. The record that reaches it cuts the batch. */
+  readonly blockShare: () => number
   readonly limits: AppendLimits
   /** Called when the log has failed permanently. No more records are appended, and the channel must halt on this node. */
   readonly onFatalError: (cause: unknown) => void
@@ -60,6 +64,8 @@ export class LogProducer {
   private queue: QueuedRecord[] = []
   /** The total size of the queued envelopes. */
   private bytes = 0
+  /** The cost of the records that were appended since the last one with `cutAfter`. */
+  private uncutCost = 0
   private inFlight = 0
   private scheduled = false
   /** Whether the current run of append failures has been logged. */
@@ -123,10 +129,13 @@ export class LogProducer {
     const { limits } = this.deps
     let bytes = 0
     let count = 0
+    let room = this.deps.blockShare() - this.uncutCost
     while (count < this.queue.length && count < limits.records) {
-      const { length } = this.queue[count]!.envelope
-      if (count > 0 && bytes + length > limits.bytes) break
-      bytes += length
+      const { envelope, cost } = this.queue[count]!
+      // Only the last record of an append can cut the batch.
+      if (count > 0 && (bytes + envelope.length > limits.bytes || room <= 0)) break
+      bytes += envelope.length
+      room -= cost
       count++
     }
     this.bytes -= bytes
@@ -139,10 +148,8 @@ export class LogProducer {
 
   /** @param maybeAppended whether some of the records may already be in the log */
   private async append(queued: readonly QueuedRecord[], maybeAppended = false): Promise<void> {
-    const last = queued.length - 1
-    const cutAfter = queued[last]!.class === RecordClass.NORMAL && this.queue.length === 0 && this.deps.mayCut(queued.length)
     const { producer, chain } = this.deps
-    const records = encodeRecords(queued, producer, chain, cutAfter)
+    const records = encodeRecords(queued, producer, chain, this.cutsAfter(queued))
     const error = await this.tryAppend(records, maybeAppended)
     this.failure = undefined
     if (error?.code === 'ORDER_OUTCOME_UNKNOWN' && isPermanent(error.cause)) {
@@ -161,6 +168,15 @@ export class LogProducer {
       return
     }
     for (const record of queued) record.failed(error)
+  }
+
+  /** Accounts for the cost of an append, and returns whether its last record cuts the batch. */
+  private cutsAfter(queued: readonly QueuedRecord[]): boolean {
+    for (const { cost } of queued) this.uncutCost += cost
+    if (queued.at(-1)!.class !== RecordClass.NORMAL) return false
+    const cuts = this.uncutCost >= this.deps.blockShare() || (this.queue.length === 0 && this.deps.mayCut(queued.length))
+    if (cuts) this.uncutCost = 0
+    return cuts
   }
 
   private async tryAppend(records: readonly Uint8Array[], maybeAppended: boolean): Promise<OrderError | undefined> {

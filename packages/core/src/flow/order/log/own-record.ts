@@ -32,6 +32,7 @@ export class OwnRecord implements QueuedRecord, ReadEnvelope {
   readonly serial: number
   readonly configSequence: number
   readonly envelope: Uint8Array
+  readonly cost: number
   readonly blockNumber: number
   readonly view: EnvelopeView
   readonly isLocal = true
@@ -51,6 +52,7 @@ export class OwnRecord implements QueuedRecord, ReadEnvelope {
     this.blockNumber = blockNumber
     this.configSequence = submission.configSequence
     this.envelope = submission.envelope.bytes
+    this.cost = submission.cost
     this.view = submission.envelope
     this.waiter = waiter
     this.unread = unread

@@ -4,7 +4,7 @@ import { addAbortListener } from 'node:events'
 import { type Conflict, type SubmitCall } from '../../../client/connection.ts'
 import { SubmitError } from '../../../client/errors.ts'
 import { Cancellation } from '../../../concurrency/cancellation.ts'
-import { Envelope } from '../../../model/messages/common.ts'
+import { decodeEnvelope } from '../../../model/hot-codec.ts'
 import { decoded } from '../../../model/protobuf/errors.ts'
 import { TxValidationCode } from '../../../model/validation-code.ts'
 import { PrunedError } from '../../../ports/block-store.ts'
@@ -21,8 +21,10 @@ import { QUEUED_TIMEOUT_MS } from './limits.ts'
  */
 export async function assertOrdered(peer: PeerChannel, call: SubmitCall, blockNumber: number): Promise<void> {
   const block = await peer.ledger.block(blockNumber)
-  const envelope = Envelope.encode({ payload: call.payload, signature: call.signature })
-  if (block === undefined || block.data.some((each) => Buffer.compare(each, envelope) === 0)) return
+  // A client that submits again may sign the same payload again.
+  const isSubmitted = (bytes: Uint8Array): boolean =>
+    decoded(() => Buffer.compare(decodeEnvelope(bytes).payload, call.payload)) === 0
+  if (block === undefined || block.data.some(isSubmitted)) return
   const { channel, transactionId } = call
   throw new SubmitError(
     'SUBMIT_CHAIN_DIFFERS',

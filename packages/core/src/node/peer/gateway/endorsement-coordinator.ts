@@ -4,6 +4,7 @@ import { Deadlines, within } from '../../../concurrency/deadlines.ts'
 import { type ParsedProposal, parseProposalParts } from '../../../flow/endorse/proposal.ts'
 import { type ErrorData, HeddleError } from '../../../model/errors.ts'
 import { encodeTransactionPayload } from '../../../model/hot-encoder.ts'
+import { costExcess, payloadCost } from '../../../model/transaction-cost.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
 import { credibleHeight, isFarBehind } from '../../far-behind.ts'
@@ -85,6 +86,7 @@ export class EndorsementCoordinator {
     const hold = isHeld ? new ProposalHold(peer, call, proposal, signal) : undefined
     try {
       const transaction = prepared(proposal, await this.agree(peer, call, proposal, hold))
+      checkCost(peer, call, transaction)
       hold?.endorsed(transaction.payload)
       return transaction
     } catch (error) {
@@ -268,6 +270,19 @@ function prepared(proposal: ParsedProposal, endorsed: readonly Endorsed[]): Prep
     response: response.response!,
     endorsers: endorsed.map(({ candidate }) => candidate.endpoint.mspId),
   }
+}
+
+/** Each endorser has checked the cost with its own endorsement only. */
+function checkCost(
+  { node, mspId, config }: PeerChannel,
+  { transactionId }: ProposalCall,
+  { payload }: PreparedTransaction,
+): void {
+  const excess = costExcess(payloadCost(payload), config)
+  if (excess === undefined) return
+  const { message, data } = excess
+  const code = 'ENDORSER_RESULT_TOO_COSTLY'
+  throw new EndorseError('ENDORSE_REFUSED', message, { ...data, transactionId, code, details: [{ node, mspId, code, message }] })
 }
 
 function disagreement(endorsed: readonly Endorsed[]): EndorsementDifference | undefined {

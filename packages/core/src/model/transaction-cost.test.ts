@@ -1,0 +1,96 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { peer1, transaction } from '../../test/support/validate/test-ledger.fixture.ts'
+import { EnvelopeView } from './envelope-view.ts'
+import { ChannelHeader, Envelope, HeaderType, Payload } from './messages/common.ts'
+import { ConfigUpdate, ConfigUpdateEnvelope } from './messages/configtx.ts'
+import { TxReadWriteSet } from './messages/rwset.ts'
+import { decoded } from './protobuf/errors.ts'
+import { decodeTxRwSet } from './rwset-view.ts'
+import { type Cost, costExcess, costInBlock, MAX_BLOCK_COST, MAX_TRANSACTION_COST, payloadCost } from './transaction-cost.ts'
+
+const MIB = 1024 * 1024
+const costOf = async (envelope: Promise<Uint8Array>): Promise<Cost> => new EnvelopeView(await envelope).cost
+const channel = (organizations = 2, absoluteMaxBytes = 10 * MIB) => ({
+  membership: { mspIds: Array.from({ length: organizations }, (_, i) => `Org${i}MSP`) },
+  ordering: { batchSize: { absoluteMaxBytes } },
+})
+const writes = (count: number, bytes: number) => {
+  const value = new Uint8Array(bytes)
+  return { cc: { kv: { writes: Array.from({ length: count }, (_, i) => ({ key: `key${i}`, value })) } } }
+}
+const endorsedBy = (count: number) => ({ endorsers: Array(count).fill(peer1), endorsement: () => new Uint8Array(72) })
+const withResults = (results: Uint8Array) => transaction({}, { action: (action) => ({ ...action, results }) })
+
+describe('honest work fits', () => {
+  it.each([
+    ['the largest value with 20 endorsements', writes(1, 8 * MIB), 20, channel()],
+    ['a bulk import of 100,000 small values', writes(100_000, 8), 3, channel()],
+    ['a bulk import that fills the transaction', writes(75_000, 100), 3, channel()],
+    ['an endorsement from each of 400 organizations', writes(1, 8), 400, channel(400)],
+    ['the largest value of a channel with large transactions', writes(1, 97 * MIB), 3, channel(2, 99 * MIB)],
+  ])('%s', async (_, plan, endorsers, config) => {
+    expect(costExcess(await costOf(transaction(plan, endorsedBy(endorsers))), config)).toBeUndefined()
+  })
+
+  it("a block of Fabric's usual size is far from the maximum", async () => {
+    expect(500 * costInBlock(await costOf(transaction(writes(3, 100), endorsedBy(5))))).toBeLessThan(MAX_BLOCK_COST / 4)
+  })
+})
+
+describe('a refusal names the cost, the maximum and the largest part', () => {
+  const longName = { ['n'.repeat(512)]: { kv: { reads: Array(50_000).fill({}) } } }
+  it.each([
+    ['keys', () => transaction(writes(200_000, 1))],
+    ['keys', () => transaction(longName)],
+    ['certificates', () => transaction({}, endorsedBy(300))],
+    ['bytes', () => transaction(writes(1, 9 * MIB), endorsedBy(60))],
+    ['elements', () => withResults(Buffer.alloc(9 * MIB, Uint8Array.of(0x08, 0)))],
+  ])('%s', async (largestPart, build) => {
+    const cost = await costOf(build())
+    const { message, data } = costExcess(cost, channel())!
+    expect(data).toEqual({ cost: cost.total, maximum: MAX_TRANSACTION_COST, largestPart })
+    expect(message).toContain(`costs ${cost.total}, of which`)
+  })
+
+  it('also on a channel with large transactions, whose allowance is only for bytes', async () => {
+    expect(costExcess(await costOf(transaction(writes(200_000, 1))), channel(2, 99 * MIB))?.data.largestPart).toBe('keys')
+  })
+
+  it('also for a config update', () => {
+    const values = new Map(Array.from({ length: 20_000 }, (_, i) => [`v${i}`, {}]))
+    const data = ConfigUpdateEnvelope.encode({
+      configUpdate: ConfigUpdate.encode({ writeSet: { groups: new Map([['g', { values }]]) } }),
+    })
+    const payload = Payload.encode({ header: { channelHeader: ChannelHeader.encode({ type: HeaderType.CONFIG_UPDATE }) }, data })
+    expect(costExcess(new EnvelopeView(Envelope.encode({ payload })).cost, channel())?.data.largestPart).toBe('keys')
+  })
+})
+
+describe('no encoding hides work', () => {
+  it('any bytes have a cost', () => {
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
+        for (const cost of [payloadCost(bytes), new EnvelopeView(bytes).cost]) expect(Number.isSafeInteger(cost.total)).toBe(true)
+      }),
+    )
+  })
+
+  it('every write that the decoder finds is charged, whatever surrounds it', async () => {
+    // A write, one with an overlong tag or length, and unknown fields: a varint, fixed numbers, and a group with a false write.
+    const pieces = ['1a00', '9a0000', '1a8000', '2880808080808080808001', '290000000000000000', '2d00000000', '2b1a002c', 'ff']
+    const baseline = (await costOf(withResults(TxReadWriteSet.encode({ nsRwset: [{}] })))).keys
+    await fc.assert(
+      fc.asyncProperty(fc.array(fc.constantFrom(...pieces), { maxLength: 30 }), async (chosen) => {
+        const results = TxReadWriteSet.encode({ nsRwset: [{ rwset: Buffer.from(chosen.join(''), 'hex') }] })
+        const found = decoded(() => decodeTxRwSet(results).namespaces[0]!.kv.writes.length) ?? 0
+        expect((await costOf(withResults(results))).keys - baseline).toBeGreaterThanOrEqual(7 * found)
+      }),
+    )
+  })
+
+  it('a malformed part does not end the count', async () => {
+    const cost = await costOf(transaction({}, { ...endorsedBy(300), proposal: Uint8Array.of(0x0a, 0xff) }))
+    expect(costExcess(cost, channel())).toBeDefined()
+  })
+})

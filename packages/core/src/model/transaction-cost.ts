@@ -1,0 +1,253 @@
+// One measure of the work that a transaction causes on a peer, in the manner of Bitcoin's signature operation count and Substrate's
+// weights. It depends only on the bytes, so every node computes the same value. It never decides whether a transaction is valid: orderers
+// and endorsers apply it before a transaction is ordered. `npm run fuzz -- cost` searches for transactions that it underestimates.
+
+import { HeaderType } from './messages/common.ts'
+import { decoded } from './protobuf/errors.ts'
+import { MAX_MESSAGE_DEPTH } from './protocol-limits.ts'
+
+/**
+ * The cost of a transaction, by cause. One unit stands for roughly a microsecond of a peer's CPU time. Work that depends on
+ * the state, such as repeating a range query or evaluating a stored policy, is not included.
+ */
+export interface Cost {
+  /** Hashing, copying and storing the envelope, and hashing what each signature covers. */
+  readonly bytes: number
+  /** Decoding its protobuf fields. */
+  readonly elements: number
+  /** Looking up and storing the keys that it reads or writes, or the elements of a config update. */
+  readonly keys: number
+  /** Verifying its signatures. */
+  readonly signatures: number
+  /** Checking the signers' certificates, as if the peer had never seen them and their keys were of the slowest kind. */
+  readonly certificates: number
+  /** The sum of the above. */
+  readonly total: number
+}
+
+const BYTE = 1 / 48
+const SIGNED_BYTE = 1 / 320
+/** A key is compared, sorted and stored in several places, each time with the names of its chaincode and collection. */
+const KEY_BYTE = 1 / 24
+const FIELD = 1 / 4
+const READ = 6
+/** A write takes two to three times as long, but a bulk import of 100,000 keys must fit into one transaction. */
+const WRITE = 7
+const METADATA_WRITE = 14
+/** A private write also changes the index of private data, and the schedule of expiry. */
+const PRIVATE_WRITE = 32
+const METADATA_ENTRY = 1
+/** A chaincode, a collection or a range takes a call of its own to the state database. */
+const LOOKUP = 60
+/** An organization has about 15 elements, which an update may list twice. */
+const CONFIG_ELEMENT = 100
+const SIGNATURE = 100
+/** The built-in identity plugin refuses the certificates and CAs that would take longer. One with P-256 keys takes about 1,000. */
+const CERTIFICATE = 8_000
+
+/** What to count for one length-delimited field, and for the fields inside it. */
+interface Shape {
+  /** The cost of each occurrence, which counts toward `keys`. */
+  readonly price?: number
+  /** `signed` is what the signatures cover, and `name` is stored with every key. */
+  readonly is?: 'key' | 'name' | 'signed' | 'signature'
+  /** By field number. */
+  readonly fields?: Record<number, Shape>
+}
+
+/** An embedded message without lists. */
+const FLAT: Shape = { fields: {} }
+const KEY: Shape = { is: 'key' }
+const NAME: Shape = { is: 'name' }
+const KV_READ: Shape = { price: READ, fields: { 1: KEY, 2: FLAT } }
+const ENTRY: Shape = { price: METADATA_ENTRY, fields: { 1: KEY } }
+const KV_RWSET: Shape = {
+  fields: {
+    1: KV_READ,
+    2: {
+      price: LOOKUP,
+      fields: { 1: KEY, 2: KEY, 4: { fields: { 1: KV_READ } }, 5: { fields: { 3: { price: METADATA_ENTRY } } } },
+    },
+    3: { price: WRITE, fields: { 1: KEY } },
+    4: { price: METADATA_WRITE, fields: { 1: KEY, 2: ENTRY } },
+  },
+}
+const HASHED_RWSET: Shape = {
+  fields: {
+    1: KV_READ,
+    2: { price: PRIVATE_WRITE, fields: { 1: KEY } },
+    3: { price: PRIVATE_WRITE, fields: { 1: KEY, 2: ENTRY } },
+  },
+}
+const NS_RWSET: Shape = {
+  price: LOOKUP,
+  fields: { 1: NAME, 2: KV_RWSET, 3: { price: LOOKUP, fields: { 1: NAME, 2: HASHED_RWSET } } },
+}
+const CHAINCODE_ACTION: Shape = { fields: { 1: { fields: { 2: NS_RWSET } }, 2: FLAT, 3: FLAT, 4: FLAT } }
+const ENDORSEMENT: Shape = { is: 'signature', fields: { 1: FLAT } }
+const ENDORSED_ACTION: Shape = { fields: { 1: { is: 'signed', fields: { 2: CHAINCODE_ACTION } }, 2: ENDORSEMENT } }
+/** Validation only hashes the proposal, but tools that show a transaction decode its arguments. */
+const PROPOSAL_PAYLOAD: Shape = { fields: { 1: { fields: { 1: { fields: { 2: FLAT, 3: { fields: { 2: FLAT } } } } } }, 2: FLAT } }
+const TRANSACTION: Shape = {
+  fields: { 1: { price: READ, fields: { 1: FLAT, 2: { fields: { 1: PROPOSAL_PAYLOAD, 2: ENDORSED_ACTION } } } } },
+}
+
+const CONFIG_GROUP = { fields: {} as Record<number, Shape> }
+const mapEntry = (value: Shape): Shape => ({ price: CONFIG_ELEMENT, fields: { 1: NAME, 2: value } })
+CONFIG_GROUP.fields = { 2: mapEntry(CONFIG_GROUP), 3: mapEntry(FLAT), 4: mapEntry({ fields: { 2: FLAT } }) }
+const CONFIG_UPDATE_ENVELOPE: Shape = {
+  fields: {
+    1: { is: 'signed', fields: { 2: CONFIG_GROUP, 3: CONFIG_GROUP, 5: mapEntry({}) } },
+    2: { is: 'signature', fields: { 1: { fields: { 1: FLAT } } } },
+  },
+}
+
+const HEADER: Shape = { fields: { 1: { fields: { 3: FLAT, 7: { fields: { 2: FLAT } } } }, 2: { fields: { 1: FLAT } } } }
+const TRANSACTION_PAYLOAD: Shape = { fields: { 1: HEADER, 2: TRANSACTION } }
+const CONFIG_UPDATE_PAYLOAD: Shape = { fields: { 1: HEADER, 2: CONFIG_UPDATE_ENVELOPE } }
+
+/**
+ * Counts the fields of a message without allocating or throwing. It counts every occurrence, also those that a decoder would replace or
+ * skip, and it resumes after a malformed inner message, so no encoding can hide work from it.
+ */
+class Tally {
+  private readonly bytes: Uint8Array
+  private pos = 0
+  private fields = 0
+  private prices = 0
+  private keys = 0
+  private keyBytes = 0
+  private longestName = 0
+  private signedBytes = 0
+  private signatures = 0
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
+
+  /** Returns the cost of an envelope with these bytes as its payload. */
+  cost(payload: Shape): Cost {
+    this.scan(this.bytes.length, payload.fields!, 0)
+    const bytes = Math.ceil(this.bytes.length * BYTE + this.signedBytes * this.signatures * SIGNED_BYTE)
+    const elements = Math.ceil(this.fields * FIELD)
+    const keys = Math.ceil(this.prices + (this.keyBytes + this.longestName * this.keys) * KEY_BYTE)
+    // The creator signs too.
+    const signatures = (1 + this.signatures) * SIGNATURE
+    const certificates = (1 + this.signatures) * CERTIFICATE
+    return { bytes, elements, keys, signatures, certificates, total: bytes + elements + keys + signatures + certificates }
+  }
+
+  private scan(end: number, shapes: Record<number, Shape>, depth: number): void {
+    while (this.pos < end) {
+      this.fields++
+      const tag = this.varint(end)
+      const wire = tag % 8
+      // The start and the end of a group have no content.
+      if (wire === 0) this.varint(end)
+      else if (wire === 1) this.pos += 8
+      else if (wire === 5) this.pos += 4
+      else if (wire === 2) {
+        const length = this.varint(end)
+        const next = this.pos + length
+        if (next > end) return
+        const shape = tag < 0x80 ? shapes[tag >>> 3] : undefined
+        if (shape !== undefined) this.count(shape, length)
+        // A map entry is a level here, but not for a decoder.
+        if (shape?.fields !== undefined && depth < 3 * MAX_MESSAGE_DEPTH) this.scan(next, shape.fields, depth + 1)
+        this.pos = next
+      }
+    }
+  }
+
+  private count({ price, is }: Shape, length: number): void {
+    if (price !== undefined) {
+      this.prices += price
+      this.keys++
+    }
+    if (is === 'key') this.keyBytes += length
+    else if (is === 'name') this.longestName = Math.max(this.longestName, length)
+    else if (is === 'signed') this.signedBytes += length
+    else if (is === 'signature') this.signatures++
+  }
+
+  /** Decoders reject a varint of more than ten bytes, so nothing depends on how the rest of such a message is counted. */
+  private varint(end: number): number {
+    let value = 0
+    for (let scale = 1; this.pos < end && scale < 2 ** 70; scale *= 0x80) {
+      const byte = this.bytes[this.pos++]!
+      value += (byte & 0x7f) * scale
+      if (byte < 0x80) break
+    }
+    return value
+  }
+}
+
+/** Computes the cost of an endorser transaction from the serialized common.Payload that its creator signs. It never throws. */
+export function payloadCost(payload: Uint8Array): Cost {
+  return new Tally(payload).cost(TRANSACTION_PAYLOAD)
+}
+
+/** Computes the cost of an envelope in one pass over its bytes. It never throws. `EnvelopeView.cost` caches the result. */
+export function envelopeCost(envelope: {
+  readonly bytes: Uint8Array
+  readonly payload: Uint8Array
+  readonly type: number
+}): Cost {
+  const isUpdate = decoded(() => envelope.type) === HeaderType.CONFIG_UPDATE
+  return new Tally(decoded(() => envelope.payload) ?? envelope.bytes).cost(isUpdate ? CONFIG_UPDATE_PAYLOAD : TRANSACTION_PAYLOAD)
+}
+
+/**
+ * Returns what a transaction adds to the cost of its block. Certificates are left out: a full block of ordinary transactions repeats a few
+ * of them a thousand times, and a peer checks each only once. The channel's batch size bounds their number.
+ */
+export function costInBlock({ total, certificates }: Cost): number {
+  return total - certificates
+}
+
+/** The most that the transactions of a block may add up to; see {@link costInBlock}. A single transaction may exceed it. */
+export const MAX_BLOCK_COST = 2_000_000
+
+/** The most that a transaction may cost on a channel with the default batch size and up to 80 organizations. */
+export const MAX_TRANSACTION_COST = 1_000_000
+/** A larger channel has this maximum for each organization, so that all of them can sign one transaction. */
+const MAX_COST_PER_ORGANIZATION = 12_500
+/** Fabric's default AbsoluteMaxBytes. A channel that allows larger transactions may spend proportionally more, but only on `bytes`. */
+const DEFAULT_ABSOLUTE_MAX_BYTES = 10 * 1024 * 1024
+
+/** The parts of a channel's configuration on which the maximum cost depends. */
+export interface CostContext {
+  readonly membership: { readonly mspIds: readonly string[] }
+  readonly ordering?: { readonly batchSize: { readonly absoluteMaxBytes: number } }
+}
+
+/** The reason why a transaction is refused for its cost, as the message and the data of an error. */
+export interface CostExcess {
+  readonly message: string
+  readonly data: { readonly cost: number; readonly maximum: number; readonly largestPart: Part }
+}
+
+type Part = Exclude<keyof Cost, 'total'>
+
+const REMEDIES: Record<Part, string> = {
+  bytes: 'send less data, or collect fewer endorsements',
+  elements: 'use fewer arguments and fields',
+  keys: 'split it into transactions that read and write fewer or shorter keys',
+  signatures: 'collect fewer signatures',
+  certificates: 'collect fewer signatures',
+}
+
+/** Returns why orderers refuse a transaction of this cost, or undefined if they accept it. */
+export function costExcess(cost: Cost, { membership, ordering }: CostContext): CostExcess | undefined {
+  if (cost.total <= MAX_TRANSACTION_COST) return undefined
+  const extraSize = Math.max(0, (ordering?.batchSize.absoluteMaxBytes ?? 0) / DEFAULT_ABSOLUTE_MAX_BYTES - 1)
+  const maximum =
+    Math.max(MAX_TRANSACTION_COST, membership.mspIds.length * MAX_COST_PER_ORGANIZATION) +
+    Math.min(cost.bytes, Math.floor(extraSize * MAX_TRANSACTION_COST))
+  if (cost.total <= maximum) return undefined
+  const largestPart = (Object.keys(REMEDIES) as Part[]).reduce((a, b) => (cost[b] > cost[a] ? b : a))
+  return {
+    message: `the transaction costs ${cost.total}, of which ${cost[largestPart]} is for its ${largestPart}, and the maximum is ${maximum}; ${REMEDIES[largestPart]}`,
+    data: { cost: cost.total, maximum, largestPart },
+  }
+}
