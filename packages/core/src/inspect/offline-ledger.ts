@@ -11,6 +11,7 @@ import { PrivateFileStore, privateFileName } from '../adapters/private-data/priv
 import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
 import { MemoryStateDB } from '../adapters/state-db/memory/memory-state-db.ts'
 import { channelConfigFromBlock } from '../channel/config/load-config.ts'
+import { inSlices } from '../concurrency/work-slices.ts'
 import { historyWrites, keyHistory } from '../flow/commit/key-history.ts'
 import { StateWriter } from '../flow/commit/state-writer.ts'
 import { restoreState } from '../flow/snapshot/restore-state.ts'
@@ -71,7 +72,7 @@ export async function openOfflineLedger(
       const updates = await replay(block, state)
       if (blockSummary(block).isConfig) config = channelConfigFromBlock(block, identityProvider)
       await writer.commit(block, updates)
-      history.commit(number, historyWrites(block))
+      history.commit(number, await inSlices(historyWrites(block)))
       for (const txNumber of block.data.keys()) {
         const id = ledgerTransactionId(block.envelope(txNumber))
         if (id !== undefined && !transactions.has(id))

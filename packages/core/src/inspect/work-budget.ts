@@ -1,4 +1,4 @@
-import { yieldToEventLoop } from '../adapters/environment/yield.ts'
+import { yieldToEventLoop } from '../concurrency/yield.ts'
 import { MAX_REQUEST_STEPS, STEPS_PER_SLICE } from './limits.ts'
 
 /**

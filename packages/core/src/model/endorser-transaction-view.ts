@@ -4,13 +4,17 @@ import {
   decodeProposalResponsePayload,
   decodeSignatureHeader,
   decodeTransaction,
+  readTxRwSet,
 } from './hot-codec.ts'
 import { ChaincodeEvent } from './messages/chaincode-event.ts'
 import type { SignatureHeader } from './messages/common.ts'
 import type { ChaincodeAction } from './messages/proposal.ts'
 import type { Endorsement, ProposalResponsePayload } from './messages/proposal-response.ts'
-import type { ChaincodeActionPayload } from './messages/transaction.ts'
+import type { ChaincodeActionPayload, TransactionAction } from './messages/transaction.ts'
+import { EAGER_ELEMENTS } from './protobuf/compact-reader.ts'
+import { lazyList } from './protobuf/lazy-list.ts'
 import { decodeTxRwSet, type TxRwSet } from './rwset-view.ts'
+import type { Steps } from './steps.ts'
 
 const NONE = new Uint8Array(0)
 const NO_ENDORSEMENTS: readonly Endorsement[] = Object.freeze([])
@@ -26,10 +30,17 @@ export class EndorserTransactionView {
 
   /** A valid transaction has exactly one. */
   get actions(): readonly ActionView[] {
-    this.decoded ??= decodeTransaction(this.bytes).actions.map(({ header, payload }) => new ActionView(header, payload))
+    this.decoded ??= viewsOf(decodeTransaction(this.bytes).actions)
     return this.decoded
   }
 }
+
+function viewsOf(actions: readonly TransactionAction[]): readonly ActionView[] {
+  const { length } = actions
+  return length <= EAGER_ELEMENTS ? actions.map(viewOf) : lazyList({ length, at: (index) => viewOf(actions[index]!) })
+}
+
+const viewOf = ({ header, payload }: TransactionAction): ActionView => new ActionView(header, payload)
 
 /** One action of a transaction: the proposal, and the response that the endorsers signed. */
 export class ActionView {
@@ -106,6 +117,12 @@ export class ActionView {
 
   rwset(): TxRwSet {
     this.readWriteSet ??= decodeTxRwSet(this.results)
+    return this.readWriteSet
+  }
+
+  /** Like `rwset`, for a caller that must not block the event loop. */
+  *rwsetInSteps(): Steps<TxRwSet> {
+    this.readWriteSet ??= yield* readTxRwSet(this.results)
     return this.readWriteSet
   }
 

@@ -7,15 +7,22 @@ import { BASE_RWSET_NAMES, MAX_RWSET_NAMES, RWSET_BYTES_PER_NAME } from './proto
 
 import type { ChaincodeID } from './messages/chaincode.ts'
 import type { ChannelHeader, Envelope, Payload, SignatureHeader } from './messages/common.ts'
-import type { KVRead, KVRWSet, KVWrite, Version } from './messages/kv-rwset.ts'
-import { HashedRWSet, KVMetadataWrite, RangeQueryInfo } from './messages/kv-rwset.ts'
+import type { KVRead, KVWrite, Version } from './messages/kv-rwset.ts'
+import { HashedRWSet, KVMetadataWrite, KVRWSet, RangeQueryInfo } from './messages/kv-rwset.ts'
 import type { ChaincodeAction } from './messages/proposal.ts'
 import type { Endorsement, ProposalResponsePayload, Response } from './messages/proposal-response.ts'
 import type { CollectionHashedReadWriteSet, NsReadWriteSet, TxReadWriteSet } from './messages/rwset.ts'
-import type { ChaincodeActionPayload, ChaincodeEndorsedAction, Transaction, TransactionAction } from './messages/transaction.ts'
+import {
+  ChaincodeActionPayload,
+  type ChaincodeEndorsedAction,
+  Transaction,
+  type TransactionAction,
+} from './messages/transaction.ts'
 import type { Timestamp } from './messages/well-known.ts'
+import { readCompact } from './protobuf/compact-reader.ts'
 import { type DecodeLimits, defaultDecodeLimits } from './protobuf/limits.ts'
 import { Reader } from './protobuf/reader.ts'
+import type { Steps } from './steps.ts'
 
 const NONE = new Uint8Array(0)
 
@@ -114,7 +121,10 @@ export function decodeSignatureHeader(bytes: Uint8Array): SignatureHeader {
 }
 
 export function decodeTransaction(bytes: Uint8Array): Transaction {
-  const reader = new Reader(bytes)
+  return readCompact(Transaction, readTransaction, bytes)
+}
+
+function readTransaction(reader: Reader): Transaction {
   const transaction: Transaction = { actions: [] }
   while (reader.pos < reader.end) {
     const tag = reader.tag()
@@ -137,7 +147,10 @@ const readAction: Body<TransactionAction> = (reader, action) => {
 }
 
 export function decodeChaincodeActionPayload(bytes: Uint8Array): ChaincodeActionPayload {
-  const reader = new Reader(bytes)
+  return readCompact(ChaincodeActionPayload, readActionPayload, bytes)
+}
+
+function readActionPayload(reader: Reader): ChaincodeActionPayload {
   const payload: ChaincodeActionPayload = { chaincodeProposalPayload: NONE, action: undefined }
   while (reader.pos < reader.end) {
     const tag = reader.tag()
@@ -267,7 +280,7 @@ const readCollection: Body<CollectionHashedReadWriteSet> = (reader, set) => {
 }
 
 export function decodeKvRwSet(bytes: Uint8Array): KVRWSet {
-  return readKvRwSet(new Reader(bytes))
+  return readCompact(KVRWSet, readKvRwSet, bytes)
 }
 
 /** A shared empty list, because most sets of a transaction are empty. */
@@ -320,8 +333,11 @@ interface DecodedNamespace {
   readonly collections: readonly { readonly name: string; readonly hashed: HashedRWSet; readonly pvtRwsetHash: Uint8Array }[]
 }
 
+/** The speed at which the densest set is decoded. */
+const DECODED_BYTES_PER_STEP = 16
+
 /** Decodes an rwset.TxReadWriteSet and the sets inside it. The outer level is decoded first, as if by separate decoders. */
-export function readTxRwSet(bytes: Uint8Array): { readonly namespaces: readonly DecodedNamespace[] } {
+export function* readTxRwSet(bytes: Uint8Array): Steps<{ readonly namespaces: readonly DecodedNamespace[] }> {
   const reader = new Reader(bytes, nameLimits(bytes.length))
   let raw: RawNamespace[] = EMPTY as unknown as never[]
   while (reader.pos < reader.end) {
@@ -331,7 +347,14 @@ export function readTxRwSet(bytes: Uint8Array): { readonly namespaces: readonly 
       raw = added(raw, readRawNamespace(reader))
     } else reader.skip(tag)
   }
-  return { namespaces: raw.map((each) => decodeNamespace(bytes, each)) }
+  const namespaces = new Array<DecodedNamespace>(raw.length)
+  for (let i = 0; i < raw.length; i++) {
+    const { namespace, start, end, hashed } = raw[i]!
+    const kv = readCompact(KVRWSet, readKvRwSet, bytes, start, end)
+    yield (end - start) / DECODED_BYTES_PER_STEP
+    namespaces[i] = { namespace, kv, collections: hashed.length === 0 ? EMPTY : yield* decodeCollections(hashed) }
+  }
+  return { namespaces }
 }
 
 /** Returns the limits for the namespaces and collections of a read-write set of `length` bytes. */
@@ -366,16 +389,13 @@ function readRawNamespace(reader: Reader): RawNamespace {
   return { namespace, start, end, hashed }
 }
 
-function decodeNamespace(bytes: Uint8Array, { namespace, start, end, hashed }: RawNamespace): DecodedNamespace {
-  const reader = new Reader(bytes)
-  reader.pos = start
-  reader.end = end
-  const kv = readKvRwSet(reader)
-  if (hashed.length === 0) return { namespace, kv, collections: EMPTY }
-  const collections = hashed.map(({ collectionName, hashedRwset, pvtRwsetHash }) => {
-    return { name: collectionName, hashed: decodeHashedRwSet(hashedRwset), pvtRwsetHash }
-  })
-  return { namespace, kv, collections }
+function* decodeCollections(sets: readonly CollectionHashedReadWriteSet[]): Steps<DecodedNamespace['collections']> {
+  const collections = []
+  for (const { collectionName, hashedRwset, pvtRwsetHash } of sets) {
+    collections.push({ name: collectionName, hashed: decodeHashedRwSet(hashedRwset), pvtRwsetHash })
+    yield hashedRwset.length / DECODED_BYTES_PER_STEP
+  }
+  return collections
 }
 
 const readRead: Body<KVRead> = (reader, read) => {
@@ -411,5 +431,5 @@ const readWrite: Body<KVWrite> = (reader, write) => {
 
 /** Hashed collections are rare compared with public keys, so the generic codec is fast enough. */
 export function decodeHashedRwSet(bytes: Uint8Array): HashedRWSet {
-  return HashedRWSet.decode(bytes)
+  return readCompact(HashedRWSet, (reader) => HashedRWSet.read(undefined, reader, 0), bytes)
 }

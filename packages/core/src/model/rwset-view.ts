@@ -1,5 +1,6 @@
 import { readTxRwSet } from './hot-codec.ts'
 import type { HashedRWSet, KVRWSet } from './messages/kv-rwset.ts'
+import { finish } from './steps.ts'
 
 /** A transaction's read-write set with its inner messages decoded. Immutable. */
 export interface TxRwSet {
@@ -26,5 +27,5 @@ export interface CollectionRwSet {
  * @throws DecodeError if any of them is malformed
  */
 export function decodeTxRwSet(bytes: Uint8Array): TxRwSet {
-  return readTxRwSet(bytes)
+  return finish(readTxRwSet(bytes))
 }

@@ -21,9 +21,6 @@ export const STALLED_AFTER_MS = 30_000
 /** How long a request waits for a received block to commit. After that the disk is presumed to hang; reading state does not need it. */
 export const SETTLE_TIMEOUT_MS = 1_000
 
-/** Total size of the blocks in the commit queue. Any member can send tiny reads and writes, which take 40 times their size when decoded. */
-export const MAX_PENDING_BLOCK_BYTES = 16 * 1024 * 1024
-
 /** Verified blocks to remember. It exceeds what any dissemination plugin queues, or a peer would verify blocks twice during catch-up. */
 export const MAX_VERIFIED_BLOCKS = 1024
 

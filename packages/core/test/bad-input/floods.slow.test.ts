@@ -8,6 +8,7 @@ import { PreparedTransaction } from '../../src/model/messages/gateway.ts'
 import { ChaincodeAction } from '../../src/model/messages/proposal.ts'
 import { ProposalResponsePayload } from '../../src/model/messages/proposal-response.ts'
 import { ChaincodeActionPayload, Transaction } from '../../src/model/messages/transaction.ts'
+import { finish } from '../../src/model/steps.ts'
 import { TxValidationCode } from '../../src/model/validation-code.ts'
 import {
   type Actor,
@@ -154,15 +155,15 @@ describe('signatures that are expensive to verify', () => {
       } as never,
       undefined,
     )
-    const slots = checks.add(checkStructure(new EnvelopeView(envelope)))
+    const slots = finish(checks.add(checkStructure(new EnvelopeView(envelope))))
     const verdicts = await checks.start()
     const MB = 1024 * 1024
     // The bound covers one chunk, the messages concatenated in advance, and the payload that the creator signed.
     expect(Math.max(...calls)).toBeLessThan(140 * MB)
     expect(calls.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(1_040 * MB)
-    expect(slots.endorsements).toHaveLength(3_000)
+    expect(slots.endorsements).toHaveLength(1_000)
     expect(verdicts.isValid(slots.endorsements[0]!)).toBe(true)
-    expect(verdicts.isValid(slots.endorsements[2_999]!)).toBe(false)
+    expect(verdicts.isValid(slots.endorsements[999]!)).toBe(false)
   })
 
   it('marks a transaction with a hundred thousand endorsements by unknown identities as invalid', async () => {

@@ -1,3 +1,4 @@
+import { WorkSlices } from '../../concurrency/work-slices.ts'
 import type { HistoryStore, HistoryWrite } from '../../ports/history.ts'
 import type { Height } from '../../ports/state-db.ts'
 import { nameKey, numberKey, parseNumberKey } from '../level/keys.ts'
@@ -7,6 +8,7 @@ import { HistoryError } from './errors.ts'
 
 const FORMAT = '1'
 const SAVE_POINT = 'p'
+const PUT_STEPS = 2
 
 /**
  * Key history in LevelDB. Keys: `p` for the save point, and `h` NAMESPACE KEY BLOCK TRANSACTION with an empty value.
@@ -54,10 +56,15 @@ export class LevelHistory implements HistoryStore {
 
   async commit(blockNumber: number, writes: readonly HistoryWrite[]): Promise<void> {
     try {
-      this.batch ??= this.store.batch()
+      const slices = new WorkSlices()
       for (const { namespace, key, txNumber } of writes) {
+        // A read during a pause writes the batch. Its save point is still the previous block's, so a crash loses nothing.
+        this.batch ??= this.store.batch()
         this.batch.put(`h${nameKey(namespace)}${nameKey(key)}${numberKey(blockNumber)}${numberKey(txNumber)}`, '')
+        const pause = slices.spend(PUT_STEPS)
+        if (pause !== undefined) await pause
       }
+      this.batch ??= this.store.batch()
       this.saved = blockNumber
       this.blocks++
       this.records += writes.length
@@ -105,7 +112,7 @@ export class LevelHistory implements HistoryStore {
     this.batch = undefined
     this.blocks = 0
     this.records = 0
-    batch.put(SAVE_POINT, `${this.saved}`)
+    if (this.saved !== undefined) batch.put(SAVE_POINT, `${this.saved}`)
     this.writing = this.writing.then(() => this.store.write(batch))
     return this.writing
   }

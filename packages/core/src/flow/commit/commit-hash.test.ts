@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { sha256 } from '../../model/sha256.ts'
+import { finish } from '../../model/steps.ts'
 import { utf8Bytes } from '../../model/utf8.ts'
 import { UpdateBatch } from '../validate/update-batch.ts'
 import { commitHash, commitHashMetadata, commitHashOf, updateBytes } from './commit-hash.ts'
 
+const encoded = (updates: UpdateBatch): Uint8Array => finish(updateBytes(updates))
 const at = (blockNumber: number, txNumber: number) => ({ blockNumber, txNumber })
 const text = utf8Bytes
 
@@ -33,31 +35,31 @@ describe('updateBytes', () => {
       entry(field(0x12, 'col'), field(0x1a, 'k'), field(0x2a, 'h'), version(1, 1, 1, 2)),
       entry(field(0x0a, 'b'), field(0x1a, 'k'), field(0x2a, 'v'), version(1, 1, 0)),
     ]
-    expect(Buffer.from(updateBytes(updates))).toEqual(Buffer.concat(expected))
+    expect(Buffer.from(encoded(updates))).toEqual(Buffer.concat(expected))
   })
 
   it('writes the namespace with the first collection when there are no public writes', () => {
     const expected = entry(field(0x0a, 'a'), field(0x12, 'col'), field(0x1a, 'k'), field(0x2a, 'h'), version(1, 1, 0))
-    expect(Buffer.from(updateBytes(batch(['a\u0000col', '6b', 'h', 1, 0])))).toEqual(expected)
+    expect(Buffer.from(encoded(batch(['a\u0000col', '6b', 'h', 1, 0])))).toEqual(expected)
   })
 
   it('marks deletions and omits their value', () => {
     const expected = entry(field(0x0a, 'a'), field(0x1a, 'k'), Uint8Array.of(0x20, 1), version(1, 5, 0))
-    expect(Buffer.from(updateBytes(batch(['a', 'k', undefined, 5, 0])))).toEqual(expected)
+    expect(Buffer.from(encoded(batch(['a', 'k', undefined, 5, 0])))).toEqual(expected)
   })
 
   it('encodes versions in the fewest bytes', () => {
     const expected = entry(field(0x0a, 'a'), field(0x1a, 'k'), field(0x2a, 'v'), version(3, 0x01, 0x00, 0x00, 2, 0x01, 0x2c))
-    expect(Buffer.from(updateBytes(batch(['a', 'k', 'v', 65_536, 300])))).toEqual(expected)
+    expect(Buffer.from(encoded(batch(['a', 'k', 'v', 65_536, 300])))).toEqual(expected)
   })
 
   it('excludes the channel configuration and key metadata', () => {
     const updates = batch(['', 'CHANNEL_CONFIG_ENV_BYTES', 'config', 1, 0])
-    expect(updateBytes(updates)).toEqual(new Uint8Array(0))
+    expect(encoded(updates)).toEqual(new Uint8Array(0))
     const plain = batch(['a', 'k', 'v', 1, 0])
     const withMetadata = new UpdateBatch()
     withMetadata.set('a', 'k', text('v'), text('metadata'), at(1, 0))
-    expect(updateBytes(withMetadata)).toEqual(updateBytes(plain))
+    expect(encoded(withMetadata)).toEqual(encoded(plain))
   })
 })
 
@@ -66,8 +68,8 @@ describe('the commit hash', () => {
     const updates = batch(['a', 'k', 'v', 2, 0])
     const flags = new Uint8Array(200).fill(11)
     const previous = sha256(text('block 1'))
-    expect(commitHash(flags, updates, previous)).toEqual(sha256(Uint8Array.of(0xc8, 0x01), flags, updateBytes(updates), previous))
-    expect(commitHash(Uint8Array.of(0), updates, new Uint8Array(0))).toEqual(sha256(Uint8Array.of(1, 0), updateBytes(updates)))
+    expect(commitHash(flags, updates, previous)).toEqual(sha256(Uint8Array.of(0xc8, 0x01), flags, encoded(updates), previous))
+    expect(commitHash(Uint8Array.of(0), updates, new Uint8Array(0))).toEqual(sha256(Uint8Array.of(1, 0), encoded(updates)))
   })
 
   it('depends on the flags, but not on the order of the updates', () => {

@@ -1,8 +1,12 @@
+import { andThen } from '../../concurrency/awaitable.ts'
+import { inSlices } from '../../concurrency/work-slices.ts'
 import type { Block } from '../../model/block.ts'
 import { BlockMetadataIndex, Metadata } from '../../model/messages/common.ts'
 import { varint } from '../../model/protobuf/varint.ts'
 import { Writer } from '../../model/protobuf/writer.ts'
 import { sha256 } from '../../model/sha256.ts'
+import type { Steps } from '../../model/steps.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { Height, StateWrite } from '../../ports/state-db.ts'
 import { CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
@@ -20,8 +24,8 @@ const NONE = new Uint8Array(0)
  *
  * @param previous empty for block 1
  */
-export function commitHash(flags: Uint8Array, updates: UpdateBatch, previous: Uint8Array): Uint8Array {
-  return sha256(varint(flags.length), flags, updateBytes(updates), previous)
+export function commitHash(flags: Uint8Array, updates: UpdateBatch, previous: Uint8Array): Awaitable<Uint8Array> {
+  return andThen(inSlices(updateBytes(updates)), (bytes) => sha256(varint(flags.length), flags, bytes, previous))
 }
 
 /** Encodes a commit hash for a block's COMMIT_HASH metadata. */
@@ -46,7 +50,7 @@ export function commitHashIn(block: Block): Uint8Array {
  *
  * Fabric: core/ledger/kvledger/txmgmt/txmgr/update_batch_bytes.go.
  */
-export function updateBytes(updates: UpdateBatch): Uint8Array {
+export function* updateBytes(updates: UpdateBatch): Steps<Uint8Array> {
   const writer = new Writer()
   const namespaces = updates.namespaces().filter((namespace) => namespace !== CONFIG_NAMESPACE)
   // The writer writes backwards.
@@ -54,11 +58,12 @@ export function updateBytes(updates: UpdateBatch): Uint8Array {
     const namespace = namespaces[i]!
     const [chaincode, collection] = splitNamespace(namespace)
     const isFirst = i === 0 || splitNamespace(namespaces[i - 1]!)[0] !== chaincode
-    const keys = updates.sortedKeys(namespace)
+    const keys = yield* updates.sortedKeys(namespace)
     for (let k = keys.length - 1; k >= 0; k--) {
       const first = k === 0
       const name = first && isFirst ? chaincode : ''
       writeEntry(writer, updates.get(namespace, keys[k]!)!, name, first ? collection : '', collection !== undefined)
+      yield 1
     }
   }
   return writer.finish()
@@ -106,6 +111,6 @@ export function writeVersion(writer: Writer, { blockNumber, txNumber }: Height, 
 
 function writeOrdered(writer: Writer, value: number): void {
   let count = 0
-  for (let rest = value; rest > 0; rest = Math.floor(rest / 256), count++) writer.raw([rest % 256])
+  for (let rest = value; rest > 0; rest = Math.floor(rest / 256), count++) writer.byte(rest % 256)
   writer.varint32(count)
 }

@@ -1,25 +1,33 @@
 import type { Block } from '../../model/block.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { BlockMetadataIndex, HeaderType } from '../../model/messages/common.ts'
+import type { Steps } from '../../model/steps.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { KeyModification } from '../../ports/chaincode.ts'
 import type { HistoryEntry, HistoryOptions, HistoryStore, HistoryWrite } from '../../ports/history.ts'
 import { type Height, isAbove } from '../../ports/state-db.ts'
+import { repeatedWrites } from '../validate/repeated-keys.ts'
 
 /** The number of history entries fetched from the store in one call. */
 const PAGE_ENTRIES = 100
 
 /** Returns the history entries of a stored block: every public key that a valid transaction wrote or deleted. */
-export function historyWrites(block: Block): HistoryWrite[] {
+export function* historyWrites(block: Block): Steps<HistoryWrite[]> {
   const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
   const writes: HistoryWrite[] = []
   for (let txNumber = 0; txNumber < block.data.length; txNumber++) {
     if (flags[txNumber] !== TxValidationCode.VALID) continue
     const view = block.envelope(txNumber)
     if (view.type !== HeaderType.ENDORSER_TRANSACTION) continue
-    for (const { namespace, kv } of view.transaction.actions[0]!.rwset().namespaces) {
-      for (const { key } of kv.writes) writes.push({ namespace, key, txNumber })
+    for (const { namespace, kv } of (yield* view.transaction.actions[0]!.rwsetInSteps()).namespaces) {
+      // A key can be written again with two bytes, but has only one entry.
+      const seen = kv.writes.length > 1 && (yield* repeatedWrites(kv)).size > 0 ? new Set<string>() : undefined
+      for (const { key } of kv.writes) {
+        if (seen?.has(key) !== true) writes.push({ namespace, key, txNumber })
+        seen?.add(key)
+        yield 1
+      }
     }
   }
   return writes

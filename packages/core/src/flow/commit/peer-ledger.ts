@@ -2,6 +2,7 @@ import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
+import { inSlices } from '../../concurrency/work-slices.ts'
 import type { Block } from '../../model/block.ts'
 import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { ConfigEnvelope } from '../../model/messages/configtx.ts'
@@ -164,12 +165,13 @@ export class PeerLedger {
         `cannot commit block ${block.number} of channel ${this.channel}: the next block is ${this.next}`,
       )
     }
-    const hash = block.number === 1 || this.hash.length > 0 ? commitHash(flags, updates, this.hash) : NONE
+    this.committing = true
+    const hashing = block.number === 1 || this.hash.length > 0 ? commitHash(flags, updates, this.hash) : NONE
+    const hash = hashing instanceof Promise ? await hashing : hashing
     const stored = block.withMetadata({
       [BlockMetadataIndex.TRANSACTIONS_FILTER]: flags,
       [BlockMetadataIndex.COMMIT_HASH]: hash.length > 0 ? commitHashMetadata(hash) : NONE,
     })
-    this.committing = true
     try {
       await this.blocks.append(stored)
       await this.commitIndexes(stored, updates)
@@ -290,7 +292,7 @@ export class PeerLedger {
     if (historyStore === undefined) return state
     // Both commits must have settled before this returns, because the stores may be closed after a failure. The async
     // wrapper turns a synchronous throw into a rejection.
-    const history = async () => historyStore.commit(block.number, historyWrites(block))
+    const history = async () => historyStore.commit(block.number, await inSlices(historyWrites(block)))
     await awaitAll([state, history()])
   }
 
@@ -321,7 +323,7 @@ export class PeerLedger {
 
   /** Whether the history ends with the block's last write. A history built from other blocks would hide changes. */
   private async hasWritesOf(block: Block): Promise<boolean> {
-    const last = historyWrites(block).at(-1)
+    const last = (await inSlices(historyWrites(block))).at(-1)
     if (last === undefined) return true
     const [newest] = await this.historyStore!.writes(last.namespace, last.key, 1)
     return newest?.blockNumber === block.number && newest.txNumber === last.txNumber
@@ -361,7 +363,7 @@ export class PeerLedger {
       checkValidated(block, label)
       onReplay?.(block.number, height)
       if (block.number >= stateFrom) await this.stateWriter.commit(block, await replay(block, state))
-      if (block.number >= historyFrom) await historyStore?.commit(block.number, historyWrites(block))
+      if (block.number >= historyFrom) await historyStore?.commit(block.number, await inSlices(historyWrites(block)))
       if ((block.number + 1) % PROGRESS_INTERVAL_BLOCKS === 0)
         this.logger.info({ block: block.number, height }, 'recovery in progress')
     }

@@ -1,3 +1,4 @@
+import { WorkSlices } from '../../concurrency/work-slices.ts'
 import { implicitCollectionOwner } from '../../model/namespace.ts'
 import type { Height, Namespace, StateReader, StateWrite } from '../../ports/state-db.ts'
 import { readDefinition } from '../lifecycle/definitions.ts'
@@ -66,11 +67,13 @@ export class PrivateExpiry {
   private async collect(block: number, updates: UpdateBatch, hashed: readonly Namespace[]): Promise<StateWrite[]> {
     const writes: StateWrite[] = []
     const version: Height = { blockNumber: block, txNumber: 0 }
+    const slices = new WorkSlices()
     for (const namespace of hashed) {
       const lifetime = await this.lifetime(namespace)
       if (lifetime === 0) continue
       const expires = block + lifetime + 1
-      for (const key of updates.sortedKeys(namespace)) {
+      for (const key of updates.keys(namespace)) {
+        await slices.spend(2)
         if (updates.get(namespace, key)!.value === undefined) continue
         writes.push(scheduleWrite(expires, block, namespace, key))
         this.next = Math.min(this.next ?? expires, expires)
@@ -82,7 +85,9 @@ export class PrivateExpiry {
 
   private async expire(block: number, updates: UpdateBatch, version: Height, writes: StateWrite[]): Promise<void> {
     const due = await this.scheduled('', hex(block + 1), Number.POSITIVE_INFINITY)
+    const slices = new WorkSlices()
     for (const { entry, written, namespace, key } of due) {
+      await slices.spend(10)
       writes.push({ namespace: EXPIRY_NAMESPACE, key: entry, value: undefined, metadata: undefined, version })
       const current = await this.state.get(namespace, key)
       if (current?.version.blockNumber !== written || updates.has(namespace, key)) continue
@@ -135,7 +140,7 @@ interface Entry {
 }
 
 function scheduleWrite(expires: number, written: number, namespace: Namespace, key: string): StateWrite {
-  const entry = `${hex(expires)}/${hex(written)}/${namespace}\u0000${key}`
+  const entry = [hex(expires), '/', hex(written), '/', namespace, '\u0000', key].join('')
   const version = { blockNumber: written, txNumber: 0 }
   return { namespace: EXPIRY_NAMESPACE, key: entry, value: SCHEDULED, metadata: undefined, version }
 }

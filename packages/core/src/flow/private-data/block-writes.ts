@@ -40,8 +40,16 @@ export function hashedWriteSets(
       for (const { namespace, collections } of action.rwset().namespaces) {
         for (const { name: collection, hashed, pvtRwsetHash: hash } of collections) {
           if (hashed.hashedWrites.length + hashed.metadataWrites.length === 0) continue
-          const endorsers = action.endorsements.map(({ endorser }) => endorser)
-          sets.push({ txNumber, txId: view.txId, namespace, collection, hash, isValid, endorsers, hashed })
+          sets.push({
+            txNumber,
+            txId: view.txId,
+            namespace,
+            collection,
+            hash,
+            isValid,
+            endorsements: action.endorsements,
+            hashed,
+          })
         }
       }
     })
@@ -51,9 +59,9 @@ export function hashedWriteSets(
 
 /** Lists the keys that the valid transactions of a stored block purge, with the key hash in hex. */
 export function purgedKeys(block: Block): { namespace: string; collection: string; keyHash: string }[] {
-  return hashedWriteSets(block).flatMap(({ namespace, collection, isValid, hashed }) =>
-    hashed.hashedWrites.flatMap(({ keyHash, isPurge }) =>
-      isValid && isPurge ? { namespace, collection, keyHash: keyOfHash(keyHash) } : [],
-    ),
-  )
+  const keys = []
+  for (const { namespace, collection, isValid, hashed } of hashedWriteSets(block))
+    for (const { keyHash, isPurge } of isValid ? hashed.hashedWrites : [])
+      if (isPurge) keys.push({ namespace, collection, keyHash: keyOfHash(keyHash) })
+  return keys
 }

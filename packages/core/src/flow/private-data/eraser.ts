@@ -1,4 +1,5 @@
 import type { Mutex } from '../../concurrency/mutex.ts'
+import { inSlices } from '../../concurrency/work-slices.ts'
 import { privateNamespace } from '../../model/namespace.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Logger } from '../../ports/logger.ts'
@@ -142,7 +143,7 @@ export class Eraser {
     await this.mutex.run(() => this.rewrite(erased))
     await state.erase?.([...namespaces])
     for (const ref of erased) writes.push(indexDelete(writtenEntry.key(ref), ref), indexDelete(missingEntry.key(ref), ref))
-    await amend(async () => distinctWrites(writes))
+    await amend(async () => inSlices(distinctWrites(writes)))
     // No block commits meanwhile, so none of its entries is overlooked.
     await amend(() => this.readNextDue().then(() => []))
   }

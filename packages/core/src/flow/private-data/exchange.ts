@@ -11,8 +11,8 @@ export interface WantedWriteSet {
   readonly hash: Uint8Array
   /** Whether the transaction is valid. */
   readonly isValid: boolean
-  /** The serialized identities of the transaction's endorsers. */
-  readonly endorsers: readonly Uint8Array[]
+  /** The transaction's endorsements. All its write sets share one list, which may be very long. */
+  readonly endorsements: readonly { readonly endorser: Uint8Array }[]
 }
 
 /** Brings private write sets from their endorsement to the commit on the member peers. A peer has one for each channel. */

@@ -9,6 +9,7 @@
 // No key here is a hex string, so the hashed reads of a crafted transaction cannot reach one.
 
 import { privateNamespace } from '../../model/namespace.ts'
+import type { Steps } from '../../model/steps.ts'
 import type { Height, KeyedValue, StateReader, StateWrite } from '../../ports/state-db.ts'
 
 export const INDEX_NAMESPACE = '\u0000private'
@@ -34,9 +35,8 @@ const PAGE_ENTRIES = 256
 
 /** Joins the components of a key. Each is terminated, so the result is also the prefix of longer keys. */
 function join(...components: (string | number)[]): string {
-  let key = ''
-  for (const each of components) key += `${typeof each === 'number' ? each.toString(16).padStart(14, '0') : each}\u0000`
-  return key
+  // Unlike concatenation, `join` returns a flat string, which takes a tenth of the memory.
+  return [...components.map((each) => (typeof each === 'number' ? each.toString(16).padStart(14, '0') : each)), ''].join('\u0000')
 }
 
 function parse(namespace?: string, collection?: string, keyHash?: string, block?: string, tx?: string): WriteRef {
@@ -46,7 +46,7 @@ function parse(namespace?: string, collection?: string, keyHash?: string, block?
 
 export const writtenEntry = {
   prefix: (ref: WriteRef): string => join('written', ref.namespace, ref.collection, ref.keyHash),
-  key: (ref: WriteRef): string => writtenEntry.prefix(ref) + join(ref.blockNumber, ref.txNumber),
+  key: (ref: WriteRef): string => join('written', ref.namespace, ref.collection, ref.keyHash, ref.blockNumber, ref.txNumber),
   parse: (key: string): WriteRef => parse(...key.split('\u0000').slice(1)),
 }
 
@@ -54,7 +54,7 @@ export const missingEntry = {
   all: join('missing'),
   prefix: ({ namespace, collection }: CollectionName): string => join('missing', namespace, collection),
   setPrefix: (set: CollectionName & Height): string => missingEntry.prefix(set) + join(set.blockNumber, set.txNumber),
-  key: (ref: WriteRef): string => missingEntry.setPrefix(ref) + join(ref.keyHash),
+  key: (ref: WriteRef): string => join('missing', ref.namespace, ref.collection, ref.blockNumber, ref.txNumber, ref.keyHash),
   parse(key: string): WriteRef {
     const [, namespace, collection, block, tx, keyHash] = key.split('\u0000')
     return parse(namespace, collection, keyHash, block, tx)
@@ -126,8 +126,13 @@ export function valueWrites(ref: WriteRef, key: string, value: Uint8Array, versi
 }
 
 /** Returns the last write of each key. A state database need not accept a key twice in one batch. */
-export function distinctWrites(writes: readonly StateWrite[]): StateWrite[] {
-  return [...new Map(writes.map((write) => [`${write.namespace.length} ${write.namespace}${write.key}`, write])).values()]
+export function* distinctWrites(writes: readonly StateWrite[]): Steps<StateWrite[]> {
+  const last = new Map<string, Map<string, StateWrite>>()
+  for (const write of writes) {
+    last.set(write.namespace, (last.get(write.namespace) ?? new Map()).set(write.key, write))
+    yield 1
+  }
+  return [...last.values()].flatMap((byKey) => [...byKey.values()])
 }
 
 /** Returns the first key after all keys with a prefix that ends with the separator. */

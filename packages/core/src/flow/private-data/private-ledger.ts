@@ -1,7 +1,9 @@
 import { Mutex } from '../../concurrency/mutex.ts'
+import { inSlices, WorkSlices } from '../../concurrency/work-slices.ts'
 import type { Block } from '../../model/block.ts'
 import { hashedKey, hashedNamespace, isLocalNamespace } from '../../model/namespace.ts'
 import { sha256 } from '../../model/sha256.ts'
+import type { Steps } from '../../model/steps.ts'
 import type { BlockWriteSet } from '../../ports/private-data.ts'
 import type { Height, StateWrite } from '../../ports/state-db.ts'
 import { type HashedWriteSet, hashedWriteSets } from './block-writes.ts'
@@ -194,15 +196,19 @@ export class PrivateLedger {
     collect: (wanted: readonly WantedWriteSet[]) => Promise<readonly BlockWriteSet[]>,
   ): Promise<void> {
     const { store, logger } = this.deps
+    const slices = new WorkSlices()
     // The store is ahead of the blocks after a crash between the two writes.
     const stored = await store.get(blockNumber)
     const hashes = new Map(stored.map((set) => [setId(set), sha256(set.rwset)]))
-    const wanted = sets.filter((set) => Buffer.compare(hashes.get(setId(set)) ?? Buffer.alloc(0), set.hash) !== 0)
+    // A transaction can name a collection many times, but has only one write set for it.
+    const byId = await slices.run(lastOfEach(sets))
+    const isStored = (set: HashedWriteSet): boolean => Buffer.compare(hashes.get(setId(set)) ?? NONE, set.hash) === 0
+    const wanted = [...byId.values()].filter((set) => !isStored(set))
     const collected = wanted.length === 0 ? [] : await collect(wanted)
-    const byId = new Map(sets.map((set) => [setId(set), set.hashed]))
     for (const set of [...stored, ...collected]) {
-      const hashed = byId.get(setId(set))
-      const expected = hashed && expectedHashes(hashed)
+      const hashed = byId.get(setId(set))?.hashed
+      await slices.spend(HASH_STEPS * (hashed?.hashedWrites.length ?? 0))
+      const expected = hashed && (await slices.run(expectedHashes(hashed)))
       const entries = decodeWriteSet(set.rwset)
       if (
         expected !== undefined &&
@@ -256,10 +262,22 @@ export class PrivateLedger {
           writes.push(indexDelete(missingEntry.key(ref), ref), ...(await this.privateState.lateValueWrites(ref, write)))
         }
         await store.put(blockNumber, held.encode())
-        return distinctWrites(writes)
+        return inSlices(distinctWrites(writes))
       }),
     )
   }
+}
+
+const NONE = new Uint8Array(0)
+const HASH_STEPS = 5
+
+function* lastOfEach(sets: readonly HashedWriteSet[]): Steps<Map<string, HashedWriteSet>> {
+  const byId = new Map<string, HashedWriteSet>()
+  for (const set of sets) {
+    byId.set(setId(set), set)
+    yield 1
+  }
+  return byId
 }
 
 interface LateWrite {

@@ -1,4 +1,5 @@
 import { BoundedMap } from '../../concurrency/bounded-map.ts'
+import { WorkSlices } from '../../concurrency/work-slices.ts'
 import { hashedNamespace, privateNamespace } from '../../model/namespace.ts'
 import { type Height, isAbove, type StateReader, type StateWrite } from '../../ports/state-db.ts'
 import { keyOfHash } from '../validate/block-state.ts'
@@ -23,6 +24,10 @@ import { type BlockWrites, expectedHashes, type KeyWrite, matches } from './writ
 
 /** The capacity of the cache of `blockToLive` values. */
 const MAX_CACHED_COLLECTIONS = 10_000
+/** The work for one private key, in steps. */
+const KEY_STEPS = 4
+/** The number of keys whose values are looked up in one call. */
+const FOLLOWED_KEYS = 512
 
 /** The plaintext of a write, and the hash that it matches. */
 interface Plaintext {
@@ -79,12 +84,14 @@ export class PrivateState {
   ): Promise<StateWrite[]> {
     const writes: StateWrite[] = []
     const latest = new Map<string, Plaintext>()
+    const slices = new WorkSlices()
     for (const set of sets) {
       const { namespace, collection, txNumber, isValid } = set
       const entries = held.get(set)
       if (!isValid && entries === undefined) continue
       const blockToLive = await this.blockToLive(set)
-      for (const [keyHash, hash] of expectedHashes(set.hashed)) {
+      for (const [keyHash, hash] of await slices.run(expectedHashes(set.hashed))) {
+        await slices.spend(KEY_STEPS)
         const ref = { namespace, collection, keyHash, blockNumber, txNumber }
         const write = entries?.get(keyHash)
         const isHeld = write !== undefined && matches(write, hash)
@@ -93,6 +100,7 @@ export class PrivateState {
           latest.set(hashedNamespace(namespace, collection) + keyHash, { ref, write, hash })
       }
       for (const { keyHash, isPurge } of isValid ? set.hashed.hashedWrites : []) {
+        await slices.spend(isPurge ? KEY_STEPS : 1)
         if (!isPurge) continue
         const ref = { namespace, collection, keyHash: keyOfHash(keyHash), blockNumber, txNumber }
         writes.push(indexPut(purgedKey(ref, ref.keyHash), ref), indexPut(eraseEntry.key(blockNumber, ref), ref, PURGE))
@@ -100,14 +108,15 @@ export class PrivateState {
     }
     const withoutPlaintext: StateWrite[] = []
     for (const update of hashWrites) {
+      await slices.spend(1)
       const found = latest.get(update.namespace + update.key)
       if (found === undefined || update.value === undefined || Buffer.compare(found.hash, update.value) !== 0)
         withoutPlaintext.push(update)
       else writes.push(...valueWrites(found.ref, found.write.key, found.write.value!, update.version))
     }
     for (const [namespace, updates] of Map.groupBy(withoutPlaintext, (update) => update.namespace))
-      await this.followHashes(namespace, updates, writes)
-    return distinctWrites(writes)
+      await this.followHashes(namespace, updates, writes, slices)
+    return slices.run(distinctWrites(writes))
   }
 
   /** Returns the writes that put a late value into the state; none unless it is still the key's current value. */
@@ -126,7 +135,19 @@ export class PrivateState {
   }
 
   /** Gives a value the new version of its hash if the two still match, and otherwise deletes it. */
-  private async followHashes(hashes: string, updates: readonly StateWrite[], writes: StateWrite[]): Promise<void> {
+  private async followHashes(
+    hashes: string,
+    all: readonly StateWrite[],
+    writes: StateWrite[],
+    slices: WorkSlices,
+  ): Promise<void> {
+    for (let from = 0; from < all.length; from += FOLLOWED_KEYS) {
+      await slices.spend(KEY_STEPS * FOLLOWED_KEYS)
+      await this.followSome(hashes, all.slice(from, from + FOLLOWED_KEYS), writes)
+    }
+  }
+
+  private async followSome(hashes: string, updates: readonly StateWrite[], writes: StateWrite[]): Promise<void> {
     const [namespace, collection] = hashes.split('\u0000') as [string, string]
     const values = privateNamespace(namespace, collection)
     const keys = keysNamespace({ namespace, collection })

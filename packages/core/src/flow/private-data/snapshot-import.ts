@@ -1,3 +1,4 @@
+import { inSlices } from '../../concurrency/work-slices.ts'
 import { hashedNamespace } from '../../model/namespace.ts'
 import type { PrivateDataStore } from '../../ports/private-data.ts'
 import type { StateReader, StateWrite } from '../../ports/state-db.ts'
@@ -47,7 +48,7 @@ export class PrivateSnapshotImport {
           writes.push(...values, indexDelete(missingEntry.key({ ...ref, ...version }), ref))
         }
       }
-      if (writes.length > 0) yield distinctWrites(writes)
+      if (writes.length > 0) yield await inSlices(distinctWrites(writes))
     }
   }
 }

@@ -2,6 +2,7 @@ import { type HashedRWSet, KVRWSet } from '../../model/messages/kv-rwset.ts'
 import { hashedKey } from '../../model/namespace.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import { sha256 } from '../../model/sha256.ts'
+import type { Steps } from '../../model/steps.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
 import type { BlockWriteSet } from '../../ports/private-data.ts'
 import { keyOfHash } from '../validate/block-state.ts'
@@ -46,11 +47,16 @@ export function encodeWriteSet(entries: Iterable<KeyWrite>): Uint8Array {
 }
 
 /** Returns what the plaintext of each key must match (see `matches`), by hex key hash. */
-export function expectedHashes({ hashedWrites, metadataWrites }: HashedRWSet): Map<string, Uint8Array> {
+export function* expectedHashes({ hashedWrites, metadataWrites }: HashedRWSet): Steps<Map<string, Uint8Array>> {
   const expected = new Map<string, Uint8Array>()
-  for (const { keyHash } of metadataWrites) expected.set(keyOfHash(keyHash), METADATA_ONLY)
-  for (const { keyHash, isDelete, valueHash } of hashedWrites)
+  for (const { keyHash } of metadataWrites) {
+    expected.set(keyOfHash(keyHash), METADATA_ONLY)
+    yield 1
+  }
+  for (const { keyHash, isDelete, valueHash } of hashedWrites) {
     expected.set(keyOfHash(keyHash), isDelete || valueHash.length === 0 ? DELETED : valueHash)
+    yield 1
+  }
   return expected
 }
 

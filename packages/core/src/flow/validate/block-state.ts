@@ -1,9 +1,11 @@
-import type { KVWrite } from '../../model/messages/kv-rwset.ts'
+import { WorkSlices } from '../../concurrency/work-slices.ts'
 import { hashedNamespace, isLocalNamespace } from '../../model/namespace.ts'
 import { SMALL_METADATA_BYTES } from '../../model/protocol-limits.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
+import type { Steps } from '../../model/steps.ts'
 import { type Namespace, STATE_PAGE_BYTES, type StateReader, type VersionedValue } from '../../ports/state-db.ts'
 import type { KeyInfo, LargeValueCache } from './large-value-cache.ts'
+import { hasFewDistinctKeys, repeatedKeys, repeatedWrites } from './repeated-keys.ts'
 
 /** Returns the hex form of a key hash, which is its key in a hashed namespace. It sorts like the bytes. */
 export function keyOfHash(keyHash: Uint8Array): string {
@@ -20,10 +22,8 @@ export function isPublicNamespace(namespace: string): boolean {
 
 /** The number of keys read in one call. Their values are in memory at the same time. */
 const READ_BATCH_KEYS = 128
+const LOAD_STEPS = 2
 const NONE: ReadonlySet<string> = new Set()
-
-type RetainedKey = readonly [namespace: Namespace, key: string]
-const NO_KEYS: readonly RetainedKey[] = []
 
 /**
  * The committed state that the transactions of a block touch, loaded in batches instead of key by key. Every key that
@@ -38,8 +38,9 @@ export class BlockState {
    */
   private readonly values = new Map<Namespace, Map<string, Uint8Array | undefined>>()
 
-  private readonly retainedByRwSet = new Map<TxRwSet, readonly RetainedKey[]>()
-
+  private readonly jumps = new Map<Namespace, Map<string, string>>()
+  /** The slices of all work on this state. */
+  readonly slices = new WorkSlices()
   private readonly large: LargeValueCache | undefined
   private metadataLeft: number
 
@@ -55,60 +56,33 @@ export class BlockState {
   }
 
   /** Loads the metadata of all keys that the transactions write, which holds their key-level policies. */
-  loadWritten(rwsets: Iterable<TxRwSet>): Promise<void> {
+  async loadWritten(rwsets: Iterable<TxRwSet>): Promise<void> {
     const pending = new PendingKeys(this.known)
-    for (const { namespace, kv, collections } of publicNamespaces(rwsets)) {
-      // Allocate nothing for a namespace without keys, because one transaction can name thousands of them.
-      for (const { key } of kv.writes) pending.in(namespace).add(key)
-      for (const { key } of kv.metadataWrites) pending.in(namespace).add(key)
-      for (const { name, hashed } of collections) {
-        if (hashed.hashedWrites.length + hashed.metadataWrites.length === 0) continue
-        const hashes = pending.in(hashedNamespace(namespace, name))
-        for (const { keyHash } of hashed.hashedWrites) hashes.add(keyOfHash(keyHash))
-        for (const { keyHash } of hashed.metadataWrites) hashes.add(keyOfHash(keyHash))
-      }
-    }
+    await this.slices.run(addWritten(rwsets, pending))
     return this.loadKeyInfo(pending)
   }
 
   /** Loads the versions of the keys that endorsed transactions read. */
-  loadRead(rwsets: Iterable<TxRwSet>): Promise<void> {
+  async loadRead(rwsets: Iterable<TxRwSet>): Promise<void> {
     const pending = new PendingKeys(this.known)
-    for (const { namespace, kv, collections } of publicNamespaces(rwsets)) {
-      const keys = pending.in(namespace)
-      for (let i = 0; i < kv.reads.length; i++) keys.add(kv.reads[i]!.key)
-      for (const { itrExhausted, endKey } of kv.rangeQueriesInfo) if (!itrExhausted) keys.add(endKey)
-      for (const { name, hashed } of collections) {
-        if (hashed.hashedReads.length === 0) continue
-        const hashes = pending.in(hashedNamespace(namespace, name))
-        for (const { keyHash } of hashed.hashedReads) hashes.add(keyOfHash(keyHash))
-      }
-    }
+    await this.slices.run(addRead(rwsets, pending))
     return this.loadKeyInfo(pending)
   }
 
   /** Loads the values that endorsed transactions may retain. */
-  loadRetained(rwsets: Iterable<TxRwSet>): Promise<void> {
+  async loadRetained(rwsets: Iterable<TxRwSet>): Promise<void> {
     const pending = new PendingKeys(this.values)
-    for (const rwset of rwsets) for (const [namespace, key] of this.retainedKeys(rwset)) pending.in(namespace).add(key)
+    await this.slices.run(visitRetained(rwsets, (namespace, key) => pending.in(namespace).add(key)))
     return this.load(pending, ({ value }) => value)
   }
 
   /** Returns the size of the values that `loadRetained` would load for a transaction. Call `loadWritten` first. */
-  retainedBytes(rwset: TxRwSet): number {
+  *retainedBytes(rwset: TxRwSet): Steps<number> {
     let length = 0
-    for (const [namespace, key] of this.retainedKeys(rwset)) length += this.get(namespace, key)?.length ?? 0
+    yield* visitRetained([rwset], (namespace, key) => {
+      length += this.get(namespace, key)?.length ?? 0
+    })
     return length
-  }
-
-  private retainedKeys(rwset: TxRwSet): readonly RetainedKey[] {
-    if (rwset.namespaces.every(isSimple)) return NO_KEYS
-    let keys = this.retainedByRwSet.get(rwset)
-    if (keys === undefined) {
-      keys = [...retainedKeys(rwset)]
-      this.retainedByRwSet.set(rwset, keys)
-    }
-    return keys
   }
 
   get(namespace: Namespace, key: string): KeyInfo | undefined {
@@ -118,6 +92,13 @@ export class BlockState {
   /** Returns a value that `loadRetained` loaded. */
   retainedValue(namespace: Namespace, key: string): Uint8Array | undefined {
     return this.values.get(namespace)?.get(key)
+  }
+
+  /** Returns what the range queries of the block have learned about a namespace; see `CommittedRange`. */
+  jumpsIn(namespace: Namespace): Map<string, string> {
+    const jumps = this.jumps.get(namespace) ?? new Map<string, string>()
+    this.jumps.set(namespace, jumps)
+    return jumps
   }
 
   /** The underlying committed state, for range queries. */
@@ -162,6 +143,7 @@ export class BlockState {
           if (value !== undefined) entries.set(batch[i]!, select(value, namespace, batch[i]!))
         }
         from += values.length
+        await this.slices.spend(LOAD_STEPS * values.length)
       }
     }
   }
@@ -183,46 +165,68 @@ export function isSimple({ kv, collections }: NsRwSet): boolean {
   return kv.metadataWrites.length === 0 && collections.length === 0 && hasFewDistinctKeys(kv.writes)
 }
 
-/** Yields the keys whose committed values a transaction may retain. */
-function* retainedKeys(rwset: TxRwSet): Iterable<RetainedKey> {
-  for (const { namespace, kv, collections } of publicNamespaces([rwset])) {
+function* addWritten(rwsets: Iterable<TxRwSet>, pending: PendingKeys<KeyInfo>): Steps {
+  for (const { namespace, kv, collections } of publicNamespaces(rwsets)) {
+    // Allocate nothing for a namespace without keys, because one transaction can name thousands of them.
+    for (const writes of [kv.writes, kv.metadataWrites]) for (const { key } of writes) yield pending.in(namespace).add(key)
+    for (const { name, hashed } of collections) {
+      if (hashed.hashedWrites.length + hashed.metadataWrites.length === 0) continue
+      const hashes = pending.in(hashedNamespace(namespace, name))
+      for (const writes of [hashed.hashedWrites, hashed.metadataWrites])
+        for (const { keyHash } of writes) yield hashes.add(keyOfHash(keyHash))
+    }
+  }
+}
+
+function* addRead(rwsets: Iterable<TxRwSet>, pending: PendingKeys<KeyInfo>): Steps {
+  for (const { namespace, kv, collections } of publicNamespaces(rwsets)) {
+    const keys = pending.in(namespace)
+    for (const { key } of kv.reads) yield keys.add(key)
+    for (const { itrExhausted, endKey } of kv.rangeQueriesInfo) yield itrExhausted ? 1 : keys.add(endKey)
+    for (const { name, hashed } of collections) {
+      if (hashed.hashedReads.length === 0) continue
+      const hashes = pending.in(hashedNamespace(namespace, name))
+      for (const { keyHash } of hashed.hashedReads) yield hashes.add(keyOfHash(keyHash))
+    }
+  }
+}
+
+/** Visits the keys whose committed values the transactions may retain. */
+function* visitRetained(rwsets: Iterable<TxRwSet>, visit: (namespace: Namespace, key: string) => unknown): Steps {
+  function* visitAll<T>(namespace: Namespace, items: Iterable<T>, keyOf: (item: T) => string | undefined): Steps {
+    for (const item of items) {
+      const key = keyOf(item)
+      if (key !== undefined) visit(namespace, key)
+      yield 1
+    }
+  }
+  for (const nsRwSet of publicNamespaces(rwsets)) {
+    if (isSimple(nsRwSet)) continue
+    const { namespace, kv, collections } = nsRwSet
     if (kv.metadataWrites.length > 0) {
       // A transaction that also writes the value retains nothing, unless it writes the key more than once.
-      const written = new Set(kv.writes.filter(({ isDelete, value }) => !isDelete && value.length > 0).map(({ key }) => key))
-      const again = duplicates(kv.metadataWrites.map(({ key }) => key))
-      for (const { key } of kv.metadataWrites) if (!written.has(key) || again.has(key)) yield [namespace, key]
+      const written = new Set<string>()
+      for (const { key, isDelete, value } of kv.writes) {
+        if (!isDelete && value.length > 0) written.add(key)
+        yield 1
+      }
+      const again = yield* repeatedKeys(kv.metadataWrites, publicKey)
+      yield* visitAll(namespace, kv.metadataWrites, ({ key }) => (!written.has(key) || again.has(key) ? key : undefined))
     }
-    if (!hasFewDistinctKeys(kv.writes)) for (const key of duplicates(kv.writes.map((write) => write.key))) yield [namespace, key]
-    const twice = collections.length > 1 ? duplicates(collections.map(({ name }) => name)) : NONE
+    yield* visitAll(namespace, yield* repeatedWrites(kv), String)
+    const twice = collections.length > 1 ? yield* repeatedKeys(collections, ({ name }) => name) : NONE
     for (const { name, hashed } of collections) {
       const inCollection = hashedNamespace(namespace, name)
-      for (const { keyHash } of hashed.metadataWrites) yield [inCollection, keyOfHash(keyHash)]
-      const keys = hashed.hashedWrites.map(({ keyHash }) => keyOfHash(keyHash))
+      yield* visitAll(inCollection, hashed.metadataWrites, hashedKey)
       // If a collection occurs twice, treat all its keys as retained; their values are only hashes.
-      for (const key of twice.has(name) ? keys : duplicates(keys)) yield [inCollection, key]
+      if (twice.has(name)) yield* visitAll(inCollection, hashed.hashedWrites, hashedKey)
+      else yield* visitAll(inCollection, yield* repeatedKeys(hashed.hashedWrites, hashedKey), String)
     }
   }
 }
 
-/** Whether there are at most eight writes, each to a different key. */
-function hasFewDistinctKeys(writes: readonly KVWrite[]): boolean {
-  if (writes.length > 8) return false
-  for (let i = 1; i < writes.length; i++) {
-    for (let j = 0; j < i; j++) if (writes[i]!.key === writes[j]!.key) return false
-  }
-  return true
-}
-
-/** Returns the keys that occur more than once. */
-function duplicates(keys: readonly string[]): ReadonlySet<string> {
-  const seen = new Set<string>()
-  const again = new Set<string>()
-  for (const key of keys) {
-    if (seen.has(key)) again.add(key)
-    else seen.add(key)
-  }
-  return again
-}
+const publicKey = ({ key }: { readonly key: string }): string => key
+const hashedKey = ({ keyHash }: { readonly keyHash: Uint8Array }): string => keyOfHash(keyHash)
 
 /** The keys of one namespace that are not loaded yet. */
 class NamespaceKeys<T> {
@@ -235,10 +239,12 @@ class NamespaceKeys<T> {
     this.entries = entries
   }
 
-  add(key: string): void {
-    if (this.entries.has(key)) return
+  /** Returns the work, in steps. */
+  add(key: string): number {
+    if (this.entries.has(key)) return 1
     this.entries.set(key, undefined)
     this.keys.push(key)
+    return 2
   }
 }
 

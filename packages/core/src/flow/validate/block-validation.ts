@@ -1,17 +1,19 @@
 import { isCurrent } from '../../channel/config/capabilities.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
+import { inSlices } from '../../concurrency/work-slices.ts'
 import type { Block } from '../../model/block.ts'
 import { isVerdict, messageOf } from '../../model/errors.ts'
 import { MAX_BLOCK_METADATA_BYTES, MAX_BLOCK_RETAINED_VALUE_BYTES } from '../../model/protocol-limits.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
+import type { Steps } from '../../model/steps.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { StateReader } from '../../ports/state-db.ts'
 import { isSystemChaincode } from '../lifecycle/definition-rules.ts'
 import { type ChaincodeDefinition, LEGACY_LIFECYCLE_NAMESPACE } from '../lifecycle/definitions.ts'
-import { BlockState } from './block-state.ts'
+import { BlockState, isSimple } from './block-state.ts'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from './chaincode-policies.ts'
 import { writeChannelConfig } from './config-state.ts'
 import { DefinitionCache } from './definition-cache.ts'
@@ -23,13 +25,13 @@ import { forbiddenCall, LegacyLifecycleValidator } from './legacy-lifecycle.ts'
 import { type Conflict, findConflict } from './mvcc.ts'
 import { RangeBudget } from './range-queries.ts'
 import { haltAtLimit, type LimitListener, transactionLimit } from './reached-limits.ts'
-import { type SignatureSlots, type SignatureVerdicts } from './signature-checks.ts'
+import { SeenSigners, type SignatureSlots, type SignatureVerdicts } from './signature-checks.ts'
 import { type EndorsedTransaction, type TransactionStructure } from './transaction-structure.ts'
 import { UpdateBatch } from './update-batch.ts'
 import { ValidatedBlock } from './validated-block.ts'
 import { applyWrites } from './write-rules.ts'
 
-/** A block whose transactions were decoded and whose signatures are being checked. */
+/** A block whose transactions are being decoded and whose signatures are being checked. The lists are complete when `verdicts` resolves. */
 export interface PreparedBlock {
   readonly block: Block
   readonly structures: readonly TransactionStructure[]
@@ -74,6 +76,7 @@ export class BlockValidation {
    */
   private readonly isLegacy: boolean
   private readonly updates = new UpdateBatch()
+  private readonly signers = new SeenSigners()
   private readonly conflicts = new Map<number, Conflict>()
   /** Halts at a limit. Undefined unless the channel is shared with Fabric. */
   private readonly onLimit: LimitListener | undefined
@@ -99,7 +102,7 @@ export class BlockValidation {
 
   async run(definitions: DefinitionCache, checkConfig: ConfigCheck): Promise<ValidatedBlock> {
     const { block, structures } = this.prepared
-    const candidates = this.checkCreators()
+    const candidates = await inSlices(this.checkCreators())
     await this.checkLedger(candidates)
     const nextConfig = await this.checkConfigs(checkConfig)
     // Under the legacy rules a deployment writes keys without checking their policies, so all metadata must be loaded
@@ -114,7 +117,7 @@ export class BlockValidation {
     if (invalidated !== undefined) this.invalidateByUpgrades(invalidated)
     // Read sets are loaded only now, so that a transaction without valid endorsements causes no reads.
     await state.loadRead(this.rwsetsWith(Code.VALID, candidates))
-    this.checkRetainedValues(candidates, state)
+    await state.slices.run(this.checkRetainedValues(candidates, state))
     await state.loadRetained(this.rwsetsWith(Code.VALID, candidates))
     await this.checkReads(state)
     const { flags, updates, conflicts } = this
@@ -128,25 +131,27 @@ export class BlockValidation {
   }
 
   /** Checks the structure and creator of each transaction, and returns the endorser transactions that passed. */
-  private checkCreators(): Candidate[] {
+  private *checkCreators(): Steps<Candidate[]> {
     const { structures, signatures } = this.prepared
     const candidates: Candidate[] = []
     for (let i = 0; i < structures.length; i++) {
-      const { view, header, body, endorsed } = structures[i]!
-      this.onLimit?.(transactionLimit(view, this.context.config.membership))
-      const code = header ?? (this.hasValidCreator(i) ? body : Code.BAD_CREATOR_SIGNATURE)
+      const { header, body, endorsed } = structures[i]!
+      this.onLimit?.(transactionLimit(structures[i]!, this.context.config.membership))
+      const creator = header === undefined ? this.validCreator(i) : undefined
+      yield this.signers.stepsFor(creator)
+      const code = header ?? (creator === undefined ? Code.BAD_CREATOR_SIGNATURE : body)
       if (code !== undefined) this.flags[i] = code
       else if (endorsed !== undefined) candidates.push({ index: i, endorsed, slots: signatures[i]!.endorsements })
     }
     return candidates
   }
 
-  private hasValidCreator(index: number): boolean {
+  private validCreator(index: number): Identity | undefined {
     const { view } = this.prepared.structures[index]!
     // Fabric looks up the creator in the channel that the header names, so a wrong channel counts as a bad creator
     // signature.
-    if (view.channelId !== this.channel || !this.verdicts.isValid(this.prepared.signatures[index]!.creator)) return false
-    return memberOf(this.context.config.membership, view.creator) !== undefined
+    if (view.channelId !== this.channel || !this.verdicts.isValid(this.prepared.signatures[index]!.creator)) return undefined
+    return memberOf(this.context.config.membership, view.creator)
   }
 
   private async checkLedger(candidates: readonly Candidate[]): Promise<void> {
@@ -220,25 +225,28 @@ export class BlockValidation {
     const changes = new PolicyChanges()
     for (const candidate of candidates) {
       if (this.flags[candidate.index] !== Code.NOT_VALIDATED) continue
-      if (deployments !== undefined)
-        this.flags[candidate.index] = this.legacyEndorsementCode(candidate, known, state, changes, deployments)
-      else if (hasFewWrites(candidate)) this.flags[candidate.index] = this.endorsementCode(candidate, known, state, changes)
-      else this.flags[candidate.index] = await this.largeEndorsementCode(candidate, known, state, changes)
+      const code =
+        deployments !== undefined
+          ? state.slices.run(this.legacyEndorsementCode(candidate, known, state, changes, deployments))
+          : hasFewWrites(candidate)
+            ? state.slices.run(this.endorsementCode(candidate, known, state, changes))
+            : this.largeEndorsementCode(candidate, known, state, changes)
+      this.flags[candidate.index] = code instanceof Promise ? await code : code
     }
   }
 
-  private endorsementCode(
+  private *endorsementCode(
     { endorsed, slots }: Candidate,
     definitions: ReadonlyMap<string, ChaincodeDefinition>,
     state: BlockState,
     changes: PolicyChanges,
-  ): TxValidationCode {
-    const endorsers = this.endorsers(endorsed, slots)
+  ): Steps<TxValidationCode> {
+    const endorsers = yield* this.endorsers(endorsed, slots)
     for (const name of endorsed.written) {
       const rwset = namespaceOf(endorsed.rwset, name)
-      const code = this.chaincodeCode(name, rwset, endorsers, definitions, state, changes)
+      const code = yield* this.chaincodeCode(name, rwset, endorsers, definitions, state, changes)
       if (code !== Code.VALID) return code
-      if (rwset !== undefined) changes.record(rwset)
+      if (rwset !== undefined) yield* changes.record(rwset)
     }
     return Code.VALID
   }
@@ -253,46 +261,46 @@ export class BlockValidation {
     state: BlockState,
     changes: PolicyChanges,
   ): Promise<TxValidationCode> {
-    const endorsers = this.endorsers(endorsed, slots)
+    const endorsers = await state.slices.run(this.endorsers(endorsed, slots))
     for (const name of endorsed.written) {
       const rwset = namespaceOf(endorsed.rwset, name)
       for (const part of [firstWrite(rwset) ?? rwset, rwset]) {
         if (part !== undefined) await state.loadWritten([{ namespaces: [part] }])
-        const code = this.chaincodeCode(name, part, endorsers, definitions, state, changes)
+        const code = await state.slices.run(this.chaincodeCode(name, part, endorsers, definitions, state, changes))
         if (code !== Code.VALID) return code
       }
-      if (rwset !== undefined) changes.record(rwset)
+      if (rwset !== undefined) await state.slices.run(changes.record(rwset))
     }
     return Code.VALID
   }
 
-  private chaincodeCode(
+  private *chaincodeCode(
     name: string,
     rwset: NsRwSet | undefined,
     endorsers: readonly Identity[],
     definitions: ReadonlyMap<string, ChaincodeDefinition>,
     state: BlockState,
     changes: PolicyChanges,
-  ): TxValidationCode {
+  ): Steps<TxValidationCode> {
     const policies = this.policiesOf(name, definitions)
     if (policies === undefined) return Code.INVALID_CHAINCODE
-    return isEndorsed(endorsers, rwset, policies, this.policies, state, changes, this.onLimit)
+    return (yield* isEndorsed(endorsers, rwset, policies, this.policies, state, changes, this.onLimit))
       ? Code.VALID
       : Code.ENDORSEMENT_POLICY_FAILURE
   }
 
   /** Like `endorsementCode`, for a channel whose application capability is below V2_0. */
-  private legacyEndorsementCode(
+  private *legacyEndorsementCode(
     { index, endorsed, slots }: Candidate,
     definitions: ReadonlyMap<string, ChaincodeDefinition>,
     state: BlockState,
     changes: PolicyChanges,
     deployments: LegacyLifecycleValidator,
-  ): TxValidationCode {
+  ): Steps<TxValidationCode> {
     const forbidden = forbiddenCall(endorsed)
     if (forbidden !== undefined) return forbidden
     const { chaincode, action } = endorsed
-    const endorsers = this.endorsers(endorsed, slots)
+    const endorsers = yield* this.endorsers(endorsed, slots)
     for (const name of isSystemChaincode(chaincode) ? [chaincode] : endorsed.written) {
       const isSystem = isSystemChaincode(name)
       const policies = isSystem
@@ -304,11 +312,11 @@ export class BlockValidation {
       if (name === chaincode && !isSystem && definitions.get(name)!.version !== action.chaincodeAction.chaincodeId!.version)
         return Code.EXPIRED_CHAINCODE
       const rwset = namespaceOf(endorsed.rwset, name)
-      if (!isEndorsed(endorsers, rwset, policies, this.policies, state, changes, this.onLimit))
+      if (!(yield* isEndorsed(endorsers, rwset, policies, this.policies, state, changes, this.onLimit)))
         return Code.ENDORSEMENT_POLICY_FAILURE
       if (name === LEGACY_LIFECYCLE_NAMESPACE && !this.isDeployment(index, endorsed, deployments))
         return Code.ENDORSEMENT_POLICY_FAILURE
-      if (rwset !== undefined) changes.record(rwset)
+      if (rwset !== undefined) yield* changes.record(rwset)
     }
     return Code.VALID
   }
@@ -341,13 +349,14 @@ export class BlockValidation {
   }
 
   /** Returns the channel members whose endorsement signatures are valid, in the order of the endorsements. */
-  private endorsers({ action }: EndorsedTransaction, slots: readonly number[]): readonly Identity[] {
+  private *endorsers({ action }: EndorsedTransaction, slots: readonly number[]): Steps<readonly Identity[]> {
     const { membership } = this.context.config
     const identities: Identity[] = []
     for (let i = 0; i < slots.length; i++) {
       if (!this.verdicts.isValid(slots[i]!)) continue
       const identity = memberOf(membership, action.endorsements[i]!.endorser)
       if (identity !== undefined) identities.push(identity)
+      yield this.signers.stepsFor(identity)
     }
     return identities
   }
@@ -367,11 +376,11 @@ export class BlockValidation {
    * rewrite the whole value. A transaction that exceeds the limit alone is invalid; one that only follows others gets a
    * conflict and can be retried.
    */
-  private checkRetainedValues(candidates: readonly Candidate[], state: BlockState): void {
+  private *checkRetainedValues(candidates: readonly Candidate[], state: BlockState): Steps {
     let left = MAX_BLOCK_RETAINED_VALUE_BYTES
     for (const { index, endorsed } of candidates) {
       if (this.flags[index] !== Code.VALID) continue
-      const length = state.retainedBytes(endorsed.rwset)
+      const length = endorsed.rwset.namespaces.every(isSimple) ? 0 : yield* state.retainedBytes(endorsed.rwset)
       if (length > left) this.onLimit?.('MAX_BLOCK_RETAINED_VALUE_BYTES')
       if (length <= left) left -= length
       else this.flags[index] = length > MAX_BLOCK_RETAINED_VALUE_BYTES ? Code.INVALID_WRITESET : Code.MVCC_READ_CONFLICT
@@ -391,8 +400,10 @@ export class BlockValidation {
       }
       const found = findConflict(endorsed.rwset, state, this.updates, ranges)
       const conflict = found instanceof Promise ? await found : found
-      if (conflict === undefined) applyWrites(endorsed.rwset, version, state, this.updates)
-      else {
+      if (conflict === undefined) {
+        const applying = state.slices.run(applyWrites(endorsed.rwset, version, state, this.updates))
+        if (applying instanceof Promise) await applying
+      } else {
         this.onLimit?.(ranges.limit)
         this.flags[i] = conflict.code
         this.conflicts.set(i, conflict)

@@ -1,8 +1,11 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
+import { handled } from '../../concurrency/handled.ts'
+import { inSlices } from '../../concurrency/work-slices.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
 import { messageOf } from '../../model/errors.ts'
+import type { Steps } from '../../model/steps.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { BlockValidation, type ConfigCheck, type PreparedBlock, type ValidationContext } from './block-validation.ts'
@@ -11,8 +14,8 @@ import { DefinitionCache } from './definition-cache.ts'
 import { ValidationHalted } from './errors.ts'
 import { LargeValueCache } from './large-value-cache.ts'
 import { type OwnSignatures, OwnSignaturesToken } from './own-signatures.ts'
-import { SignatureChecks, type SignatureSlots } from './signature-checks.ts'
-import { checkStructure, type TransactionStructure } from './transaction-structure.ts'
+import { SignatureChecks, type SignatureSlots, type SignatureVerdicts } from './signature-checks.ts'
+import { checkStructureInSteps, type TransactionStructure } from './transaction-structure.ts'
 import { ValidatedBlock } from './validated-block.ts'
 
 export const BlockValidatorToken = coreToken<BlockValidator>('BlockValidator')
@@ -47,12 +50,15 @@ export class BlockValidator {
     const structures: TransactionStructure[] = new Array(block.data.length)
     const signatures: SignatureSlots[] = new Array(block.data.length)
     const checks = new SignatureChecks(this.provider, this.own)
-    for (let i = 0; i < structures.length; i++) {
-      const structure = checkStructure(block.envelope(i))
-      structures[i] = structure
-      signatures[i] = checks.add(structure)
+    function* decode(): Steps<Promise<SignatureVerdicts>> {
+      for (let i = 0; i < structures.length; i++) {
+        structures[i] = yield* checkStructureInSteps(block.envelope(i))
+        signatures[i] = yield* checks.add(structures[i]!)
+      }
+      return checks.start()
     }
-    return { block, structures, signatures, verdicts: checks.start() }
+    // The caller may discard a prepared block without awaiting the verdicts.
+    return { block, structures, signatures, verdicts: handled(Promise.resolve(inSlices(decode()))) }
   }
 
   /**

@@ -3,6 +3,7 @@ import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
 import { hashedNamespace } from '../../model/namespace.ts'
 import { MAX_KEY_POLICY_EVALUATION_BYTES, MAX_PRELOADED_WRITES } from '../../model/protocol-limits.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
+import type { Steps } from '../../model/steps.ts'
 import type { Identity } from '../../ports/identity.ts'
 import type { Namespace } from '../../ports/state-db.ts'
 import { type BlockState, keyOfHash } from './block-state.ts'
@@ -11,6 +12,7 @@ import { type LimitListener, policyLimit } from './reached-limits.ts'
 
 /** Name of the metadata entry that holds a key's endorsement policy. */
 const VALIDATION_PARAMETER = 'VALIDATION_PARAMETER'
+const POLICY_BYTES_PER_STEP = 16
 
 /**
  * The keys whose policy was changed by an earlier transaction of the block. A write to such a key fails for the rest of
@@ -26,10 +28,17 @@ export class PolicyChanges {
     return this.keys.get(namespace)?.has(key) === true
   }
 
-  record({ namespace, kv, collections }: NsRwSet): void {
-    for (const { key } of kv.metadataWrites) this.add(namespace, key)
+  *record({ namespace, kv, collections }: NsRwSet): Steps {
+    for (const { key } of kv.metadataWrites) {
+      this.add(namespace, key)
+      yield 1
+    }
     for (const { name, hashed } of collections) {
-      for (const { keyHash } of hashed.metadataWrites) this.add(hashedNamespace(namespace, name), keyOfHash(keyHash))
+      const inCollection = hashedNamespace(namespace, name)
+      for (const { keyHash } of hashed.metadataWrites) {
+        this.add(inCollection, keyOfHash(keyHash))
+        yield 1
+      }
     }
   }
 
@@ -52,7 +61,7 @@ export class PolicyChanges {
  * @param rwset undefined when the transaction does not touch the chaincode's namespace
  * @param onLimit called with the protocol limit that each step reaches, if any
  */
-export function isEndorsed(
+export function* isEndorsed(
   endorsers: readonly Identity[],
   rwset: NsRwSet | undefined,
   { chaincode, collection }: ChaincodePolicies,
@@ -60,7 +69,7 @@ export function isEndorsed(
   state: BlockState,
   changes: PolicyChanges,
   onLimit?: LimitListener,
-): boolean {
+): Steps<boolean> {
   const evaluator = new PolicyEvaluator(endorsers, policies, onLimit)
   const mayWrite = (namespace: Namespace, key: string, fallback: Policy): boolean => {
     const known = state.get(namespace, key)
@@ -71,15 +80,21 @@ export function isEndorsed(
 
   if (rwset !== undefined) {
     const { namespace, kv, collections } = rwset
-    for (const { key } of kv.writes) if (!mayWrite(namespace, key, chaincode)) return false
-    for (const { key } of kv.metadataWrites) if (!mayWrite(namespace, key, chaincode)) return false
+    for (const writes of [kv.writes, kv.metadataWrites])
+      for (const { key } of writes) {
+        if (!mayWrite(namespace, key, chaincode)) return false
+        yield evaluator.takeSteps()
+      }
     for (const { name, hashed } of collections) {
       if (hashed.hashedWrites.length + hashed.metadataWrites.length === 0) continue
       const policy = collection(name)
       if (policy === undefined) return false
       const inCollection = hashedNamespace(namespace, name)
-      for (const { keyHash } of hashed.hashedWrites) if (!mayWrite(inCollection, keyOfHash(keyHash), policy)) return false
-      for (const { keyHash } of hashed.metadataWrites) if (!mayWrite(inCollection, keyOfHash(keyHash), policy)) return false
+      for (const writes of [hashed.hashedWrites, hashed.metadataWrites])
+        for (const { keyHash } of writes) {
+          if (!mayWrite(inCollection, keyOfHash(keyHash), policy)) return false
+          yield evaluator.takeSteps()
+        }
     }
   }
   return evaluator.hasEvaluated || evaluator.satisfies(chaincode)
@@ -125,6 +140,7 @@ class PolicyEvaluator {
   private byMetadata: Map<Uint8Array, boolean | undefined> | undefined
   private byBytes: Map<string, boolean> | undefined
   private remainingBytes = MAX_KEY_POLICY_EVALUATION_BYTES
+  private reportedBytes = MAX_KEY_POLICY_EVALUATION_BYTES
 
   constructor(
     endorsers: readonly Identity[],
@@ -137,6 +153,13 @@ class PolicyEvaluator {
 
   get hasEvaluated(): boolean {
     return this.first !== undefined || this.byBytes !== undefined
+  }
+
+  /** Returns the work for one key, and for the key-level policies that were evaluated since the last call. */
+  takeSteps(): number {
+    const bytes = this.reportedBytes - this.remainingBytes
+    this.reportedBytes = this.remainingBytes
+    return 1 + bytes / POLICY_BYTES_PER_STEP
   }
 
   satisfies(policy: Policy): boolean {

@@ -1,6 +1,7 @@
 import type { Version } from '../../model/messages/kv-rwset.ts'
 import { hashedNamespace } from '../../model/namespace.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
+import type { Steps } from '../../model/steps.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
 import type { Height, Namespace } from '../../ports/state-db.ts'
 import { type BlockState, isPublicNamespace, keyOfHash } from './block-state.ts'
@@ -25,7 +26,7 @@ export interface Conflict {
 /**
  * Checks a transaction's read set against the committed state and the earlier valid transactions of the block. In each
  * namespace it checks public reads, then ranges, then hashed reads. It returns synchronously unless a range must be
- * read again.
+ * read again, or the read set is long.
  *
  * Fabric: core/ledger/kvledger/txmgmt/validation/validator.go.
  *
@@ -37,55 +38,59 @@ export function findConflict(
   updates: UpdateBatch,
   ranges: RangeBudget,
 ): Conflict | undefined | Promise<Conflict | undefined> {
-  for (let i = 0; i < rwset.namespaces.length; i++) {
-    const nsRwSet = rwset.namespaces[i]!
-    if (nsRwSet.kv.rangeQueriesInfo.length > 0) return findConflictFrom(rwset, i, state, updates, ranges)
-    const conflict = staleRead(nsRwSet, state, updates) ?? staleHashedRead(nsRwSet, state, updates)
+  const hasRanges = rwset.namespaces.some(({ kv }) => kv.rangeQueriesInfo.length > 0)
+  return hasRanges ? staleReadOrPhantom(rwset, state, updates, ranges) : state.slices.run(staleReads(rwset, state, updates))
+}
+
+function* staleReads({ namespaces }: TxRwSet, state: BlockState, updates: UpdateBatch): Steps<Conflict | undefined> {
+  for (const nsRwSet of namespaces) {
+    const conflict = (yield* staleRead(nsRwSet, state, updates)) ?? (yield* staleHashedRead(nsRwSet, state, updates))
     if (conflict !== undefined) return conflict
   }
   return undefined
 }
 
-async function findConflictFrom(
+async function staleReadOrPhantom(
   rwset: TxRwSet,
-  from: number,
   state: BlockState,
   updates: UpdateBatch,
   ranges: RangeBudget,
 ): Promise<Conflict | undefined> {
   const budget = new RangeBudget(undefined, ranges)
-  for (let i = from; i < rwset.namespaces.length; i++) {
-    const nsRwSet = rwset.namespaces[i]!
+  for (const nsRwSet of rwset.namespaces) {
     const conflict =
-      staleRead(nsRwSet, state, updates) ??
+      (await state.slices.run(staleRead(nsRwSet, state, updates))) ??
       (await phantom(nsRwSet, state, updates, budget)) ??
-      staleHashedRead(nsRwSet, state, updates)
+      (await state.slices.run(staleHashedRead(nsRwSet, state, updates)))
     if (conflict !== undefined) return conflict
   }
   return undefined
 }
 
-function staleRead({ namespace, kv }: NsRwSet, state: BlockState, updates: UpdateBatch): Conflict | undefined {
-  const reads = kv.reads
+function* staleRead({ namespace, kv }: NsRwSet, state: BlockState, updates: UpdateBatch): Steps<Conflict | undefined> {
   const visible = isPublicNamespace(namespace)
-  for (let i = 0; i < reads.length; i++) {
-    const { key, version } = reads[i]!
+  for (const { key, version } of kv.reads) {
     // A public namespace never contains U+0000, so such a read finds nothing. It must not see a collection's hashes.
     if (!visible && version !== undefined) return mvccConflict(namespace, key, version, undefined)
     const conflict = visible ? staleKey(namespace, key, version, state, updates) : undefined
     if (conflict !== undefined) return conflict
+    yield 1
   }
   return undefined
 }
 
-function staleHashedRead({ namespace, collections }: NsRwSet, state: BlockState, updates: UpdateBatch): Conflict | undefined {
-  if (collections.length === 0) return undefined
+function* staleHashedRead(
+  { namespace, collections }: NsRwSet,
+  state: BlockState,
+  updates: UpdateBatch,
+): Steps<Conflict | undefined> {
   for (const { name, hashed } of collections) {
     if (hashed.hashedReads.length === 0) continue
     const inCollection = hashedNamespace(namespace, name)
     for (const { keyHash, version } of hashed.hashedReads) {
       const conflict = staleKey(inCollection, keyOfHash(keyHash), version, state, updates)
       if (conflict !== undefined) return conflict
+      yield 1
     }
   }
   return undefined

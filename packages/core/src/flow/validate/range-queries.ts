@@ -6,15 +6,14 @@ import {
   RANGE_QUERY_COST_KEYS,
   RANGE_VALUE_BYTES_PER_KEY,
 } from '../../model/protocol-limits.ts'
+import type { SortedKeys } from '../../model/sorted-keys.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
-import type { Height, KeyedValue, Namespace, StateIterator } from '../../ports/state-db.ts'
+import type { Height, Namespace } from '../../ports/state-db.ts'
 import { RangeMerkle } from '../range-query/merkle.ts'
 import { type BlockState, isPublicNamespace } from './block-state.ts'
-import { lowerBound, type UpdateBatch } from './update-batch.ts'
+import { CommittedRange } from './committed-range.ts'
+import type { UpdateBatch } from './update-batch.ts'
 import { sameVersion } from './versions.ts'
-
-/** The number of entries fetched from the state in one call. */
-const PAGE_ENTRIES = 100
 
 /** The number of keys that the range queries of a transaction or block may still scan. */
 export class RangeBudget {
@@ -84,7 +83,7 @@ export async function findPhantom(
   budget: RangeBudget,
 ): Promise<Phantom | undefined> {
   if (!budget.charge(RANGE_QUERY_COST_KEYS)) return UNNAMED
-  const range = new CurrentRange(namespace, query, state, updates)
+  const range = new CurrentRange(namespace, query, state, updates, await state.slices.run(updates.liveKeys(namespace)))
   try {
     return query.readsMerkleHashes === undefined
       ? await compareReads(query.rawReads?.kvReads ?? [], range, budget)
@@ -154,50 +153,43 @@ class CurrentRange {
   private readonly updates: UpdateBatch
   /** The last key that the simulation saw; it belongs to the result. */
   private endKey: string | undefined
-  private readonly iterator: StateIterator | undefined
-  private page: readonly KeyedValue[] = []
-  private at = 0
-  private ended: boolean
-  private readonly updated: readonly string[]
-  private update: number
-  private readonly updateEnd: number
+  private readonly committed: CommittedRange | undefined
+  private readonly written: Iterator<string> | undefined
+  private nextWritten: string | undefined
+  private readonly end: string
 
-  constructor(namespace: Namespace, { startKey, endKey, itrExhausted }: RangeQueryInfo, state: BlockState, updates: UpdateBatch) {
+  /** @param live the keys that the block has written so far */
+  constructor(namespace: Namespace, query: RangeQueryInfo, state: BlockState, updates: UpdateBatch, live: SortedKeys) {
+    const { startKey, endKey, itrExhausted } = query
     this.namespace = namespace
     this.state = state
     this.updates = updates
     this.endKey = itrExhausted ? undefined : endKey
-    const empty = !isPublicNamespace(namespace) || (endKey !== '' && compareUtf8(startKey, endKey) >= 0)
-    this.ended = empty
-    this.iterator = empty ? undefined : state.committed.range(namespace, startKey, endKey)
-    this.updated = empty ? [] : updates.sortedKeys(namespace)
-    this.update = lowerBound(this.updated, startKey)
-    this.updateEnd = endKey === '' ? this.updated.length : lowerBound(this.updated, endKey)
+    this.end = endKey
+    if (!isPublicNamespace(namespace) || (endKey !== '' && compareUtf8(startKey, endKey) >= 0)) return
+    this.committed = new CommittedRange(namespace, startKey, endKey, state, updates)
+    this.written = live.from(startKey, false)
+    this.advance()
   }
 
   async next(): Promise<Entry | undefined> {
-    for (;;) {
-      if (!this.ended && this.at === this.page.length) await this.fetch()
-      const committed = this.page[this.at]
-      const updatedKey = this.update < this.updateEnd ? this.updated[this.update] : undefined
-      if (committed === undefined && updatedKey === undefined) return this.lastKey()
-      const order = committed === undefined ? 1 : updatedKey === undefined ? -1 : compareUtf8(committed.key, updatedKey)
-      if (order <= 0) this.at++
-      if (order < 0) return committed
-      this.update++
-      const pending = this.updates.get(this.namespace, updatedKey!)!
-      if (pending.value !== undefined) return pending
+    const committed = await this.committed?.peek()
+    const written = this.nextWritten
+    if (written !== undefined && (committed === undefined || compareUtf8(written, committed.key) < 0)) {
+      this.advance()
+      await this.state.slices.spend(1)
+      return this.updates.get(this.namespace, written)
     }
+    return committed === undefined ? this.lastKey() : this.committed!.take()
   }
 
   async close(): Promise<void> {
-    await this.iterator?.close()
+    await this.committed?.close()
   }
 
-  private async fetch(): Promise<void> {
-    this.page = await this.iterator!.next(PAGE_ENTRIES)
-    this.at = 0
-    this.ended = this.page.length === 0
+  private advance(): void {
+    const key: string | undefined = this.written!.next().value
+    this.nextWritten = key !== undefined && (this.end === '' || compareUtf8(key, this.end) < 0) ? key : undefined
   }
 
   private lastKey(): Entry | undefined {

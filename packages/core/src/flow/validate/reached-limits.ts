@@ -19,11 +19,12 @@ import {
   MAX_RANGE_MERKLE_DEGREE,
 } from '../../model/protocol-limits.ts'
 import { type TxRwSet } from '../../model/rwset-view.ts'
+import { finish } from '../../model/steps.ts'
 import { type Membership } from '../../ports/identity.ts'
 import { OrderError } from '../order/errors.ts'
 import { limitBehind, ValidationHalted } from './errors.ts'
 import { exceededRwSetLimit } from './rwset-limits.ts'
-import { checkStructure } from './transaction-structure.ts'
+import { checkStructure, type TransactionStructure } from './transaction-structure.ts'
 
 export type LimitListener = (limit: string | undefined) => void
 
@@ -37,8 +38,10 @@ export function haltAtLimit(channel: string, block: number): LimitListener {
 }
 
 /** Returns the limit that a transaction reaches whatever the state is. */
-export function transactionLimit(view: EnvelopeView, membership: Membership): string | undefined {
-  const { limit, header, endorsed } = checkStructure(view)
+export function transactionLimit(
+  { view, limit, header, endorsed }: TransactionStructure,
+  membership: Membership,
+): string | undefined {
   if (limit !== undefined || header !== undefined) return limit
   const ofCreator = identityLimit(view.creator, membership)
   if (ofCreator !== undefined || endorsed === undefined || endorsed.results !== undefined) return ofCreator
@@ -65,8 +68,9 @@ export function rwsetLimit(read: () => TxRwSet, membership: Membership): string 
       if (kv.rangeQueriesInfo.some(({ readsMerkleHashes }) => (readsMerkleHashes?.maxDegree ?? 0) > MAX_RANGE_MERKLE_DEGREE))
         return 'MAX_RANGE_MERKLE_DEGREE'
       return (
-        exceededRwSetLimit(namespace) ??
-        firstOf([...kv.metadataWrites, ...collections.flatMap(({ hashed }) => hashed.metadataWrites)], ofMetadata)
+        finish(exceededRwSetLimit(namespace)) ??
+        firstOf(kv.metadataWrites, ofMetadata) ??
+        firstOf(collections, ({ hashed }) => firstOf(hashed.metadataWrites, ofMetadata))
       )
     }),
   )
@@ -74,8 +78,9 @@ export function rwsetLimit(read: () => TxRwSet, membership: Membership): string 
 
 /** Returns the error with which a gateway or orderer keeps such a transaction out of a shared channel. */
 export function limitRefusal(view: EnvelopeView, { membership }: ChannelConfig): OrderError | undefined {
-  const { endorsed } = checkStructure(view)
-  const limit = transactionLimit(view, membership) ?? (endorsed && rwsetLimit(() => endorsed.rwset, membership))
+  const structure = checkStructure(view)
+  const { endorsed } = structure
+  const limit = transactionLimit(structure, membership) ?? (endorsed && rwsetLimit(() => endorsed.rwset, membership))
   return limit === undefined ? undefined : new OrderError('ORDER_EXCEEDS_PROTOCOL_LIMIT', limitMessage(limit), { limit })
 }
 

@@ -1,3 +1,4 @@
+import { WorkSlices } from '../../concurrency/work-slices.ts'
 import type { Block } from '../../model/block.ts'
 import { BlockMetadataIndex, HeaderType } from '../../model/messages/common.ts'
 import type { TxRwSet } from '../../model/rwset-view.ts'
@@ -17,16 +18,18 @@ export async function replay(block: Block, state: StateReader): Promise<UpdateBa
   const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
   const endorsed = new Map<number, TxRwSet>()
   const updates = new UpdateBatch()
+  const slices = new WorkSlices()
   for (let index = 0; index < block.data.length; index++) {
     // A genesis block may have no flags; it counts as valid.
     if ((flags[index] ?? TxValidationCode.VALID) !== TxValidationCode.VALID) continue
     const view = block.envelope(index)
     if (view.type === HeaderType.CONFIG) writeChannelConfig(view.data, { blockNumber: block.number, txNumber: index }, updates)
-    else endorsed.set(index, view.transaction.actions[0]!.rwset())
+    else endorsed.set(index, await slices.run(view.transaction.actions[0]!.rwsetInSteps()))
   }
   const before = new BlockState(state)
   await before.loadWritten(endorsed.values())
   await before.loadRetained(endorsed.values())
-  for (const [index, rwset] of endorsed) applyWrites(rwset, { blockNumber: block.number, txNumber: index }, before, updates)
+  for (const [index, rwset] of endorsed)
+    await slices.run(applyWrites(rwset, { blockNumber: block.number, txNumber: index }, before, updates))
   return updates
 }

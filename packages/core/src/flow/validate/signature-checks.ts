@@ -1,5 +1,6 @@
 import { joinBytes } from '../../model/byte-slab.ts'
 import { MAX_ENDORSED_BYTES, MAX_ENDORSEMENTS } from '../../model/protocol-limits.ts'
+import type { Steps } from '../../model/steps.ts'
 import type { PublicKey } from '../../ports/crypto-provider.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
@@ -15,7 +16,7 @@ const OWN = -2
 /** The positions of a transaction's signatures in the verification results. */
 export interface SignatureSlots {
   readonly creator: number
-  /** In the order of the endorsements. */
+  /** In the order of the endorsements, of which only the first MAX_ENDORSEMENTS count. */
   readonly endorsements: readonly number[]
 }
 
@@ -31,6 +32,20 @@ const NO_ENDORSEMENTS: readonly number[] = Object.freeze([])
  * results, so a few megabytes of transaction can require verifying many gigabytes.
  */
 const MAX_JOINED_BYTES = 64 * 1024 * 1024
+
+/** Estimates the work of looking up the signers of a block. Only the first lookup of each can miss the identity plugin's cache. */
+export class SeenSigners {
+  private readonly seen = new Set<object>()
+
+  /** @param signer a key or an identity, or undefined if the lookup failed */
+  stepsFor(signer: object | undefined): number {
+    if (signer !== undefined && this.seen.has(signer)) return 1
+    if (signer !== undefined) this.seen.add(signer)
+    return NEW_SIGNER_STEPS
+  }
+}
+
+const NEW_SIGNER_STEPS = 500
 
 /** A signature over the concatenation of two byte strings. They are joined only if the provider reads `data`. */
 class Item {
@@ -59,6 +74,7 @@ export class SignatureChecks {
   private readonly provider: IdentityProvider
   private readonly own: OwnSignatures | undefined
   private readonly items: Item[] = []
+  private readonly signers = new SeenSigners()
   /** The total size of the messages that must be joined. */
   private joined = 0
 
@@ -68,16 +84,20 @@ export class SignatureChecks {
   }
 
   /** Adds the signatures of a transaction, except those that an earlier structural error makes irrelevant. */
-  add({ view, header, body, endorsed: action }: TransactionStructure): SignatureSlots {
+  *add({ view, header, body, endorsed: action }: TransactionStructure): Steps<SignatureSlots> {
     if (header !== undefined) return { creator: NO_KEY, endorsements: NO_ENDORSEMENTS }
-    const creator = this.check(this.keyOf(view.creator, view.signature), view.payload, undefined, view.signature)
+    const creatorKey = this.keyOf(view.creator, view.signature)
+    const creator = this.check(creatorKey, view.payload, undefined, view.signature)
+    yield this.signers.stepsFor(creatorKey)
     if (body !== undefined || action === undefined || action.results !== undefined)
       return { creator, endorsements: NO_ENDORSEMENTS }
     const { proposalResponsePayload, endorsements } = action.action
     const slots: number[] = []
     let endorsed = 0
     for (const { endorser, signature } of endorsements) {
-      const key = slots.length < MAX_ENDORSEMENTS ? this.keyOf(endorser, signature) : undefined
+      if (slots.length === MAX_ENDORSEMENTS) break
+      const key = this.keyOf(endorser, signature)
+      yield this.signers.stepsFor(key)
       endorsed += proposalResponsePayload.length + endorser.length
       if (key === undefined || endorsed > MAX_ENDORSED_BYTES) slots.push(NO_KEY)
       else slots.push(this.endorsement(key, proposalResponsePayload, endorser, signature))
@@ -93,10 +113,7 @@ export class SignatureChecks {
 
   /** Starts verification. The result rejects with ValidationHalted if the provider fails. */
   start(): Promise<SignatureVerdicts> {
-    const verdicts = this.verify()
-    // The caller may discard a prepared block without awaiting this.
-    verdicts.catch(() => undefined)
-    return verdicts
+    return this.verify()
   }
 
   private keyOf(identity: Uint8Array, signature: Uint8Array): PublicKey | undefined {

@@ -5,6 +5,7 @@ import { decodeChaincodeHeaderExtension } from '../../model/proposal-codec.ts'
 import { proposalHash } from '../../model/proposal-hash.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
+import { finish, type Steps } from '../../model/steps.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import { TxValidationCode } from '../../model/validation-code.ts'
 import { limitBehind } from './errors.ts'
@@ -51,19 +52,32 @@ const NO_RWSET: TxRwSet = Object.freeze({ namespaces: [] })
  * core/committer/txvalidator/v20/plugindispatcher/dispatcher.go.
  */
 export function checkStructure(view: EnvelopeView): TransactionStructure {
-  return view.once(structureWithLimit)
+  return view.once(finishedStructure)
 }
 
-/** The limit that the checks of the current transaction have reached. They are synchronous, and stop at the first failure. */
+/** Like {@link checkStructure}, for a caller that must not block the event loop. Only the result for a small transaction is cached. */
+export function* checkStructureInSteps(view: EnvelopeView): Steps<TransactionStructure> {
+  const structure = view.bytes.length <= SMALL_TRANSACTION_BYTES ? checkStructure(view) : yield* structureWithLimit(view)
+  yield view.bytes.length / CHECKED_BYTES_PER_STEP
+  return structure
+}
+
+const SMALL_TRANSACTION_BYTES = 64 * 1024
+/** An ordinary transaction is faster, and one that consists of tiny elements is about ten times slower. */
+const CHECKED_BYTES_PER_STEP = 256
+
+const finishedStructure = (view: EnvelopeView): TransactionStructure => finish(structureWithLimit(view))
+
+/** The limit that the checks of the current transaction have reached. They stop at the first failure, and never pause after it. */
 let reachedLimit: string | undefined
 
-function structureWithLimit(view: EnvelopeView): TransactionStructure {
+function* structureWithLimit(view: EnvelopeView): Steps<TransactionStructure> {
   reachedLimit = undefined
-  const structure = structureOf(view)
+  const structure = yield* structureOf(view)
   return reachedLimit === undefined ? structure : { ...structure, limit: reachedLimit }
 }
 
-function structureOf(view: EnvelopeView): TransactionStructure {
+function* structureOf(view: EnvelopeView): Steps<TransactionStructure> {
   const header = decoded(Code.INVALID_OTHER_REASON, () => void view.payload) ?? headerCode(view)
   if (header !== undefined) return { view, header, body: undefined, isConfig: false, endorsed: undefined }
   switch (view.type) {
@@ -77,7 +91,7 @@ function structureOf(view: EnvelopeView): TransactionStructure {
       }
     case HeaderType.ENDORSER_TRANSACTION: {
       const body = endorserCode(view)
-      return { view, header, body, isConfig: false, endorsed: body === undefined ? checkResults(view) : undefined }
+      return { view, header, body, isConfig: false, endorsed: body === undefined ? yield* checkResults(view) : undefined }
     }
     default:
       return { view, header, body: Code.UNSUPPORTED_TX_PAYLOAD, isConfig: false, endorsed: undefined }
@@ -118,7 +132,7 @@ function isProposalHash(action: ActionView, hash: Uint8Array): boolean {
   return Buffer.compare(action.proposalHash, hash) === 0
 }
 
-function checkResults(view: EnvelopeView): EndorsedTransaction {
+function* checkResults(view: EnvelopeView): Steps<EndorsedTransaction> {
   const action = view.transaction.actions[0]!
   const { txId } = view
   const broken = (results: TxValidationCode): EndorsedTransaction => {
@@ -135,16 +149,28 @@ function checkResults(view: EnvelopeView): EndorsedTransaction {
     action.hasExtension ? void action.chaincodeAction : Code.BAD_RESPONSE_PAYLOAD,
   )
   if (response !== undefined) return broken(response)
-  const rwset = decoded(Code.BAD_RWSET, () => {
-    for (const namespace of action.rwset().namespaces) reachedLimit ??= exceededRwSetLimit(namespace)
-    return reachedLimit && Code.BAD_RWSET
-  })
-  if (rwset !== undefined) return broken(rwset)
+  const fault = yield* rwsetFault(action)
+  reachedLimit = fault?.limit
+  if (fault !== undefined) return broken(Code.BAD_RWSET)
   const called = calledChaincode(action, chaincode)
   if (typeof called === 'number') return broken(called)
   const written = writtenChaincodes(called, action.rwset())
   if (written === undefined) return broken(Code.ILLEGAL_WRITESET)
   return { txId, action, results: undefined, chaincode: called, rwset: action.rwset(), written }
+}
+
+/** Decodes the read-write set. Returns undefined if it is well-formed and within the limits. */
+function* rwsetFault(action: ActionView): Steps<{ readonly limit: string | undefined } | undefined> {
+  try {
+    for (const namespace of (yield* action.rwsetInSteps()).namespaces) {
+      const limit = yield* exceededRwSetLimit(namespace)
+      if (limit !== undefined) return { limit }
+    }
+    return undefined
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error
+    return { limit: limitBehind(error) }
+  }
 }
 
 /** Returns the chaincode name on which header, action and event agree, or else a validation code. */

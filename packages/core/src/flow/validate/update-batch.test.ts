@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { finish } from '../../model/steps.ts'
 import { sortUtf8 } from '../../model/utf8.ts'
 import { UpdateBatch } from './update-batch.ts'
 
@@ -15,8 +16,15 @@ it('returns keys in byte order after any sequence of updates', () => {
           updates.set('cc', key, undefined, undefined, version)
           keys.add(key)
         }
-        expect(updates.sortedKeys('cc')).toEqual(sortUtf8([...keys]))
+        expect(finish(updates.sortedKeys('cc'))).toEqual(sortUtf8([...keys]))
       }
     }),
   )
+})
+
+it('sorts more keys than it sorts at once', () => {
+  const updates = new UpdateBatch()
+  const keys = Array.from({ length: 5_000 }, (_, i) => (i < 2_500 ? `a${10_000 + i}` : `${Math.imul(i, 0x9e3779b1)}\u{10000}`))
+  for (const key of keys) updates.set('cc', key, undefined, undefined, version)
+  expect(finish(updates.sortedKeys('cc'))).toEqual(sortUtf8(keys))
 })

@@ -1,5 +1,11 @@
+import { SortedKeys } from '../../model/sorted-keys.ts'
+import type { Steps } from '../../model/steps.ts'
 import { compareUtf8, sortUtf8 } from '../../model/utf8.ts'
 import type { Height, Namespace, StateWrite } from '../../ports/state-db.ts'
+
+/** Up to this many keys are sorted without interruption. */
+const MAX_SORTED_AT_ONCE = 1024
+const SORT_STEPS = 2
 
 /**
  * The writes of a block's valid transactions, with one final entry for each key. Later transactions of the block see
@@ -7,9 +13,8 @@ import type { Height, Namespace, StateWrite } from '../../ports/state-db.ts'
  */
 export class UpdateBatch {
   private readonly byNamespace = new Map<Namespace, Map<string, StateWrite>>()
-  private readonly sorted = new Map<Namespace, string[]>()
-  /** The keys that were added after their namespace was sorted. */
-  private readonly unsorted = new Map<Namespace, string[]>()
+  /** The keys that have a value, in the namespaces where a range query has needed them. */
+  private readonly live = new Map<Namespace, SortedKeys>()
   private count = 0
 
   get size(): number {
@@ -25,10 +30,9 @@ export class UpdateBatch {
     }
     const before = updates.size
     updates.set(key, { namespace, key, value, metadata, version })
-    if (updates.size !== before) {
-      this.count++
-      if (this.sorted.has(namespace)) this.unsortedIn(namespace).push(key)
-    }
+    if (updates.size !== before) this.count++
+    if (value === undefined) this.live.get(namespace)?.remove(key)
+    else this.live.get(namespace)?.add(key)
   }
 
   get(namespace: Namespace, key: string): StateWrite | undefined {
@@ -61,23 +65,21 @@ export class UpdateBatch {
     return hashed
   }
 
-  /** Returns the updated keys of a namespace in byte order. It sorts incrementally, because every range query calls it. */
-  sortedKeys(namespace: Namespace): readonly string[] {
-    let keys = this.sorted.get(namespace)
-    const unsorted = this.unsorted.get(namespace)
-    if (keys !== undefined && unsorted === undefined) return keys
-    keys = keys === undefined ? sortUtf8([...(this.byNamespace.get(namespace)?.keys() ?? [])]) : merge(keys, sortUtf8(unsorted!))
-    this.sorted.set(namespace, keys)
-    this.unsorted.delete(namespace)
-    return keys
+  /** Returns the updated keys of a namespace in byte order. */
+  *sortedKeys(namespace: Namespace): Steps<readonly string[]> {
+    return yield* mergeSort([...this.keys(namespace)])
   }
 
-  private unsortedIn(namespace: Namespace): string[] {
-    let keys = this.unsorted.get(namespace)
-    if (keys === undefined) {
-      keys = []
-      this.unsorted.set(namespace, keys)
+  /** Returns the keys of a namespace that are written and not deleted. The result follows later updates. */
+  *liveKeys(namespace: Namespace): Steps<SortedKeys> {
+    const known = this.live.get(namespace)
+    if (known !== undefined) return known
+    const keys = new SortedKeys()
+    for (const { key, value } of this.byNamespace.get(namespace)?.values() ?? []) {
+      if (value !== undefined) keys.add(key)
+      yield SORT_STEPS
     }
+    this.live.set(namespace, keys)
     return keys
   }
 
@@ -89,27 +91,18 @@ export class UpdateBatch {
   }
 }
 
-/** Merges two lists that are in byte order. */
-function merge(many: readonly string[], few: readonly string[]): string[] {
-  const merged: string[] = []
-  let from = 0
-  for (const key of few) {
-    const at = lowerBound(many, key, from)
-    for (; from < at; from++) merged.push(many[from]!)
-    merged.push(key)
+function* mergeSort(keys: string[]): Steps<string[]> {
+  if (keys.length <= MAX_SORTED_AT_ONCE) {
+    yield keys.length
+    return sortUtf8(keys)
   }
-  for (; from < many.length; from++) merged.push(many[from]!)
-  return merged
-}
-
-/** Returns the index of the first key that is not less than `key`. */
-export function lowerBound(keys: readonly string[], key: string, from = 0): number {
-  let low = from
-  let high = keys.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (compareUtf8(keys[middle]!, key) < 0) low = middle + 1
-    else high = middle
+  const half = keys.length >> 1
+  const [low, high] = [yield* mergeSort(keys.slice(0, half)), yield* mergeSort(keys.slice(half))]
+  // The keys of one simulation are in order already.
+  if (compareUtf8(low.at(-1)!, high[0]!) < 0) return low.concat(high)
+  for (let i = 0, j = 0; i + j < keys.length; ) {
+    keys[i + j] = j === high.length || (i < low.length && compareUtf8(low[i]!, high[j]!) < 0) ? low[i++]! : high[j++]!
+    if ((i + j) % MAX_SORTED_AT_ONCE === 0) yield MAX_SORTED_AT_ONCE / 4
   }
-  return low
+  return keys
 }

@@ -1,8 +1,10 @@
 import { type KVMetadataEntry, KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
 import { hashedNamespace } from '../../model/namespace.ts'
-import type { TxRwSet } from '../../model/rwset-view.ts'
+import type { NsRwSet, TxRwSet } from '../../model/rwset-view.ts'
+import type { Steps } from '../../model/steps.ts'
 import type { Height, Namespace } from '../../ports/state-db.ts'
-import { type BlockState, isSimple, keyOfHash } from './block-state.ts'
+import { type BlockState, keyOfHash } from './block-state.ts'
+import { repeatedWrites } from './repeated-keys.ts'
 import type { UpdateBatch } from './update-batch.ts'
 
 /**
@@ -35,38 +37,56 @@ const HASH_OF_NOTHING = Buffer.from('e3b0c44298fc1c149afbf4c8996fb92427ae41e4649
  *
  * Fabric: core/ledger/kvledger/txmgmt/validation/tx_ops.go.
  */
-export function applyWrites(rwset: TxRwSet, version: Height, state: BlockState, updates: UpdateBatch): void {
-  if (applySimple(rwset, version, state, updates)) return
-  for (const [namespace, keys] of collect(rwset)) {
-    for (const [key, operation] of keys) applyOperation(namespace, key, operation, version, state, updates)
+export function* applyWrites(rwset: TxRwSet, version: Height, state: BlockState, updates: UpdateBatch): Steps {
+  if (yield* writesOnlyValues(rwset)) return yield* applyValues(rwset.namespaces, version, state, updates)
+  for (const [namespace, keys] of yield* collect(rwset)) {
+    for (const [key, operation] of keys) {
+      applyOperation(namespace, key, operation, version, state, updates)
+      yield 1
+    }
   }
 }
 
-/** The fast path for transactions that write only public values, and no key twice. Returns false for any other. */
-function applySimple(rwset: TxRwSet, version: Height, state: BlockState, updates: UpdateBatch): boolean {
-  if (!rwset.namespaces.every(isSimple)) return false
-  for (const { namespace, kv } of rwset.namespaces) {
-    for (const { key, isDelete, value } of kv.writes) {
-      if (isDelete || value.length === 0) updates.set(namespace, key, undefined, undefined, version)
-      else updates.set(namespace, key, value, metadataOf(namespace, key, state, updates), version)
-    }
-  }
+/** Whether a transaction writes only public values, and no key twice. Most do, and need no table of operations. */
+function* writesOnlyValues({ namespaces }: TxRwSet): Steps<boolean> {
+  for (const { kv, collections } of namespaces)
+    if (kv.metadataWrites.length + collections.length > 0 || (kv.writes.length > 1 && (yield* repeatedWrites(kv)).size > 0))
+      return false
   return true
 }
 
-function collect(rwset: TxRwSet): Operations {
+function* applyValues(namespaces: readonly NsRwSet[], version: Height, state: BlockState, updates: UpdateBatch): Steps {
+  for (const { namespace, kv } of namespaces) {
+    for (const { key, isDelete, value } of kv.writes) {
+      if (isDelete || value.length === 0) updates.set(namespace, key, undefined, undefined, version)
+      else updates.set(namespace, key, value, metadataOf(namespace, key, state, updates), version)
+      yield 1
+    }
+  }
+}
+
+function* collect(rwset: TxRwSet): Steps<Operations> {
   const operations: Operations = new Map()
   for (const { namespace, kv, collections } of rwset.namespaces) {
-    for (const { key, isDelete, value } of kv.writes) write(operations, namespace, key, isDelete ? undefined : value)
-    for (const { key, entries } of kv.metadataWrites) writeMetadata(operations, namespace, key, entries)
+    for (const { key, isDelete, value } of kv.writes) {
+      write(operations, namespace, key, isDelete ? undefined : value)
+      yield 1
+    }
+    for (const { key, entries } of kv.metadataWrites) {
+      writeMetadata(operations, namespace, key, entries)
+      yield 2 + entries.length
+    }
     for (const { name, hashed } of collections) {
       const inCollection = hashedNamespace(namespace, name)
       for (const { keyHash, isDelete, valueHash } of hashed.hashedWrites) {
         const deletes = isDelete || HASH_OF_NOTHING.equals(valueHash)
         write(operations, inCollection, keyOfHash(keyHash), deletes ? undefined : valueHash)
+        yield 2
       }
-      for (const { keyHash, entries } of hashed.metadataWrites)
+      for (const { keyHash, entries } of hashed.metadataWrites) {
         writeMetadata(operations, inCollection, keyOfHash(keyHash), entries)
+        yield 2 + entries.length
+      }
     }
   }
   return operations

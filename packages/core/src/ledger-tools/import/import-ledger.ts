@@ -216,7 +216,7 @@ async function commitBlocks(
         `transaction ${other} is ${validationCodeName(flags[other]!)}, but the source has the code ${stored[other]}`,
       )
     const theirs = commitHashIn(block)
-    if (theirs.length > 0 && Buffer.compare(theirs, commitHash(flags, updates, ledger.commitHash)) !== 0) {
+    if (theirs.length > 0 && Buffer.compare(theirs, await commitHash(flags, updates, ledger.commitHash)) !== 0) {
       if (!options.allowsOtherCommitHashes) throw differs(channel, block.number, 'the source has another commit hash')
       found.otherCommitHashFrom ??= block.number
     }

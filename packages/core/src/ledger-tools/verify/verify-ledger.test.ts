@@ -175,7 +175,7 @@ describe('locates a single changed byte', () => {
       const block = Block.decode(bytes)
       const updates = await replay(block, state)
       await stateCommit.commit(block, updates)
-      if (block.number > 0) hash = commitHash(block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER), updates, hash)
+      if (block.number > 0) hash = await commitHash(block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER), updates, hash)
       if (block.number === 12) hash = hash.with(0, hash[0]! ^ 1)
       const slot = block.number === 0 ? new Uint8Array(0) : commitHashMetadata(hash)
       changed.push(block.withMetadata({ [BlockMetadataIndex.COMMIT_HASH]: slot }).encode())

@@ -21,6 +21,7 @@ import { ledgerTransactionId } from '../../model/transaction-id.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
 import { TxValidationCode, validationCodeName } from '../../model/validation-code.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
 import { chainDifferences, dataDifference, lastConfigAfter, metadataDifferences, readStored } from './block-checks.ts'
 import type { Difference, DifferenceKind, VerifyReport } from './report.ts'
 import { corruption, type StateDifference, type StoredState, stateDifferences } from './stored-state.ts'
@@ -275,7 +276,7 @@ export class LedgerVerifier {
       knownTransactions,
     })
     this.compareFlags(block, flags)
-    this.compareCommitHash(block, (previous) => commitHash(flags, updates, previous))
+    await this.compareCommitHash(block, (previous) => commitHash(flags, updates, previous))
     await this.stateCommit.commit(block, updates)
     for (const flag of flags) if (flag === TxValidationCode.VALID) this.valid++
     if (nextConfig !== undefined) this.config = nextConfig
@@ -304,8 +305,8 @@ export class LedgerVerifier {
    * Commit hashes are chained. After a mismatch, a block whose hash follows from the stored previous hash is not
    * reported again.
    */
-  private compareCommitHash(block: Block, hashAfter: (previous: Uint8Array) => Uint8Array): void {
-    this.hash = hashAfter(this.hash)
+  private async compareCommitHash(block: Block, hashAfter: (previous: Uint8Array) => Awaitable<Uint8Array>): Promise<void> {
+    this.hash = await hashAfter(this.hash)
     const stored = block.metadataAt(BlockMetadataIndex.COMMIT_HASH)
     // A peer that was set up before commit hashes existed writes none, but a peer never stops writing them.
     if (stored.length === 0 && this.commitHashes === 0) return
@@ -315,7 +316,8 @@ export class LedgerVerifier {
     this.storedHash = stored
     if (Buffer.compare(stored, expected) === 0) return
     this.commitHashEqual = false
-    if (previous !== undefined && isCommitHash(stored, () => hashAfter(commitHashOf(previous)))) return
+    const before = previous && decoded(() => commitHashOf(previous))
+    if (before !== undefined && Buffer.compare(stored, commitHashMetadata(await hashAfter(before))) === 0) return
     this.differs(block, 'commit-hash', hexOf(expected), hexOf(stored))
   }
 
@@ -354,10 +356,6 @@ export class LedgerVerifier {
     this.complete = false
     return false
   }
-}
-
-function isCommitHash(stored: Uint8Array, hash: () => Uint8Array): boolean {
-  return decoded(() => Buffer.compare(stored, commitHashMetadata(hash())) === 0) === true
 }
 
 function signatureCount(block: Block): number {

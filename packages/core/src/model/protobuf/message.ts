@@ -175,7 +175,7 @@ class DeclaredMessage implements MessageType<Target> {
       const slot = this.byNumber[tag >>> 3]
       if (slot === undefined) reader.skip(tag)
       else if (slot.cardinality === 'single') this.readSingle(target, slot, tag, reader, depth)
-      else if (slot.cardinality === 'repeated') this.readRepeated(target[slot.key] as unknown[], slot, tag, reader, depth)
+      else if (slot.cardinality === 'repeated') this.readRepeated(target, slot, tag, reader, depth)
       else this.readEntry(target[slot.key] as Map<string, unknown>, slot, tag, reader, depth)
     }
   }
@@ -190,11 +190,16 @@ class DeclaredMessage implements MessageType<Target> {
     if (slot.oneof !== undefined) for (const rival of slot.siblings) target[rival] = undefined
   }
 
-  private readRepeated(list: unknown[], slot: Slot, tag: number, reader: Reader, depth: number): void {
+  private readRepeated(target: Target, slot: Slot, tag: number, reader: Reader, depth: number): void {
+    const list = target[slot.key] as unknown[]
     const wire = tag & 7
     if (wire === slot.wire) {
       reader.element()
-      list.push(slot.kind === 'message' ? readMessage(slot, undefined, reader, depth) : readScalar(slot.kind, reader))
+      const { pos } = reader
+      if (slot.kind === 'message')
+        target[slot.key] = reader.append(list, readMessage(slot, undefined, reader, depth), pos, slot.type())
+      else if (slot.kind === 'bytes') target[slot.key] = reader.append(list, reader.byteString(), pos, undefined)
+      else list.push(readScalar(slot.kind, reader))
     } else if (wire === WIRE_BYTES && slot.packed) {
       const outer = reader.enter()
       while (reader.pos < reader.end) {

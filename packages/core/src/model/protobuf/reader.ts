@@ -69,8 +69,11 @@ export class Reader {
   private elements: number
   private readonly maxElements: number
 
-  /** @throws DecodeError when the bytes are longer than the limit */
-  constructor(bytes: Uint8Array, limits: DecodeLimits = defaultDecodeLimits) {
+  /**
+   * @param maxElements lowers the limit on elements
+   * @throws DecodeError when the bytes are longer than the limit
+   */
+  constructor(bytes: Uint8Array, limits: DecodeLimits = defaultDecodeLimits, maxElements = limits.maxElements) {
     if (bytes.length > limits.maxBytes) {
       throw new DecodeError('DECODE_TOO_LARGE', `${bytes.length} bytes, at most ${limits.maxBytes}`, { length: bytes.length })
     }
@@ -78,14 +81,20 @@ export class Reader {
     this.pos = 0
     this.end = bytes.length
     this.maxDepth = limits.maxDepth
-    this.elements = limits.maxElements
-    this.maxElements = limits.maxElements
+    this.maxElements = Math.min(maxElements, limits.maxElements)
+    this.elements = this.maxElements
   }
 
   /** Counts an element of a repeated or map field. */
   element(): void {
     if (--this.elements < 0)
       throw new DecodeError('DECODE_TOO_MANY', `too many elements in repeated fields, at most ${this.maxElements}`)
+  }
+
+  /** Adds a message or, without a type, a byte string to a repeated field, and returns the field's new value. Its length prefix is at `position`. */
+  append(list: unknown[], element: unknown, _position: number, _type: unknown): unknown[] {
+    list.push(element)
+    return list
   }
 
   /** Narrows the cursor to the length-prefixed content at the current position. Returns the previous end, for `leave`. */

@@ -81,6 +81,11 @@ export class Writer {
   }
 
   /** Writes bytes without a length prefix. */
+  byte(value: number): void {
+    this.reserve(1)
+    this.buffer[--this.pos] = value
+  }
+
   raw(bytes: ArrayLike<number>): void {
     this.reserve(bytes.length)
     this.pos -= bytes.length

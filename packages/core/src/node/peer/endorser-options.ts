@@ -1,4 +1,4 @@
-import { yieldToEventLoop } from '../../adapters/environment/yield.ts'
+import { yieldToEventLoop } from '../../concurrency/yield.ts'
 import { DEFAULTS } from '../../config/defaults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import type { EndorserOptions } from '../../flow/endorse/endorser.ts'

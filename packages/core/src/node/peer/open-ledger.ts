@@ -1,5 +1,5 @@
-import { yieldToEventLoop } from '../../adapters/environment/yield.ts'
 import { legacyApprovals } from '../../adapters/private-data/legacy-approvals.ts'
+import { yieldToEventLoop } from '../../concurrency/yield.ts'
 import { PeerLedgerError } from '../../flow/commit/errors.ts'
 import { assertSupportsSnapshots, PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
 import type { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'

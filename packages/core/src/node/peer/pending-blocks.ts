@@ -1,6 +1,6 @@
 import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
 import type { Block } from '../../model/block.ts'
-import { MAX_PENDING_BLOCK_BYTES } from '../limits.ts'
+import { costInBlock, MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
 
 /** A block that was accepted and is not committed yet. */
 export interface Pending {
@@ -11,16 +11,21 @@ export interface Pending {
 
 /**
  * Returns whether the next block may enter the commit queue. No block may follow a pending config block, which decides
- * whose signatures are valid.
+ * whose signatures are valid. A queued block is decoded, so the queue as a whole may cost no more than one block.
  */
 export function canEnqueue(next: Block, pending: readonly Pick<Pending, 'block' | 'isConfig'>[], maxBlocks: number): boolean {
   if (pending.length === 0) return true
   if (pending.length >= maxBlocks || pending.some(({ isConfig }) => isConfig)) return false
-  return pending.reduce((sum, { block }) => sum + bytesOf(block), bytesOf(next)) <= MAX_PENDING_BLOCK_BYTES
+  return pending.reduce((sum, { block }) => sum + blockCost(block), blockCost(next)) <= MAX_BLOCK_COST
 }
 
-function bytesOf({ data }: Block): number {
-  let bytes = 0
-  for (let i = 0; i < data.length; i++) bytes += data[i]!.length
-  return bytes
+/** Returns the cost of a block, or a smaller one that is also above the maximum. */
+function blockCost(block: Block): number {
+  return block.once(sumOfCosts)
+}
+
+function sumOfCosts(block: Block): number {
+  let cost = 0
+  for (let i = 0; i < block.data.length && cost <= MAX_BLOCK_COST; i++) cost += costInBlock(block.envelope(i).cost)
+  return cost
 }

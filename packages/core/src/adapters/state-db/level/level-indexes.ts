@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { Snapshot } from 'classic-level'
 import { Mutex } from '../../../concurrency/mutex.ts'
+import type { Steps } from '../../../model/steps.ts'
 import type { IndexDefinition, StateWrite, VersionedValue } from '../../../ports/state-db.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
@@ -77,11 +78,11 @@ export class LevelIndexes {
   }
 
   /** Adds the changes of rows to the batch of a commit. `previous` returns the value before the commit. */
-  update(
+  *update(
     batch: LevelBatch,
     writes: readonly StateWrite[],
     previous: (namespace: string, key: string) => VersionedValue | undefined,
-  ): void {
+  ): Steps {
     if (this.maintained.size === 0) return
     const seen = new Set<string>()
     // Of several writes to one key, the last counts.
@@ -98,6 +99,8 @@ export class LevelIndexes {
         if (removed !== undefined) batch.del(rowKey(prefixOf(namespace, index.id), removed, key))
         if (added !== undefined) putRow(batch, prefixOf(namespace, index.id), added, key)
       }
+      // Parsing JSON takes about a microsecond for 50 bytes.
+      yield 5 * (1 + indexes.length) + ((old?.length ?? 0) + (value?.length ?? 0)) / 50
     }
   }
 

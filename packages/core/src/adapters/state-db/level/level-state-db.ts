@@ -1,5 +1,7 @@
 import { BoundedMap } from '../../../concurrency/bounded-map.ts'
 import { Mutex } from '../../../concurrency/mutex.ts'
+import { inSlices } from '../../../concurrency/work-slices.ts'
+import type { Steps } from '../../../model/steps.ts'
 import {
   type Height,
   type IndexDefinition,
@@ -26,6 +28,11 @@ import { LevelIndexes } from './level-indexes.ts'
 import { SharedSnapshot, SharedSnapshots } from './shared-snapshot.ts'
 import { ValueCache } from './value-cache.ts'
 import { decodeSavePoint, decodeValue, encodeSavePoint, encodeValue, SAVE_POINT_KEY } from './value-codec.ts'
+
+/** A larger commit empties the cache instead of updating it. */
+const MAX_CACHED_WRITES = 20_000
+/** The work of adding one key to a batch, in steps. */
+const PUT_STEPS = 3
 
 /** The options of the built-in plugin `level`. */
 export interface LevelStateOptions {
@@ -221,10 +228,17 @@ export class LevelStateDB implements StateDB {
     }
     this.snapshots.beginCommit()
     try {
-      await this.writes.run(() => store.write(this.fill(store.batch(), writes).put(SAVE_POINT_KEY, encodeSavePoint(savePoint))))
+      await this.writes.run(async () => {
+        const filling = inSlices(this.fill(store.batch(), writes))
+        const batch = filling instanceof Promise ? await filling : filling
+        return store.write(batch.put(SAVE_POINT_KEY, encodeSavePoint(savePoint)))
+      })
       this.batch++
       this.saved = savePoint
-      for (let i = 0; i < writes.length; i++) {
+      // The cache must change together with the save point, and updating it for this many keys would block the event loop.
+      const isCached = writes.length <= MAX_CACHED_WRITES
+      if (!isCached) this.cache.clear()
+      for (let i = 0; isCached && i < writes.length; i++) {
         const { namespace, key, value, metadata, version } = writes[i]!
         this.cache.store(namespace, key, value && { value, metadata, version }, this.batch)
       }
@@ -263,13 +277,14 @@ export class LevelStateDB implements StateDB {
     }
   }
 
-  private fill(batch: LevelBatch, writes: readonly StateWrite[]): LevelBatch {
-    this.indexes!.update(batch, writes, (namespace, key) => this.get(namespace, key))
+  private *fill(batch: LevelBatch, writes: readonly StateWrite[]): Steps<LevelBatch> {
+    yield* this.indexes!.update(batch, writes, (namespace, key) => this.get(namespace, key))
     for (let i = 0; i < writes.length; i++) {
       const write = writes[i]!
       const key = this.prefix(write.namespace) + write.key
       if (write.value === undefined) batch.del(key)
       else batch.put(key, encodeValue(write.namespace, write.key, write.value, write.metadata, write.version))
+      yield PUT_STEPS
     }
     return batch
   }

@@ -1,3 +1,4 @@
+import { SortedKeys } from '../../../model/sorted-keys.ts'
 import { compareUtf8 } from '../../../model/utf8.ts'
 import {
   type Height,
@@ -12,7 +13,6 @@ import {
 } from '../../../ports/state-db.ts'
 import { openJsonQuery } from '../rich-query/open-json-query.ts'
 import { StateError } from './errors.ts'
-import { SortedKeys } from './sorted-keys.ts'
 import { ValuePool } from './value-pool.ts'
 
 /** The maximum number of open snapshots at distinct heights. More indicate a caller that does not release them. */

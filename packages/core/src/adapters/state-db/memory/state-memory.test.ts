@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { describe, it } from 'vitest'
+import { SortedKeys } from '../../../model/sorted-keys.ts'
 import type { StateWrite } from '../../../ports/state-db.ts'
 import { MemoryStateDB } from './memory-state-db.ts'
-import { SortedKeys } from './sorted-keys.ts'
 import { ValuePool } from './value-pool.ts'
 
 const write = (key: string, value: number | undefined, blockNumber: number): StateWrite => ({

@@ -1,7 +1,7 @@
-import { yieldToEventLoop } from '../../../adapters/environment/yield.ts'
 import { planQuery } from '../../../adapters/state-db/rich-query/index-plan.ts'
 import { OrderedIndex } from '../../../adapters/state-db/rich-query/ordered-index.ts'
 import { Mutex } from '../../../concurrency/mutex.ts'
+import { yieldToEventLoop } from '../../../concurrency/yield.ts'
 import { readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { approvedDefinitions } from '../../../flow/lifecycle/packages/package-references.ts'
 import { inject, injectable } from '../../../injection.ts'

@@ -1,7 +1,7 @@
 import { keyOfHash } from '../../../flow/validate/block-state.ts'
 import type { KeyView } from '../../../inspect/views.ts'
 import { hashedNamespace } from '../../../model/namespace.ts'
-import type { TxRwSet } from '../../../model/rwset-view.ts'
+import type { NsRwSet, TxRwSet } from '../../../model/rwset-view.ts'
 import { MAX_FOOTPRINT_KEYS, MAX_KEY_CHARS } from './limits.ts'
 
 /** What a transaction reads and writes, in all chaincodes and collections. Each key starts with its namespace. */
@@ -20,6 +20,7 @@ const AFTER_SEPARATOR = '\0\x01'
 
 /** Returns undefined if the transaction is too large to track. */
 export function footprintOf({ namespaces }: TxRwSet): Footprint | undefined {
+  if (namespaces.reduce((sum, each) => sum + keysIn(each), 0) > MAX_FOOTPRINT_KEYS) return undefined
   const reads: string[] = []
   const writes: string[] = []
   const ranges: [string, string][] = []
@@ -40,9 +41,14 @@ export function footprintOf({ namespaces }: TxRwSet): Footprint | undefined {
       for (const { keyHash } of [...hashed.hashedWrites, ...hashed.metadataWrites]) writes.push(hashes + keyOfHash(keyHash))
     }
   }
-  const footprint = { reads, writes, ranges }
-  if (keyCount(footprint) > MAX_FOOTPRINT_KEYS) return undefined
-  return reads.concat(writes, ...ranges).some(({ length }) => length > MAX_KEY_CHARS) ? undefined : footprint
+  return reads.concat(writes, ...ranges).some(({ length }) => length > MAX_KEY_CHARS) ? undefined : { reads, writes, ranges }
+}
+
+function keysIn({ kv, collections }: NsRwSet): number {
+  let keys = kv.reads.length + kv.writes.length + kv.metadataWrites.length + kv.rangeQueriesInfo.length
+  for (const { hashed } of collections)
+    keys += hashed.hashedReads.length + hashed.hashedWrites.length + hashed.metadataWrites.length
+  return keys
 }
 
 export function keyCount({ reads, writes, ranges }: Footprint): number {

@@ -1,3 +1,4 @@
+import { WorkSlices } from '../../../concurrency/work-slices.ts'
 import type { PeerLedger } from '../../../flow/commit/peer-ledger.ts'
 import type { Collection } from '../../../flow/private-data/collections.ts'
 import type { PrivateDataExchange, WantedWriteSet } from '../../../flow/private-data/exchange.ts'
@@ -7,6 +8,7 @@ import { HeddleError } from '../../../model/errors.ts'
 import { SerializedIdentity } from '../../../model/messages/identities.ts'
 import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
 import { decoded } from '../../../model/protobuf/errors.ts'
+import { MAX_ENDORSEMENTS } from '../../../model/protocol-limits.ts'
 import { sha256 } from '../../../model/sha256.ts'
 import type { Environment } from '../../../ports/environment.ts'
 import type { BlockWriteSet, PrivateWriteSet } from '../../../ports/private-data.ts'
@@ -35,6 +37,8 @@ export interface PeerExchangeDeps extends PrivateDataOptions {
   /** The folder of the transient store on the environment's disk. */
   readonly folder: string
 }
+
+const WANTED_SET_STEPS = 10
 
 /** A write set that a commit lacks, and the peers that are left to ask for it. */
 interface Pull extends WantedWriteSet {
@@ -97,17 +101,25 @@ export class PeerExchange implements PrivateDataExchange {
   async collect(blockNumber: number, wanted: readonly WantedWriteSet[], signal: AbortSignal): Promise<readonly BlockWriteSet[]> {
     const found: BlockWriteSet[] = []
     const pulls: Pull[] = []
-    const candidates = new Map<string, readonly string[]>()
+    const candidates = new Map<object, readonly string[]>()
+    const taken = new Set<Uint8Array>()
+    const slices = new WorkSlices()
     for (const set of wanted) {
+      await slices.spend(WANTED_SET_STEPS)
+      const rwset = this.store.get(set)
+      // The state does not need the values of an invalid transaction. They are kept if they are at hand, but only once, because a block
+      // can repeat a transaction ID. Its collections need not exist, and looking each one up would read the chaincode's definition again.
+      if (!set.isValid && (rwset === undefined || taken.has(rwset))) continue
       const definition = await this.collections.get(set)
       if (!this.isMember(definition)) continue
-      const rwset = this.store.get(set)
-      if (rwset !== undefined) found.push(blockWriteSet(set, rwset))
-      // The state does not need the values of an invalid transaction.
-      if (rwset !== undefined || !set.isValid) continue
+      if (rwset !== undefined) {
+        taken.add(rwset)
+        found.push(blockWriteSet(set, rwset))
+        continue
+      }
       // A peer can derive most approvals by itself, so reconciliation is soon enough for them.
       const nodes = set.namespace === LIFECYCLE_NAMESPACE ? [] : this.holders(set, definition, candidates)
-      pulls.push({ ...set, blockNumber, candidates: [...nodes], isFound: false })
+      pulls.push({ ...set, blockNumber, candidates: nodes, isFound: false })
     }
     if (pulls.length > 0) await this.pull(pulls, found, signal)
     if (pulls.some(({ isFound }) => !isFound)) this.lastIncompleteBlock = blockNumber
@@ -171,16 +183,14 @@ export class PeerExchange implements PrivateDataExchange {
   }
 
   /** Returns the peers that may hold a write set: those of its endorsers' organizations, which need not be members, and then the members. */
-  private holders(
-    { endorsers }: WantedWriteSet,
-    { members }: Collection,
-    cache: Map<string, readonly string[]>,
-  ): readonly string[] {
-    const endorsing = endorsers.flatMap((identity) => decoded(() => SerializedIdentity.decode(identity).mspid) ?? [])
-    const key = JSON.stringify([endorsing, members])
-    const nodes = cache.get(key) ?? [...new Set([...this.peers.of(endorsing), ...this.peers.of(members)])]
-    cache.set(key, nodes)
-    return nodes
+  private holders({ endorsements }: WantedWriteSet, { members }: Collection, cache: Map<object, readonly string[]>): string[] {
+    const mspIdOf = ({ endorser }: (typeof endorsements)[number]) =>
+      decoded(() => SerializedIdentity.decode(endorser).mspid) ?? []
+    const endorsing =
+      cache.get(endorsements) ?? this.peers.of([...new Set(endorsements.slice(0, MAX_ENDORSEMENTS).flatMap(mspIdOf))])
+    const inCollection = cache.get(members) ?? this.peers.of(members)
+    cache.set(endorsements, endorsing).set(members, inCollection)
+    return [...new Set([...endorsing, ...inCollection])]
   }
 
   /**

@@ -1,4 +1,4 @@
-import { compareUtf8 } from '../../../model/utf8.ts'
+import { compareUtf8 } from './utf8.ts'
 
 /** A chunk is split when it reaches this size, which keeps chunks few and insertions cheap. */
 const MAX_CHUNK_KEYS = 512
