@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const [task, ...args] = process.argv.slice(2)
@@ -67,7 +67,14 @@ const tasks = {
     steps: () => [['node_modules/@biomejs/biome/bin/biome', ['check', '--write', ...or(args, '.')]]],
   },
   bench: { about: 'run a benchmark: npm run bench -- NAME [--json]', steps: bench },
-  fuzz: { about: 'feed the decoders a million mutated inputs', steps: () => [['packages/core/test/fuzz/main.ts', args]] },
+  fuzz: {
+    about: 'feed the decoders a million mutated inputs, or search for expensive ones: npm run fuzz -- cost',
+    steps() {
+      if (args[0] !== 'cost') return [['packages/core/test/fuzz/main.ts', args]]
+      const hooks = pathToFileURL(join(root, 'packages/core/test/support/use-built-sources.ts'))
+      return [['packages/core/test/fuzz/cost/main.ts', args.slice(1), { nodeArgs: ['--expose-gc', `--import=${hooks}`] }]]
+    },
+  },
   sim: { about: 'test ordering plugins in the deterministic simulator', steps: () => [['packages/testkit/sim/main.ts', args]] },
   soak: {
     about: 'run a network under load for 30 minutes, and then overload it',
