@@ -119,6 +119,12 @@ export interface IdentityProvider extends ExternalKeys {
   verifyAll(
     items: readonly { readonly key: PublicKey; readonly data: Uint8Array; readonly signature: Uint8Array }[],
   ): Awaitable<readonly boolean[]>
+  /**
+   * Returns whether a signature is in the one encoding that signers of this key produce. `verifyAll` may accept further encodings, as
+   * Fabric does, and anyone can turn a signature into those. Orderers refuse them from clients, so that nobody can add bytes to
+   * another's envelope. The result does not say that the signature is valid. Default: every signature that verifies is canonical.
+   */
+  isCanonicalSignature?(key: PublicKey, signature: Uint8Array): boolean
   /** Creates a signer from a serialized identity and its private key (PKCS#8 DER). */
   signer(serialized: Uint8Array, privateKey: Uint8Array): Signer
   close(): Promise<void>

@@ -41,6 +41,12 @@ export function scalarsOf(signature: Uint8Array): readonly [r: bigint, s: bigint
   return r === undefined || s === undefined ? undefined : [r, s]
 }
 
+/** Returns whether a signature on any curve consists of r and s and nothing else. */
+export function isUnpadded(signature: Uint8Array): boolean {
+  const integers = integersOf(signature)
+  return integers !== undefined && sequence(signature)!.start + integers[0].length + integers[1].length === signature.length
+}
+
 function positive(content: Uint8Array): bigint | undefined {
   const [first, second] = content
   if (first === undefined || first >= 0x80 || (first === 0 && (second ?? 0) < 0x80)) return undefined

@@ -2,7 +2,9 @@ import { type KeyObject, verify } from 'node:crypto'
 import type { PublicKey } from '../../ports/crypto-provider.ts'
 import { Oid, type SubjectPublicKey } from './certificate.ts'
 import { keyFor, keyObjectOf, ORDERS } from './certificate-signature.ts'
-import { scalarsOf } from './lax-signature.ts'
+import { isUnpadded, scalarsOf } from './lax-signature.ts'
+
+const ED25519_SIGNATURE_BYTES = 64
 
 /**
  * A member key other than P-256 that Fabric accepts: Ed25519, or ECDSA on P-224, P-384 or P-521 with SHA-256 and low S.
@@ -32,11 +34,22 @@ export class NonP256Key implements PublicKey {
     return keyFor(key, 'other', () => new NonP256Key(key))
   }
 
+  /** Returns whether a signature is in its only encoding: 64 bytes for Ed25519, and strict DER with low S for ECDSA. */
+  isCanonical(signature: Uint8Array): boolean {
+    if (this.isEd25519) return signature.length === ED25519_SIGNATURE_BYTES
+    return isUnpadded(signature) && this.lowScalarsOf(signature) !== undefined
+  }
+
+  private lowScalarsOf(signature: Uint8Array): ReturnType<typeof scalarsOf> {
+    const scalars = scalarsOf(signature)
+    return scalars !== undefined && scalars[1] <= this.order / 2n ? scalars : undefined
+  }
+
   /** Verifies on the libuv thread pool, because P-521 takes milliseconds and any client can send such signatures. */
   async verify(message: Uint8Array, signature: Uint8Array): Promise<boolean> {
     if (this.isEd25519) return check(null, message, this.handle, signature)
-    const scalars = scalarsOf(signature)
-    if (scalars === undefined || scalars[1] > this.order / 2n) return false
+    const scalars = this.lowScalarsOf(signature)
+    if (scalars === undefined) return false
     const digits = this.order.toString(16).length
     const [r, s] = scalars.map((scalar) => scalar.toString(16).padStart(digits + (digits % 2), '0')) as [string, string]
     if (r.length !== s.length) return false

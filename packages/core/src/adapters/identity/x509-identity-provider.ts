@@ -4,6 +4,7 @@ import type { CryptoProvider, PublicKey, SignaturePool } from '../../ports/crypt
 import type { IdentityProvider, Membership, MembershipRules, Signer } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import { PLUGIN_API, type Plugin } from '../../ports/plugin.ts'
+import { isCanonicalSignature } from '../crypto/der-signature.ts'
 import { normalizePrivateKey } from '../crypto/private-key.ts'
 import { type CryptoChoice, cryptoProvider } from '../crypto/providers.ts'
 import { BytesCache } from './bytes-cache.ts'
@@ -94,6 +95,10 @@ export class X509IdentityProvider implements IdentityProvider {
     }
     await Promise.all(Array.from({ length: MAX_CONCURRENT_NON_P256 }, work))
     return verdicts
+  }
+
+  isCanonicalSignature(key: PublicKey, signature: Uint8Array): boolean {
+    return key instanceof NonP256Key ? key.isCanonical(signature) : isCanonicalSignature(signature)
   }
 
   /** Throws CRYPTO_BAD_KEY if the private key is invalid or does not match the identity. */

@@ -159,6 +159,7 @@ export class IngressFilters {
     let identity: Identity
     try {
       identity = this.admit(config, envelope, kind, 'check-expiry')
+      this.assertCanonicalSignature(envelope, identity)
     } catch (error) {
       done(error as Error)
       return
@@ -174,6 +175,19 @@ export class IngressFilters {
         finish(error)
       })
     }
+  }
+
+  /**
+   * Refuses a signature in an encoding that its signer would not produce, such as one to which somebody has added bytes. `pass` does
+   * not apply this rule, because an orderer of an earlier release may have admitted the envelope.
+   *
+   * @throws OrderError ORDER_FORBIDDEN
+   */
+  assertCanonicalSignature({ signature }: EnvelopeView, sender: Identity): void {
+    if (this.provider.isCanonicalSignature?.(sender.publicKey, signature) !== false) return
+    throw new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid, or is not in its canonical encoding', {
+      signatureBytes: signature.length,
+    })
   }
 
   /** Applies the filters of `check`, without waiting for the sender's other envelopes, which must not delay consensus. */

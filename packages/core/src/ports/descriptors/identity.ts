@@ -29,6 +29,7 @@ export const IDENTITY_PROVIDER = describePort<IdentityProvider & ExternalKeys>({
     createMembership: { ...VERDICT, returns: MEMBERSHIP },
     keyOf: { ...SYNC, result: ['return a PublicKey or undefined', optional(objectWith({}))] },
     verifyAll: { ...READ, result: VERDICTS },
+    isCanonicalSignature: { ...SYNC, result: BOOLEAN },
     signer: { ...SYNC, returns: SIGNER },
     generateKey: { hasDeadline: true, result: ['return a public key or undefined', optional(isBytes)] },
     signWith: { ...READ, result: SIGNATURE },
