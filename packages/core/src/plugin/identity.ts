@@ -12,6 +12,7 @@ export type { CryptoProvider, PrivateKey, PublicKey, SignaturePool, VerifyJob } 
 export type {
   ExternalKeys,
   Identity,
+  IdentityOrigin,
   IdentityProvider,
   KeyReference,
   Membership,

@@ -35,6 +35,12 @@ export interface Principal {
 }
 
 /**
+ * Where an identity is checked. A node may refuse the identity of a `request`, which concerns that node alone. On an identity in the
+ * `ledger`, every node has to reach a verdict, whatever that costs.
+ */
+export type IdentityOrigin = 'request' | 'ledger'
+
+/**
  * The MSPs of a channel under one configuration. Results are cached by certificate; each new configuration gets a new
  * Membership.
  */
@@ -47,6 +53,21 @@ export interface Membership {
    */
   identity(serialized: Uint8Array): Identity
   satisfies(identity: Identity, principal: Principal): boolean
+  /**
+   * Does the slow part of `identity` off the event loop, so that a call which follows at once is quick. It returns undefined if there
+   * is no slow part, and it changes no verdict. For a request, it may refuse to do the work. Default: nothing is slow.
+   *
+   * @throws IdentityError IDENTITY_TOO_EXPENSIVE or IDENTITY_OVERLOADED, as a rejection, and only for a request
+   */
+  preverify?(serialized: Uint8Array, origin: IdentityOrigin): Promise<void> | undefined
+  /**
+   * Refuses an identity that is too expensive to check, without checking it. For a request, only the work that remains on this node
+   * counts. For the ledger, the work of a node that has not seen the identity counts: orderers ask before they order a transaction.
+   * A refusal is no verdict, and validation does not call this method. Default: nothing is refused.
+   *
+   * @throws IdentityError IDENTITY_TOO_EXPENSIVE
+   */
+  screen?(serialized: Uint8Array, origin: IdentityOrigin): void
   /**
    * The IDs of the MSPs passed to `createMembership`. A policy that names any other MSP is rejected, because no
    * identity could satisfy it.
@@ -110,6 +131,14 @@ export interface IdentityProvider extends ExternalKeys {
    * @throws IdentityError IDENTITY_BAD_MSP_CONFIG
    */
   createMembership(mspConfigs: readonly Uint8Array[], rules?: MembershipRules): Membership
+  /**
+   * Refuses a serialized msp.MSPConfig that would be expensive to load, or whose identities would be expensive to check. Orderers ask
+   * before they order a config update. An MSP that is no worse than `previous`, which it replaces, is accepted, so that its
+   * organization can still revoke. Default: nothing is refused.
+   *
+   * @throws IdentityError IDENTITY_TOO_EXPENSIVE
+   */
+  screenMsp?(mspConfig: Uint8Array, previous?: Uint8Array): void
   /**
    * Returns the public key of a serialized identity, or undefined if the bytes are not an identity. The result implies
    * no trust: it lets signatures be verified before the configuration that decides on trust is known.

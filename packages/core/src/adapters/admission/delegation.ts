@@ -5,6 +5,8 @@ import { createHash } from 'node:crypto'
 import { cryptoProvider } from '../crypto/providers.ts'
 import { type Certificate, fabricAttributes, parseCertificate } from '../identity/certificate.ts'
 import { p256KeyOf } from '../identity/certificate-signature.ts'
+import { libraryCost } from '../identity/check-cost.ts'
+import { MAX_IDENTITY_CHECK_MS } from '../identity/limits.ts'
 
 /** The common name of a delegated certificate. Its attributes `certificate` (DER) and `signature` are in base64. */
 export const DELEGATED_NAME = 'heddle:delegated-tls-key'
@@ -16,6 +18,15 @@ export function delegationStatement(certificate: Uint8Array, tlsKey: Uint8Array)
 }
 
 /**
+ * Parses a certificate that anyone may have sent, unless that would take longer than the whole check of an identity may.
+ *
+ * @throws CryptoError CRYPTO_BAD_DER
+ */
+export function parsePresented(der: Uint8Array): Certificate {
+  return parseCertificate(der, ({ raw }) => libraryCost(raw) <= MAX_IDENTITY_CHECK_MS)
+}
+
+/**
  * Returns the member's certificate for which a TLS certificate stands. That is the TLS certificate itself unless it is delegated. The
  * result implies no trust in the member.
  *
@@ -24,7 +35,7 @@ export function delegationStatement(certificate: Uint8Array, tlsKey: Uint8Array)
 export function memberCertificate(presented: Certificate): Certificate {
   if (presented.subject.commonName !== DELEGATED_NAME) return presented
   const { certificate = '', signature = '' } = fabricAttributes(presented)
-  const member = parseCertificate(Buffer.from(certificate, 'base64'))
+  const member = parsePresented(Buffer.from(certificate, 'base64'))
   const crypto = cryptoProvider()
   const statement = delegationStatement(member.raw, presented.publicKey.bits)
   if (crypto.verify(p256KeyOf(member.publicKey, crypto), statement, Buffer.from(signature, 'base64'))) return member

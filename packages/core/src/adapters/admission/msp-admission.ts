@@ -1,3 +1,4 @@
+import { callerOf } from '../../channel/policy/preverify.ts'
 import { HeddleError } from '../../model/errors.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
@@ -7,8 +8,8 @@ import type { Admission, Admitted, Claim } from '../../ports/admission.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
 import { TransportError } from '../environment/transport-errors.ts'
-import { type Certificate, parseCertificate } from '../identity/certificate.ts'
-import { memberCertificate } from './delegation.ts'
+import { type Certificate } from '../identity/certificate.ts'
+import { memberCertificate, parsePresented } from './delegation.ts'
 
 /** A node that a certificate may identify. */
 export interface KnownNode {
@@ -179,7 +180,7 @@ export function mayHaveRole(membership: Membership, identity: Identity, role: Kn
 
 function identityIn(membership: Membership, serialized: Uint8Array): Identity | HeddleError {
   try {
-    return membership.identity(serialized)
+    return callerOf(membership, serialized)
   } catch (error) {
     if (error instanceof HeddleError) return error
     throw error
@@ -188,7 +189,7 @@ function identityIn(membership: Membership, serialized: Uint8Array): Identity | 
 
 function parse(der: Uint8Array): Record<'presented' | 'certificate', Certificate> {
   try {
-    const presented = parseCertificate(der)
+    const presented = parsePresented(der)
     return { presented, certificate: memberCertificate(presented) }
   } catch (cause) {
     throw refused('IDENTITY_MALFORMED', `malformed certificate: ${(cause as Error).message}`, {}, cause)

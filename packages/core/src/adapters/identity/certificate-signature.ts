@@ -8,6 +8,7 @@ import { isStrictSignature, toLowS } from '../crypto/der-signature.ts'
 import { derElement } from '../crypto/der-writer.ts'
 import { type Certificate, Oid, type SubjectPublicKey } from './certificate.ts'
 import { certificateOutline } from './fast-certificate-parser.ts'
+import { isUnpadded, scalarsOf } from './lax-signature.ts'
 
 /**
  * The signature algorithms allowed in certificates and revocation lists, with the key type that each requires. SHA-1 is
@@ -63,33 +64,62 @@ export function p256KeyOf(key: SubjectPublicKey, crypto: CryptoProvider): Public
   return keyFor(key, crypto.name, () => crypto.importPublicKey(key.bits))
 }
 
+/** A certificate, a revocation list or a certificate request. */
+export interface Signed {
+  readonly tbs: Uint8Array
+  readonly signatureAlgorithm: string
+  readonly signature: Uint8Array
+}
+
+/** Returns whether a key is supported and of the type that a signature's algorithm requires. */
+export function mayHaveSigned(key: SubjectPublicKey, { signatureAlgorithm }: Signed): boolean {
+  if (ALGORITHMS[signatureAlgorithm]?.key !== key.algorithm) return false
+  return key.algorithm !== Oid.EC_PUBLIC_KEY || ORDERS[key.curve ?? ''] !== undefined
+}
+
 /**
  * Returns whether `signed` has a valid signature by a CA's key. High S is allowed, because OpenSSL-based CAs produce it
  * half the time and Fabric normalizes it on reading. A CA may use another curve, RSA or Ed25519, which are verified
  * with node:crypto.
  */
-export function verifySignedBy(
-  signed: { readonly tbs: Uint8Array; readonly signatureAlgorithm: string; readonly signature: Uint8Array },
-  key: SubjectPublicKey,
-  crypto: CryptoProvider,
-): boolean {
-  const algorithm = ALGORITHMS[signed.signatureAlgorithm]
-  if (algorithm === undefined || algorithm.key !== key.algorithm) return false
-  if (key.algorithm === Oid.EC_PUBLIC_KEY && ORDERS[key.curve ?? ''] === undefined) return false
+export function verifySignedBy(signed: Signed, key: SubjectPublicKey, crypto: CryptoProvider): boolean {
+  if (!mayHaveSigned(key, signed)) return false
+  const { hash } = ALGORITHMS[signed.signatureAlgorithm]!
   try {
-    if (key.curve === Oid.P256 && algorithm.hash === 'sha256') {
+    if (key.curve === Oid.P256 && hash === 'sha256') {
       if (!isStrictSignature(signed.signature)) return false
       return crypto.verify(p256KeyOf(key, crypto), signed.tbs, toLowS(signed.signature))
     }
-    return verify(
-      algorithm.hash,
-      signed.tbs,
-      keyFor(key, 'node:crypto', () => keyObjectOf(key)),
-      signed.signature,
-    )
+    return verify(hash, signed.tbs, cachedKeyObject(key), signed.signature)
   } catch {
     return false
   }
+}
+
+/** Like {@link verifySignedBy}, but only a P-256 key, which is fast, is used on the event loop. */
+export async function verifySignedByOffLoop(signed: Signed, key: SubjectPublicKey, crypto: CryptoProvider): Promise<boolean> {
+  if (key.curve === Oid.P256 || !mayHaveSigned(key, signed)) return verifySignedBy(signed, key, crypto)
+  try {
+    return await verifyOffLoop(ALGORITHMS[signed.signatureAlgorithm]!.hash, signed.tbs, cachedKeyObject(key), signed.signature)
+  } catch {
+    return false
+  }
+}
+
+/** Verifies a signature on the libuv thread pool. */
+export function verifyOffLoop(
+  hash: string | null,
+  message: Uint8Array,
+  key: Parameters<typeof verify>[2],
+  signature: Uint8Array,
+): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    verify(hash, message, key, signature, (error, verdict) => (error === null ? resolve(verdict) : reject(error)))
+  })
+}
+
+function cachedKeyObject(key: SubjectPublicKey): KeyObject {
+  return keyFor(key, 'node:crypto', () => keyObjectOf(key))
 }
 
 /** Imports a key into node:crypto. Throws if OpenSSL rejects it, or if it is a point in a form that Go does not read. */
@@ -113,6 +143,14 @@ export function withLowS(certificate: Certificate, signer: SubjectPublicKey): Ce
   const { outerAlgorithm } = certificateOutline(certificate.raw)!
   const bits = derElement(Tag.BIT_STRING, Uint8Array.of(0), low)
   return { ...certificate, raw: derElement(Tag.SEQUENCE, certificate.tbs, outerAlgorithm, bits), signature: low }
+}
+
+/** Returns whether {@link withLowS} could turn one certificate into the other, with a signer on any curve. */
+export function isSameApartFromS(a: Signed, b: Signed): boolean {
+  if (Buffer.compare(a.tbs, b.tbs) !== 0) return false
+  if (Buffer.compare(a.signature, b.signature) === 0) return true
+  const [first, second] = [a, b].map(({ signature }) => (isUnpadded(signature) ? scalarsOf(signature) : undefined))
+  return first !== undefined && first[0] === second?.[0] && Object.values(ORDERS).includes(first[1] + second[1])
 }
 
 function lowSignature(signature: Uint8Array, isP256: boolean, order: bigint): Uint8Array {

@@ -1,7 +1,6 @@
 import { MAX_CHAIN_CERTIFICATES, MAX_CHAIN_SIGNATURE_CHECKS } from '../../model/protocol-limits.ts'
-import type { CryptoProvider } from '../../ports/crypto-provider.ts'
 import { type Certificate, KeyUsage, Oid } from './certificate.ts'
-import { verifySignedBy } from './certificate-signature.ts'
+import type { IssuerSignatures } from './issuer-signatures.ts'
 import { allowsNames, hasUnknownConstraints } from './name-constraints.ts'
 
 /** The CA certificates from which chains are built. */
@@ -48,7 +47,7 @@ export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => a === b || B
 export function findChains(
   certificate: Certificate,
   pool: TrustPool,
-  crypto: CryptoProvider,
+  signatures: IssuerSignatures,
   onTooLong?: () => void,
 ): Certificate[][] {
   const time = certificate.notBefore + 1000
@@ -67,7 +66,7 @@ export function findChains(
         if (!sameBytes(parent.subject.raw, child.issuer.raw) || !isUsable(parent, time) || !mayIssue(parent, chain.length - 1))
           continue
         if (chain.some((known) => isSameAuthority(known, parent))) continue
-        if (++checks > MAX_CHAIN_SIGNATURE_CHECKS || !verifySignedBy(child, parent.publicKey, crypto)) continue
+        if (++checks > MAX_CHAIN_SIGNATURE_CHECKS || !signatures.verify(child, parent.publicKey)) continue
         const longer = [...chain, parent]
         if (isRoot) chains.push(longer)
         else if (longer.length < MAX_CHAIN_CERTIFICATES) extend(longer)

@@ -24,4 +24,14 @@ export class IdentityError extends errorFamily('IdentityError', {
     duty: 'fix-input',
     meaning: "The certificate's organizational units do not determine exactly one role that its MSP accepts.",
   },
+  IDENTITY_TOO_EXPENSIVE: {
+    duty: 'fix-input',
+    meaning:
+      'Checking an identity or loading an MSP would take too long. `data` has the estimate, the maximum and what contributes most. Use fewer CAs with one subject, faster keys or simpler certificates.',
+  },
+  IDENTITY_OVERLOADED: {
+    duty: 'retry',
+    meaning:
+      'Too many identities of this MSP that the node has not seen before await their check. Retry later or use another node.',
+  },
 }) {}

@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto'
 import type { FabricMSPConfig } from '../../model/messages/msp-config.ts'
 import { pemBlock } from '../../model/pem.ts'
-import type { CryptoProvider } from '../../ports/crypto-provider.ts'
 import { type Certificate, parseCertificate } from './certificate.ts'
-import { isEcdsaSignature, verifySignedBy, withLowS } from './certificate-signature.ts'
+import { isEcdsaSignature, mayHaveSigned, withLowS } from './certificate-signature.ts'
 import { findChains, mayIssue, sameBytes, type TrustPool, trustPool } from './chain.ts'
+import { constraintCost } from './check-cost.ts'
 import { IdentityError } from './errors.ts'
-import type { CertificateOutline } from './fast-certificate-parser.ts'
+import { type CertificateOutline, hex } from './fast-certificate-parser.ts'
+import type { IssuerSignatures } from './issuer-signatures.ts'
 import { parseRevocationList, type RevocationList } from './revocation-list.ts'
 
 /** Maps the values of `identity_identifier_hash_function` to Node's hash names. */
@@ -39,7 +40,9 @@ export interface TrustedCertificate {
  */
 export class MspAuthorities {
   readonly mspId: string
-  private readonly crypto: CryptoProvider
+  readonly signatures: IssuerSignatures
+  /** What the name constraints of the CAs add to the check of a certificate, in estimated milliseconds. */
+  readonly constraintCost: number
   private readonly pool: TrustPool
   private readonly revocationLists: readonly RevocationList[]
   /** The reason why the MSP rejects every identity, if it does. */
@@ -49,10 +52,10 @@ export class MspAuthorities {
   private readonly hash: string
 
   /** Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
-  constructor(config: FabricMSPConfig, crypto: CryptoProvider) {
+  constructor(config: FabricMSPConfig, signatures: IssuerSignatures) {
     const mspId = config.name
     this.mspId = mspId
-    this.crypto = crypto
+    this.signatures = signatures
     const family = config.cryptoConfig?.signatureHashFamily || 'SHA2'
     if (family !== 'SHA2') throw badConfig(mspId, `signature hash family ${family} is not supported, only SHA2`)
     const hashName = config.cryptoConfig?.identityIdentifierHashFunction || 'SHA256'
@@ -68,19 +71,20 @@ export class MspAuthorities {
     const first = trustPool(roots, intermediates)
     const lowRoots = roots.map((root, i) => {
       // Roots are trusted as given. Only an ECDSA signature must be the root's own, because it is normalized to low S.
-      if (!mayIssue(root) || (isEcdsaSignature(root.signatureAlgorithm) && !verifySignedBy(root, root.publicKey, crypto)))
+      if (!mayIssue(root) || (isEcdsaSignature(root.signatureAlgorithm) && !signatures.verify(root, root.publicKey)))
         throw badConfig(mspId, `root certificate ${i} is not a self-signed CA certificate that may sign certificates`)
       return withLowS(root, root.publicKey)
     })
     const lowIntermediates = intermediates.map((certificate, i) => {
       // A root may also be listed here, as in a full chain file. The loop below checks that it is a trusted root.
-      if (mayIssue(certificate) && verifySignedBy(certificate, certificate.publicKey, crypto))
+      if (mayIssue(certificate) && signatures.verify(certificate, certificate.publicKey))
         return withLowS(certificate, certificate.publicKey)
       const chain = this.uniqueChain(certificate, first)
       if (chain?.[1] === undefined) throw badConfig(mspId, `intermediate certificate ${i} has no unique valid chain to a root`)
       return withLowS(certificate, chain[1].publicKey)
     })
     this.pool = trustPool(lowRoots, lowIntermediates)
+    this.constraintCost = constraintCost([...this.pool.roots, ...this.pool.intermediates])
 
     this.revocationLists = config.revocationList.map((bytes, i) => {
       try {
@@ -107,14 +111,28 @@ export class MspAuthorities {
   }
 
   private uniqueChain(certificate: Certificate, pool: TrustPool, onTooLong?: () => void): Certificate[] | undefined {
-    const chains = findChains(certificate, pool, this.crypto, onTooLong)
+    const chains = findChains(certificate, pool, this.signatures, onTooLong)
     return chains.length === 1 ? chains[0] : undefined
   }
 
   /** Returns whether one of the CAs signed the certificate, which every member certificate requires. */
   isSignedByCa(outline: CertificateOutline): boolean {
-    return [...this.pool.roots, ...this.pool.intermediates].some(
-      ({ subject, publicKey }) => sameBytes(subject.raw, outline.issuer) && verifySignedBy(outline, publicKey, this.crypto),
+    return this.possibleIssuers(outline).some(({ publicKey }) => this.signatures.verify(outline, publicKey))
+  }
+
+  /** Returns the CAs against whose keys a certificate's signature must be verified. */
+  possibleIssuers(outline: CertificateOutline): Certificate[] {
+    return [...this.pool.roots, ...this.pool.intermediates].filter(
+      ({ subject, publicKey }) => sameBytes(subject.raw, outline.issuer) && mayHaveSigned(publicKey, outline),
+    )
+  }
+
+  /** Returns the revocation lists that `isRevoked` still has to verify for a certificate of this issuer. */
+  unverifiedLists({ serialNumber }: CertificateOutline, issuer: Certificate): RevocationList[] {
+    const serial = hex(serialNumber)
+    return this.revocationLists.filter(
+      (list) =>
+        list.revoked.has(serial) && namesIssuer(list, issuer) && this.signatures.known(list, issuer.publicKey) === undefined,
     )
   }
 
@@ -163,9 +181,8 @@ export class MspAuthorities {
     })
   }
 
-  private isSignedBy(list: RevocationList, { subjectKeyId, publicKey }: Certificate): boolean {
-    if (list.authorityKeyId === undefined || subjectKeyId === undefined) return false
-    return sameBytes(list.authorityKeyId, subjectKeyId) && verifySignedBy(list, publicKey, this.crypto)
+  private isSignedBy(list: RevocationList, issuer: Certificate): boolean {
+    return namesIssuer(list, issuer) && this.signatures.verify(list, issuer.publicKey)
   }
 
   /** TLS CAs do not affect identities, but an invalid one is rejected, as in Fabric. */
@@ -208,6 +225,10 @@ export class MspAuthorities {
       throw badConfig(this.mspId, `the certificate of ${what} does not belong to a CA that issues member certificates`)
     return this.certifiersOf(chain)
   }
+}
+
+function namesIssuer({ authorityKeyId }: RevocationList, { subjectKeyId }: Certificate): boolean {
+  return authorityKeyId !== undefined && subjectKeyId !== undefined && sameBytes(authorityKeyId, subjectKeyId)
 }
 
 /** Formats a certificate as "subject (serial number)" for messages. */

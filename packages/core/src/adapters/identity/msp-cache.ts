@@ -1,6 +1,7 @@
 import { sha256Hex } from '../../model/sha256.ts'
 import type { CryptoProvider } from '../../ports/crypto-provider.ts'
 import type { MembershipRules } from '../../ports/identity.ts'
+import { IssuerSignatures } from './issuer-signatures.ts'
 import { X509Msp } from './x509-msp.ts'
 
 /**
@@ -10,12 +11,15 @@ import { X509Msp } from './x509-msp.ts'
  */
 export class MspCache {
   private readonly crypto: CryptoProvider
+  private readonly signatures: IssuerSignatures
   private readonly msps = new Map<string, WeakRef<X509Msp>>()
   /** The size at which garbage-collected entries are next removed. */
   private pruneAtSize = 100
 
-  constructor(crypto: CryptoProvider) {
+  /** @param cacheSize the number of certificates whose verified signatures are remembered */
+  constructor(crypto: CryptoProvider, cacheSize: number) {
     this.crypto = crypto
+    this.signatures = new IssuerSignatures(crypto, cacheSize)
   }
 
   /** Returns the MSP for an encoded msp.FabricMSPConfig. Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
@@ -23,7 +27,7 @@ export class MspCache {
     const key = `${rules.ed25519 === true} ${rules.twoRoles === true} ${sha256Hex(config)}`
     const known = this.msps.get(key)?.deref()
     if (known !== undefined) return known
-    const msp = new X509Msp(config, this.crypto, rules)
+    const msp = new X509Msp(config, this.crypto, this.signatures, rules)
     if (this.msps.size >= this.pruneAtSize) this.prune()
     this.msps.set(key, new WeakRef(msp))
     return msp

@@ -91,11 +91,23 @@ export function allowsNames(chain: readonly Certificate[]): boolean {
   if (authorities.length === 0) return true
   const [member] = chain
   if (!member!.extensions.has(Oid.SUBJECT_ALT_NAME) && isHostName(member!.subject.commonName)) return false
-  const isAllowed = () =>
-    authorities.every(({ index, constraints }) =>
-      chain.slice(0, index).every((certificate) => namesOf(certificate).every((name) => allows(constraints, name))),
-    )
-  return read(isAllowed) === true
+  return authorities.every(({ index, constraints }) =>
+    chain.slice(0, index).every((certificate) => allowsAll(constraints, certificate)),
+  )
+}
+
+/** The alternative names of a certificate, unless they are malformed, and whether each set of constraints that was applied allows them. */
+const judged = new WeakMap<
+  Certificate,
+  { readonly names: readonly GeneralName[] | undefined; readonly by: WeakMap<Constraints, boolean> }
+>()
+
+/** The results are cached, because a certificate may be in many chains, and an intermediate CA is in those of all its members. */
+function allowsAll(constraints: Constraints, certificate: Certificate): boolean {
+  if (!judged.has(certificate)) judged.set(certificate, { names: read(() => namesOf(certificate)), by: new WeakMap() })
+  const { names, by } = judged.get(certificate)!
+  if (!by.has(constraints)) by.set(constraints, read(() => names?.every((name) => allows(constraints, name))) === true)
+  return by.get(constraints)!
 }
 
 function namesOf({ extensions }: Certificate): GeneralName[] {

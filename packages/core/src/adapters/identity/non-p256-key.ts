@@ -1,7 +1,7 @@
-import { type KeyObject, verify } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import type { PublicKey } from '../../ports/crypto-provider.ts'
 import { Oid, type SubjectPublicKey } from './certificate.ts'
-import { keyFor, keyObjectOf, ORDERS } from './certificate-signature.ts'
+import { keyFor, keyObjectOf, ORDERS, verifyOffLoop } from './certificate-signature.ts'
 import { isUnpadded, scalarsOf } from './lax-signature.ts'
 
 const ED25519_SIGNATURE_BYTES = 64
@@ -47,23 +47,12 @@ export class NonP256Key implements PublicKey {
 
   /** Verifies on the libuv thread pool, because P-521 takes milliseconds and any client can send such signatures. */
   async verify(message: Uint8Array, signature: Uint8Array): Promise<boolean> {
-    if (this.isEd25519) return check(null, message, this.handle, signature)
+    if (this.isEd25519) return verifyOffLoop(null, message, this.handle, signature)
     const scalars = this.lowScalarsOf(signature)
     if (scalars === undefined) return false
     const digits = this.order.toString(16).length
     const [r, s] = scalars.map((scalar) => scalar.toString(16).padStart(digits + (digits % 2), '0')) as [string, string]
     if (r.length !== s.length) return false
-    return check('sha256', message, { key: this.handle, dsaEncoding: 'ieee-p1363' }, Buffer.from(r + s, 'hex'))
+    return verifyOffLoop('sha256', message, { key: this.handle, dsaEncoding: 'ieee-p1363' }, Buffer.from(r + s, 'hex'))
   }
-}
-
-function check(
-  hash: 'sha256' | null,
-  message: Uint8Array,
-  key: Parameters<typeof verify>[2],
-  signature: Uint8Array,
-): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    verify(hash, message, key, signature, (error, verdict) => (error === null ? resolve(verdict) : reject(error)))
-  })
 }

@@ -7,9 +7,12 @@ import {
   MSPRole,
   OrganizationUnit,
 } from '../../model/messages/msp-principal.ts'
+import { pemBlock } from '../../model/pem.ts'
 import { MAX_COMBINED_PRINCIPAL_DEPTH, MAX_COMBINED_PRINCIPALS } from '../../model/protocol-limits.ts'
 import type { Principal } from '../../ports/identity.ts'
+import { isSameApartFromS } from './certificate-signature.ts'
 import { sameBytes } from './chain.ts'
+import { certificateOutline } from './fast-certificate-parser.ts'
 import type { X509Identity } from './x509-identity.ts'
 import type { X509Msp } from './x509-msp.ts'
 
@@ -53,8 +56,11 @@ function compile(
       const wanted = SerializedIdentity.decode(bytes)
       // Cached per MSP, because normalizing the certificate requires a signature verification.
       const certificates = new WeakMap<X509Msp, Uint8Array>()
+      const outline = certificateOutline(pemBlock(wanted.idBytes).bytes)
+      if (outline === undefined) return never
       return (identity, msp) => {
-        if (identity.mspId !== wanted.mspid) return false
+        // A policy can list thousands of certificates, so only the one that may match is validated.
+        if (identity.mspId !== wanted.mspid || !isSameApartFromS(outline, identity.certificate)) return false
         let certificate = certificates.get(msp)
         if (certificate === undefined) {
           certificate = msp.certificateIn(wanted.idBytes) ?? NONE

@@ -19,13 +19,18 @@ const cache = new BytesCache<RevocationList>(16)
  * @throws CryptoError
  */
 export function parseRevocationList(bytes: Uint8Array): RevocationList {
-  const raw = bytes[0] === 0x2d ? pemBlock(bytes, 'X509 CRL').bytes : bytes
+  const raw = derOfRevocationList(bytes)
   const known = cache.get(raw)
   if (known !== undefined) return known
   const copy = Uint8Array.from(raw)
   const list = fastParseRevocationList(copy) ?? readRevocationList(copy)
   cache.set(raw, list)
   return list
+}
+
+/** Returns the DER of a list that is given in PEM or DER. Throws CRYPTO_BAD_PEM. */
+export function derOfRevocationList(bytes: Uint8Array): Uint8Array {
+  return bytes[0] === 0x2d ? pemBlock(bytes, 'X509 CRL').bytes : bytes
 }
 
 /**

@@ -11,6 +11,7 @@ import { BytesCache } from './bytes-cache.ts'
 import { certificateOutline, parsePublicKey } from './fast-certificate-parser.ts'
 import { withoutTrailingBytes } from './lax-signature.ts'
 import { MspCache } from './msp-cache.ts'
+import { checkMspCost } from './msp-cost.ts'
 import { NonP256Key } from './non-p256-key.ts'
 import { decodeSerializedIdentity, X509Membership } from './x509-membership.ts'
 import { memberKeyOf } from './x509-msp.ts'
@@ -50,11 +51,15 @@ export class X509IdentityProvider implements IdentityProvider {
     this.#cacheSize = options.cacheSize ?? DEFAULT_CACHE_SIZE
     this.#keys = new BytesCache(this.#cacheSize)
     this.#cachingCrypto = withKeyCache(this.crypto, this.#cacheSize)
-    this.#msps = new MspCache(this.#cachingCrypto)
+    this.#msps = new MspCache(this.#cachingCrypto, this.#cacheSize)
   }
 
   createMembership(mspConfigs: readonly Uint8Array[], rules?: MembershipRules): Membership {
     return new X509Membership(mspConfigs, this.#msps, this.#cacheSize, rules)
+  }
+
+  screenMsp(mspConfig: Uint8Array, previous?: Uint8Array): void {
+    checkMspCost(mspConfig, previous)
   }
 
   keyOf(serialized: Uint8Array): PublicKey | undefined {

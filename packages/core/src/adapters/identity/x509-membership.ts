@@ -1,12 +1,16 @@
+import { handled } from '../../concurrency/handled.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { MSPConfig } from '../../model/messages/msp-config.ts'
 import { MAX_IDENTITY_BYTES } from '../../model/protocol-limits.ts'
-import type { Identity, Membership, MembershipRules, Principal } from '../../ports/identity.ts'
+import type { Identity, IdentityOrigin, Membership, MembershipRules, Principal } from '../../ports/identity.ts'
 import { BytesCache } from './bytes-cache.ts'
 import { sameBytes } from './chain.ts'
+import { CheckQueue } from './check-queue.ts'
 import { IdentityError } from './errors.ts'
+import type { IdentityCheck } from './identity-check.ts'
 import { badConfig } from './msp-authorities.ts'
 import type { MspCache } from './msp-cache.ts'
+import { readable } from './msp-cost.ts'
 import { compilePrincipal, type PrincipalCheck } from './principals.ts'
 import { X509Identity } from './x509-identity.ts'
 import type { X509Msp } from './x509-msp.ts'
@@ -20,12 +24,18 @@ const FABRIC_MSP = 0
  */
 type Rejection = Pick<IdentityError, 'code' | 'message' | 'data'>
 
+/** The size of the largest identity that is remembered as cheap to check. */
+const MAX_SCREENED_BYTES = 4096
+
 /** The MSPs of one channel config. Validation results, including failures, are cached by the identity's bytes. */
 export class X509Membership implements Membership {
   readonly mspIds: readonly string[]
   readonly closedMsps: ReadonlyMap<string, string>
   private readonly msps: ReadonlyMap<string, X509Msp>
   private readonly verdicts: BytesCache<X509Identity | Rejection>
+  /** The identities that `screen` has found cheap. An orderer screens the same endorsers again and again, and never validates them. */
+  private readonly cheap: BytesCache<true>
+  private readonly queue = new CheckQueue()
   private readonly checks = new WeakMap<Principal, PrincipalCheck>()
 
   /** Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
@@ -45,6 +55,7 @@ export class X509Membership implements Membership {
     this.mspIds = [...msps.keys()]
     this.closedMsps = new Map([...msps].flatMap(([mspId, { msp }]) => (msp.closed === undefined ? [] : [[mspId, msp.closed]])))
     this.verdicts = new BytesCache(cacheSize)
+    this.cheap = new BytesCache(cacheSize)
   }
 
   identity(serialized: Uint8Array): X509Identity {
@@ -62,6 +73,45 @@ export class X509Membership implements Membership {
       }
       throw error
     }
+  }
+
+  preverify(serialized: Uint8Array, origin: IdentityOrigin): Promise<void> | undefined {
+    const unfinished = this.queue.find(serialized, origin)
+    if (unfinished !== undefined || this.verdicts.get(serialized) !== undefined) return unfinished
+    const check = this.checkOf(serialized)
+    if (check === undefined || check.isQuick) return undefined
+    const bytes = Uint8Array.from(serialized)
+    return this.queue.add(bytes, origin, check.mspId, async () => {
+      if (origin === 'request') await check.assertWorthwhile()
+      await check.preverify()
+      // This caches the verdict, which the caller then asks for.
+      readable(() => this.identity(bytes))
+    })
+  }
+
+  screen(serialized: Uint8Array, origin: IdentityOrigin): void {
+    if (origin === 'request' && this.verdicts.get(serialized) !== undefined) return
+    if (this.cheap.get(serialized) === true) return
+    const check = this.checkOf(serialized)
+    if (check?.isExpensive !== true) {
+      if (serialized.length <= MAX_SCREENED_BYTES) this.cheap.set(serialized, true)
+      return
+    }
+    if (origin === 'request') {
+      const pending = this.preverify(serialized, origin)
+      if (pending === undefined) return
+      // The caller cannot wait. If it is a member, its next attempt finds the work done.
+      void handled(pending)
+    }
+    throw check.refusal()
+  }
+
+  /** Returns undefined for an identity that is rejected before any real work. */
+  private checkOf(serialized: Uint8Array): IdentityCheck | undefined {
+    return readable(() => {
+      const { mspid, idBytes } = decodeSerializedIdentity(serialized)
+      return this.msps.get(mspid)?.checkOf(idBytes)
+    })
   }
 
   private validate(serialized: Uint8Array): X509Identity {

@@ -8,6 +8,9 @@ import { type Certificate, parseCertificate, type SubjectPublicKey } from './cer
 import { p256KeyOf } from './certificate-signature.ts'
 import { sameBytes } from './chain.ts'
 import { IdentityError } from './errors.ts'
+import { certificateOutline } from './fast-certificate-parser.ts'
+import { IdentityCheck } from './identity-check.ts'
+import type { IssuerSignatures } from './issuer-signatures.ts'
 import { badConfig, describe, MspAuthorities, parsePem } from './msp-authorities.ts'
 import { NonP256Key } from './non-p256-key.ts'
 import { OrganizationalUnits } from './organizational-units.ts'
@@ -25,13 +28,13 @@ export class X509Msp {
   private readonly rules: MembershipRules
 
   /** Parses an encoded msp.FabricMSPConfig. Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
-  constructor(configBytes: Uint8Array, crypto: CryptoProvider, rules: MembershipRules) {
+  constructor(configBytes: Uint8Array, crypto: CryptoProvider, signatures: IssuerSignatures, rules: MembershipRules) {
     const config = decodeConfig(configBytes)
     if (config.name === '') throw badConfig('', 'the MSP has no identifier')
     this.mspId = config.name
     this.crypto = crypto
     this.rules = rules
-    this.authorities = new MspAuthorities(config, crypto)
+    this.authorities = new MspAuthorities(config, signatures)
     this.units = new OrganizationalUnits(config, this.authorities, rules)
     this.admins = config.admins.map((pem, i) => this.loadAdmin(pem, `administrator ${i}`))
     if (this.admins.length === 0 && rules.twoRoles !== true && !(this.units.enforced && this.units.hasAdminUnit))
@@ -82,6 +85,12 @@ export class X509Msp {
     if (this.admins.some((admin) => sameBytes(admin.raw, certificate.raw))) roles |= 1 << MSPRoleType.ADMIN
     const id = `${this.mspId}:${this.authorities.fingerprint(certificate)}`
     return new X509Identity({ mspId: this.mspId, bytes, id, publicKey, certificate, certifiers, roles })
+  }
+
+  /** Returns the work that `identity` has with a PEM certificate, or undefined if it is plainly malformed. Throws CRYPTO_BAD_PEM. */
+  checkOf(pem: Uint8Array): IdentityCheck | undefined {
+    const outline = certificateOutline(pemBlock(pem).bytes)
+    return outline && new IdentityCheck(this.authorities, outline)
   }
 
   /** Parses an identity's PEM certificate. Throws IdentityError (IDENTITY_MALFORMED). */

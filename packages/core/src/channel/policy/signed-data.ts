@@ -1,7 +1,9 @@
+import { andThen } from '../../concurrency/awaitable.ts'
 import { isVerdict } from '../../model/errors.ts'
 import { BASE_SIGNERS, MAX_SIGNATURES_PER_SIGNER, MAX_SIGNERS_PER_MSP } from '../../model/protocol-limits.ts'
 import type { PublicKey } from '../../ports/crypto-provider.ts'
 import type { Identity, IdentityProvider, Membership, SignedData } from '../../ports/identity.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
 
 const maxSigners = ({ mspIds }: Membership): number => BASE_SIGNERS + MAX_SIGNERS_PER_MSP * mspIds.length
 
@@ -64,6 +66,8 @@ export async function verifiedSigners(
   if (signed.length === 1) {
     // Fast path for nearly every block: a single signature needs no deduplication.
     const item = signed[0]!
+    const pending = membership.preverify?.(item.identity, 'ledger')
+    if (pending !== undefined) await pending
     const identity = memberOf(membership, item.identity)
     if (identity === undefined) return []
     const verdicts = await provider.verifyAll([{ key: identity.publicKey, data: item.data, signature: item.signature }])
@@ -72,7 +76,8 @@ export async function verifiedSigners(
   const signers = new Map<string, Signer>()
   const members = new BoundedMemberLookup(membership)
   for (const [at, item] of signed.entries()) {
-    const identity = members.identity(item.identity)
+    const found = members.identity(item.identity)
+    const identity = found instanceof Promise ? await found : found
     if (identity === undefined) continue
     const key = `${identity.mspId}\0${identity.id}`
     const signer = signers.get(key)
@@ -123,10 +128,13 @@ class BoundedMemberLookup {
     this.limit = maxSigners(membership)
   }
 
-  identity(serialized: Uint8Array): Identity | undefined {
+  identity(serialized: Uint8Array): Awaitable<Identity | undefined> {
     const key = Buffer.from(serialized.buffer, serialized.byteOffset, serialized.byteLength).toString('latin1')
-    if (!this.found.has(key) && this.found.size < this.limit) this.found.set(key, memberOf(this.membership, serialized))
-    return this.found.get(key)
+    if (this.found.has(key) || this.found.size >= this.limit) return this.found.get(key)
+    return andThen(this.membership.preverify?.(serialized, 'ledger'), () => {
+      this.found.set(key, memberOf(this.membership, serialized))
+      return this.found.get(key)
+    })
   }
 }
 

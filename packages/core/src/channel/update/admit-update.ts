@@ -1,12 +1,13 @@
 import type { EnvelopeView } from '../../model/envelope-view.ts'
-import type { ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
+import { type ConfigGroup, type ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { type ConfigElement, type ConfigMap, configMap } from '../config/config-map.ts'
 import { checkConsensusMigration } from '../config/config-transition.ts'
 import { ChannelError, ConfigUpdateError } from '../errors.ts'
-import { changesOf } from './authorize-update.ts'
+import { changesOf, signedData } from './authorize-update.ts'
 import { checkConsenters } from './check-consenters.ts'
+import { checkMspCosts, checkSignerCosts } from './check-cost.ts'
 import { computeConfigUpdate } from './compute-update.ts'
 import { type AppliedUpdate, authorizeEnvelope, decodingUpdate, loadUpdate, readUpdate } from './config-transaction.ts'
 import { MAX_UPDATE_FRAMING_BYTES, MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION } from './limits.ts'
@@ -20,13 +21,17 @@ const NONE = new Uint8Array(0)
  * `applyConfigUpdate`. Ingress, a Raft leader and BFT consenters call it before they propose or vote. It must never judge a decided
  * block: Fabric and earlier releases order updates that it refuses.
  *
- * @throws ConfigUpdateError, ChannelError
+ * @param options `checksCost` also refuses expensive signers and MSPs. Leave it off for an update that another orderer has admitted,
+ * because release 0.3 does not have these rules.
+ * @throws ConfigUpdateError, ChannelError, IdentityError
  */
 export async function admitConfigUpdate(
   current: ChannelConfig,
   envelope: EnvelopeView,
   provider: IdentityProvider,
+  { checksCost = false } = {},
 ): Promise<AppliedUpdate> {
+  if (checksCost) decodingUpdate(() => checkSignerCosts(current, signedData(ConfigUpdateEnvelope.decode(envelope.data))))
   const authorized = await authorizeEnvelope(current, envelope, provider)
   const { update, changes, signers, channelGroup } = authorized
   // An organization can give its own elements a mod_policy that no signature is needed for.
@@ -39,6 +44,7 @@ export async function admitConfigUpdate(
   checkFraming(envelope, changes, channelGroup)
   // The quotas bound the work of loading the result.
   decodingUpdate(() => checkQuotas(current, channelGroup))
+  if (checksCost) checkMspCosts(current, channelGroup, provider)
   const applied = loadUpdate(current, authorized, provider)
   checkConsensusMigration(current, applied.next, update)
   checkConsenters(current, applied.next)

@@ -17,6 +17,8 @@ export const UPDATE_OVERHEAD_BYTES = 4096
 export const SIGNATURE_ALLOWANCE_BYTES = 2048
 /** The elements that a proposed configuration may have beyond the current ones: enough to admit 300 organizations at once. */
 export const MAX_NEW_ELEMENTS = 5_000
+/** The signers of an update that may be expensive to check. It lets the administrators of an expensive MSP change it. */
+export const MAX_EXPENSIVE_SIGNERS = 4
 /** What an update's envelope may hold apart from the values and policies that it changes: headers, names and signatures. */
 export const MAX_UPDATE_FRAMING_BYTES = 64 * 1024
 /** The further framing for each organization: enough for several signatures. */

@@ -11,7 +11,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import type { RemoteNode } from '../../ports/transport.ts'
 import { OrderError } from '../order/errors.ts'
-import { memberOf } from '../order/member-of.ts'
+import { memberOf, preverifyCaller } from '../order/member-of.ts'
 import type { ChainTail } from './chain-tail.ts'
 import { IdleStreamMonitor } from './idle-stream-monitor.ts'
 
@@ -73,6 +73,7 @@ export class DeliverService {
       }
       return SeekInfo.decode(view.data)
     })
+    await preverifyCaller(this.deps.chain.config, view.creator, 'reader')
     const reader = this.reader(this.deps.chain.config, view.creator)
     const results = await this.deps.provider.verifyAll([{ key: reader.publicKey, data: view.payload, signature: view.signature }])
     if (results[0] !== true) throw new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid')

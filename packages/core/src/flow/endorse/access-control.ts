@@ -1,5 +1,7 @@
 import { policyForResource } from '../../channel/config/acls.ts'
+import { callerOf } from '../../channel/policy/preverify.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
+import { HeddleError, messageOf } from '../../model/errors.ts'
 import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
 import type { Identity, IdentityProvider, Membership, SignedData } from '../../ports/identity.ts'
 import type { EndorserChannelConfig } from './endorser-channel.ts'
@@ -44,13 +46,21 @@ export function checkAccess(resource: string, config: EndorserChannelConfig, ide
  * Returns the member for a serialized identity whose certificate is currently valid.
  *
  * @param now milliseconds since the Unix epoch
- * @throws IdentityError for an unknown or revoked identity; EndorserError ENDORSER_IDENTITY_EXPIRED
+ * @throws IdentityError for an identity that is unknown, revoked or too expensive to check; EndorserError ENDORSER_IDENTITY_EXPIRED
  */
 export function validMember(serialized: Uint8Array, membership: Membership, now: number): Identity {
-  const identity = membership.identity(serialized)
+  const identity = callerOf(membership, serialized)
   const { mspId, expiresAt } = identity
   if (expiresAt > now) return identity
   throw new EndorserError('ENDORSER_IDENTITY_EXPIRED', `the certificate of ${mspId} has expired`, { mspId, expiredAt: expiresAt })
+}
+
+/** Throws the EndorserError for a proposal whose creator was refused. */
+export function refuseCreator(cause: unknown): never {
+  if (cause instanceof EndorserError) throw cause
+  const code =
+    cause instanceof HeddleError && cause.code === 'IDENTITY_OVERLOADED' ? 'ENDORSER_OVERLOADED' : 'ENDORSER_IDENTITY_REFUSED'
+  throw new EndorserError(code, `the proposal's creator was refused: ${messageOf(cause)}`, {}, { cause })
 }
 
 /**
@@ -64,6 +74,8 @@ export async function signerOf(
   provider: IdentityProvider,
   now: number,
 ): Promise<Identity> {
+  const pending = membership.preverify?.(serialized, 'request')
+  if (pending !== undefined) await pending
   const identity = validMember(serialized, membership, now)
   const [isValid] = await provider.verifyAll([{ key: identity.publicKey, data, signature }])
   if (isValid === true) return identity

@@ -11,7 +11,7 @@ import type { Identity, IdentityProvider, Membership, Signer } from '../../ports
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { type OwnSignatures, OwnSignaturesToken } from '../validate/own-signatures.ts'
-import { checkAccess, validMember } from './access-control.ts'
+import { checkAccess, refuseCreator, validMember } from './access-control.ts'
 import type { EndorserChannel, EndorserChannelConfig } from './endorser-channel.ts'
 import { EndorserMetrics } from './endorser-metrics.ts'
 import { EndorserError } from './errors.ts'
@@ -168,6 +168,8 @@ export class Endorser {
     try {
       const parsed = proposal instanceof Uint8Array ? parseProposal(proposal) : proposal
       channel = this.channelOf(parsed)
+      const pending = this.membershipFor(channel).preverify?.(parsed.creator, 'request')
+      if (pending !== undefined) await pending.catch(refuseCreator)
       const creator = this.identify(parsed.creator, this.membershipFor(channel))
       const verdicts = await this.identityProvider.verifyAll([
         { key: creator.publicKey, data: parsed.proposalBytes, signature: parsed.signature },
@@ -320,9 +322,7 @@ export class Endorser {
     try {
       return validMember(creator, membership, this.clock.now())
     } catch (cause) {
-      if (cause instanceof EndorserError) throw cause
-      const message = `the proposal's creator was refused: ${(cause as Error).message}`
-      throw new EndorserError('ENDORSER_IDENTITY_REFUSED', message, {}, { cause })
+      return refuseCreator(cause)
     }
   }
 

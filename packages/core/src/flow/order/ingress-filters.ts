@@ -13,7 +13,7 @@ import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import { BATCH_CEILING } from './block-cutter.ts'
 import { OrderError } from './errors.ts'
 import { MAX_CONFIG_SIZE_FACTOR, MAX_PENDING_SLOW_SIGNATURES } from './limits.ts'
-import { memberOf } from './member-of.ts'
+import { memberOf, preverifyCaller, refusalOfSigners } from './member-of.ts'
 import { costRefusal, envelopeSize } from './submission.ts'
 
 /** The length of a hex-encoded SHA-256 hash. */
@@ -99,6 +99,7 @@ export class IngressFilters {
    */
   async passConfig(config: ChannelConfig, envelope: EnvelopeView): Promise<void> {
     this.assertConfig(config, envelope)
+    await config.membership.preverify?.(envelope.creator, 'ledger')
     const identity = memberOf(config, envelope.creator, 'sender', Number.NEGATIVE_INFINITY)
     await checked((done) => this.checkSignature(config, envelope, identity, done))
   }
@@ -156,6 +157,34 @@ export class IngressFilters {
    * `done` must not throw.
    */
   check(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, done: SignatureCheck['done']): void {
+    const pending = preverifyCaller(config, envelope.creator, 'sender')
+    if (pending === undefined) this.checkPreverified(config, envelope, kind, done)
+    else
+      this.whileSlow(
+        (end) => void pending.then(() => end(undefined), end),
+        (error) => (error === undefined ? this.checkPreverified(config, envelope, kind, done) : done(error)),
+      )
+  }
+
+  /** Runs a check that waits for a slow key, the sender's or its CA's, unless too many do. */
+  private whileSlow(check: (done: SignatureCheck['done']) => void, done: SignatureCheck['done']): void {
+    if (this.slowChecks >= MAX_PENDING_SLOW_SIGNATURES) {
+      done(new OrderError('ORDERER_OVERLOADED', 'too many signatures by keys other than P-256 await verification'))
+      return
+    }
+    this.slowChecks++
+    check((error) => {
+      this.slowChecks--
+      done(error)
+    })
+  }
+
+  private checkPreverified(
+    config: ChannelConfig,
+    envelope: EnvelopeView,
+    kind: EnvelopeClass,
+    done: SignatureCheck['done'],
+  ): void {
     let identity: Identity
     try {
       identity = this.admit(config, envelope, kind, 'check-expiry')
@@ -164,17 +193,9 @@ export class IngressFilters {
       done(error as Error)
       return
     }
-    const finish = this.inSenderOrder(identity, done)
+    const finish = this.inSenderOrder(identity, (error) => done(error ?? refusalOfSigners(config, envelope)))
     if (identity.publicKey.isSlow !== true) this.checkSignature(config, envelope, identity, finish)
-    else if (this.slowChecks >= MAX_PENDING_SLOW_SIGNATURES)
-      finish(new OrderError('ORDERER_OVERLOADED', 'too many signatures by keys other than P-256 await verification'))
-    else {
-      this.slowChecks++
-      this.checkSignature(config, envelope, identity, (error) => {
-        this.slowChecks--
-        finish(error)
-      })
-    }
+    else this.whileSlow((end) => this.checkSignature(config, envelope, identity, end), finish)
   }
 
   /**
@@ -192,7 +213,9 @@ export class IngressFilters {
 
   /** Applies the filters of `check`, without waiting for the sender's other envelopes, which must not delay consensus. */
   pass(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, expiry: ExpiryRule = 'check-expiry'): Promise<void> {
-    return checked((done) => this.checkSignature(config, envelope, this.admit(config, envelope, kind, expiry), done))
+    const proceed = (): Promise<void> =>
+      checked((done) => this.checkSignature(config, envelope, this.admit(config, envelope, kind, expiry), done))
+    return config.membership.preverify?.(envelope.creator, 'ledger')?.then(proceed) ?? proceed()
   }
 
   /** Applies the filters that precede signature verification, and returns the sender. */

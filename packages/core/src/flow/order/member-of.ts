@@ -1,5 +1,12 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { isVerdict } from '../../model/errors.ts'
+import { callerOf } from '../../channel/policy/preverify.ts'
+import { handled } from '../../concurrency/handled.ts'
+import { EndorserTransactionView } from '../../model/endorser-transaction-view.ts'
+import type { EnvelopeView } from '../../model/envelope-view.ts'
+import { isTransient, isVerdict } from '../../model/errors.ts'
+import { HeaderType } from '../../model/messages/common.ts'
+import { decoded } from '../../model/protobuf/errors.ts'
+import { MAX_ENDORSEMENTS } from '../../model/protocol-limits.ts'
 import type { Identity } from '../../ports/identity.ts'
 import { OrderError } from './errors.ts'
 
@@ -7,18 +14,55 @@ import { OrderError } from './errors.ts'
  * Returns the identity of a caller, which must be a channel member with an unexpired certificate.
  *
  * @param role how error messages refer to the caller
+ * @param now minus infinity for a verdict that orderers must agree on, which depends neither on the time nor on the cost of the check
  * @throws OrderError ORDER_FORBIDDEN, ORDER_IDENTITY_EXPIRED
  */
 export function memberOf(config: ChannelConfig, serialized: Uint8Array, role: 'sender' | 'reader', now: number): Identity {
   let identity: Identity
   try {
-    identity = config.membership.identity(serialized)
+    identity = Number.isFinite(now) ? callerOf(config.membership, serialized) : config.membership.identity(serialized)
   } catch (cause) {
-    if (!isVerdict(cause)) throw cause
-    const message = `the ${role} is not a member of the channel: ${cause.message}`
-    throw new OrderError('ORDER_FORBIDDEN', message, { reason: cause.code }, { cause })
+    throw refusalOf(role, cause)
   }
   const { mspId, expiresAt } = identity
   if (expiresAt > now) return identity
   throw new OrderError('ORDER_IDENTITY_EXPIRED', `the certificate of the ${role} (${mspId}) has expired`, { mspId, expiresAt })
+}
+
+/** Does the slow part of {@link memberOf} off the event loop, if there is one. It never throws, and its result need not be awaited. */
+export function preverifyCaller(
+  config: ChannelConfig,
+  serialized: Uint8Array,
+  role: 'sender' | 'reader',
+): Promise<void> | undefined {
+  try {
+    const pending = config.membership.preverify?.(serialized, 'request')?.catch((cause: unknown) => {
+      throw isTransient(cause) ? new OrderError('ORDERER_OVERLOADED', cause.message, {}, { cause }) : refusalOf(role, cause)
+    })
+    return pending && handled(pending)
+  } catch (error) {
+    return handled(Promise.reject(error))
+  }
+}
+
+/** Returns the error for a transaction whose creator or endorsers would be expensive for peers to check. It verifies nothing. */
+export function refusalOfSigners({ membership }: ChannelConfig, { creator, type, data }: EnvelopeView): Error | undefined {
+  if (membership.screen === undefined || type !== HeaderType.ENDORSER_TRANSACTION) return undefined
+  try {
+    membership.screen(creator, 'ledger')
+    // The envelope's own view would retain what it decodes for as long as the envelope is in flight.
+    const endorsements = decoded(() => new EndorserTransactionView(data).actions[0]?.endorsements) ?? []
+    for (const { endorser } of endorsements.slice(0, MAX_ENDORSEMENTS)) membership.screen(endorser, 'ledger')
+    return undefined
+  } catch (cause) {
+    if (!isVerdict(cause)) return cause as Error
+    const message = `a signer of the transaction is refused: ${cause.message}`
+    return new OrderError('ORDER_FORBIDDEN', message, { reason: cause.code, ...cause.data }, { cause })
+  }
+}
+
+function refusalOf(role: string, cause: unknown): unknown {
+  if (!isVerdict(cause)) return cause
+  const message = `the ${role} is not a member of the channel: ${cause.message}`
+  return new OrderError('ORDER_FORBIDDEN', message, { reason: cause.code }, { cause })
 }

@@ -2,6 +2,7 @@ import { isCurrent } from '../../channel/config/capabilities.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import { inSlices } from '../../concurrency/work-slices.ts'
+import { preverified } from '../../channel/policy/preverify.ts'
 import type { Block } from '../../model/block.ts'
 import { isVerdict, messageOf } from '../../model/errors.ts'
 import { MAX_BLOCK_METADATA_BYTES, MAX_BLOCK_RETAINED_VALUE_BYTES } from '../../model/protocol-limits.ts'
@@ -26,6 +27,7 @@ import { type Conflict, findConflict } from './mvcc.ts'
 import { RangeBudget } from './range-queries.ts'
 import { haltAtLimit, type LimitListener, transactionLimit } from './reached-limits.ts'
 import { SeenSigners, type SignatureSlots, type SignatureVerdicts } from './signature-checks.ts'
+import { signersOf } from './signers.ts'
 import { type EndorsedTransaction, type TransactionStructure } from './transaction-structure.ts'
 import { UpdateBatch } from './update-batch.ts'
 import { ValidatedBlock } from './validated-block.ts'
@@ -70,6 +72,7 @@ export class BlockValidation {
   private readonly policies: EndorsementPolicies
   private readonly large: LargeValueCache
   private readonly flags: Uint8Array
+  private membership: Membership
   /**
    * Whether the channel predates `_lifecycle` (application capability below V2_0), so that the legacy endorsement rules
    * apply.
@@ -94,6 +97,7 @@ export class BlockValidation {
     this.prepared = prepared
     this.verdicts = verdicts
     this.context = context
+    this.membership = context.config.membership
     this.channel = channel
     this.policies = policies
     this.isLegacy = !isCurrent('application', context.config.capabilities.application)
@@ -101,7 +105,9 @@ export class BlockValidation {
   }
 
   async run(definitions: DefinitionCache, checkConfig: ConfigCheck): Promise<ValidatedBlock> {
-    const { block, structures } = this.prepared
+    const { block, structures, signatures } = this.prepared
+    const signers = signersOf(structures, signatures, this.onLimit === undefined ? this.verdicts : undefined)
+    this.membership = await preverified(this.membership, signers)
     const candidates = await inSlices(this.checkCreators())
     await this.checkLedger(candidates)
     const nextConfig = await this.checkConfigs(checkConfig)
@@ -136,7 +142,7 @@ export class BlockValidation {
     const candidates: Candidate[] = []
     for (let i = 0; i < structures.length; i++) {
       const { header, body, endorsed } = structures[i]!
-      this.onLimit?.(transactionLimit(structures[i]!, this.context.config.membership))
+      this.onLimit?.(transactionLimit(structures[i]!, this.membership))
       const creator = header === undefined ? this.validCreator(i) : undefined
       yield this.signers.stepsFor(creator)
       const code = header ?? (creator === undefined ? Code.BAD_CREATOR_SIGNATURE : body)
@@ -151,7 +157,7 @@ export class BlockValidation {
     // Fabric looks up the creator in the channel that the header names, so a wrong channel counts as a bad creator
     // signature.
     if (view.channelId !== this.channel || !this.verdicts.isValid(this.prepared.signatures[index]!.creator)) return undefined
-    return memberOf(this.context.config.membership, view.creator)
+    return memberOf(this.membership, view.creator)
   }
 
   private async checkLedger(candidates: readonly Candidate[]): Promise<void> {
@@ -324,7 +330,7 @@ export class BlockValidation {
   private isDeployment(index: number, endorsed: EndorsedTransaction, deployments: LegacyLifecycleValidator): boolean {
     const deployment = deployments.of(index)
     const policies = deployment && instantiationPolicies(deployment, endorsed)
-    const creator = memberOf(this.context.config.membership, this.prepared.structures[index]!.view.creator)
+    const creator = memberOf(this.membership, this.prepared.structures[index]!.view.creator)
     return policies !== undefined && creator !== undefined && this.policies.mayInstantiate(creator, policies)
   }
 
@@ -350,7 +356,7 @@ export class BlockValidation {
 
   /** Returns the channel members whose endorsement signatures are valid, in the order of the endorsements. */
   private *endorsers({ action }: EndorsedTransaction, slots: readonly number[]): Steps<readonly Identity[]> {
-    const { membership } = this.context.config
+    const { membership } = this
     const identities: Identity[] = []
     for (let i = 0; i < slots.length; i++) {
       if (!this.verdicts.isValid(slots[i]!)) continue

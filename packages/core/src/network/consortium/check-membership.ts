@@ -1,13 +1,16 @@
 // Anyone can found a channel, so an organization checks what a block says about it before it joins.
 
 import { opensslCrypto } from '../../adapters/crypto/openssl-crypto.ts'
+import { IssuerSignatures } from '../../adapters/identity/issuer-signatures.ts'
 import { MspAuthorities } from '../../adapters/identity/msp-authorities.ts'
+import { checkMspCost } from '../../adapters/identity/msp-cost.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consenterKey } from '../../channel/config/consenters.ts'
 import { trustAnchorOf } from '../../channel/config/trust-anchor.ts'
 import { fabricMspOf } from '../../channel/genesis/default-policies.ts'
 import { isSatisfiableWith, mspIdOf, roleOf } from '../../channel/policy/satisfiability.ts'
 import { formatAddress } from '../../model/address.ts'
+import { isVerdict } from '../../model/errors.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import type { FabricMSPConfig } from '../../model/messages/msp-config.ts'
 import { type MSPPrincipal, MSPRoleType } from '../../model/messages/msp-principal.ts'
@@ -54,14 +57,27 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle, 
     // A channel from Fabric may have such policies by the organization's own choice.
     ...groups.flatMap((group) => widenedPolicy(config, group) ?? []).map((policy) => `the block gives ${own.name} ${policy}`),
     ...(hasCrls ? [] : [`the block lacks the latest CRL of ${own.name}; add it with a config update`]),
+    ...new Set(all.flatMap(costWarning)),
   ]
+}
+
+/** No orderer has judged the MSPs of a genesis block, and those of Fabric and of earlier releases accept any. */
+function costWarning({ group }: MemberGroup): string[] {
+  try {
+    checkMspCost(group.values.get('MSP')!.value)
+    return []
+  } catch (error) {
+    if (!isVerdict(error)) throw error
+    return [`a member can slow every node down: ${error.message}`]
+  }
 }
 
 /** A CA signs its CRL again whenever it is opened, so only the entries can be compared. */
 function hasRevocationsOf(own: FabricMSPConfig, given: FabricMSPConfig): boolean {
   if (own.revocationList.length === 0) return true
-  const listed = new Set(new MspAuthorities(given, opensslCrypto).revocations())
-  return new MspAuthorities(own, opensslCrypto).revocations().every((entry) => listed.has(entry))
+  const signatures = new IssuerSignatures(opensslCrypto, 0)
+  const listed = new Set(new MspAuthorities(given, signatures).revocations())
+  return new MspAuthorities(own, signatures).revocations().every((entry) => listed.has(entry))
 }
 
 /** A renewed CA certificate counts as the same, because it has the same subject and key. */

@@ -1,4 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { callerOf } from '../../channel/policy/preverify.ts'
 import { checkAccess } from '../../flow/endorse/access-control.ts'
 import { isVerdict } from '../../model/errors.ts'
 import type { ChannelMember } from '../../ports/dissemination.ts'
@@ -15,7 +16,7 @@ const RESOURCE = 'event/Block'
  */
 export function channelMember(serialized: Uint8Array, config: ChannelConfig, now: number): ChannelMember {
   try {
-    const identity = config.membership.identity(serialized)
+    const identity = callerOf(config.membership, serialized)
     const { mspId, id, expiresAt } = identity
     if (expiresAt <= now) throw notMember(config, 'its certificate has expired', { mspId })
     if (!config.organizations.application.some((organization) => organization.mspId === mspId))

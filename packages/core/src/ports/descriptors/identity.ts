@@ -19,6 +19,7 @@ const MEMBERSHIP = describePort<Membership>({
   contracts: {
     identity: { ...VERDICT, result: ['return an Identity', objectWith({ mspId: isString, id: isString, bytes: isBytes })] },
     satisfies: { ...VERDICT, result: BOOLEAN },
+    screen: VERDICT,
   },
 })
 
@@ -27,6 +28,7 @@ export const IDENTITY_PROVIDER = describePort<IdentityProvider & ExternalKeys>({
   methods: ['createMembership', 'keyOf', 'verifyAll', 'signer', 'close'],
   contracts: {
     createMembership: { ...VERDICT, returns: MEMBERSHIP },
+    screenMsp: VERDICT,
     keyOf: { ...SYNC, result: ['return a PublicKey or undefined', optional(objectWith({}))] },
     verifyAll: { ...READ, result: VERDICTS },
     isCanonicalSignature: { ...SYNC, result: BOOLEAN },

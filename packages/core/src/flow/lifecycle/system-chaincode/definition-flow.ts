@@ -53,7 +53,7 @@ export class DefinitionFlow {
   }
 
   async checkInput(name: string, version: string, collections: CollectionConfigPackage | undefined): Promise<void> {
-    const proposed = checkDefinitionInput(name, version, collections, this.config.membership)
+    const proposed = await checkDefinitionInput(name, version, collections, this.config.membership)
     if ((await readMetadata(this.state, NAMESPACES, name)) === undefined) {
       // Fabric then queries the legacy lifecycle, and that read is recorded.
       await this.simulator.read(LEGACY_LIFECYCLE_NAMESPACE, name)

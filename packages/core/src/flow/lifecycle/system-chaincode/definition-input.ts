@@ -1,3 +1,4 @@
+import { callerOf } from '../../../channel/policy/preverify.ts'
 import type { CollectionConfigPackage, StaticCollectionConfig } from '../../../model/messages/collection.ts'
 import { MSPPrincipalClassification, MSPRole, OrganizationUnit } from '../../../model/messages/msp-principal.ts'
 import type { Membership } from '../../../ports/identity.ts'
@@ -16,12 +17,12 @@ const MAX_MEMBER_CERTIFICATES = 64
  *
  * @throws LifecycleRefusal
  */
-export function checkDefinitionInput(
+export async function checkDefinitionInput(
   name: string,
   version: string,
   collections: CollectionConfigPackage | undefined,
   membership: Membership,
-): StaticCollectionConfig[] {
+): Promise<StaticCollectionConfig[]> {
   if (name.length > MAX_NAME_CHARS || !isChaincodeName(name)) {
     throw new LifecycleRefusal(
       `invalid chaincode name '${name}'. Names can only consist of alphanumerics, '_', and '-' and can only begin with alphanumerics`,
@@ -34,7 +35,8 @@ export function checkDefinitionInput(
     )
   }
   const configs = staticConfigs(collections)
-  checkCertificateCount(configs)
+  // If the plugin refuses the work, `ownerOf` refuses the certificate.
+  for (const certificate of certificatesOf(configs)) await membership.preverify?.(certificate, 'request')?.catch(() => {})
   const seen = new Set<string>()
   for (const config of configs) {
     if (seen.has(config.name)) {
@@ -77,14 +79,17 @@ function staticConfigs(collections: CollectionConfigPackage | undefined): Static
   })
 }
 
-function checkCertificateCount(configs: readonly StaticCollectionConfig[]): void {
+/** Returns the distinct certificates that are named as members, unless they are too many. */
+function certificatesOf(configs: readonly StaticCollectionConfig[]): Iterable<Uint8Array> {
   const certificates = configs
     .flatMap(({ memberOrgsPolicy }) => memberOrgsPolicy?.signaturePolicy?.identities ?? [])
     .filter(({ principalClassification }) => principalClassification === MSPPrincipalClassification.IDENTITY)
-  if (new Set(certificates.map(({ principal }) => Buffer.from(principal).toString('latin1'))).size > MAX_MEMBER_CERTIFICATES)
+  const distinct = new Map(certificates.map(({ principal }) => [Buffer.from(principal).toString('latin1'), principal]))
+  if (distinct.size > MAX_MEMBER_CERTIFICATES)
     throw new LifecycleRefusal(
       `the collections name more than ${MAX_MEMBER_CERTIFICATES} certificates as members; name roles instead`,
     )
+  return distinct.values()
 }
 
 function checkCollection(config: StaticCollectionConfig, membership: Membership): void {
@@ -125,7 +130,7 @@ function ownerOf(name: string, classification: number, principal: Uint8Array, me
       return OrganizationUnit.decode(principal).mspIdentifier
     case MSPPrincipalClassification.IDENTITY:
       try {
-        membership.identity(principal)
+        callerOf(membership, principal)
         return undefined
       } catch {
         throw new LifecycleRefusal(`collection-name: ${name} -- contains an identity that is not part of the channel`)

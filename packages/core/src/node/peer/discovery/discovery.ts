@@ -129,9 +129,10 @@ export class Discovery {
   }
 }
 
-/** Returns undefined for an identity that is revoked or not in the channel, because its endorsement would be invalid. */
+/** Returns undefined for an identity that is revoked, not in the channel or too expensive to check. Its endorsement would be useless. */
 function memberOrNone(serialized: Uint8Array, membership: Membership): Identity | undefined {
   try {
+    membership.screen?.(serialized, 'ledger')
     return membership.identity(serialized)
   } catch {
     return undefined

@@ -55,11 +55,12 @@ export class CandidateSelector {
     for (const endpoint of endpoints) {
       if (!endpoint.alive) continue
       try {
+        membership.screen?.(endpoint.identity, 'ledger')
         const candidate = { endpoint, identity: membership.identity(endpoint.identity) }
         if (endpoint.mspId === this.mspId) own.push(candidate)
         else others.push(candidate)
       } catch {
-        // The identity is revoked or not in the channel, so its endorsement would be invalid.
+        // The identity is revoked, not in the channel or too expensive to check, so its endorsement would be useless.
       }
     }
     const rotation = this.rotation++

@@ -1,5 +1,5 @@
 import type { Policy } from '../../../channel/policy/policy.ts'
-import { memberOf } from '../../../channel/policy/signed-data.ts'
+import { acceptedSigner } from '../../../channel/policy/preverify.ts'
 import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError } from '../../../client/errors.ts'
 import { BoundedMap } from '../../../concurrency/bounded-map.ts'
@@ -153,7 +153,7 @@ export class EndorsementPlanner {
     // A peer may have come back since the candidates were chosen.
     const others = this.endorsers().filter(({ node }) => !live.some(({ endpoint }) => endpoint.node === node))
     const unavailable = [...others, ...this.stopped()].flatMap((endpoint) => {
-      const identity = memberOf(membership, endpoint.identity)
+      const identity = acceptedSigner(membership, endpoint.identity)
       return identity === undefined ? [] : [{ endpoint, identity }]
     })
     const missed = membersOf(collections, unavailable)
@@ -263,7 +263,7 @@ function endorsementCheck({ config, host }: PeerChannel, policies: readonly Poli
   return async (one, all) => {
     const { payload, endorsement } = one.response
     const { endorser, signature } = endorsement!
-    const signer = memberOf(config.membership, endorser)
+    const signer = acceptedSigner(config.membership, endorser)
     if (signer === undefined) return false
     const signers = all.map((each) => (each === one ? signer : each.candidate.identity))
     if (signer.id !== one.candidate.identity.id && !policies.every((policy) => policy.evaluate(signers))) return false

@@ -1,5 +1,5 @@
 import { addAbortListener } from 'node:events'
-import { memberOf } from '../../../channel/policy/signed-data.ts'
+import { acceptedSigner } from '../../../channel/policy/preverify.ts'
 import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError } from '../../../client/errors.ts'
 import { DEFAULT_TIMEOUTS } from '../../../client/options.ts'
@@ -101,7 +101,7 @@ export class ProposalHold {
 
   private open(): void {
     const { holds, config, mspId } = this.peer
-    const creator = memberOf(config.membership, this.proposal.creator)
+    const creator = acceptedSigner(config.membership, this.proposal.creator)
     if (creator === undefined) return
     const timeout = Math.min(this.call.timeout ?? DEFAULT_TIMEOUTS.endorse, MAX_TIMEOUT_MS)
     const endorsementMs = holds.clock.monotonic() - this.startedAt

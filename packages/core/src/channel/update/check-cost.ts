@@ -1,0 +1,38 @@
+import { isVerdict } from '../../model/errors.ts'
+import type { ConfigGroup } from '../../model/messages/configtx.ts'
+import type { IdentityProvider, SignedData } from '../../ports/identity.ts'
+import type { ChannelConfig } from '../config/channel-config.ts'
+import { channelGroupOf } from '../config/config-map.ts'
+import { MAX_EXPENSIVE_SIGNERS } from './limits.ts'
+import { organizationGroups } from './organization-quota.ts'
+
+/**
+ * Asks the identity plugin about each MSP that an update adds or changes.
+ *
+ * @throws IdentityError IDENTITY_TOO_EXPENSIVE
+ */
+export function checkMspCosts(current: ChannelConfig, next: ConfigGroup, provider: IdentityProvider): void {
+  const before = organizationGroups(channelGroupOf(current.config))
+  for (const [path, group] of organizationGroups(next)) {
+    const [config, previous] = [group, before.get(path)].map((each) => each?.values.get('MSP')?.value)
+    if (config !== undefined && (previous === undefined || Buffer.compare(config, previous) !== 0))
+      provider.screenMsp?.(config, previous)
+  }
+}
+
+/**
+ * Bounds the work of checking an update's signers. A few may be expensive, so that the administrators of an expensive MSP can
+ * repair it.
+ *
+ * @throws IdentityError IDENTITY_TOO_EXPENSIVE
+ */
+export function checkSignerCosts({ membership }: ChannelConfig, signatures: readonly SignedData[]): void {
+  let expensive = 0
+  for (const { identity } of signatures) {
+    try {
+      membership.screen?.(identity, 'ledger')
+    } catch (error) {
+      if (!isVerdict(error) || ++expensive > MAX_EXPENSIVE_SIGNERS) throw error
+    }
+  }
+}
