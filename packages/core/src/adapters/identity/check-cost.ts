@@ -74,41 +74,54 @@ function extensionCost({ extensions }: Certificate, id: string): number {
 export function libraryCost(bytes: Uint8Array): number {
   let cost = bytes.length * BYTE_MS
   let isDecoded = false
-  const parents = [{ end: bytes.length, share: 1 }]
-  for (let at = 0; parents.length > 0; ) {
-    const { end, share } = parents.at(-1)!
-    if (at >= end) {
-      parents.pop()
-      continue
+  /**
+   * Counts the elements that start before `until`, and returns the offset after them, or infinity where the library gives up. The
+   * library lets an element run past its parent, up to `limit`, which is the end of the enclosing string.
+   */
+  const count = (from: number, until: number, limit: number, depth: number, share: number): number => {
+    let [at, end] = [from, Math.min(until, limit)]
+    while (at < end) {
+      const { tag, start, length } = headerAt(bytes, at)
+      cost += share * ELEMENT_MS
+      at = start
+      // The content of these two simply follows, as if it belonged to the parent.
+      if (length === undefined) end = limit
+      if (length === undefined || (tag & ~CONSTRUCTED) === END_OF_CONTENT) continue
+      const stop = start + length
+      if (stop > limit || depth > MAX_LIBRARY_DEPTH) return Number.POSITIVE_INFINITY
+      if (OID_TAGS.has(tag & ~CONSTRUCTED)) {
+        cost += length * OID_BYTE_MS
+        isDecoded = bytes[start] === 0x55 && bytes[start + 1] === 0x1d && DECODED_EXTENSIONS.has(bytes[start + 2]!)
+      }
+      if (tag === Tag.OCTET_STRING || tag === Tag.BIT_STRING) {
+        // The library tries to read one element from a string. The first byte of a bit string counts its unused bits.
+        const first = tag === Tag.BIT_STRING ? start + 1 : start
+        count(first, first + 1, stop, depth + 1, isDecoded ? share : UNDECODED_SHARE)
+      }
+      at = (tag & CONSTRUCTED) === 0 ? stop : count(start, stop, limit, depth + 1, share)
     }
-    const { tag, start, length } = headerAt(bytes, at)
-    const stop = Math.min(start + length, end)
-    cost += share * ELEMENT_MS
-    if (tag === Tag.OBJECT_IDENTIFIER && start + length <= bytes.length) {
-      cost += length * OID_BYTE_MS
-      isDecoded = bytes[start] === 0x55 && bytes[start + 1] === 0x1d && DECODED_EXTENSIONS.has(bytes[start + 2]!)
-    }
-    const isString = tag === Tag.OCTET_STRING || tag === Tag.BIT_STRING
-    if (isString || (tag & CONSTRUCTED) !== 0) {
-      parents.push({ end: stop, share: isString && !isDecoded ? UNDECODED_SHARE : share })
-      // The first byte of a bit string counts its unused bits.
-      at = Math.min(tag === Tag.BIT_STRING ? start + 1 : start, stop)
-    } else at = stop
+    return at
   }
+  count(0, bytes.length, bytes.length, 0, 1)
   return cost
 }
 
 const CONSTRUCTED = 0x20
+const END_OF_CONTENT = 0
 const LONG_TAG = 0x1f
 const INDEFINITE_LENGTH = 0x80
+/** Absolute and relative object identifiers, and a tag in the long form, which may stand for either. */
+const OID_TAGS: ReadonlySet<number> = new Set([Tag.OBJECT_IDENTIFIER, 0x0d, LONG_TAG])
+/** The nesting at which the library gives up. */
+const MAX_LIBRARY_DEPTH = 100
 
-/** Reads the tag and the length of a BER element. The result may point beyond the bytes. */
-function headerAt(bytes: Uint8Array, at: number): { readonly tag: number; readonly start: number; readonly length: number } {
+/** Reads the tag and the length of a BER element. The length is undefined if it is indefinite, and may point beyond the bytes. */
+function headerAt(bytes: Uint8Array, at: number): { readonly tag: number; readonly start: number; readonly length?: number } {
   const tag = bytes[at]!
   let start = at + 1
   if ((tag & LONG_TAG) === LONG_TAG) while (bytes[start++]! >= 0x80);
   const first = bytes[start++] ?? 0
-  if (first === INDEFINITE_LENGTH) return { tag, start, length: bytes.length }
+  if (first === INDEFINITE_LENGTH) return { tag, start }
   if (first < 0x80) return { tag, start, length: first }
   let length = 0
   for (let count = first - 0x80; count > 0; count--) length = length * 256 + (bytes[start++] ?? 0)
