@@ -17,6 +17,9 @@ export const TESTED: Readonly<Record<string, string>> = {
   'Membership.identity: IDENTITY_MALFORMED': 'applies the protocol limits',
   'Membership.identity: IDENTITY_NOT_TRUSTED': 'rejects each untrusted identity',
   'Membership.identity: IDENTITY_REVOKED': 'a revocation takes effect',
+  'Membership.preverify: IDENTITY_TOO_EXPENSIVE': 'refuses an MSP with 30 roots',
+  'Membership.screen: IDENTITY_TOO_EXPENSIVE': 'refuses an MSP with 30 roots',
+  'IdentityProvider.screenMsp: IDENTITY_TOO_EXPENSIVE': 'refuses an MSP with 30 roots',
   'SignaturePool: never share verification results': 'counts each operation once',
   'AuthorityServer.failed: never resolves': 'fails with the duty retry while it is stopped',
 

@@ -163,6 +163,12 @@ testSuiteDetects<IdentityProvider>(
       /rejects signatures over other/,
       (good) => like(good, { verifyAll: (items) => items.map(() => true) }),
     ],
+    [
+      'accepts padded signatures as canonical',
+      /a signature is canonical/,
+      (good) => like(good, { isCanonicalSignature: () => true }),
+    ],
+    ['refuses no MSP for its cost', /refuses an MSP with 30 roots/, (good) => like(good, { screenMsp() {} })],
     ['grants every role', /a role principal matches/, (good) => membershipLike(good, () => ({ satisfies: () => true }))],
     ['grants no role', /a role principal matches/, (good) => membershipLike(good, () => ({ satisfies: () => false }))],
     [

@@ -4,6 +4,7 @@ import type { Identity, Membership, Principal, Role } from '@heddle/core/plugin/
 import { boundHooks } from '../backend.ts'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { changeRules } from './changes.ts'
+import { costRules } from './cost-rules.ts'
 import type { IdentitySubject, TestMember } from './subject.ts'
 import { x509Rules } from './x509-rules.ts'
 
@@ -285,6 +286,7 @@ const ONLY_WHERE_VERIFIED = [
   'rejects a private key that does not match the identity',
   'verdicts stay correct in large, repeated and concurrent batches',
   'signs with ECDSA in DER with low S, and rejects high S, as Fabric does',
+  'a signature is canonical, and nothing else that anyone can make of it both verifies and is canonical',
 ]
 
 /** Registers the conformance tests of an identity provider: membership, roles, rejections and signatures. */
@@ -296,7 +298,7 @@ export function identityConformance(api: TestApi, suite: IdentitySuite): void {
     api,
     {
       name: `IdentityProvider: ${suite.name}`,
-      rules: { ...tests, ...x509Rules, ...changeRules },
+      rules: { ...tests, ...x509Rules, ...changeRules, ...costRules },
       create: () => suite.create(),
       dispose: (subject) => subject.dispose(),
       features: (subject) => ({ ...boundHooks(subject), externalKeys: subject.provider.generateKey }),

@@ -9,8 +9,8 @@ const ISSUED_AT = Date.now() - 2 * DAY_MS
 
 type EnrollmentRole = 'client' | 'peer' | 'admin' | 'orderer'
 
-export const authority = (name: string): CertificateAuthority =>
-  CertificateAuthority.createRoot({ commonName: name }, { clock: { now: () => ISSUED_AT }, random: seededRandom(name) })
+export const authority = (name: string, seed = name): CertificateAuthority =>
+  CertificateAuthority.createRoot({ commonName: name }, { clock: { now: () => ISSUED_AT }, random: seededRandom(seed) })
 
 function member(
   ca: CertificateAuthority,
