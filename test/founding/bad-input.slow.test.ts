@@ -21,6 +21,7 @@ import {
 import { openStoredCas } from '@heddle/core/host'
 import { Block, type Config, ConfigEnvelope, Envelope, FabricMSPConfig, MSPConfig, Payload } from '@heddle/core/model'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { authority, pems, times } from '../../packages/core/test/support/identity/hand-made.fixture.ts'
 import { memberDefinition } from './founding.ts'
 
 const KEY = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'pkcs8', format: 'pem' }) as string
@@ -98,6 +99,13 @@ it("warns of a block that lacks the organization's revocations, or has them with
   expect(await warnings('current', crl)).toEqual([])
   expect(await warnings('stale')).toEqual([expect.stringContaining('lacks the latest CRL')])
   expect(await warnings('forged', forged)).toEqual([expect.stringContaining('lacks the latest CRL')])
+})
+
+it("warns of a block in which another member's MSP is expensive", async () => {
+  const own = await memberDefinition(folder, 'Carrier', 1, 0)
+  const tlsRoots = pems(times(9, () => authority()))
+  const { warnings } = await joinChannel(resolve(own), await found('slow', await prepared(own), withMsp(seller, { tlsRoots })))
+  expect(warnings).toEqual([expect.stringMatching(/slow every node down: .* MSP SellerMSP/)])
 })
 
 describe('a bundle', () => {

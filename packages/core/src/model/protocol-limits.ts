@@ -159,8 +159,8 @@ export const MAX_CONFIG_UPDATE_ELEMENTS = 50_000
 /** The elements of all repeated and map fields of a config update, which is decoded before its signatures are verified. */
 export const MAX_CONFIG_UPDATE_DECODED_ELEMENTS = 100_000
 /**
- * The certificates to which a new config update may grow an MSP. Every node checks them on each config change, which takes about a second for
- * 100. Orderers enforce the three MSP limits on submission; an MSP that is already larger remains valid.
+ * The certificates to which a new config update may grow an MSP. Every node checks them when the MSP changes.
+ * Orderers enforce the three MSP limits on submission; an MSP that is already larger remains valid.
  */
 export const MAX_MSP_CERTIFICATES = 100
 /** The revocation lists to which a new config update may grow an MSP. */

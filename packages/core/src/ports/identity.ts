@@ -136,9 +136,10 @@ export interface IdentityProvider extends ExternalKeys {
    * before they order a config update. An MSP that is no worse than `previous`, which it replaces, is accepted, so that its
    * organization can still revoke. Default: nothing is refused.
    *
+   * @param nodeCertificates the certificates that the update adds to the organization's list of nodes. Every node parses them too.
    * @throws IdentityError IDENTITY_TOO_EXPENSIVE
    */
-  screenMsp?(mspConfig: Uint8Array, previous?: Uint8Array): void
+  screenMsp?(mspConfig: Uint8Array, previous?: Uint8Array, nodeCertificates?: readonly Uint8Array[]): void
   /**
    * Returns the public key of a serialized identity, or undefined if the bytes are not an identity. The result implies
    * no trust: it lets signatures be verified before the configuration that decides on trust is known.

@@ -63,7 +63,10 @@ describe('a new identity', () => {
   it.each(['request', 'ledger'] as const)('is verified off the event loop if its CA has a slow key: %s', async (origin) => {
     const root = authority({ key: ecKey('P-384') })
     const [valid, revoked] = [member(root), member(root)]
-    const { membership, counts } = counted({ roots: pems([root]), revocationLists: [revocationList(root, [revoked.serialNumber])] })
+    const { membership, counts } = counted({
+      roots: pems([root]),
+      revocationLists: [revocationList(root, [revoked.serialNumber])],
+    })
     const all = [valid, revoked, forged(root)].map((each) => serialized(each))
     for (const bytes of all) await membership.preverify(bytes, origin)
     expect(membership.identity(all[0]!).mspId).toBe('Org1MSP')
@@ -133,7 +136,10 @@ describe('in an MSP with 30 roots of one subject', () => {
     const own = member(roots[7]!)
     const identity = membership.identity(serialized(own))
     const matches = (certificate: string): boolean =>
-      membership.satisfies(identity, { principalClassification: MSPPrincipalClassification.IDENTITY, principal: serialized({ certificate }) })
+      membership.satisfies(identity, {
+        principalClassification: MSPPrincipalClassification.IDENTITY,
+        principal: serialized({ certificate }),
+      })
     counts.verify = 0
     expect([member(roots[7]!).certificate, withS(own, (s) => s - 1n)].map(matches)).toEqual([false, false])
     expect(counts.verify).toBe(0)

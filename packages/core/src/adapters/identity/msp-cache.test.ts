@@ -9,7 +9,7 @@ import { MspCache } from './msp-cache.ts'
 it('parses an MSP that several configs share only once, unless the rules differ', () => {
   const { certificate } = CertificateAuthority.createRoot({ commonName: 'ca' }, seededAuthority('ca'))
   const bytes = (mspId: string) => MSPConfig.decode(mspConfig({ mspId, roots: [certificate] })).config
-  const msps = new MspCache(cryptoProvider('auto'))
+  const msps = new MspCache(cryptoProvider('auto'), 16)
   const first = msps.read(bytes('A'), {})
   expect(msps.read(bytes('A'), { ed25519: false })).toBe(first)
   expect(msps.read(bytes('A'), { ed25519: true })).not.toBe(first)

@@ -56,15 +56,27 @@ describe('an MSP', () => {
     ['a root with a long RSA exponent', { roots: sameSubject(1, slowExponent) }, SEARCH],
     ['a root with a long RSA modulus', { roots: sameSubject(1, () => rsaKey(2048, new Uint8Array(8).fill(0x7f))) }, SEARCH],
     ['a TLS root with a long RSA exponent', { tlsRoots: sameSubject(1, slowExponent) }, SEARCH],
-    ['a TLS root with a key of unknown cost', { tlsRoots: pems([authority({ key: { publicKey: generateKeyPairSync('ed448').publicKey } })]) }, SEARCH],
+    [
+      'a TLS root with a key of unknown cost',
+      { tlsRoots: pems([authority({ key: { publicKey: generateKeyPairSync('ed448').publicKey } })]) },
+      SEARCH,
+    ],
     ['hundreds of name constraints', { roots: pems([authority({ extensions: [constraints(450)] })]) }, SEARCH],
-    ['60 P-521 roots with different subjects', { roots: pems(times(60, (i) => authority({ name: `ca${i}`, key: p521.key }))) }, LOAD],
+    [
+      '60 P-521 roots with different subjects',
+      { roots: pems(times(60, (i) => authority({ name: `ca${i}`, key: p521.key }))) },
+      LOAD,
+    ],
     ['30 administrators of a P-521 root', { roots: [p521.certificate], admins: pems(times(30, () => member(p521))) }, LOAD],
     ['certificates of hundreds of elements', { admins: pems(times(4, () => member(root, { units: times(200, String) }))) }, LOAD],
     ['a long revocation list in an unusual form', { revocationLists: [revocationList(root, serialNumbers(1000), 1)] }, LOAD],
     [
       'many revocation lists that must be verified to load it',
-      { roots: [p521.certificate], admins: pems(admins), revocationLists: times(60, () => revocationList(p521, [admins[0]!.serialNumber])) },
+      {
+        roots: [p521.certificate],
+        admins: pems(admins),
+        revocationLists: times(60, () => revocationList(p521, [admins[0]!.serialNumber])),
+      },
       LOAD,
     ],
   ])('may not have %s', (_, parts, error) => {
@@ -80,7 +92,9 @@ describe('an MSP', () => {
 
   it('is left to the loader if it is malformed', () => {
     expect(() => checkMspCost(Uint8Array.of(0xff, 0xff))).not.toThrow()
-    expect(check({ roots: ['no certificate'], revocationLists: ['-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----\n'] })).not.toThrow()
+    expect(
+      check({ roots: ['no certificate'], revocationLists: ['-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----\n'] }),
+    ).not.toThrow()
   })
 })
 

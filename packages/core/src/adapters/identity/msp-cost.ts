@@ -28,9 +28,10 @@ const highest = (costs: readonly Cost[]): Cost => costs.reduce((a, b) => (b.ms >
  * Refuses an encoded msp.MSPConfig whose identities are expensive to check, or that is expensive to load, unless `previous` was no
  * cheaper. It verifies no signature, so it can run before the MSP is loaded. It skips what is malformed, which loading reports.
  *
+ * @param nodeCertificates further certificates in PEM that every node will parse
  * @throws IdentityError IDENTITY_TOO_EXPENSIVE
  */
-export function checkMspCost(config: Uint8Array, previous?: Uint8Array): void {
+export function checkMspCost(config: Uint8Array, previous?: Uint8Array, nodeCertificates: readonly Uint8Array[] = []): void {
   const [next, old] = [definitionOf(config), definitionOf(previous)]
   const assertWithin = (work: string, costs: readonly Cost[], limit: number, before = (): number => 0): void => {
     if (total(costs) <= limit || total(costs) <= before()) return
@@ -43,7 +44,7 @@ export function checkMspCost(config: Uint8Array, previous?: Uint8Array): void {
   const added = (costs: readonly Cost[]): Cost[] => costs.filter(({ content }) => !kept.has(content!))
 
   // The other estimates need the parsed certificates.
-  assertWithin('loading', added(parseCosts(next)), MAX_MSP_LOAD_MS)
+  assertWithin('loading', [...added(parseCosts(certificatesOf(next))), ...parseCosts(nodeCertificates)], MAX_MSP_LOAD_MS)
   assertWithin('finding the issuer of a certificate in', [searchCost(next)], MAX_ISSUER_SEARCH_MS, () => searchCost(old).ms)
   const load = loadCosts(next)
   assertWithin('loading', added(load), MAX_MSP_LOAD_MS)
@@ -62,8 +63,8 @@ function searchCost(msp: FabricMSPConfig): Cost {
   )
 }
 
-function parseCosts(msp: FabricMSPConfig): Cost[] {
-  const certificates = new Map(certificatesOf(msp).map((pem) => [text(pem), pem]))
+function parseCosts(pems: readonly Uint8Array[]): Cost[] {
+  const certificates = new Map(pems.map((pem) => [text(pem), pem]))
   const outlines = [...certificates].map(([content, pem]) => ({
     content,
     outline: readable(() => certificateOutline(pemBlock(pem).bytes)),
@@ -98,7 +99,7 @@ function loadCosts(msp: FabricMSPConfig): Cost[] {
     if (list === undefined) return { ms: ms + libraryCost(raw), cause: 'revocation lists in an unusual form', content }
     return { ms, cause: 'the signatures of revocation lists', content }
   })
-  return [...parseCosts(msp), ...certificates, ...lists]
+  return [...parseCosts(certificatesOf(msp)), ...certificates, ...lists]
 }
 
 /** Returns the certificates of the signing CAs, with the administrators, and those of the TLS CAs. */

@@ -50,6 +50,8 @@ describe('a member', () => {
     const key = provider.keyOf(bytes)!
     expect(membershipOf(definition).identity(bytes).publicKey.raw).toEqual(key.raw)
     const { low, high } = signatures(pair.privateKey, ORDERS[curve]!)
+    const padded = [Buffer.concat([low, Buffer.of(0)]), sequence(...elementsOf(low), Uint8Array.of(5, 0))]
+    expect([low, high, ...padded].map((each) => provider.isCanonicalSignature(key, each))).toEqual([true, false, false, false])
     const other = p256()
     const usual = provider.keyOf(serialized({ certificate: authority.issue(other.publicKey) }))!
     const items = [
@@ -98,5 +100,7 @@ describe('a member', () => {
     const signature = sign(null, message, pair.privateKey)
     const items = [message, Buffer.from('other')].map((data) => ({ key: publicKey, data, signature }))
     expect(await provider.verifyAll(items)).toEqual([true, false])
+    const padded = Buffer.concat([signature, Buffer.of(0)])
+    expect([signature, padded].map((each) => provider.isCanonicalSignature(publicKey, each))).toEqual([true, false])
   })
 })

@@ -58,8 +58,8 @@ export class X509IdentityProvider implements IdentityProvider {
     return new X509Membership(mspConfigs, this.#msps, this.#cacheSize, rules)
   }
 
-  screenMsp(mspConfig: Uint8Array, previous?: Uint8Array): void {
-    checkMspCost(mspConfig, previous)
+  screenMsp(mspConfig: Uint8Array, previous?: Uint8Array, nodeCertificates?: readonly Uint8Array[]): void {
+    checkMspCost(mspConfig, previous, nodeCertificates)
   }
 
   keyOf(serialized: Uint8Array): PublicKey | undefined {

@@ -1,23 +1,33 @@
 import { isVerdict } from '../../model/errors.ts'
 import type { ConfigGroup } from '../../model/messages/configtx.ts'
+import { utf8Bytes } from '../../model/utf8.ts'
 import type { IdentityProvider, SignedData } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelGroupOf } from '../config/config-map.ts'
+import { readListedNodes } from '../config/listed-nodes.ts'
 import { MAX_EXPENSIVE_SIGNERS } from './limits.ts'
 import { organizationGroups } from './organization-quota.ts'
 
 /**
- * Asks the identity plugin about each MSP that an update adds or changes.
+ * Asks the identity plugin about each MSP that an update adds or changes, or for which it lists new nodes.
  *
  * @throws IdentityError IDENTITY_TOO_EXPENSIVE
  */
 export function checkMspCosts(current: ChannelConfig, next: ConfigGroup, provider: IdentityProvider): void {
   const before = organizationGroups(channelGroupOf(current.config))
   for (const [path, group] of organizationGroups(next)) {
-    const [config, previous] = [group, before.get(path)].map((each) => each?.values.get('MSP')?.value)
-    if (config !== undefined && (previous === undefined || Buffer.compare(config, previous) !== 0))
-      provider.screenMsp?.(config, previous)
+    const old = before.get(path)
+    const [config, previous] = [group, old].map((each) => each?.values.get('MSP')?.value)
+    const known = new Set(nodeCertificatesOf(old))
+    const listed = nodeCertificatesOf(group).filter((pem) => !known.has(pem))
+    if (config !== undefined && (previous === undefined || Buffer.compare(config, previous) !== 0 || listed.length > 0))
+      provider.screenMsp?.(config, previous, listed.map(utf8Bytes))
   }
+}
+
+function nodeCertificatesOf(group: ConfigGroup | undefined): string[] {
+  if (group === undefined) return []
+  return [...readListedNodes(group, 'AnchorPeers'), ...readListedNodes(group, 'Endpoints')].map(({ certificate }) => certificate)
 }
 
 /**

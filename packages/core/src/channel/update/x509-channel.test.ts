@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import { updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { realProvider } from '../../../test/support/channel/real-ledger.fixture.ts'
+import { authority, member, times } from '../../../test/support/identity/hand-made.fixture.ts'
 import { seededAuthority } from '../../../test/support/pki/ca/seeded-authority.fixture.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
@@ -15,7 +16,7 @@ import { channelConfigFrom, channelConfigFromBlock } from '../config/load-config
 import { genesisBlock } from '../genesis/genesis-block.ts'
 import { admitConfigUpdate } from './admit-update.ts'
 import { applyConfigUpdate, validateConfigTransaction } from './config-transaction.ts'
-import { addOrganization, renewAuthorities, revokeCertificates, setBatchSize } from './edit-config.ts'
+import { addOrganization, renewAuthorities, revokeCertificates, setBatchSize, setNodes } from './edit-config.ts'
 import { configEnvelope } from './sign-update.ts'
 
 const provider = realProvider()
@@ -88,6 +89,20 @@ describe('a channel of X.509 members', () => {
     await expect(update(setBatchSize(channel.config, { maxMessageCount: 7 }), signer)).rejects.toMatchObject({
       code: 'CONFIG_UPDATE_NOT_AUTHORIZED',
     })
+  })
+
+  it('refuses a list of nodes whose certificates are slow to parse, but only from a client', async () => {
+    const issuer = authority()
+    const nodes = times(5, (i) => ({
+      name: `peer${i}`,
+      address: { host: `peer${i}`, port: 1 },
+      certificate: member(issuer, { units: times(200, String) }).certificate,
+    }))
+    const envelope = new EnvelopeView(await updateTo(channel, setNodes(channel.config, 'application', 'org1', nodes), admin1))
+    await expect(admitConfigUpdate(channel, envelope, provider, { checksCost: true })).rejects.toMatchObject({
+      code: 'IDENTITY_TOO_EXPENSIVE',
+    })
+    await admitConfigUpdate(channel, envelope, provider)
   })
 
   it('revokes a certificate from the configuration that carries the CRL', async () => {

@@ -199,7 +199,7 @@ export class IngressFilters {
   }
 
   /**
-   * Refuses a signature in an encoding that its signer would not produce, such as one to which somebody has added bytes. `pass` does
+   * Refuses a signature in an encoding that its signer would not produce, such as one to which a third party has added bytes. `pass` does
    * not apply this rule, because an orderer of an earlier release may have admitted the envelope.
    *
    * @throws OrderError ORDER_FORBIDDEN
