@@ -72,6 +72,7 @@ const CALLER = 'it binds the caller, not the plugin'
 
 /** The documented rules that no suite can test, each with the reason. */
 export const UNTESTABLE: Readonly<Record<string, string>> = {
+  'Membership.preverify: IDENTITY_OVERLOADED': 'each provider decides whether it queues work, and how much',
   'Clock.manual: must then not wait': CALLER,
   'Disk: must not retry': CALLER,
   'Service.onCommit: never wait': CALLER,
