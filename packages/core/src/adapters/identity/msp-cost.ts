@@ -5,9 +5,8 @@ import { type Certificate, parseCertificate } from './certificate.ts'
 import { constraintCost, issuerCost, keyCost, libraryCost, parseCost, sum } from './check-cost.ts'
 import { IdentityError } from './errors.ts'
 import { certificateOutline } from './fast-certificate-parser.ts'
-import { fastParseRevocationList } from './fast-crl-parser.ts'
 import { MAX_ISSUER_SEARCH_MS, MAX_MSP_LOAD_MS } from './limits.ts'
-import { derOfRevocationList } from './revocation-list.ts'
+import { derOfRevocationList, parseUsualRevocationList } from './revocation-list.ts'
 
 /** The time to hash a byte of a revocation list, in milliseconds. */
 const HASH_BYTE_MS = 2e-6
@@ -92,7 +91,7 @@ function loadCosts(msp: FabricMSPConfig): Cost[] {
   }))
   const lists = msp.revocationList.map((bytes) => {
     const [raw, content] = [readable(() => derOfRevocationList(bytes)) ?? new Uint8Array(0), text(bytes)]
-    const list = fastParseRevocationList(raw)
+    const list = parseUsualRevocationList(raw)
     const named = listed.filter(({ certificate }) => list?.revoked.has(certificate.serialNumber) ?? true)
     const issuers = new Set(named.flatMap((each) => each.issuers))
     const ms = sum(issuers, ({ publicKey }) => keyCost(publicKey) + raw.length * HASH_BYTE_MS)

@@ -10,7 +10,7 @@ import { fastParseRevocationList, type RevocationList } from './fast-crl-parser.
 export type { RevocationList } from './fast-crl-parser.ts'
 
 /** Parsed lists, by their bytes. All nodes and channel configs of a process see the same lists. */
-const cache = new BytesCache<RevocationList>(16)
+const caches = { usual: new BytesCache<RevocationList>(16), unusual: new BytesCache<RevocationList>(16) }
 
 /**
  * Parses a PEM or DER revocation list. A list without nextUpdate, which RFC 5280 requires, is rejected, because the
@@ -20,11 +20,19 @@ const cache = new BytesCache<RevocationList>(16)
  */
 export function parseRevocationList(bytes: Uint8Array): RevocationList {
   const raw = derOfRevocationList(bytes)
-  const known = cache.get(raw)
+  const known = caches.unusual.get(raw) ?? parseUsualRevocationList(raw)
   if (known !== undefined) return known
-  const copy = Uint8Array.from(raw)
-  const list = fastParseRevocationList(copy) ?? readRevocationList(copy)
-  cache.set(raw, list)
+  const list = readRevocationList(Uint8Array.from(raw))
+  caches.unusual.set(raw, list)
+  return list
+}
+
+/** Parses a list in DER, or returns undefined if it would need the slow path. */
+export function parseUsualRevocationList(raw: Uint8Array): RevocationList | undefined {
+  const known = caches.usual.get(raw)
+  if (known !== undefined) return known
+  const list = fastParseRevocationList(Uint8Array.from(raw))
+  if (list !== undefined) caches.usual.set(raw, list)
   return list
 }
 
