@@ -62,3 +62,8 @@ export function shownKey(key: string): string {
 export function printable(text: string): string {
   return text.replace(/\p{Cc}/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }
+
+/** Quotes a word for a POSIX shell, if necessary. */
+export function quoted(word: string): string {
+  return /^[\w@./:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+}

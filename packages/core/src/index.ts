@@ -182,6 +182,7 @@ export type {
   ChannelNode,
   ChannelStatus,
   FindingKind,
+  MspChange,
 } from './node/status/channel-status.ts'
 export { type BundleNode, type OrganizationBundle, parseBundle, readBundle } from './pki/bundle.ts'
 export { CertificateAuthority } from './pki/ca/certificate-authority.ts'

@@ -4,6 +4,7 @@ import process from 'node:process'
 import { resolveModule } from '@heddle/core/host'
 import type * as Simulator from '@heddle/testkit/simulator'
 import { CommandError } from '../errors.ts'
+import { quoted } from '../output.ts'
 import { specifierOf } from '../plugin/heddle-packages.ts'
 
 export interface SimulateOptions {
@@ -88,9 +89,4 @@ function jsonObject(name: string, text: string): Record<string, unknown> {
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw badArgument(`${name} must be a JSON object`)
   return value as Record<string, unknown>
-}
-
-/** Quotes a word for a POSIX shell, if necessary. */
-function quoted(word: string): string {
-  return /^[\w@./:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }

@@ -2,13 +2,14 @@ import process from 'node:process'
 import { type AssessedNode, type ChannelConfig, type ChannelStatus, loadConfigFile } from '@heddle/core'
 import { blockSignerProblems, describeOrderers, readChannelConfig } from '@heddle/core/host'
 import { Config } from '@heddle/core/model'
+import { CONFIG } from '../commands/options.ts'
 import { Exit } from '../exit.ts'
 import { STATUS_TIMEOUT_MS } from '../limits.ts'
 import { type ClientOptions, connectTo } from '../network/client.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { statusAt } from '../network/peer-status.ts'
 import { channelOf, organizationOf } from '../network/selection.ts'
-import { type Output, printable, table } from '../output.ts'
+import { type Output, printable, quoted, table } from '../output.ts'
 
 export interface StatusOptions extends ClientOptions {
   readonly json?: true
@@ -22,7 +23,8 @@ const CLAIMED = ' (claimed)'
 /** Shows whether a channel can commit and its nodes agree, as a peer sees it, or an orderer if the organization has no peer. */
 export async function status(options: StatusOptions, output: Output): Promise<void> {
   const view = await viewOf(options)
-  const { channel, observer, height, canCommit, nodesAgree, findings } = view.status
+  const { channel, observer, height, canCommit, nodesAgree } = view.status
+  const findings = [...view.status.findings, ...mspFindings(view, options)]
   const nodes = view.status.nodes.toSorted(
     (a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name, 'en', { numeric: true }),
   )
@@ -83,6 +85,19 @@ async function viewOf(options: StatusOptions): Promise<ChannelView> {
     .then((config) => configWarnings(readChannelConfig(channel, Config.decode(config))))
     .catch((error: Error) => [`cannot check who may sign blocks: ${error.message}`])
   return { peer, status: await statusAt(client), warnings: await warnings }
+}
+
+/** The command does not contain the MSP ID, which other organizations choose. The fingerprint covers it. */
+function mspFindings({ peer, status: { channel, mspChanges = [] } }: ChannelView, { config }: StatusOptions) {
+  if (peer === null) return []
+  const target = ['--peer', peer, '--channel', channel, ...(config === CONFIG[2] ? [] : ['--config', config])]
+  return mspChanges.map(({ mspId, fingerprint, fields }) => ({
+    kind: 'msp_changed',
+    nodes: [peer],
+    problem: `a change of ${mspId} (${fields.join(', ') || 'its definition'}) that its administrators did not sign awaits acceptance, and gives no access to private data`,
+    remedy: `if that member confirms what \`heddle channel inspect\` shows for it, run \`heddle private-data accept ${[fingerprint, ...target].map(quoted).join(' ')}\``,
+    isClaim: false,
+  }))
 }
 
 function configWarnings(config: ChannelConfig): readonly string[] {

@@ -26,6 +26,7 @@ import { PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
 import { EndorserChannelsToken, PeerNode, PeerNodeToken } from '../node/peer/peer-node.ts'
 import { PeerExchange, type PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
 import { PrivateDataService, PrivateDataServiceToken } from '../node/peer/private-data/private-data-service.ts'
+import { TrustedMsps, TrustedMspsToken } from '../node/peer/private-data/trusted-msps.ts'
 import { ChannelSnapshots, ChannelSnapshotsToken } from '../node/peer/snapshots/channel-snapshots.ts'
 import { coreToken } from '../ports/tokens.ts'
 import { ledgerFolder } from '../storage/data-folder.ts'
@@ -164,6 +165,17 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
       create: committerOptions,
     },
   ),
+  useFactory(TrustedMspsToken, [CommitterOptionsToken, PeerLedgerToken, Tokens.IdentityProvider, Environment], {
+    create: (options, ledger, provider, { disk, logger }) =>
+      TrustedMsps.open({
+        ...options,
+        ledger,
+        provider,
+        disk,
+        logger: logger.child({ subsystem: 'private-data', channel: ledger.channel }),
+      }),
+    stop,
+  }),
   useClass(Tokens.Committer, Committer),
   useClass(ChannelSnapshotsToken, ChannelSnapshots),
 
@@ -174,8 +186,8 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
     stop: close,
   }),
   useFactory(PrivateDataExchangeToken, [PeerExchangeToken], { create: (exchange) => exchange }),
-  useFactory(PrivateDataServiceToken, [PeerExchangeToken, Tokens.Committer, Environment], {
-    create: (exchange, committer, environment) => new PrivateDataService(exchange, committer, environment),
+  useFactory(PrivateDataServiceToken, [PeerExchangeToken, Tokens.Committer, TrustedMspsToken, Environment], {
+    create: (exchange, committer, msps, environment) => new PrivateDataService(exchange, committer, msps, environment),
     stop,
   }),
 

@@ -16,6 +16,7 @@ import type { PeerHost } from '../node/peer/service-plugins/peer-host.ts'
 import type { ServiceStatus } from '../node/peer/service-plugins/service.ts'
 import type { ChannelSnapshots } from '../node/peer/snapshots/channel-snapshots.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../node/peer/snapshots/ledger-snapshot.ts'
+import type { MspChange } from '../node/status/channel-status.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import { DataFolder } from '../storage/data-folder.ts'
 import type { NetworkComponents } from './open-network.ts'
@@ -106,6 +107,24 @@ export class Peer {
    */
   async missingPrivateData(channel: string): Promise<readonly MissingPrivateData[]> {
     return this.channelOf(channel).privateData.missing()
+  }
+
+  /**
+   * Returns the changes of members' MSPs that their own administrators did not sign; normally there are none. An identity that is valid
+   * only because of such a change gets no private data from this peer.
+   */
+  mspChanges(channel: string): readonly MspChange[] {
+    return this.channelOf(channel).privateData.trust.changes
+  }
+
+  /**
+   * Accepts one of the `mspChanges` for this peer, durably. Whoever controls the new definition can then read that member's private
+   * data, so confirm the change with the member first.
+   *
+   * @throws PrivateDataError PRIVATE_DATA_UNKNOWN_MSP_CHANGE if the channel's latest config has no MSP with this fingerprint
+   */
+  async acceptMspChange(channel: string, fingerprint: string): Promise<void> {
+    await this.channelOf(channel).privateData.acceptMspChange(fingerprint)
   }
 
   /**

@@ -9,6 +9,11 @@ export interface EndorserEndpoint {
   readonly mspId: string
   /** The serialized identity that the peer's endorsements carry. */
   readonly identity: Uint8Array
+  /**
+   * For a peer in another process, the serialized msp.MSPConfig under which a connection authenticates it. It comes from the newest
+   * config that this process has seen, which the local peers may not have committed. Transient data is sent under no other definition.
+   */
+  readonly mspDefinition?: Uint8Array
   /** Whether the peer is believed to be running and reachable. */
   readonly alive: boolean
   /** Whether the peer recently missed a heartbeat or is waiting for a backend. Other peers are then preferred. */

@@ -111,3 +111,8 @@ export const SET_ASIDE_FOLDER = 'set-aside'
 export function ledgerFolder(channel: string): string {
   return `${LEDGERS_FOLDER}/${channel}`
 }
+
+/** Returns the file with the MSP definitions that a peer trusts with a channel's private data, relative to the peer's folder. */
+export function trustedMspsFile(channel: string): string {
+  return `${ledgerFolder(channel)}/trusted-msps.json`
+}

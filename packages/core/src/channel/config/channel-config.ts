@@ -1,6 +1,6 @@
 import type { Config } from '../../model/messages/configtx.ts'
 import type { Consenter } from '../../model/messages/configuration.ts'
-import type { Membership } from '../../ports/identity.ts'
+import type { Membership, MembershipRules } from '../../ports/identity.ts'
 import type { OrderingConfig } from '../../ports/ordering-service.ts'
 import type { PolicyManager } from '../policy/policy.ts'
 
@@ -51,6 +51,9 @@ export interface ChannelConfig {
   /** `config` in its deterministic encoding. */
   readonly configBytes: Uint8Array
   readonly membership: Membership
+  /** What `membership` was built from: the serialized msp.MSPConfigs by MSP ID, and the rules that follow from the capabilities. */
+  readonly mspDefinitions: ReadonlyMap<string, Uint8Array>
+  readonly membershipRules: MembershipRules
   readonly policies: PolicyManager
   readonly ordering: OrderingConfig
   /** The global orderer addresses followed by the organizations' endpoints, without duplicates. */

@@ -61,6 +61,8 @@ export function channelConfigFrom(channel: string, config: Config, provider: Ide
     config,
     configBytes: Config.encode(config),
     membership,
+    mspDefinitions: msps.byId,
+    membershipRules: msps.rules,
     policies: policyManager(`/${ROOT}`, root, membership),
     ordering: orderer.ordering,
     ordererAddresses: [...new Set([...channelSection.addresses, ...perOrganization])],

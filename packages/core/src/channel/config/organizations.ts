@@ -16,8 +16,8 @@ const FABRIC_MSP_TYPES: ReadonlySet<number> = new Set([0, 1])
 /** A channel's MSP definitions by id. An organization that appears in both sections is stored once. */
 export class MspDefinitions {
   private readonly provider: IdentityProvider
-  private readonly rules: MembershipRules
-  private readonly byId = new Map<string, Uint8Array>()
+  readonly rules: MembershipRules
+  readonly byId = new Map<string, Uint8Array>()
 
   constructor(provider: IdentityProvider, rules: MembershipRules) {
     this.provider = provider

@@ -82,7 +82,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   async status(channel: string): Promise<ChannelStatus> {
     const observer = this.observers.find((each) => each.channel === channel)
     if (observer === undefined) throw notRunning('peer', this.name)
-    return observer.status()
+    return { ...(await observer.status()), mspChanges: this.channel(channel)?.privateData.trust.changes ?? [] }
   }
 
   /** Records where the peer serves clients. It also applies after a restart. */

@@ -21,6 +21,7 @@ const PEER_RESOURCES: Readonly<Record<string, 'ADMIN' | 'MEMBER'>> = Object.free
   'cscc/JoinChain': 'ADMIN',
   'cscc/JoinChainBySnapshot': 'ADMIN',
   'cscc/JoinBySnapshotStatus': 'ADMIN',
+  'cscc/AcceptMspChange': 'ADMIN',
   'snapshot/submitrequest': 'ADMIN',
   'cscc/GetChannels': 'MEMBER',
 })

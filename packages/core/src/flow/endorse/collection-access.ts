@@ -7,7 +7,7 @@ import type { Identity } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import { staticCollections } from '../lifecycle/definitions.ts'
 import { fieldKey, metadataKey, NAMESPACES, RECORDS } from '../lifecycle/state-layout.ts'
-import { type Collection, findCollection, isCollectionMember } from '../private-data/collections.ts'
+import { type Collection, findCollection, isCollectionMember, type TrustedMember } from '../private-data/collections.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import type { TransactionSimulator } from './simulator.ts'
 
@@ -47,11 +47,23 @@ export class CollectionAccess {
     return andThen(this.configs, (configs) => {
       const collection = this.find(configs, name)
       const isMemberOnly = use === 'read' ? collection.memberOnlyRead : use !== 'hash' && collection.memberOnlyWrite
-      if (!isMemberOnly || isCollectionMember(collection, creator, channel.config.membership)) return
+      if (!isMemberOnly && use !== 'read') return
+      // Every read needs a trusted creator, because a chaincode may guard an open or implicit collection by the creator's MSP ID.
+      const member = this.trustedCreator()
+      if (member !== undefined && (!isMemberOnly || isCollectionMember(collection, member.identity, member.membership))) return
+      const why =
+        member === undefined ? `; its certificate depends on a change of ${creator.mspId} that this peer has not accepted` : ''
       const access = use === 'read' ? 'read' : 'write'
-      const message = `tx creator does not have ${access} access permission on privatedata in chaincodeName:${namespace} collectionName: ${name}`
+      const message = `tx creator does not have ${access} access permission on privatedata in chaincodeName:${namespace} collectionName: ${name}${why}`
       throw new ChaincodeError('PRIVATE_DATA_ACCESS_DENIED', message, { namespace, collection: name, mspId: creator.mspId })
     })
+  }
+
+  private trustedCreator(): TrustedMember | undefined {
+    const { channel, creator } = this.invoked
+    return channel.trustedMember
+      ? channel.trustedMember(creator.bytes)
+      : { identity: creator, membership: channel.config.membership }
   }
 
   private find(configs: readonly StaticCollectionConfig[], name: string): Collection {

@@ -6,6 +6,7 @@ import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { PrivateWriteSet } from '../../ports/private-data.ts'
 import type { StateSnapshot } from '../../ports/state-db.ts'
 import type { StateHolder } from '../commit/commit-lock.ts'
+import type { TrustedMember } from '../private-data/collections.ts'
 import type { SnapshotInfo } from '../snapshot/format.ts'
 
 /** The subset of ChannelConfig that endorsement needs. Each configuration is a distinct object, which caches use as a key. */
@@ -62,6 +63,10 @@ export interface EndorserChannel {
    * @param height that of the caller, or 0
    */
   distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void>
+  /** Returns a serialized identity's member if the peer trusts it with private data. Without this function, it trusts the config. */
+  readonly trustedMember?: ((identity: Uint8Array) => TrustedMember | undefined) | undefined
+  /** Trusts the MSP definition with a fingerprint from now on, and returns its MSP ID. Rejects with a HeddleError if there is none. */
+  readonly acceptMspChange?: ((fingerprint: string) => Promise<string>) | undefined
   /** Returns a rich query with the filter and order of the index that it names, among those of a definition's code. */
   readonly applyIndex?: ((definition: RunningDefinition, query: string, collection?: string) => string) | undefined
   /** Returns why the peer must not endorse a serialized read-write set. */

@@ -23,6 +23,12 @@ export interface Collection {
   readonly memberOnlyWrite: boolean
 }
 
+/** A member of a channel whom a peer trusts with private data, and the membership that decides on its roles for that purpose. */
+export interface TrustedMember {
+  readonly identity: Identity
+  readonly membership: Membership
+}
+
 export function collectionOf(namespace: string, config: StaticCollectionConfig): Collection {
   const { name, requiredPeerCount, maximumPeerCount, blockToLive, memberOnlyRead, memberOnlyWrite } = config
   const memberPolicy = config.memberOrgsPolicy?.signaturePolicy

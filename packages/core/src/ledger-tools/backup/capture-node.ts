@@ -16,7 +16,7 @@ import { numbersIn } from '../../node/peer/snapshots/base.ts'
 import { KEY_FOLDERS } from '../../node/staged-restore.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { DataFolder, LEDGERS_FOLDER, ledgerFolder } from '../../storage/data-folder.ts'
+import { DataFolder, LEDGERS_FOLDER, ledgerFolder, trustedMspsFile } from '../../storage/data-folder.ts'
 import { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath, locateNode } from './contents.ts'
 import { BackupError } from './errors.ts'
 import { type IntactPart, LiveFile } from './live-file.ts'
@@ -70,6 +70,7 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     ...(await filesIn(disk, 'services')),
     ...(await filesIn(disk, 'joined')),
     ...starts,
+    ...names.map(trustedMspsFile),
     'state-owner',
     CHAINCODE_SETTINGS_FILE,
   ])

@@ -29,6 +29,7 @@ import { ChannelProgress } from './channel-progress.ts'
 import { CommitNotifier } from './commit-notifier.ts'
 import { PeerChannelMetrics } from './peer-channel-metrics.ts'
 import { canEnqueue, type Pending } from './pending-blocks.ts'
+import { type TrustedMsps, TrustedMspsToken } from './private-data/trusted-msps.ts'
 import { VerifiedBlockCache } from './verified-block-cache.ts'
 
 /** What the network's configuration says about the commits of a channel. */
@@ -96,6 +97,7 @@ export class Committer {
     @inject(CommitterOptionsToken) private readonly options: CommitterOptions,
     @inject(RetrierToken) private readonly retrier: Retrier,
     @inject(PrivateDataExchangeToken) private readonly exchange: PrivateDataExchange,
+    @inject(TrustedMspsToken) private readonly trustedMsps: TrustedMsps,
   ) {
     this.clock = clock
     this.logger = logger.child({ subsystem: 'peer', channel })
@@ -338,6 +340,7 @@ export class Committer {
           )
         }
         checkJoinBlock(this.channel, this.options.joinBlock, block, validated.flags)
+        if (validated.nextConfig !== undefined) await this.followMsps(block, validated.flags, validated.nextConfig)
         const obtaining = ledger.privateData.prepare(block, validated.flags, (wanted) => this.collect(block, wanted))
         if (obtaining !== undefined) {
           await obtaining
@@ -353,6 +356,11 @@ export class Committer {
     } finally {
       this.draining = undefined
     }
+  }
+
+  private followMsps(block: Block, flags: Uint8Array, next: ChannelConfig): Promise<void> {
+    const follow = () => this.trustedMsps.follow(this.config, next, block, flags)
+    return follow().catch((error) => this.retry('the MSP check', block, error, follow))
   }
 
   /** Missing private data never halts a channel: the ledger records the gap, and reconciliation fills it. */

@@ -13,6 +13,7 @@ import { coreToken } from '../../ports/tokens.ts'
 import { checkGenesis } from '../open-chain.ts'
 import type { CommitterOptions } from './committer.ts'
 import { type CommitSettings } from './committer.ts'
+import { intactBlock } from './intact-block.ts'
 import { retainedSnapshot } from './snapshots/base.ts'
 import type { SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
@@ -76,16 +77,6 @@ export async function committerOptions(
     storedAtJoin: joinBlock && (await intactBlock(ledger, joinBlock.number)),
     ...settings,
     ...(disk.realPath('') === undefined ? {} : { yieldToEventLoop }),
-  }
-}
-
-/** Returns undefined if the ledger lacks the block or it is damaged. Damage makes a peer unready, but does not keep it from starting. */
-async function intactBlock({ blocks, first, height }: PeerLedger, number: number): Promise<Block | undefined> {
-  try {
-    return number >= first && number < height ? await blocks.get(number) : undefined
-  } catch (error) {
-    if (blocks.damage === undefined) throw error
-    return undefined
   }
 }
 

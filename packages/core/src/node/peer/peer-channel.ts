@@ -165,6 +165,8 @@ export class PeerChannel {
       },
       packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
       distribute: (...parameters) => this.privateData.distribute(...parameters),
+      trustedMember: (identity) => this.privateData.trust.member(identity),
+      acceptMspChange: (fingerprint) => this.privateData.acceptMspChange(fingerprint),
       applyIndex: (definition, query, collection) => applyNamedIndex(query, chaincodes.indexesOf(definition) ?? [], collection),
       refusalOf: committer.fabric && ((rwset) => this.refusalOf(rwset)),
       onQuery: (namespace, query) => void this.indexes.check(namespace, query),

@@ -2,12 +2,16 @@ import { expect, it } from 'vitest'
 import { signedProposal } from '../../../test/support/endorse/endorsement.fixture.ts'
 import { ManualClock, systemClock } from '../../adapters/environment/clock.ts'
 import { InProcessHub } from '../../adapters/environment/in-process-transport.ts'
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { type ParsedProposal, parseProposal } from '../../flow/endorse/proposal.ts'
 import { ProposalResponse } from '../../model/messages/proposal-response.ts'
+import type { Transport } from '../../ports/transport.ts'
 import type { PeerNode } from '../peer/peer-node.ts'
 import { encodePeerState } from '../peer-state.ts'
 import { RemoteEndorser, serveEndorser } from './endorser-over-transport.ts'
 import { MAX_PEER_STATE_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
+
+const directory = { config: () => undefined, onChange: () => () => {} }
 
 it('cancels the wait for a height when the caller aborts', async () => {
   const hub = new InProcessHub()
@@ -46,9 +50,9 @@ it('retries a proposal whose connection closed, and does not mark the peer as do
     }
     return Buffer.concat([Buffer.alloc(8), ProposalResponse.encode({ version: 1 })])
   })
-  const deps = { node: 'peer', mspId: 'Org1MSP', identity, channel: 'main', via: () => gateway, clock: systemClock }
+  const deps = { node: 'peer', mspId: 'Org1MSP', identity, channel: 'main', via: () => gateway, clock: systemClock, directory }
   const endorser = new RemoteEndorser(deps)
-  const proposal = { bytes: identity } as ParsedProposal
+  const proposal = { bytes: identity, transient: new Map() } as unknown as ParsedProposal
   expect((await endorser.endorse(proposal, false, 0)).version).toBe(1)
   expect(asked).toBe(2)
   expect(endorser.alive).toBe(true)
@@ -70,7 +74,7 @@ it('reports a peer whose backend is down as unresponsive, and still takes its la
     name: 'peer',
     endorserEndpoint: () => ({ isUnresponsive: true, endorse }),
   } as unknown as PeerNode)
-  const deps = { node: 'peer', mspId: 'Org1MSP', identity, channel, via: () => gateway, clock: new ManualClock() }
+  const deps = { node: 'peer', mspId: 'Org1MSP', identity, channel, via: () => gateway, clock: new ManualClock(), directory }
   const endorser = new RemoteEndorser(deps)
   const warned = Promise.withResolvers<void>()
   const response = endorser.endorse(proposal, true, 0, warned.resolve)
@@ -94,7 +98,15 @@ it('reports no state for a peer that withholds it, does not wait for it again, a
   let response = withheld.promise
   peer.onRequest('endorse', 'main', () => response)
   const clock = new ManualClock(0)
-  const endorser = new RemoteEndorser({ node: 'peer', mspId: 'Org1MSP', identity, channel: 'main', via: () => gateway, clock })
+  const endorser = new RemoteEndorser({
+    node: 'peer',
+    mspId: 'Org1MSP',
+    identity,
+    channel: 'main',
+    via: () => gateway,
+    clock,
+    directory,
+  })
 
   const first = endorser.state()
   clock.advance(PEER_STATE_TIMEOUT_MS)
@@ -103,4 +115,40 @@ it('reports no state for a peer that withholds it, does not wait for it again, a
   await expect.poll(() => endorser.state()).toMatchObject({ height: 7 })
   response = Promise.resolve(stateOf(MAX_PEER_STATE_BYTES))
   expect(await endorser.state()).toBeUndefined()
+})
+
+it("sends transient data only under the definition that the peer's MSP had when the gateway chose the peer", async () => {
+  let definition = Uint8Array.of(1)
+  const listeners = new Set<(channel: string) => void>()
+  const signals: (AbortSignal | undefined)[] = []
+  // The connection never opens, as when an impostor stalls it.
+  const request: Transport['request'] = (_route, _message, signal) => {
+    signals.push(signal)
+    return new Promise((_, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))
+  }
+  const endorser = new RemoteEndorser({
+    node: 'peer',
+    mspId: 'Org1MSP',
+    identity: new Uint8Array(1),
+    channel: 'main',
+    via: () => ({ request }) as Transport,
+    clock: systemClock,
+    directory: {
+      config: () => ({ mspDefinitions: new Map([['Org1MSP', definition]]) }) as unknown as ChannelConfig,
+      onChange(listener) {
+        listeners.add(listener)
+        return () => listeners.delete(listener)
+      },
+    },
+  })
+  const proposal = { bytes: new Uint8Array(1), transient: new Map([['price', new Uint8Array(1)]]) } as unknown as ParsedProposal
+  const stalled = endorser.endorse(proposal, false, 0)
+  for (const listener of listeners) listener('main')
+  expect(signals[0]?.aborted).toBe(false)
+
+  definition = Uint8Array.of(2)
+  for (const listener of listeners) listener('main')
+  await expect(stalled).rejects.toMatchObject({ code: 'NODE_STOPPED' })
+  await expect(endorser.endorse(proposal, true, 0)).rejects.toMatchObject({ code: 'NODE_STOPPED' })
+  expect([signals.length, listeners.size]).toEqual([1, 0])
 })

@@ -8,6 +8,7 @@ import type { Transport } from '../../ports/transport.ts'
 import type { EndorserEndpoint } from '../directory.ts'
 import { NodeError } from '../errors.ts'
 import { isFarBehind } from '../far-behind.ts'
+import type { NetworkDirectory } from '../network-directory.ts'
 import { decodePeerState, encodePeerState, type PeerState } from '../peer-state.ts'
 import { MAX_PEER_STATE_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
 import { Reachability } from './reachability.ts'
@@ -71,6 +72,7 @@ export interface RemoteEndorserDeps {
   /** Returns the caller's transport while it is running. */
   readonly via: () => Transport
   readonly clock: Clock
+  readonly directory: Pick<NetworkDirectory, 'config' | 'onChange'>
 }
 
 /** The endorser endpoint of a peer in another process. */
@@ -78,6 +80,7 @@ export class RemoteEndorser implements EndorserEndpoint {
   readonly node: string
   readonly mspId: string
   readonly identity: Uint8Array
+  readonly mspDefinition: Uint8Array
   readonly isHeightLive = false
   private readonly deps: RemoteEndorserDeps
   private readonly reachability: Reachability
@@ -90,6 +93,7 @@ export class RemoteEndorser implements EndorserEndpoint {
     this.node = deps.node
     this.mspId = deps.mspId
     this.identity = deps.identity
+    this.mspDefinition = mspDefinitionOf(deps)
     this.reachability = new Reachability(deps.clock)
     this.stateDeadlines = new Deadlines(deps.clock, PEER_STATE_TIMEOUT_MS)
   }
@@ -107,19 +111,48 @@ export class RemoteEndorser implements EndorserEndpoint {
     return this.lastHeight
   }
 
-  async endorse(
-    proposal: ParsedProposal,
+  /** Whether connections still authenticate the peer under `mspDefinition`. */
+  get isMspUnchanged(): boolean {
+    return Buffer.compare(this.mspDefinition, mspDefinitionOf(this.deps)) === 0
+  }
+
+  endorse(proposal: ParsedProposal, evaluate: boolean, height: number, onUnresponsive?: () => void): Promise<ProposalResponse> {
+    const send = (signal?: AbortSignal) => this.send(proposal, evaluate, height, signal, onUnresponsive)
+    return proposal.transient.size === 0 ? send() : this.whileMspUnchanged(send)
+  }
+
+  /** Cancels a call when the MSP changes. An impostor could otherwise stall the connection until a config admits its certificate. */
+  private async whileMspUnchanged<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const changed = new AbortController()
+    const check = (): void => {
+      if (!this.isMspUnchanged) changed.abort()
+    }
+    const unsubscribe = this.deps.directory.onChange(check)
+    try {
+      check()
+      changed.signal.throwIfAborted()
+      return await call(changed.signal)
+    } catch (cause) {
+      if (!changed.signal.aborted) throw cause
+      throw new NodeError('NODE_STOPPED', `the MSP of peer ${this.node} changed during the call`, { node: this.node }, { cause })
+    } finally {
+      unsubscribe()
+    }
+  }
+
+  private async send(
+    { bytes }: ParsedProposal,
     evaluate: boolean,
     height: number,
-    onUnresponsive?: () => void,
+    signal: AbortSignal | undefined,
+    onUnresponsive: (() => void) | undefined,
   ): Promise<ProposalResponse> {
-    const { bytes } = proposal
     const request = Buffer.allocUnsafe(1 + HEIGHT_BYTES + bytes.length)
     request[0] = evaluate ? RequestType.EVALUATE : RequestType.ENDORSE
     request.writeBigUInt64BE(BigInt(height), 1)
     request.set(bytes, 1 + HEIGHT_BYTES)
     try {
-      return ProposalResponse.decode(await this.ask(request, undefined, onUnresponsive))
+      return ProposalResponse.decode(await this.ask(request, signal, onUnresponsive))
     } catch (error) {
       if (!(error instanceof HeddleError) || error.code !== 'NODE_BACKEND_DOWN') throw error
     }
@@ -127,7 +160,7 @@ export class RemoteEndorser implements EndorserEndpoint {
     this.reachability.markUnresponsive()
     onUnresponsive?.()
     const waiting = Buffer.concat([Uint8Array.of(request[0] | WAIT_FOR_BACKEND), request.subarray(1)])
-    return ProposalResponse.decode(await this.ask(waiting, undefined, onUnresponsive))
+    return ProposalResponse.decode(await this.ask(waiting, signal, onUnresponsive))
   }
 
   async reach(height: number, signal?: AbortSignal): Promise<void> {
@@ -198,6 +231,10 @@ export async function askPeerState(
 ): Promise<PeerState | undefined> {
   const answer = await transport.request({ ...route, service: ENDORSE }, Uint8Array.of(RequestType.STATE), signal)
   return peerStateIn(answer.subarray(HEIGHT_BYTES))
+}
+
+function mspDefinitionOf({ directory, channel, mspId }: RemoteEndorserDeps): Uint8Array {
+  return directory.config(channel)?.mspDefinitions.get(mspId) ?? new Uint8Array(0)
 }
 
 function peerStateIn(body: Uint8Array): PeerState | undefined {

@@ -70,9 +70,17 @@ export class RemoteNodes {
     if (known !== undefined && known.peers === peers) return known.endorser
     const identity = directory.identityOf(node.name, channel) ?? new Uint8Array(0)
     const endorser =
-      known !== undefined && Buffer.compare(known.endorser.identity, identity) === 0
+      known !== undefined && Buffer.compare(known.endorser.identity, identity) === 0 && known.endorser.isMspUnchanged
         ? known.endorser
-        : new RemoteEndorser({ node: node.name, mspId: node.mspId, identity, channel, via: () => this.via(channel), clock })
+        : new RemoteEndorser({
+            node: node.name,
+            mspId: node.mspId,
+            identity,
+            channel,
+            via: () => this.via(channel),
+            clock,
+            directory,
+          })
     endorsers.set(node, { peers, endorser })
     return endorser
   }

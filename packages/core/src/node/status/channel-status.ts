@@ -87,6 +87,15 @@ export interface AssessedNode extends ChannelNode {
   readonly isClaim: boolean
 }
 
+/** A change of a member's MSP that its administrators did not sign. It gives no access to a peer's private data until that peer accepts it. */
+export interface MspChange {
+  readonly mspId: string
+  /** The SHA-256 of the new definition in hex, by which an administrator accepts exactly this one. */
+  readonly fingerprint: string
+  /** The fields of the MSP that differ from the definition that the peer trusts, such as `rootCerts`. */
+  readonly fields: readonly string[]
+}
+
 /** Whether a channel can commit transactions and its nodes agree, as one node sees it. */
 export interface ChannelStatus {
   readonly channel: string
@@ -101,6 +110,8 @@ export interface ChannelStatus {
   readonly nodes: readonly AssessedNode[]
   /** Empty only if the channel can commit and its nodes agree. */
   readonly findings: readonly ChannelFinding[]
+  /** The changes that await acceptance by the observer's administrator. Absent unless the observer is a peer. */
+  readonly mspChanges?: readonly MspChange[]
   /** The problems of the observer itself that only other nodes reveal. No unproved claim of another organization causes one. */
   readonly ownFindings: readonly (Pick<ChannelFinding, 'problem' | 'remedy'> & {
     readonly kind: 'diverged' | 'not_consenter' | 'stalled'

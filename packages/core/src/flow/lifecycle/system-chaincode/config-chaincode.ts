@@ -50,7 +50,7 @@ export class ConfigChaincode implements SystemChaincode {
     }
   }
 
-  private async call(name: string, argument: Uint8Array, { checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {
+  private async call(name: string, argument: Uint8Array, { args, checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {
     switch (name) {
       case 'JoinChain':
         return this.join(argument, () => checkAccess('cscc/JoinChain'))
@@ -70,6 +70,9 @@ export class ConfigChaincode implements SystemChaincode {
         const { configBytes } = this.channel('unknown channel ID', argument, 'cscc/GetChannelConfig', checkAccess).config
         return configBytes === undefined ? failure(500, 'the configuration is not available') : success(configBytes)
       }
+      // Heddle's addition. Its arguments are the channel and the fingerprint of the change.
+      case 'AcceptMspChange':
+        return acceptMspChange(this.channel('unknown channel ID', argument, 'cscc/AcceptMspChange', checkAccess), args[2])
       case 'GetChannels': {
         checkAccess('cscc/GetChannels')
         const channels = this.channels.all().map((each) => ({ channelId: each.name }))
@@ -142,6 +145,15 @@ export class ConfigChaincode implements SystemChaincode {
     if (block !== undefined) return success(block.encode())
     const what = `the config block of ${name}`
     return failure(500, blocks?.first ? PrunedError.of(what, blocks.first).message : `${what} is not available`)
+  }
+}
+
+async function acceptMspChange(channel: EndorserChannel, fingerprint: Uint8Array | undefined): Promise<ChaincodeResponse> {
+  try {
+    return success(Buffer.from(await channel.acceptMspChange!(Buffer.from(fingerprint ?? []).toString())))
+  } catch (error) {
+    if (!(error instanceof HeddleError)) throw error
+    return failure(500, `${error.message} (${error.code})`)
   }
 }
 

@@ -74,7 +74,8 @@ export class EndorsementPlanner {
     endorsers: readonly EndorserEndpoint[],
   ): Promise<Collected> {
     const hasTransient = collector.proposal.transient.size > 0
-    const all = this.selector.of(peer.config.membership, endorsers, hasTransient)
+    const allowed = hasTransient ? peer.privateData.trust.endorsers(endorsers) : endorsers
+    const all = this.selector.of(peer.config.membership, allowed, hasTransient)
     if (call.organizations?.length) return collectFromNamed(peer, call, collector, all)
     const first = await (hasTransient
       ? this.simulateInOwn(call, collector, all)

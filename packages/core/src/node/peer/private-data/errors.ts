@@ -15,7 +15,12 @@ export class PrivateDataError extends errorFamily('PrivateDataError', {
   PRIVATE_DATA_PEER_REFUSED: {
     duty: 'tell-operator',
     meaning:
-      'A request for private data was refused: the caller is not a peer of the channel, or its certificate is revoked or expired.',
+      'A request for private data was refused: the caller is not a peer of the channel, its certificate is revoked or expired, or it depends on a change of its MSP that the peer has not accepted.',
+  },
+  PRIVATE_DATA_UNKNOWN_MSP_CHANGE: {
+    duty: 'fix-input',
+    meaning:
+      "The fingerprint to accept is not that of an MSP in the channel's latest config. The MSP may have changed again: run `heddle status`, and check the new change.",
   },
   PRIVATE_DATA_PEER_BUSY: { duty: 'retry', meaning: 'Too many requests for private data are in flight between two peers.' },
   PRIVATE_DATA_TIMEOUT: {

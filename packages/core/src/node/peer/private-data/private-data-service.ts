@@ -4,14 +4,15 @@ import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
 import type { Block } from '../../../model/block.ts'
 import { implicitCollectionOwner } from '../../../model/namespace.ts'
 import type { Environment } from '../../../ports/environment.ts'
-import type { Identity } from '../../../ports/identity.ts'
 import type { BlockWriteSet, PrivateWriteSet } from '../../../ports/private-data.ts'
 import { coreToken } from '../../../ports/tokens.ts'
 import type { Committer } from '../committer.ts'
 import { PrivateDataError } from './errors.ts'
+import type { MspTrust } from './msp-trust.ts'
 import type { PeerExchange } from './peer-exchange.ts'
 import { type MissingPrivateData, Reconciler } from './reconciler.ts'
 import { PrivateDataServer } from './server.ts'
+import type { TrustedMsps } from './trusted-msps.ts'
 
 export const PrivateDataServiceToken = coreToken<PrivateDataService>('PrivateDataService')
 
@@ -23,11 +24,26 @@ export class PrivateDataService {
   constructor(
     private readonly exchange: PeerExchange,
     private readonly committer: Committer,
+    private readonly trustedMsps: TrustedMsps,
     environment: Environment,
   ) {
-    this.server = new PrivateDataServer(exchange, committer, environment)
+    this.server = new PrivateDataServer(exchange, committer, () => this.trust, environment)
     this.reconciler = new Reconciler(exchange, environment.clock)
     committer.onCommit((block, validated) => this.committed(block, validated))
+  }
+
+  /** Who may get private values under the current config. */
+  get trust(): MspTrust {
+    return this.trustedMsps.under(this.committer.config)
+  }
+
+  /**
+   * Accepts one of the changes in `trust.changes` durably, and returns its MSP ID.
+   *
+   * @throws PrivateDataError PRIVATE_DATA_UNKNOWN_MSP_CHANGE
+   */
+  acceptMspChange(fingerprint: string): Promise<string> {
+    return this.trustedMsps.accept(this.committer.config, fingerprint)
   }
 
   /** Starts to serve and ask other peers. The transport must know the channel's members by now. */
@@ -66,15 +82,14 @@ export class PrivateDataService {
   /**
    * Returns the write sets of a committed block that a reader of the channel may see now.
    *
-   * @param reader a serialized identity that is valid under the current config
+   * @param reader a serialized identity. One that the peer does not trust sees nothing.
    */
   async readable(blockNumber: number, reader: Uint8Array): Promise<BlockWriteSet[]> {
-    const identity = this.committer.config.membership.identity(reader)
     const decisions = new Map<string, boolean>()
     const sets: BlockWriteSet[] = []
     for (const set of await this.exchange.ledger.privateData.get(blockNumber)) {
       const name = `${set.namespace}\u0000${set.collection}`
-      if (!decisions.has(name)) decisions.set(name, await this.mayStream(set, identity))
+      if (!decisions.has(name)) decisions.set(name, await this.mayStream(set, reader))
       if (decisions.get(name) === true) sets.push(set)
     }
     return sets.sort((a, b) => a.txNumber - b.txNumber)
@@ -84,12 +99,13 @@ export class PrivateDataService {
    * Members may read. As in Fabric (core/peer/deliverevents.go), so may others unless the collection is `memberOnlyRead`. Unlike
    * in Fabric, the current definition decides, and that exception covers neither removed members nor implicit collections.
    */
-  private async mayStream({ namespace, collection: name }: BlockWriteSet, reader: Identity): Promise<boolean> {
+  private async mayStream({ namespace, collection: name }: BlockWriteSet, serialized: Uint8Array): Promise<boolean> {
     const { state } = this.exchange.ledger
     // The cache of definitions is cleared a moment after a commit, which a stream may already have seen.
     const collection = await readCollection(state, namespace, name)
-    if (collection === undefined) return false
-    const { membership } = this.committer.config
+    const trusted = this.trust.member(serialized)
+    if (collection === undefined || trusted === undefined) return false
+    const { identity: reader, membership } = trusted
     if (isCollectionMember(collection, reader, membership)) return true
     if (collection.memberOnlyRead || collection.memberPolicy === undefined) return false
     for await (const configs of pastCollections(state, namespace)) {

@@ -1,13 +1,12 @@
 import { mayHaveRole } from '../../../adapters/admission/msp-admission.ts'
 import { sleep } from '../../../concurrency/sleep.ts'
-import { type Collection, isCollectionMember } from '../../../flow/private-data/collections.ts'
+import { type Collection, isCollectionMember, type TrustedMember } from '../../../flow/private-data/collections.ts'
 import { HeddleError, isVerdict } from '../../../model/errors.ts'
 import { MSPRoleType, rolePrincipal } from '../../../model/messages/msp-principal.ts'
 import { decoded } from '../../../model/protobuf/errors.ts'
 import { defaultDecodeLimits } from '../../../model/protobuf/limits.ts'
 import { sha256 } from '../../../model/sha256.ts'
 import type { Environment } from '../../../ports/environment.ts'
-import type { Identity } from '../../../ports/identity.ts'
 import type { BlockWriteSet } from '../../../ports/private-data.ts'
 import { type PrivateWriteSet } from '../../../ports/private-data.ts'
 import type { RemoteNode } from '../../../ports/transport.ts'
@@ -16,6 +15,7 @@ import { channelMember } from '../channel-member.ts'
 import type { Committer } from '../committer.ts'
 import { PrivateDataError } from './errors.ts'
 import { MAX_BATCH_SETS, MAX_EXAMINED_BYTES, MAX_NAME_LENGTH, MAX_REQUESTS_PER_PEER, MAX_RESPONSE_BYTES } from './limits.ts'
+import type { MspTrust } from './msp-trust.ts'
 import type { PeerExchange } from './peer-exchange.ts'
 import {
   type Answer,
@@ -47,6 +47,7 @@ export class PrivateDataServer {
   constructor(
     private readonly exchange: PeerExchange,
     private readonly committer: Pick<Committer, 'config' | 'committed' | 'reach' | 'fabric'>,
+    private readonly trust: () => MspTrust,
     private readonly environment: Pick<Environment, 'clock' | 'transport'>,
   ) {}
 
@@ -129,16 +130,15 @@ export class PrivateDataServer {
     }
   }
 
-  /** Returns the caller's identity if it is a peer of the channel. Clients and orderers never get or supply private data here. */
-  private authenticate(from: RemoteNode): Identity {
+  /** Returns the caller if it is a trusted peer of the channel. Clients and orderers never get or supply private data here. */
+  private authenticate(from: RemoteNode): TrustedMember {
     const { config } = this.committer
     let reason = 'its certificate does not have the peer role'
     try {
       channelMember(from.identity, config, this.environment.clock.now())
-      const identity = config.membership.identity(from.identity)
-      if (config.membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.PEER))) return identity
-      // Fabric's networks often have MSPs without roles, in which any member may act as a peer.
-      if (this.committer.fabric !== undefined && mayHaveRole(config.membership, identity, 'peer')) return identity
+      const member = this.trust().member(from.identity)
+      if (member === undefined) reason = 'its certificate depends on a change of its MSP that this peer has not accepted'
+      else if (this.isPeer(member)) return member
     } catch (error) {
       if (!isVerdict(error)) throw error
       reason = error.message
@@ -148,10 +148,18 @@ export class PrivateDataServer {
     throw new PrivateDataError('PRIVATE_DATA_PEER_REFUSED', message, { node: from.name })
   }
 
+  private isPeer({ identity, membership }: TrustedMember): boolean {
+    if (membership.satisfies(identity, rolePrincipal(identity.mspId, MSPRoleType.PEER))) return true
+    // Fabric's networks often have MSPs without roles, in which any member may act as a peer.
+    return this.committer.fabric !== undefined && mayHaveRole(membership, identity, 'peer')
+  }
+
   /** Answers a pull. This is the only place from which values leave the peer for another one. */
   private async supply(call: Call): Promise<AnswerInput[]> {
-    const isMember = (collection: Collection): boolean =>
-      isCollectionMember(collection, this.authenticate(call.from), this.committer.config.membership)
+    const isMember = (collection: Collection): boolean => {
+      const { identity, membership } = this.authenticate(call.from)
+      return isCollectionMember(collection, identity, membership)
+    }
     const { definitions, height } = await this.eligible(call, isMember)
     const answers = await this.read(call, definitions, height)
     // Blocks commit while the values are read. Rules that are applied afterwards are at least as new as every value.
@@ -203,7 +211,7 @@ export class PrivateDataServer {
   private async accept(call: Call, pushed?: readonly PrivateWriteSet[]): Promise<AnswerInput[]> {
     const { exchange } = this
     const { store, metrics } = exchange
-    const sender = this.authenticate(call.from)
+    const sender = this.authenticate(call.from).identity
     const { definitions } = await this.eligible(call, (collection) => exchange.isMember(collection))
     const statuses = definitions.map((definition): number => (definition === undefined ? Status.NOT_A_MEMBER : Status.MISSING))
     const writes: Promise<unknown>[] = []
