@@ -21,17 +21,14 @@ const NONE = new Uint8Array(0)
  * `applyConfigUpdate`. Ingress, a Raft leader and BFT consenters call it before they propose or vote. It must never judge a decided
  * block: Fabric and earlier releases order updates that it refuses.
  *
- * @param options `checksCost` also refuses expensive signers and MSPs. Leave it off for an update that another orderer has admitted,
- * because release 0.3 does not have these rules.
  * @throws ConfigUpdateError, ChannelError, IdentityError
  */
 export async function admitConfigUpdate(
   current: ChannelConfig,
   envelope: EnvelopeView,
   provider: IdentityProvider,
-  { checksCost = false } = {},
 ): Promise<AppliedUpdate> {
-  if (checksCost) decodingUpdate(() => checkSignerCosts(current, signedData(ConfigUpdateEnvelope.decode(envelope.data))))
+  decodingUpdate(() => checkSignerCosts(current, signedData(ConfigUpdateEnvelope.decode(envelope.data))))
   const authorized = await authorizeEnvelope(current, envelope, provider)
   const { update, changes, signers, channelGroup } = authorized
   // An organization can give its own elements a mod_policy that no signature is needed for.
@@ -44,7 +41,7 @@ export async function admitConfigUpdate(
   checkFraming(envelope, changes, channelGroup)
   // The quotas bound the work of loading the result.
   decodingUpdate(() => checkQuotas(current, channelGroup))
-  if (checksCost) checkMspCosts(current, channelGroup, provider)
+  checkMspCosts(current, channelGroup, provider)
   const applied = loadUpdate(current, authorized, provider)
   checkConsensusMigration(current, applied.next, update)
   checkConsenters(current, applied.next)

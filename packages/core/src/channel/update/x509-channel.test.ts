@@ -91,7 +91,7 @@ describe('a channel of X.509 members', () => {
     })
   })
 
-  it('refuses a list of nodes whose certificates are slow to parse, but only from a client', async () => {
+  it('refuses a list of nodes whose certificates are slow to parse', async () => {
     const issuer = authority()
     const nodes = times(5, (i) => ({
       name: `peer${i}`,
@@ -99,10 +99,9 @@ describe('a channel of X.509 members', () => {
       certificate: member(issuer, { units: times(200, String) }).certificate,
     }))
     const envelope = new EnvelopeView(await updateTo(channel, setNodes(channel.config, 'application', 'org1', nodes), admin1))
-    await expect(admitConfigUpdate(channel, envelope, provider, { checksCost: true })).rejects.toMatchObject({
+    await expect(admitConfigUpdate(channel, envelope, provider)).rejects.toMatchObject({
       code: 'IDENTITY_TOO_EXPENSIVE',
     })
-    await admitConfigUpdate(channel, envelope, provider)
   })
 
   it('revokes a certificate from the configuration that carries the CRL', async () => {

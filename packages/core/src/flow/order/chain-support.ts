@@ -6,6 +6,7 @@ import { SerializedIdentity } from '../../model/messages/identities.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider, Signer } from '../../ports/identity.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { ChannelHost, Consenter, OrderingService } from '../../ports/ordering-service.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import { type RemoteNode } from '../../ports/transport.ts'
@@ -196,7 +197,7 @@ export class ChainSupport {
   }
 
   /** Returns why the orderer refuses a transaction that has passed the filters. Orderers need not agree on this. */
-  refusalOf(envelope: EnvelopeView): OrderError | undefined {
+  refusalOf(envelope: EnvelopeView): Awaitable<OrderError | undefined> {
     return this.deps.isSharedWithFabric === true ? limitRefusal(envelope, this.chain.config) : undefined
   }
 

@@ -95,7 +95,7 @@ export class ConfigProcessor {
    * Filters a CONFIG_UPDATE envelope, applies it to the current configuration, and returns the result signed by this
    * orderer. It starts over if the configuration changes in the meantime.
    *
-   * @param check the further rules for an update that comes from a client. Only such an update is refused for its cost.
+   * @param check the further rules for an update that comes from a client.
    */
   private async compute(
     update: EnvelopeView,
@@ -105,7 +105,7 @@ export class ConfigProcessor {
     for (;;) {
       const current = deps.config()
       await deps.filters.pass(current, update, 'config-update')
-      const { next, configEnvelope: data } = await this.apply(current, update, check !== undefined)
+      const { next, configEnvelope: data } = await this.apply(current, update)
       if (check !== undefined) await check(current, next)
       const envelope = await this.wrap(data)
       deps.filters.assertConfigSize(current, envelope)
@@ -119,8 +119,8 @@ export class ConfigProcessor {
   }
 
   /** Applies an update, with the rules that orderers enforce in addition to those that peers do. */
-  private async apply(current: ChannelConfig, update: EnvelopeView, checksCost = false): Promise<AppliedUpdate> {
-    const applied = await asOrderError(() => admitConfigUpdate(current, update, this.deps.provider, { checksCost }))
+  private async apply(current: ChannelConfig, update: EnvelopeView): Promise<AppliedUpdate> {
+    const applied = await asOrderError(() => admitConfigUpdate(current, update, this.deps.provider))
     if (current.ordering.consensusType === applied.next.ordering.consensusType) this.validateMetadata(current, applied.next)
     return applied
   }
@@ -142,7 +142,7 @@ export class ConfigProcessor {
   }
 
   /**
-   * Validates a CONFIG envelope from another orderer by every rule of `propose` except expiry, cost and the checks of the handover and the quorum.
+   * Validates a CONFIG envelope from another orderer by every rule of `propose` except expiry and the checks of the handover and the quorum.
    *
    * @throws OrderError
    */

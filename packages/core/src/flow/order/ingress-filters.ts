@@ -188,7 +188,6 @@ export class IngressFilters {
     let identity: Identity
     try {
       identity = this.admit(config, envelope, kind, 'check-expiry')
-      this.assertCanonicalSignature(envelope, identity)
     } catch (error) {
       done(error as Error)
       return
@@ -198,23 +197,13 @@ export class IngressFilters {
     else this.whileSlow((end) => this.checkSignature(config, envelope, identity, end), finish)
   }
 
-  /**
-   * Refuses a signature in an encoding that its signer would not produce, such as one to which a third party has added bytes. `pass` does
-   * not apply this rule, because an orderer of an earlier release may have admitted the envelope.
-   *
-   * @throws OrderError ORDER_FORBIDDEN
-   */
-  assertCanonicalSignature({ signature }: EnvelopeView, sender: Identity): void {
-    if (this.provider.isCanonicalSignature?.(sender.publicKey, signature) !== false) return
-    throw new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid, or is not in its canonical encoding', {
-      signatureBytes: signature.length,
-    })
-  }
-
   /** Applies the filters of `check`, without waiting for the sender's other envelopes, which must not delay consensus. */
   pass(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass, expiry: ExpiryRule = 'check-expiry'): Promise<void> {
     const proceed = (): Promise<void> =>
-      checked((done) => this.checkSignature(config, envelope, this.admit(config, envelope, kind, expiry), done))
+      checked((done) => {
+        const sender = this.admit(config, envelope, kind, expiry)
+        this.checkSignature(config, envelope, sender, (error) => done(error ?? refusalOfSigners(config, envelope)))
+      })
     return config.membership.preverify?.(envelope.creator, 'ledger')?.then(proceed) ?? proceed()
   }
 
@@ -226,7 +215,12 @@ export class IngressFilters {
     this.assertAffordable(config, envelope)
     if (isProposal(envelope))
       throw new OrderError('ORDER_UNSUPPORTED_TYPE', 'the envelope is a signed proposal; submit the endorsed transaction')
-    return this.sender(config, envelope, expiry === 'check-expiry' ? this.clock.now() : Number.NEGATIVE_INFINITY)
+    const sender = this.sender(config, envelope, expiry === 'check-expiry' ? this.clock.now() : Number.NEGATIVE_INFINITY)
+    if (this.provider.isCanonicalSignature?.(sender.publicKey, envelope.signature) !== false) return sender
+    // Anybody can add bytes to a signature, which would be ordered at the expense of its signer.
+    throw new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid, or is not in its canonical encoding', {
+      signatureBytes: envelope.signature.length,
+    })
   }
 
   /**

@@ -9,6 +9,7 @@ import { HeddleError } from '../../model/errors.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { Logger } from '../../ports/logger.ts'
 import type { Ordered, OrderingService, Tip } from '../../ports/ordering-service.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
@@ -253,16 +254,28 @@ export class OrderingHost {
   /** Filters an envelope and submits it to consensus. It starts over if the configuration changes during the check. */
   private processNormal(entry: PendingEnvelope): void {
     const config = this.chain.config
-    this.support.ingress++
-    this.support.filters.check(config, entry.view, 'normal', (error) => {
+    const proceed = (error: Error | undefined): void => {
       this.support.ingress--
       // Consensus may have ordered another orderer's copy during the check.
       this.unlessOrdered(entry, () => this.afterFilters(entry, config, error))
+    }
+    this.support.ingress++
+    this.support.filters.check(config, entry.view, 'normal', (error) => {
+      const refusal = error ?? this.refusalOf(entry)
+      if (refusal instanceof Promise) refusal.then(proceed, proceed)
+      else proceed(refusal)
     })
   }
 
-  private afterFilters(entry: PendingEnvelope, config: ChannelConfig, failure: Error | undefined): void {
-    const error = failure ?? this.support.refusalOf(entry.view)
+  private refusalOf({ view }: PendingEnvelope): Awaitable<Error | undefined> {
+    try {
+      return this.support.refusalOf(view)
+    } catch (error) {
+      return error as Error
+    }
+  }
+
+  private afterFilters(entry: PendingEnvelope, config: ChannelConfig, error: Error | undefined): void {
     if (error !== undefined) this.fail(entry, error)
     else if (this.state !== 'serving' || this.halted !== undefined) this.fail(entry, this.unavailable())
     else if (entry.abandoned) this.fail(entry, new OrderError('ORDER_ABORTED', 'all callers stopped waiting for the envelope'))

@@ -35,7 +35,7 @@ it.each<[string, Input<SignaturePolicyEnvelope>]>([
       },
     },
   })
-  expect(limitRefusal(new EnvelopeView(await protect), ledger.config)?.data.limit).toContain(limit)
+  expect((await limitRefusal(new EnvelopeView(await protect), ledger.config))?.data.limit).toContain(limit)
   expect(await ledger.haltingLimit(protect)).toBeUndefined()
   await ledger.add(protect)
   expect(await ledger.haltingLimit(transaction(put))).toContain(limit)

@@ -3,7 +3,9 @@
 
 import { type ChannelConfig } from '../../channel/config/channel-config.ts'
 import { type PolicyShape } from '../../channel/policy/policy.ts'
+import { preverified } from '../../channel/policy/preverify.ts'
 import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
+import { andThen } from '../../concurrency/awaitable.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { isVerdict } from '../../model/errors.ts'
 import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
@@ -21,6 +23,7 @@ import {
 import { type TxRwSet } from '../../model/rwset-view.ts'
 import { finish } from '../../model/steps.ts'
 import { type Membership } from '../../ports/identity.ts'
+import type { Awaitable } from '../../ports/lifecycle.ts'
 import { OrderError } from '../order/errors.ts'
 import { limitBehind, ValidationHalted } from './errors.ts'
 import { exceededRwSetLimit } from './rwset-limits.ts'
@@ -77,11 +80,14 @@ export function rwsetLimit(read: () => TxRwSet, membership: Membership): string 
 }
 
 /** Returns the error with which a gateway or orderer keeps such a transaction out of a shared channel. */
-export function limitRefusal(view: EnvelopeView, { membership }: ChannelConfig): OrderError | undefined {
+export function limitRefusal(view: EnvelopeView, config: ChannelConfig): Awaitable<OrderError | undefined> {
   const structure = checkStructure(view)
   const { endorsed } = structure
-  const limit = transactionLimit(structure, membership) ?? (endorsed && rwsetLimit(() => endorsed.rwset, membership))
-  return limit === undefined ? undefined : new OrderError('ORDER_EXCEEDS_PROTOCOL_LIMIT', limitMessage(limit), { limit })
+  const endorsers = endorsed?.action.endorsements.slice(0, MAX_ENDORSEMENTS).map(({ endorser }) => endorser) ?? []
+  return andThen(preverified(config.membership, endorsers), (membership) => {
+    const limit = transactionLimit(structure, membership) ?? (endorsed && rwsetLimit(() => endorsed.rwset, membership))
+    return limit === undefined ? undefined : new OrderError('ORDER_EXCEEDS_PROTOCOL_LIMIT', limitMessage(limit), { limit })
+  })
 }
 
 export function limitMessage(limit: string): string {
