@@ -33,10 +33,10 @@ it('status reports a change that the member did not sign, with the command that 
   await network.channel('main').update(
     (config) => {
       const { groups } = config.channelGroup!.groups.get('Application')!
-      const valueOf = (name: string) => groups.get(name)!.values.get('MSP')!
-      const mspOf = (name: string) => FabricMSPConfig.decode(MSPConfig.decode(valueOf(name).value).config)
+      const mspValue = (name: string) => groups.get(name)!.values.get('MSP')!
+      const mspOf = (name: string) => FabricMSPConfig.decode(MSPConfig.decode(mspValue(name).value).config)
       const rootCerts = [...mspOf('Org3').rootCerts, ...mspOf('Org1').rootCerts]
-      valueOf('Org3').value = MSPConfig.encode({ config: FabricMSPConfig.encode({ ...mspOf('Org3'), rootCerts }) })
+      mspValue('Org3').value = MSPConfig.encode({ config: FabricMSPConfig.encode({ ...mspOf('Org3'), rootCerts }) })
       groups.set('Replaced', groups.get('Org3')!).delete('Org3')
       return config
     },
