@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import http from 'node:http'
 import https from 'node:https'
 import { STATE_PAGE_BYTES, StateError } from '@heddle/core/plugin/state-db'
-import { isTlsFailure, type StateServer } from '@heddle/core/plugin/state-tools'
+import { ConnectionShare, isTlsFailure, type StateServer } from '@heddle/core/plugin/state-tools'
 
 /** A response whose status is a success, or one that the caller expects. */
 export interface Reply<T> {
@@ -50,6 +50,9 @@ export async function fitting<T>(
 export class CouchClient {
   /** The server's URL without credentials and without a final slash. */
   readonly url: string
+  /** For `_find`, which may read a whole namespace, and for views, which wait until their index is current. */
+  readonly filters: ConnectionShare
+  readonly views: ConnectionShare
   readonly #server: StateServer
   readonly #transport: typeof http | typeof https
   readonly #agent: http.Agent
@@ -58,6 +61,8 @@ export class CouchClient {
 
   constructor(server: StateServer) {
     this.url = server.url.href.replace(/\/$/, '')
+    this.filters = new ConnectionShare(server.connections)
+    this.views = ConnectionShare.sizeOf(server.connections) === 0 ? this.filters : new ConnectionShare(server.connections)
     this.#server = server
     this.#transport = server.url.protocol === 'https:' ? https : http
     this.#agent = new this.#transport.Agent({ keepAlive: true, maxSockets: server.connections, ...server.tls })

@@ -15,7 +15,7 @@ import {
   statePathEnd,
 } from '@heddle/core/plugin/state-tools'
 import { Mutex } from '@heddle/core/plugin/utilities'
-import { fitting } from './client.ts'
+import { type CouchClient, fitting } from './client.ts'
 import { couchJson, namespaceField, VALUE_PREFIX, type ValueDocument } from './documents.ts'
 
 /** The name of the one index in each design document. */
@@ -32,6 +32,7 @@ export interface QueryDeps {
   range(namespace: string, start: string): StateIterator
   /** The paths of the values that have no JSON copy, and are therefore in no index. */
   readonly oversized: ReadonlySet<string>
+  readonly shares: Pick<CouchClient, 'filters' | 'views'>
 }
 
 interface ViewRow {
@@ -127,7 +128,9 @@ export class CouchQueries {
       const path = `_design/${designName(namespace, index)}/_view/${VIEW}`
       const { result, isCut } = await fitting(limit, (count, maxBytes) => {
         const body = couchJson({ ...range, limit: count + 1, reduce: false })
-        return this.deps.request<{ rows?: ViewRow[]; reason?: string }>('POST', path, body, [400], maxBytes)
+        return this.deps.shares.views.run(() =>
+          this.deps.request<{ rows?: ViewRow[]; reason?: string }>('POST', path, body, [400], maxBytes),
+        )
       })
       const { rows, reason } = result
       // CouchDB refuses a range that ends before it starts.
@@ -156,7 +159,9 @@ export class CouchQueries {
       const { result, isCut } = await fitting(limit, (count, maxBytes) => {
         // CouchDB never chooses a partial index by itself, so it reads this range of IDs in order.
         const body = couchJson({ selector: { _id, $and: tests }, limit: count, ...(bookmark && { bookmark }) })
-        return this.deps.request<{ docs?: ValueDocument[]; bookmark: string }>('POST', '_find', body, [400], maxBytes)
+        return this.deps.shares.filters.run(() =>
+          this.deps.request<{ docs?: ValueDocument[]; bookmark: string }>('POST', '_find', body, [400], maxBytes),
+        )
       })
       if (result.docs === undefined) throw refused()
       bookmark = result.bookmark

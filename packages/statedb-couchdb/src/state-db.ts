@@ -93,6 +93,7 @@ export class CouchStateDB extends RemoteStateDB {
       getMany: (namespace, keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
       range: (namespace, start) => this.range(namespace, start, ''),
       oversized: this.oversized,
+      shares: client,
     })
   }
 

@@ -11,7 +11,7 @@ import {
 export const postgres = definePlugin<'stateDb', StateServerOptions>({
   name: '@heddle/statedb-postgres',
   provides: 'stateDb',
-  capabilities: RemoteStateDB.capabilities,
+  capabilities: { ...RemoteStateDB.capabilities, snapshot: true },
   options: stateServerSchema,
   async create(context, options) {
     const server = resolveStateServer(options, ['postgres:', 'postgresql:'], context.base)

@@ -14,6 +14,7 @@ import {
 import { asBuffer, Mutex } from '@heddle/core/plugin/utilities'
 import type { Session } from './pool.ts'
 import { type Cut, columnsOf, joinPath, type PathColumns, splitPath, upToBytes } from './schema.ts'
+import type { Use } from './snapshots.ts'
 
 /** The number of values that a build indexes, and of entries that a removal deletes, while commits wait. */
 const BUILD_STEP = 256
@@ -23,7 +24,7 @@ const REMOVE_STEP = 10_000
 export interface IndexDeps {
   /** The quoted name of the schema. */
   readonly schema: string
-  use<T>(task: (session: Session) => Promise<T>): Promise<T>
+  readonly use: Use
   range(namespace: string, start: string): StateIterator
   /** Held by each commit. */
   readonly commits: Mutex
@@ -67,8 +68,14 @@ export class Indexes {
     }
   }
 
-  built(namespace: string): OrderedIndex[] {
-    return this.of(namespace).flatMap(({ ordered, isBuilt }) => (isBuilt ? ordered : []))
+  /** Returns the indexes that are built now, for `built`. */
+  allBuilt(): ReadonlySet<object> {
+    return new Set([...this.byNamespace.values()].flat().filter(({ isBuilt }) => isBuilt))
+  }
+
+  /** @param among for a snapshot, the indexes that were built when it began. It lacks entries of the others. */
+  built(namespace: string, among?: ReadonlySet<object>): OrderedIndex[] {
+    return this.of(namespace).flatMap((index) => (index.isBuilt && among?.has(index) !== false ? index.ordered : []))
   }
 
   set(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
@@ -103,7 +110,7 @@ export class Indexes {
     await this.insert(session, indexed, (namespace) => this.of(namespace))
   }
 
-  scan(namespace: string, index: OrderedIndex, { from, to, descending, after }: IndexRange): IndexScan {
+  scan(namespace: string, index: OrderedIndex, { from, to, descending, after }: IndexRange, use: Use): IndexScan {
     const [beyond, order] = descending ? ['<', 'DESC'] : ['>', 'ASC']
     return readPages<IndexRow>(async (last = after, limit) => {
       const { head, tail } = splitPath(statePath(namespace, last?.key ?? ''))
@@ -115,9 +122,9 @@ export class Indexes {
       const columns = `entry ${order}, head ${order}, tail ${order}`
       const query = `SELECT entry, head, tail FROM ${this.deps.schema}.index_entries WHERE index_id = $1 AND ${bounds}
         ORDER BY ${columns} LIMIT $2`
-      const found = await this.query<PathColumns & Cut & { entry: Buffer }>(
-        upToBytes(query, 'length(tail)', columns, String(STATE_PAGE_BYTES)),
-        [idOf(namespace, index), limit, ...values],
+      const text = upToBytes(query, 'length(tail)', columns, String(STATE_PAGE_BYTES))
+      const found = await use((session) =>
+        session.query<PathColumns & Cut & { entry: Buffer }>(text, [idOf(namespace, index), limit, ...values]),
       )
       const rows = found.map((row) => ({ entry: row.entry, key: splitStatePath(joinPath(row)).key }))
       return { rows, isCut: found.at(-1)?.is_cut ?? false }

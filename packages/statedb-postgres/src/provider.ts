@@ -1,19 +1,22 @@
 import { type StateDB, type StateDBProvider, StateError } from '@heddle/core/plugin/state-db'
-import type { StateOwner, StateServer } from '@heddle/core/plugin/state-tools'
+import { ConnectionShare, type StateOwner, type StateServer } from '@heddle/core/plugin/state-tools'
 import pg from 'pg'
 import { inTransaction, Pool, type Session } from './pool.ts'
 import { createSchema, FORMAT } from './schema.ts'
-import { PostgresStateDB } from './state-db.ts'
+import { Snapshots } from './snapshots.ts'
+import { type Connections, PostgresStateDB } from './state-db.ts'
 
 const STAGING_SUFFIX = '$new'
 
 /** Finds, creates and replaces the schemas of one peer. */
 export class PostgresProvider implements StateDBProvider {
   private readonly pool: Pool
+  private readonly connections: Connections
   private readonly owner: StateOwner
 
   constructor(server: StateServer, owner: StateOwner) {
     this.pool = new Pool(server)
+    this.connections = { pool: this.pool, snapshots: new Snapshots(server), filters: new ConnectionShare(server.connections) }
     this.owner = owner
   }
 
@@ -22,7 +25,7 @@ export class PostgresProvider implements StateDBProvider {
     await this.change(channel, async (session) => {
       if (!(await this.exists(session, name, channel))) await this.create(session, name, channel)
     })
-    return PostgresStateDB.open(this.pool, pg.escapeIdentifier(name), this.label(name))
+    return PostgresStateDB.open(this.connections, pg.escapeIdentifier(name), this.label(name))
   }
 
   async openStaging(channel: string): Promise<StateDB> {
@@ -34,7 +37,7 @@ export class PostgresProvider implements StateDBProvider {
       await this.drop(session, name, channel)
       await this.create(session, name, channel)
     })
-    return PostgresStateDB.open(this.pool, pg.escapeIdentifier(name), this.label(name))
+    return PostgresStateDB.open(this.connections, pg.escapeIdentifier(name), this.label(name))
   }
 
   promoteStaging(channel: string): Promise<void> {
@@ -46,6 +49,7 @@ export class PostgresProvider implements StateDBProvider {
   }
 
   close(): Promise<void> {
+    this.connections.snapshots.end()
     return this.pool.close()
   }
 

@@ -1,55 +1,99 @@
-import { type Height, type IndexDefinition, STATE_PAGE_BYTES, StateError, type StateWrite } from '@heddle/core/plugin/state-db'
+import {
+  type Height,
+  type IndexDefinition,
+  STATE_PAGE_BYTES,
+  type StateDB,
+  StateError,
+  type StateWrite,
+} from '@heddle/core/plugin/state-db'
 import {
   type Candidates,
+  type ConnectionShare,
   type FieldCondition,
   findInIndexes,
   type IndexedSource,
   type JsonQuery,
   type QueryPosition,
   RemoteStateDB,
+  type RetainableReader,
   type RowPage,
   readPages,
   type StateEntry,
   statePath,
   statePathEnd,
   valueChecksum,
+  withSnapshots,
 } from '@heddle/core/plugin/state-tools'
 import { asBuffer, Mutex } from '@heddle/core/plugin/utilities'
 import { type Bind, documentFilter } from './filter.ts'
 import { Indexes } from './indexes.ts'
 import { inTransaction, type Pool, type Session } from './pool.ts'
 import { type Cut, columnsOf, documentColumn, entryOf, type StateRow, splitPath, upToBytes } from './schema.ts'
+import type { Snapshot, Snapshots, Use } from './snapshots.ts'
 
 const COLUMNS = 'head, tail, value, metadata, block, tx, checksum'
 const ROW_BYTES = 'length(tail) + length(value) + coalesce(length(metadata), 0)'
 
-/** The state of one channel in one schema. A commit is one transaction, which also updates the indexes and the save point. */
-export class PostgresStateDB extends RemoteStateDB {
-  private readonly pool: Pool
+/** The connections of a peer, and the two shares of them that slow reads may hold. */
+export interface Connections {
+  readonly pool: Pool
+  readonly snapshots: Snapshots
+  /** For scans with a filter, which may read a whole namespace in one statement. */
+  readonly filters: ConnectionShare
+}
+
+/**
+ * The state of one channel in one schema. A commit is one transaction, which also updates the indexes and the save point.
+ *
+ * Further instances serve the readers between two commits. They use any connection until `retain` moves them to a snapshot.
+ */
+export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
+  private readonly connections: Connections
   private readonly schema: string
+  /** In an instance for readers, the one that commits. */
+  private readonly writer: PostgresStateDB | undefined
   private readonly indexes: Indexes
   private readonly commits = new Mutex()
   /** The connections on which the save point has been checked. */
   private readonly trusted = new WeakSet<object>()
   /** Whether the server may still be running a commit whose response was lost. */
   private isInDoubt = false
+  private retained: Snapshot | undefined
+  private retainedIndexes: ReadonlySet<object> | undefined
 
-  private constructor(pool: Pool, schema: string, label: string, savePoint: Height | undefined) {
+  private constructor(
+    connections: Connections,
+    schema: string,
+    label: string,
+    savePoint: Height | undefined,
+    writer?: PostgresStateDB,
+  ) {
     super(label, savePoint)
-    this.pool = pool
+    this.connections = connections
     this.schema = schema
+    this.writer = writer
     const range = (namespace: string, start: string) => this.range(namespace, start, '')
-    this.indexes = new Indexes({ schema, use: (task) => this.use(task), range, commits: this.commits })
+    this.indexes = writer?.indexes ?? new Indexes({ schema, use: this.use, range, commits: this.commits })
   }
 
   /** @param schema the quoted name of a schema that exists */
-  static open(pool: Pool, schema: string, label: string): Promise<PostgresStateDB> {
-    return pool.use(async (session) => {
+  static open(connections: Connections, schema: string, label: string): Promise<StateDB> {
+    return connections.pool.use(async (session) => {
       // A killed peer may have left a commit running.
-      const db = new PostgresStateDB(pool, schema, label, await savePointIn(session, schema, true))
+      const db = new PostgresStateDB(connections, schema, label, await savePointIn(session, schema, true))
       await db.indexes.load(session)
-      return db
+      return withSnapshots(db, () => new PostgresStateDB(connections, schema, label, undefined, db))
     })
+  }
+
+  async retain(): Promise<boolean> {
+    this.retainedIndexes = this.indexes.allBuilt()
+    this.retained = await this.connections.snapshots.begin(this.writer!.use, this.schema)
+    return this.retained !== undefined
+  }
+
+  release(): void {
+    this.retained?.end()
   }
 
   async getMany(
@@ -75,6 +119,8 @@ export class PostgresStateDB extends RemoteStateDB {
 
   /** Frees the space of dead rows for reuse. */
   async erase(): Promise<void> {
+    // VACUUM keeps the rows that an open snapshot can see.
+    await this.connections.snapshots.drain()
     const tables = `${this.schema}.state, ${this.schema}.index_entries`
     await this.use((session) => session.query(`VACUUM ${tables}`, [], { hasTimeout: false }))
   }
@@ -95,7 +141,8 @@ export class PostgresStateDB extends RemoteStateDB {
     const tests = [bound(from, '>=', '>='), ...(to === undefined ? [] : [bound(to, '<=', '<')]), documentFilter(conditions, bind)]
     const query = `SELECT ${COLUMNS} FROM ${this.schema}.state WHERE ${tests.join(' AND ')} ORDER BY head, tail LIMIT ${bind(limit)}`
     const text = upToBytes(query, ROW_BYTES, 'head, tail', bind(STATE_PAGE_BYTES))
-    const rows = await this.use((session) => session.query<StateRow & Cut>(text, values))
+    const read = () => this.use((session) => session.query<StateRow & Cut>(text, values))
+    const rows = await (conditions.length > 0 && this.retained === undefined ? this.connections.filters.run(read) : read())
     return { rows: rows.map((row) => this.decode(row)), isCut: rows.at(-1)?.is_cut ?? false }
   }
 
@@ -105,8 +152,8 @@ export class PostgresStateDB extends RemoteStateDB {
         this.scan(statePath(namespace, last ? `${last.key}\0` : start), statePathEnd(namespace), limit, query.conditions),
       )
     const source: IndexedSource = {
-      indexes: this.indexes.built(namespace),
-      scan: (index, rows) => this.indexes.scan(namespace, index, rows),
+      indexes: this.indexes.built(namespace, this.retainedIndexes),
+      scan: (index, rows) => this.indexes.scan(namespace, index, rows, this.use),
       getMany: (keys, maxBytes) => this.getMany(namespace, keys, maxBytes),
       range: (start) => this.range(namespace, start, ''),
     }
@@ -116,7 +163,7 @@ export class PostgresStateDB extends RemoteStateDB {
 
   protected readSavePoint(): Promise<Height | undefined> {
     this.assertOpen()
-    return this.pool.use((session) => savePointIn(session, this.schema, this.isInDoubt))
+    return this.connections.pool.use((session) => savePointIn(session, this.schema, this.isInDoubt))
   }
 
   protected async write(writes: ReadonlyMap<string, StateWrite>, savePoint: Height, previous: Height | undefined): Promise<void> {
@@ -174,9 +221,19 @@ export class PostgresStateDB extends RemoteStateDB {
     return this.verified(entryOf(row), Number(row.checksum))
   }
 
-  private async use<T>(task: (session: Session) => Promise<T>): Promise<T> {
+  private readonly use: Use = async (task) => {
+    if (this.writer === undefined) return this.useAny(task)
+    if (this.retained === undefined) {
+      const result = await this.writer.use(task)
+      if (this.retained === undefined) return result
+      // A commit has begun during the statement, which may have seen it.
+    }
+    return this.retained.use(task)
+  }
+
+  private async useAny<T>(task: (session: Session) => Promise<T>): Promise<T> {
     this.assertOpen()
-    return this.pool.use(async (session) => {
+    return this.connections.pool.use(async (session) => {
       if (!this.trusted.has(session.id)) {
         await this.checkSavePoint(() => savePointIn(session, this.schema, false))
         this.trusted.add(session.id)

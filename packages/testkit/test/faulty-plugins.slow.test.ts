@@ -11,6 +11,7 @@ import type { Service } from '@heddle/core/plugin/service'
 import { definePlugin, type StateDB, type StateSnapshot, type StateWrite } from '@heddle/core/plugin/state-db'
 import { describe, expect, it, vi } from 'vitest'
 import { conformance } from '../src/index.ts'
+import { drain } from '../src/state-db-conformance/subject.ts'
 import { like } from './collect.fixture.ts'
 import { collect, type Fault, HANG, testFaults } from './faulty-plugins.fixture.ts'
 import { type AnyPlugin, builtIn, changed, remoteBlocks, remoteLog, remoteState, Server } from './remote-plugins.fixture.ts'
@@ -114,6 +115,22 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       MODEL,
       state((db) => ({ range: (...args) => like(db.range(...args), { next: (count) => db.range(...args).next(count) }) })),
       /does not end/,
+    ],
+    [
+      'pages a range by its offset',
+      'a range that overlaps a commit',
+      state((db) => ({
+        range(...args) {
+          let offset = 0
+          const next = async (count: number) => {
+            const page = (await drain(db.range(...args))).slice(offset, offset + count)
+            offset += page.length
+            return page
+          }
+          return { next, close() {} }
+        },
+      })),
+      /deep-equal/,
     ],
     [
       'leaks a pooled connection with each snapshot',

@@ -6,6 +6,7 @@ import { peerTests } from './peer-tests.ts'
 import { queryTests } from './query-tests.ts'
 import { RECORDED_LEDGERS, replayRecorded } from './recorded-ledgers.ts'
 import { serverTests } from './server-tests.ts'
+import { slowReadTests } from './slow-read-tests.ts'
 import { type CouchStore, type PostgresStore, type ServerStore, withStore } from './stores.ts'
 
 type Store = CouchStore | PostgresStore
@@ -32,6 +33,7 @@ export function storeSuite(
   serverTests(test)
   queryTests(test)
   peerTests(test)
+  slowReadTests(test)
   for (const ledger of RECORDED_LEDGERS)
     test(`${ledger} replays with Fabric's flags and commit hashes`, () =>
       withStore(store.open(), (db) => replayRecorded(ledger, db)))

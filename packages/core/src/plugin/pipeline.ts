@@ -3,7 +3,6 @@
 
 // `@heddle/core/plugin/pipeline`: the types of a peer's components, for overrides.
 
-export type { StateHolder } from '../flow/commit/commit-lock.ts'
 export type { CommittableBlock, PeerLedger, PeerLedgerDeps } from '../flow/commit/peer-ledger.ts'
 export type { ChainTail } from '../flow/deliver/chain-tail.ts'
 export type { EndorseOptions, Endorser } from '../flow/endorse/endorser.ts'

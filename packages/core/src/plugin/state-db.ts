@@ -7,6 +7,7 @@ export { StateError } from '../adapters/state-db/memory/errors.ts'
 export { QueryError } from '../adapters/state-db/rich-query/errors.ts'
 export { definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'
 export {
+  type EarlierValues,
   type Height,
   type IndexDefinition,
   isAbove,

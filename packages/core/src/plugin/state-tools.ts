@@ -3,6 +3,7 @@
 
 // `@heddle/core/plugin/state-tools`: rich queries, indexes, and the parts of a state database in a server.
 
+export { ConnectionShare } from '../adapters/state-db/remote/connection-share.ts'
 export { type RowPage, readPages } from '../adapters/state-db/remote/read-pages.ts'
 export { RemoteStateDB, type StateEntry } from '../adapters/state-db/remote/remote-state-db.ts'
 export {
@@ -25,4 +26,5 @@ export { openJsonQuery } from '../adapters/state-db/rich-query/open-json-query.t
 export { OrderedIndex } from '../adapters/state-db/rich-query/ordered-index.ts'
 export type { JsonQuery } from '../adapters/state-db/rich-query/parse-query.ts'
 export type { Candidates, QuerySource } from '../adapters/state-db/rich-query/query-source.ts'
+export { type RetainableReader, withSnapshots } from '../adapters/state-db/snapshots/with-snapshots.ts'
 export { valueChecksum } from '../adapters/state-db/value-checksum.ts'

@@ -47,6 +47,19 @@ export interface StateQueryIterator extends StateIterator {
   bookmark?(): Awaitable<string>
   /** Returns how the results so far were found. */
   statistics?(): Awaitable<QueryStatistics>
+  /**
+   * Makes the query read earlier values instead of those that commits have written since. The peer calls it before `next`, for a
+   * store without snapshots. Without this method, such a query fails if a commit changes its namespace. `openJsonQuery` provides it.
+   */
+  useEarlier?(values: EarlierValues): void
+}
+
+/** What commits have overwritten in one namespace since a snapshot. A commit adds to it before it writes to the store. */
+export interface EarlierValues {
+  /** Whether a key has been created, changed or deleted. */
+  has(key: string): boolean
+  /** Returns a function that returns the earlier values that it has not returned yet. A key that was absent has none. */
+  follow(): () => readonly KeyedValue[]
 }
 
 /** How a rich query was run. */
@@ -109,7 +122,7 @@ export interface StateWrite {
 /** The world state of one channel: versioned key-value pairs in namespaces, updated with one atomic batch per block. */
 export interface StateDB extends StateReader {
   readonly capabilities: {
-    /** Whether `snapshot()` returns an isolated view. If it does not, the peer uses a lock to keep reads and commits apart. */
+    /** Whether `snapshot()` returns an isolated view. If it does not, the peer keeps overwritten values for its readers. */
     readonly snapshot: boolean
     readonly richQuery: boolean
     /** Whether the state survives a restart of the process. */

@@ -6,6 +6,7 @@ import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } fro
 import { badQueryRules } from './bad-queries.ts'
 import { contentRules } from './contents.ts'
 import { modelRules } from './model.ts'
+import { overlappingReadRules } from './overlapping-reads.ts'
 import { drain, type StateDbSubject } from './subject.ts'
 import { stateWorkload } from './workload.ts'
 
@@ -356,7 +357,7 @@ export function stateDbConformance(api: TestApi, suite: StateDbSuite): void {
     api,
     {
       name: `StateDB: ${suite.name}`,
-      rules: { ...tests, ...contentRules, ...badQueryRules, ...modelRules, ...faultRules },
+      rules: { ...tests, ...contentRules, ...badQueryRules, ...modelRules, ...overlappingReadRules, ...faultRules },
       async create() {
         const given = await suite.create()
         const subject = storeSubject(given, given.db)

@@ -159,8 +159,9 @@ export class GuardedMethod {
   }
 
   private readonly isRetryable = (error: unknown): boolean => {
-    const { retryForMs, isIdempotent = false, remaining } = this.deps.contract
-    return retryForMs !== undefined && isTransient(error) && (error.duty === 'retry' || isIdempotent || remaining !== undefined)
+    const { retryForMs, finalCode, isIdempotent = false, remaining } = this.deps.contract
+    if (retryForMs === undefined || !isTransient(error) || error.code === finalCode) return false
+    return error.duty === 'retry' || isIdempotent || remaining !== undefined
   }
 
   /** Typed errors pass through, except that a backend's failure must not be taken for a verdict on a transaction. */

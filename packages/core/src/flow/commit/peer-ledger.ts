@@ -2,6 +2,7 @@ import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
+import { Mutex } from '../../concurrency/mutex.ts'
 import { inSlices } from '../../concurrency/work-slices.ts'
 import type { Block } from '../../model/block.ts'
 import { BlockMetadataIndex } from '../../model/messages/common.ts'
@@ -25,7 +26,6 @@ import { CONFIG_KEY, CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import { replay } from '../validate/replay.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 import { commitHash, commitHashIn, commitHashMetadata } from './commit-hash.ts'
-import { CommitLock, type StateHolder } from './commit-lock.ts'
 import { contentHash } from './content-hash.ts'
 import { PeerLedgerError } from './errors.ts'
 import { historyWrites, keyHistory } from './key-history.ts'
@@ -37,7 +37,7 @@ export interface PeerLedgerDeps {
   /** Whose ledger it is, for messages. */
   readonly node?: string
   readonly blocks: BlockStore
-  /** Opened. */
+  /** Opened. It needs the capability `snapshot` if the ledger is read while it commits. */
   readonly state: StateDB
   /** Absent where the peer keeps no history. */
   readonly history?: HistoryStore | undefined
@@ -82,7 +82,8 @@ export class PeerLedger {
   private readonly historyStore: HistoryStore | undefined
   private readonly logger: Logger
   private readonly stateWriter: StateWriter
-  private readonly lock = new CommitLock()
+  /** Keeps the commits of blocks and the amendments of private data apart. */
+  private readonly stateMutex = new Mutex()
   private baseInfo: SnapshotInfo | undefined
   private hash: Uint8Array = NONE
   private next = 0
@@ -101,7 +102,7 @@ export class PeerLedger {
       clock: parts.clock,
       logger: parts.logger,
       height: () => this.next,
-      amend: (writes) => this.lock.write(async () => this.stateWriter.amend(await writes())),
+      amend: (writes) => this.stateMutex.run(async () => this.stateWriter.amend(await writes())),
     })
     this.stateWriter = new StateWriter(parts.state, this.privateData)
   }
@@ -188,12 +189,9 @@ export class PeerLedger {
     return stored
   }
 
-  /**
-   * Returns a consistent view of the state, which must be released. A caller that reads several channels passes the
-   * same `holder` to each.
-   */
-  snapshot(holder?: StateHolder): Awaitable<StateSnapshot> {
-    return this.state.capabilities.snapshot ? this.state.snapshot() : this.lockedSnapshot(holder)
+  /** Returns a consistent view of the state, which must be released. */
+  snapshot(): Awaitable<StateSnapshot> {
+    return this.state.snapshot()
   }
 
   async hasTransaction(txId: string): Promise<boolean> {
@@ -224,14 +222,8 @@ export class PeerLedger {
   }
 
   /** Returns a hash for comparing the content of two networks; see ContentHasher. It reads the entire state. */
-  async contentHash(): Promise<string> {
-    if (this.state.capabilities.snapshot) return contentHash(this.state)
-    const release = await this.lock.read()
-    try {
-      return await contentHash(this.state)
-    } finally {
-      release()
-    }
+  contentHash(): Promise<string> {
+    return contentHash(this.state)
   }
 
   /** Passes the content of a snapshot of the last block to `write`. No commit may be in flight until it is done. @internal */
@@ -246,17 +238,12 @@ export class PeerLedger {
       previousBlockHash: hex(last.header.previousHash),
       commitHash: hex(this.hash),
     }
-    const release = state.capabilities.snapshot ? undefined : await this.lock.read()
-    try {
-      return await write({
-        ...(end ?? this.baseInfo!),
-        channel,
-        entries: state.entries(),
-        transactionIds: () => blocks.transactionIds!(),
-      })
-    } finally {
-      release?.()
-    }
+    return write({
+      ...(end ?? this.baseInfo!),
+      channel,
+      entries: state.entries(),
+      transactionIds: () => blocks.transactionIds!(),
+    })
   }
 
   /** Makes a retained snapshot stand in for the blocks below its own. No commit may be in flight. */
@@ -291,34 +278,13 @@ export class PeerLedger {
     const state = this.commitState(block, updates)
     if (historyStore === undefined) return state
     // Both commits must have settled before this returns, because the stores may be closed after a failure. The async
-    // wrapper turns a synchronous throw into a rejection.
+    // wrapper turns a synchronous throw into a rejection, and its first `await` lets the state's commit start first.
     const history = async () => historyStore.commit(block.number, await inSlices(historyWrites(block)))
     await awaitAll([state, history()])
   }
 
   private commitState(block: Block, updates: UpdateBatch): Promise<void> {
-    return this.lock.write(() => this.stateWriter.commit(block, updates))
-  }
-
-  private async lockedSnapshot(holder: StateHolder | undefined): Promise<StateSnapshot> {
-    const release = await this.lock.read(holder)
-    const { state } = this
-    let height: Height | undefined
-    try {
-      height = await state.savePoint()
-    } catch (error) {
-      release()
-      throw error
-    }
-    const snapshot: StateSnapshot = {
-      height,
-      get: (namespace, key) => state.get(namespace, key),
-      getMany: (namespace, keys) => state.getMany(namespace, keys),
-      range: (namespace, start, end) => state.range(namespace, start, end),
-      release,
-    }
-    const query = state.query?.bind(state)
-    return query === undefined ? snapshot : { ...snapshot, query }
+    return this.stateMutex.run(() => this.stateWriter.commit(block, updates))
   }
 
   /** Whether the history ends with the block's last write. A history built from other blocks would hide changes. */

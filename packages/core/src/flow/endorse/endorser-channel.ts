@@ -5,7 +5,6 @@ import type { Identity, Membership } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { PrivateWriteSet } from '../../ports/private-data.ts'
 import type { StateSnapshot } from '../../ports/state-db.ts'
-import type { StateHolder } from '../commit/commit-lock.ts'
 import type { TrustedMember } from '../private-data/collections.ts'
 import type { SnapshotInfo } from '../snapshot/format.ts'
 
@@ -49,8 +48,8 @@ export interface EndorserChannel {
   readonly name: string
   /** The current configuration. */
   readonly config: EndorserChannelConfig
-  /** Returns a consistent view of the state, which the endorser releases. Each transaction has one holder. */
-  snapshot(holder?: StateHolder): Awaitable<StateSnapshot>
+  /** Returns a consistent view of the state, which the endorser releases. */
+  snapshot(): Awaitable<StateSnapshot>
   /** Whether a transaction ID is in the ledger. */
   hasTransaction(txId: string): Awaitable<boolean>
   /** Returns the installed chaincode that implements a definition on this peer. */

@@ -14,14 +14,16 @@ import {
   testPeer,
 } from '../../../test/support/endorse/endorsement.fixture.ts'
 import { MemoryMetrics } from '../../adapters/environment/metrics.ts'
+import { StateError } from '../../adapters/state-db/memory/errors.ts'
 import { ChaincodeEvent } from '../../model/messages/chaincode-event.ts'
 import { Header, HeaderType } from '../../model/messages/common.ts'
 import { ChaincodeHeaderExtension, Proposal, SignedProposal } from '../../model/messages/proposal.ts'
 import { ProposalResponsePayload } from '../../model/messages/proposal-response.ts'
 import { transactionId } from '../../model/transaction-id.ts'
+import type { StateSnapshot } from '../../ports/state-db.ts'
+import { wrapPort } from '../../ports/wrap-port.ts'
 import { defineChaincode } from '../../shim/chaincode.ts'
 import type { ChaincodeStub } from '../../shim/chaincode-stub.ts'
-import type { StateHolder } from '../commit/commit-lock.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { defaultSimulationLimits, MAX_CONCURRENT_BULK_READS } from './limits.ts'
 import { parseProposal, parseProposalParts } from './proposal.ts'
@@ -521,22 +523,31 @@ describe('a chaincode that calls another', () => {
       ...other,
       chaincode: () => ({ invoke: () => ({ status: 200, message: '', payload: Buffer.from('far') }), close: async () => {} }),
     }
-    const holders: (StateHolder | undefined)[] = []
-    const watched = (channel: EndorserChannel): EndorserChannel => ({
-      ...channel,
-      snapshot: (holder) => {
-        holders.push(holder)
-        return channel.snapshot(holder)
-      },
-    })
-    const peer = await peerWith({ otherChannels: [watched(withCode)], watched })
+    const peer = await peerWith({ otherChannels: [withCode] })
     const response = await peer.invoke({ args: ['callsOn', 'other', 'cc', 'put', 'a', '1'] })
     expect(text(response.response?.payload)).toBe('far')
     expect(Object.keys(rwsetOf(response))).toEqual(['_lifecycle'])
-    // Commit locks use the shared holder to avoid deadlocks.
-    expect(holders).toHaveLength(2)
-    expect(holders[0]).toBe(holders[1])
-    expect(holders[0]).toBeDefined()
+
+    // The other channel's chaincode handles the failure of its store, which must still fail the proposal.
+    const expired = new StateError('STATE_SNAPSHOT_EXPIRED', 'expired')
+    const failing: EndorserChannel = {
+      ...other,
+      snapshot() {
+        const snapshot = elsewhere.state.snapshot()
+        return wrapPort<StateSnapshot>(snapshot, {
+          get: (namespace, key) => (key === 'a' ? Promise.reject(expired) : snapshot.get(namespace, key)),
+        })
+      },
+      chaincode: () => ({
+        async invoke(_invocation, ledger) {
+          await Promise.allSettled([ledger.getState('a')])
+          return { status: 200, message: '', payload: Buffer.from('absent') }
+        },
+        close: async () => {},
+      }),
+    }
+    const caller = await peerWith({ otherChannels: [failing] })
+    await expect(caller.invoke({ args: ['callsOn', 'other', 'cc', 'put', 'a', '1'] })).rejects.toBe(expired)
   })
 
   it("must satisfy the channel's ACL for chaincode-to-chaincode calls", async () => {

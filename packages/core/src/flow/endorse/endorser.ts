@@ -131,8 +131,8 @@ export class Endorser {
         }
         return found
       },
-      simulator: async (channel, holder, budget) =>
-        new TransactionSimulator(await channel.snapshot(holder), {
+      simulator: async (channel, budget) =>
+        new TransactionSimulator(await channel.snapshot(), {
           limits: limitsOf(channel),
           channel,
           budget: budget ?? new ReadBudget(limitsOf(channel), options.yieldToEventLoop),
@@ -274,11 +274,10 @@ export class Endorser {
     turn: SimulationTurn | undefined,
   ): Promise<ProposalResponse> {
     const simulates = this.host.systemChaincodes.get(proposal.chaincode)?.simulates ?? true
-    const holder = { holds: 0, waits: 0 }
-    const simulator = channel === undefined || !simulates ? undefined : await this.host.simulator(channel, holder)
+    const simulator = channel === undefined || !simulates ? undefined : await this.host.simulator(channel)
     const unsigned = evaluate || channel === undefined
     try {
-      const outcome = await this.simulate(proposal, { channel, simulator, creator, holder, isEvaluated: evaluate })
+      const outcome = await this.simulate(proposal, { channel, simulator, creator, isEvaluated: evaluate })
       const results = simulator?.results()
       const refusal = results && !unsigned ? channel?.refusalOf?.(results.bytes) : undefined
       if (refusal !== undefined) throw new EndorserError('ENDORSER_REFUSED_FOR_FABRIC', refusal)
@@ -290,7 +289,7 @@ export class Endorser {
         checkCost(proposal, answer.payload, this.signer.identity, channel!.config)
       answer.interest = interest && !unsigned ? await simulator.interest((name) => this.isSystem(name)) : undefined
       if (results!.privateSets.length === 0 || outcome.response.status >= 400) return answer
-      // Distribution waits for other peers, and on some stores a snapshot holds up commits.
+      // Distribution waits for other peers, and an open snapshot makes the store keep old values.
       simulator.release()
       turn?.release()
       await channel!.distribute(proposal.txId, results!.privateSets, creator.mspId, height)

@@ -256,6 +256,13 @@ export class TransactionSimulator {
     return { bytes: this.set.encode(), privateSets: this.set.privateSets(), hasWrites: this.wrote }
   }
 
+  /** Fails this simulation too if the store has failed in one on another channel, whose own results are discarded. */
+  inheritFailure(other: TransactionSimulator): void {
+    if (this.failed || !other.failed) return
+    this.failed = true
+    this.failure = other.failure
+  }
+
   /** Returns the chaincode interest with which discovery finds further endorsers. Call it before `release`. */
   interest(isSystem: (namespace: string) => boolean): Awaitable<ChaincodeInterest> {
     return interestOf(this.set.uses(), isSystem, (namespace, key) => this.stored(namespace, key))

@@ -2,7 +2,6 @@ import type { ChaincodeInstance, ChaincodeResponse, Invocation } from '../../por
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
-import type { StateHolder } from '../commit/commit-lock.ts'
 import { checkAccess, checkPeerAccess, isPeerResource } from './access-control.ts'
 import { CollectionAccess } from './collection-access.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
@@ -33,7 +32,7 @@ export interface TransactionHost {
   readonly localMembership: Membership | undefined
   channel(name: string): EndorserChannel | undefined
   definitions(channel: string): Pick<RunningDefinitions, 'find'>
-  simulator(channel: EndorserChannel, holder: StateHolder, budget?: ReadBudget): Awaitable<TransactionSimulator>
+  simulator(channel: EndorserChannel, budget?: ReadBudget): Awaitable<TransactionSimulator>
   identify(creator: Uint8Array, channel: EndorserChannel): Identity
 }
 
@@ -42,8 +41,6 @@ export interface CallScope {
   readonly channel: EndorserChannel | undefined
   readonly simulator: TransactionSimulator | undefined
   readonly creator: Identity
-  /** The holder of this transaction's commit locks. */
-  readonly holder: StateHolder
   readonly isEvaluated?: boolean
 }
 
@@ -251,12 +248,12 @@ export class TransactionContext {
     }
     const creator = this.host.identify(this.proposal.creator, channel)
     this.checkCall(target, channel, creator)
-    const { holder } = this.own
-    const simulator = await this.host.simulator(channel, holder, this.own.simulator?.budget)
+    const simulator = await this.host.simulator(channel, this.own.simulator?.budget)
     try {
       this.checkRunning()
-      return (await this.call({ channel, simulator, creator, holder }, target, args, false, depth)).response
+      return (await this.call({ channel, simulator, creator }, target, args, false, depth)).response
     } finally {
+      this.own.simulator?.inheritFailure(simulator)
       simulator.release()
     }
   }

@@ -117,7 +117,6 @@ export async function replayTransaction(transactionId: string, { ledger, transie
     channel,
     simulator,
     creator,
-    holder: { holds: 0, waits: 0 },
     isEvaluated: true,
   })
   try {

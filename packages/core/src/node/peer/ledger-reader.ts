@@ -1,6 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { Tenant } from '../../concurrency/fair-queue.ts'
-import type { StateHolder } from '../../flow/commit/commit-lock.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import { inject, injectable } from '../../injection.ts'
@@ -123,9 +122,9 @@ export class LedgerReader {
     return this.ledger.transaction(transactionId)
   }
 
-  /** Returns a view of the state that later commits do not change. Release it promptly: on some stores it holds up commits. */
-  snapshot(holder?: StateHolder): Awaitable<StateSnapshot> {
-    return this.ledger.snapshot(holder)
+  /** Returns a view of the state that later commits do not change. Release it promptly: the peer keeps old values for it. */
+  snapshot(): Awaitable<StateSnapshot> {
+    return this.ledger.snapshot()
   }
 
   /** Yields the changes of a key in the stored blocks, by default newest first. */

@@ -1,4 +1,5 @@
 import { legacyApprovals } from '../../adapters/private-data/legacy-approvals.ts'
+import { withSnapshots } from '../../adapters/state-db/snapshots/with-snapshots.ts'
 import { yieldToEventLoop } from '../../concurrency/yield.ts'
 import { PeerLedgerError } from '../../flow/commit/errors.ts'
 import { assertSupportsSnapshots, PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
@@ -41,7 +42,8 @@ export async function openLedger(
   deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk },
   { genesis, createBase, progress, onReplay }: LedgerOrigin,
 ): Promise<PeerLedger> {
-  const { disk, node, channel, blocks, state } = deps
+  const { disk, node, channel, blocks } = deps
+  const state = deps.state.capabilities.snapshot ? deps.state : withSnapshots(deps.state)
   let base = await retainedSnapshot(disk, channel)
   if (base === undefined && createBase !== undefined && blocks.height === 0 && (await state.savePoint()) === undefined) {
     assertSupportsSnapshots(blocks)
@@ -54,7 +56,7 @@ export async function openLedger(
   // A snapshot of the genesis block, such as a fork, need not replace that block.
   if (genesis !== undefined && blocks.height === 0 && base?.info.blockHash === Buffer.from(genesis.hash()).toString('hex'))
     await blocks.append(genesis.withMetadata({ [BlockMetadataIndex.TRANSACTIONS_FILTER]: new Uint8Array(genesis.data.length) }))
-  const ledger = await PeerLedger.open({ ...deps, base, onReplay, onImport: (keys) => progress('importing', keys) })
+  const ledger = await PeerLedger.open({ ...deps, state, base, onReplay, onImport: (keys) => progress('importing', keys) })
   if (genesis !== undefined && ledger.first === 0)
     await (ledger.height === 0 ? ledger.commitGenesis(genesis) : checkGenesis(blocks, genesis, node, channel))
   await ledger.privateData.importValues(await legacyApprovals(deps.disk))

@@ -156,7 +156,7 @@ export class PeerChannel {
       get config() {
         return committer.config
       },
-      snapshot: (holder) => ledger.snapshot(holder),
+      snapshot: () => ledger.snapshot(),
       hasTransaction: (txId) => ledger.hasTransaction(txId),
       chaincode: (definition) => {
         const { notYetMember } = this

@@ -15,6 +15,8 @@ export interface MethodContract {
   readonly hasDeadline?: boolean
   /** How long it is repeated after an error with duty `retry`, in milliseconds. Default: the caller gets the error. */
   readonly retryForMs?: number
+  /** The code of an error with duty `retry` after which the caller must start over, so that repeating this call is pointless. */
+  readonly finalCode?: string
   /** Whether it may also be repeated when its outcome is unknown. */
   readonly isIdempotent?: boolean
   /** For a write: asks the store what has been applied, and returns the arguments for the rest, or undefined if nothing is left. */

@@ -20,7 +20,8 @@ const answersKeys = (value: unknown, args: readonly unknown[]): boolean => {
   return onePerItem(isStored, 0)(value, [(args[1] as unknown[]).slice(0, length)])
 }
 
-function stateReads(read: MethodContract): Record<string, MethodContract> {
+function stateReads(base: MethodContract): Record<string, MethodContract> {
+  const read = { ...base, finalCode: 'STATE_SNAPSHOT_EXPIRED' }
   const entries = listOf(objectWith({ key: isString, ...VERSIONED }))
   const contracts: Record<string, MethodContract> = {
     // A call with an unknown outcome may have advanced the iterator.

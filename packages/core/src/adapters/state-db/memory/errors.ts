@@ -43,6 +43,11 @@ export class StateError extends errorFamily('StateError', {
     duty: 'tell-operator',
     meaning: 'A batch was committed at or below the height of the previous one.',
   },
+  STATE_SNAPSHOT_EXPIRED: {
+    duty: 'retry',
+    meaning:
+      'Blocks were committed during a read, and the peer no longer has the earlier state that the read needs. Repeat the call.',
+  },
   STATE_SNAPSHOT_RELEASED: { duty: 'fix-input', meaning: 'A snapshot of the state was used after it was released.' },
   STATE_TOO_MANY_SNAPSHOTS: { duty: 'retry', meaning: 'Too many state snapshots or iterators are open.' },
 }) {}

@@ -1,10 +1,10 @@
-import { CommitLock } from '../../../flow/commit/commit-lock.ts'
+import { andThen } from '../../../concurrency/awaitable.ts'
 import { isTransient } from '../../../model/errors.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Environment } from '../../../ports/environment.ts'
 import type { Awaitable } from '../../../ports/lifecycle.ts'
 import type { Height, StateDB, StateIterator, StateSnapshot, StateWrite, VersionedValue } from '../../../ports/state-db.ts'
-import type { ValueCache } from '../level/value-cache.ts'
+import type { CachedValue, ValueCache } from '../level/value-cache.ts'
 import { StateError } from '../memory/errors.ts'
 
 /** An idle peer asks the server for its save point this often, so that it reports an outage before a request meets it. */
@@ -35,8 +35,10 @@ export class CachedStateDB implements StateDB {
   private readonly cache: ValueCache
   private readonly scope: string
   private readonly environment: Pick<Environment, 'clock' | 'logger'>
-  /** Keeps loads and commits apart, so that no value is cached after a commit has replaced it, or from half a block. */
-  private readonly lock = new CommitLock()
+  /** The number of commits that have begun. A cached value has not changed since the commit with the number in its `since`. */
+  private commits = 0
+  /** Resolves when the commit in flight has ended. Loads wait for it, so that nothing is cached from half a block. */
+  private committing: Promise<void> | undefined
   /** The newest batch of each namespace that is being read. */
   private readonly batches = new Map<string, ReadBatch>()
   private saved: Height | undefined
@@ -92,29 +94,68 @@ export class CachedStateDB implements StateDB {
     return this.store.range(namespace, start, end)
   }
 
-  snapshot(): Awaitable<StateSnapshot> {
-    return this.store.snapshot()
+  /** Returns the store's snapshot, with those point reads served from the cache that no later commit has affected. */
+  async snapshot(): Promise<StateSnapshot> {
+    while (this.committing !== undefined) await this.committing
+    if (this.failure !== undefined) throw this.failure.error
+    const seen = this.commits
+    const snapshot = await this.store.snapshot()
+    // The snapshot may or may not include a commit that has begun meanwhile.
+    if (seen !== this.commits) return snapshot
+    let isReleased = false
+    const isUnchanged = (cached: CachedValue | undefined) => !isReleased && cached !== undefined && cached.since <= seen
+    const load = <T>(current: () => Awaitable<T>, earlier: () => Awaitable<T>): Awaitable<T> =>
+      isReleased || seen !== this.commits ? earlier() : andThen(current(), (found) => (seen === this.commits ? found : earlier()))
+    return {
+      height: snapshot.height,
+      get: (namespace, key) => {
+        const cached = this.cache.get(this.scope + namespace, key)
+        if (isUnchanged(cached)) return cached!.value
+        return load(
+          () => this.get(namespace, key),
+          () => snapshot.get(namespace, key),
+        )
+      },
+      getMany: (namespace, keys, maxBytes) => {
+        const cached = this.cached(namespace, keys)
+        if (cached.every(isUnchanged)) return cached.map((each) => each!.value)
+        return load(
+          () => this.getMany(namespace, keys, maxBytes),
+          () => snapshot.getMany(namespace, keys, maxBytes),
+        )
+      },
+      range: (namespace, start, end) => snapshot.range(namespace, start, end),
+      ...(snapshot.query && { query: snapshot.query.bind(snapshot) }),
+      release() {
+        isReleased = true
+        return snapshot.release()
+      },
+    }
   }
 
   entries(): ReturnType<StateDB['entries']> {
     return this.store.entries()
   }
 
-  commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {
-    return this.lock.write(async () => {
-      try {
-        await this.store.commit(writes, savePoint)
-      } catch (error) {
-        // Only the commit's outcome can be unknown. A read that waited for it had no effect.
-        this.failure = {
-          error: isTransient(error) ? new StateError('STATE_DB_UNAVAILABLE', error.message, {}, { cause: error }) : error,
-        }
-        throw error
-      }
+  async commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {
+    const ended = Promise.withResolvers<void>()
+    this.committing = ended.promise
+    this.commits++
+    try {
+      await this.store.commit(writes, savePoint)
       for (const { namespace, key, value, metadata, version } of writes)
-        this.cache.store(this.scope + namespace, key, value && { value, metadata, version }, 0)
+        this.cache.store(this.scope + namespace, key, value && { value, metadata, version }, this.commits)
       this.saved = savePoint
-    })
+    } catch (error) {
+      // Only the commit's outcome can be unknown. A read that waited for it had no effect.
+      this.failure = {
+        error: isTransient(error) ? new StateError('STATE_DB_UNAVAILABLE', error.message, {}, { cause: error }) : error,
+      }
+      throw error
+    } finally {
+      this.committing = undefined
+      ended.resolve()
+    }
   }
 
   private cached(namespace: string, keys: readonly string[]): ReturnType<ValueCache['get']>[] {
@@ -141,23 +182,22 @@ export class CachedStateDB implements StateDB {
   }
 
   private async load(namespace: string, keys: readonly string[], maxBytes?: number): Promise<Values> {
-    const release = await this.lock.read()
-    try {
-      if (this.failure !== undefined) throw this.failure.error
-      const cached = this.cached(namespace, keys)
-      const missing = keys.filter((_, i) => cached[i] === undefined)
-      const loaded = missing.length === 0 ? [] : await this.store.getMany(namespace, missing, maxBytes)
-      for (const [i, value] of loaded.entries()) this.cache.store(this.scope + namespace, missing[i]!, value, 0)
-      const values: Values[number][] = []
-      let next = 0
-      for (const each of cached) {
-        if (each === undefined && next === loaded.length) break
-        values.push(each === undefined ? loaded[next++] : each.value)
-      }
-      return values
-    } finally {
-      release()
+    while (this.committing !== undefined) await this.committing
+    if (this.failure !== undefined) throw this.failure.error
+    const { commits } = this
+    const cached = this.cached(namespace, keys)
+    const missing = keys.filter((_, i) => cached[i] === undefined)
+    const loaded = missing.length === 0 ? [] : await this.store.getMany(namespace, missing, maxBytes)
+    // A commit does not wait for loads, and may have replaced these values.
+    if (commits === this.commits)
+      for (const [i, value] of loaded.entries()) this.cache.store(this.scope + namespace, missing[i]!, value, commits)
+    const values: Values[number][] = []
+    let next = 0
+    for (const each of cached) {
+      if (each === undefined && next === loaded.length) break
+      values.push(each === undefined ? loaded[next++] : each.value)
     }
+    return values
   }
 
   /** During an outage the host repeats the call and reports that the peer is not ready. Any other error ends the probes. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { Retrier } from '../../../concurrency/retrier.ts'
-import type { StateDB } from '../../../ports/state-db.ts'
+import type { StateDB, StateReader } from '../../../ports/state-db.ts'
 import { manualClock } from '../../environment/clock.ts'
 import { seededRandom } from '../../environment/random.ts'
 import { silentLogger } from '../../environment/silent-logger.ts'
@@ -45,7 +45,7 @@ function put(db: StateDB, blockNumber: number, key: string, value: string | unde
   )
 }
 
-const text = async (db: StateDB, key: string) => {
+const text = async (db: StateReader, key: string) => {
   const found = await db.get('cc', key)
   return found && Buffer.from(found.value).toString()
 }
@@ -82,16 +82,37 @@ describe('the state of a remote store', () => {
     expect(store.reads).toEqual([['a', 'b', 'c']])
   })
 
-  it('does not cache a slow response over a later commit', async () => {
+  it('commits without waiting for a slow response, and does not cache that over the commit', async () => {
     const { db, store } = await peer().channel('a')
     const { promise, resolve } = Promise.withResolvers<void>()
     store.gate = promise
     const reading = text(db, 'k')
     await expect.poll(() => store.reads.length).toBe(1)
-    const committing = put(db, 1, 'k', 'new')
-    setImmediate(resolve)
-    await Promise.all([reading, committing])
+    await put(db, 1, 'k', 'new')
+    resolve()
+    await reading
     expect(await text(db, 'k')).toBe('new')
+  })
+
+  it("serves a snapshot from the cache, except for values that are newer than the snapshot's", async () => {
+    const { db, store } = await peer().channel('a')
+    await put(store, 1, 'loaded later', 'old')
+    for (const [i, key] of ['same', 'changed'].entries()) await put(db, i + 2, key, 'old')
+    const snapshot = await db.snapshot()
+    await put(db, 4, 'changed', 'new')
+    await put(store, 5, 'loaded later', 'new')
+    expect(await text(db, 'loaded later')).toBe('new')
+    // Only the cache can answer at once with the same object.
+    expect(snapshot.get('cc', 'same')).toBe(db.get('cc', 'same'))
+    expect([await text(snapshot, 'changed'), await text(snapshot, 'loaded later')]).toEqual(['old', 'old'])
+    expect((await snapshot.getMany('cc', ['same', 'changed'])).map((each) => each?.version.blockNumber)).toEqual([2, 3])
+  })
+
+  it('reads from the snapshot again if a commit began during a load', async () => {
+    const { db } = await peer().channel('a')
+    const reading = text(await db.snapshot(), 'k')
+    await put(db, 1, 'k', 'new')
+    expect(await reading).toBeUndefined()
   })
 
   it('does not cache a failed read', async () => {

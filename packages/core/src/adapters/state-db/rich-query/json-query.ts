@@ -1,8 +1,9 @@
 import { setImmediate } from 'node:timers/promises'
 import { compareUtf8 } from '../../../model/utf8.ts'
-import type { KeyedValue, QueryStatistics, StateQueryIterator } from '../../../ports/state-db.ts'
+import type { EarlierValues, KeyedValue, QueryStatistics, StateQueryIterator } from '../../../ports/state-db.ts'
 import { NO_RESULTS, type QueryPosition, readBookmark, writeBookmark } from './bookmark.ts'
 import { documentOf } from './document.ts'
+import { EarlierMatches } from './earlier-matches.ts'
 import { type FieldPath, fieldAt, isPresent } from './field-path.ts'
 import { canonicalJson, emptyObject, isObject, type Json } from './json.ts'
 import { MAX_PASS_RESULTS } from './limits.ts'
@@ -36,6 +37,7 @@ export class JsonQueryIterator implements StateQueryIterator {
   private readonly text: string
   private readonly pageSize: number
   private readonly initialBookmark: string
+  private readonly earlier: EarlierValues | undefined
   private readonly meter = new StepMeter()
   private sliceStart = 0
   private results: AsyncGenerator<Match> | undefined
@@ -44,7 +46,13 @@ export class JsonQueryIterator implements StateQueryIterator {
   private examined = 0
   private closed = false
 
-  constructor(source: QuerySource, query: string, page?: { readonly size: number; readonly bookmark: string }) {
+  constructor(
+    source: QuerySource,
+    query: string,
+    page?: { readonly size: number; readonly bookmark: string },
+    earlier?: EarlierValues,
+  ) {
+    this.earlier = earlier
     this.source = source
     this.text = query
     this.pageSize = page?.size || MAX_PASS_RESULTS
@@ -102,14 +110,47 @@ export class JsonQueryIterator implements StateQueryIterator {
     if (this.initialBookmark !== NO_RESULTS) after ??= readBookmark(this.initialBookmark, query.sort.length)
     let skip = after === undefined ? query.skip : 0
     const wanted = Math.min(this.pageSize + skip, MAX_PASS_RESULTS)
+    for await (const match of this.withEarlier(query, after, this.passes(query, after, wanted))) {
+      if (this.isSliceOver) await this.yieldToEventLoop()
+      if (skip > 0) skip--
+      else yield query.fields === undefined ? match : { ...match, entry: project(query.fields, match.entry, this.meter) }
+    }
+  }
+
+  /** Yields the results in the store that follow a position, in order. */
+  private async *passes(query: JsonQuery, start: QueryPosition | undefined, wanted: number): AsyncGenerator<Match, undefined> {
+    let after = start
     for (const pass = { isComplete: false }; !pass.isComplete && !this.closed; ) {
       for await (const match of this.pass(query, after, wanted, pass)) {
         after = match
-        if (this.isSliceOver) await this.yieldToEventLoop()
-        if (skip > 0) skip--
-        else yield query.fields === undefined ? match : { ...match, entry: project(query.fields, match.entry, this.meter) }
+        yield match
       }
     }
+  }
+
+  /** Adds the results among the overwritten values to those in the store. */
+  private async *withEarlier(
+    query: JsonQuery,
+    start: QueryPosition | undefined,
+    stored: AsyncIterable<Match>,
+  ): AsyncGenerator<Match, undefined> {
+    if (this.earlier === undefined) return void (yield* stored)
+    const match = async (entry: KeyedValue): Promise<Match | undefined> => {
+      if (this.isSliceOver) await this.yieldToEventLoop()
+      return this.closed ? undefined : this.match(query, entry)
+    }
+    const compare = this.comparison(query)
+    const earlier = new EarlierMatches(this.earlier, match, (a, b) => {
+      this.meter.begin('sorting one document')
+      return compare(a, b)
+    })
+    let after = start
+    for await (const next of stored) {
+      yield* await earlier.between(after, next)
+      after = next
+      yield next
+    }
+    yield* await earlier.between(after, undefined)
   }
 
   /**
@@ -122,10 +163,7 @@ export class JsonQueryIterator implements StateQueryIterator {
     wanted: number,
     pass: { isComplete: boolean },
   ): AsyncGenerator<Match, undefined> {
-    const compare = (a: QueryPosition, b: QueryPosition): number => {
-      const order = this.compareOrders(a.order, b.order) || compareUtf8(a.key, b.key)
-      return query.descending ? -order : order
-    }
+    const compare = this.comparison(query)
     const candidates = (await this.source.find?.(query, after)) ?? this.everything(query, after)
     this.index = candidates.index
     const run = new Smallest<Match>(wanted, compare, ({ key, entry }) => key.length + entry.value.length)
@@ -149,6 +187,13 @@ export class JsonQueryIterator implements StateQueryIterator {
     pass.isComplete = isComplete
   }
 
+  private comparison({ descending }: JsonQuery): (a: QueryPosition, b: QueryPosition) => number {
+    return (a, b) => {
+      const order = this.compareOrders(a.order, b.order) || compareUtf8(a.key, b.key)
+      return descending ? -order : order
+    }
+  }
+
   private compareOrders(a: readonly Json[], b: readonly Json[]): number {
     for (let i = 0; i < a.length; i++) {
       const order = this.meter.compare(a[i]!, b[i]!)
@@ -163,7 +208,7 @@ export class JsonQueryIterator implements StateQueryIterator {
     return { order: 'key', next: (count) => range.next(count), close: () => range.close() }
   }
 
-  private async *matches({ matches, sort }: JsonQuery, candidates: Candidates, wanted: number): AsyncGenerator<Match, undefined> {
+  private async *matches(query: JsonQuery, candidates: Candidates, wanted: number): AsyncGenerator<Match, undefined> {
     try {
       // The first candidates of an index often fill the page.
       for (let count = Math.min(wanted, VALUES_PER_SLICE); !this.closed; count = Math.min(2 * count, VALUES_PER_SLICE)) {
@@ -173,12 +218,8 @@ export class JsonQueryIterator implements StateQueryIterator {
         for (const entry of entries) {
           if (this.isSliceOver) await this.yieldToEventLoop()
           if (this.closed) return
-          this.meter.begin('testing one document')
-          const document = documentOf(entry.key, entry.value) ?? { _id: entry.key }
-          if (!matches(document)) continue
-          const order = sort.map((path) => meteredField(document, path, this.meter))
-          // A document that lacks a sort field is not in the index by which CouchDB sorts.
-          if (order.every(isPresent)) yield { entry, order, key: entry.key }
+          const match = this.earlier?.has(entry.key) === true ? undefined : this.match(query, entry)
+          if (match !== undefined) yield match
         }
         // An in-memory state responds synchronously, so yield to the event loop for timers such as the chaincode
         // timeout.
@@ -187,6 +228,15 @@ export class JsonQueryIterator implements StateQueryIterator {
     } finally {
       await candidates.close()
     }
+  }
+
+  private match({ matches, sort }: JsonQuery, entry: KeyedValue): Match | undefined {
+    this.meter.begin('testing one document')
+    const document = documentOf(entry.key, entry.value) ?? { _id: entry.key }
+    if (!matches(document)) return undefined
+    const order = sort.map((path) => meteredField(document, path, this.meter))
+    // A document that lacks a sort field is not in the index by which CouchDB sorts.
+    return order.every(isPresent) ? { entry, order, key: entry.key } : undefined
   }
 }
 

@@ -1,4 +1,4 @@
-import type { QueryStatistics, StateQueryIterator } from '../../../ports/state-db.ts'
+import type { EarlierValues, QueryStatistics, StateQueryIterator } from '../../../ports/state-db.ts'
 import type { JsonQueryIterator } from './json-query.ts'
 import type { QuerySource } from './query-source.ts'
 
@@ -13,16 +13,20 @@ export function openJsonQuery(
   page?: { readonly size: number; readonly bookmark: string },
 ): Required<StateQueryIterator> {
   let opening: Promise<JsonQueryIterator> | undefined
+  let earlier: EarlierValues | undefined
   let closed = false
   const open = (): Promise<JsonQueryIterator> => {
     // The query engine is loaded on first use.
-    opening ??= import('./json-query.ts').then((module) => new module.JsonQueryIterator(source, query, page))
+    opening ??= import('./json-query.ts').then((module) => new module.JsonQueryIterator(source, query, page, earlier))
     return opening
   }
   return {
     next: async (count) => (closed ? [] : (await open()).next(count)),
     bookmark: async () => (await open()).bookmark(),
     statistics: async (): Promise<QueryStatistics> => (await open()).statistics(),
+    useEarlier(values) {
+      earlier = values
+    },
     async close() {
       if (closed) return
       closed = true
