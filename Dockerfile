@@ -26,6 +26,6 @@ USER 1000:1000
 WORKDIR /etc/heddle
 EXPOSE 7050 7051 9051 9443
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
-  CMD ["node", "-e", "fetch('http://127.0.0.1:9443/readyz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
+  CMD ["node", "-e", "fetch('http://127.0.0.1:9443/readyz?partial').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
 ENTRYPOINT ["heddle"]
 CMD ["up"]

@@ -92,6 +92,7 @@ export { type BackedUpChannel, type BackupFile, type BackupInfo, isBackupPath } 
 export { BackupError } from './ledger-tools/backup/errors.ts'
 export { type RecoverOptions, type RecoveryPlan, recoverChannel } from './ledger-tools/backup/recover-channel.ts'
 export { type RestoreReport, restoreNode } from './ledger-tools/backup/restore-node.ts'
+export { retryFatalBlock } from './ledger-tools/backup/retry-block.ts'
 export type { SetAside } from './ledger-tools/backup/set-aside.ts'
 export {
   checkChain,

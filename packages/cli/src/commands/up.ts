@@ -1,10 +1,11 @@
 import { type Command, Option } from 'commander'
 import type { RebuildCommandOptions } from '../actions/rebuild.ts'
+import type { RetryCommandOptions } from '../actions/retry.ts'
 import type { UpOptions } from '../actions/up.ts'
 import type { Output } from '../output.ts'
 import { CONFIG, collect, example } from './options.ts'
 
-/** `heddle up`, and `heddle node start`, `rebuild` and `prepare`. */
+/** `heddle up`, and `heddle node start`, `rebuild`, `retry` and `prepare`. */
 export function upCommands(program: Command, output: Output): void {
   program
     .command('up')
@@ -50,6 +51,15 @@ export function upCommands(program: Command, output: Output): void {
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle node rebuild -c network.yaml --node peer0.org1'))
     .action(async (options: RebuildCommandOptions) => (await import('../actions/rebuild.ts')).rebuild(options, output))
+  node
+    .command('retry')
+    .description('let a peer try again, from its next start, a block at which its process died three times')
+    .option(...CONFIG)
+    .requiredOption('--node <name>', 'peer name, such as peer0.org1')
+    .requiredOption('--channel <name>', 'channel that the peer has halted')
+    .option('--json', 'print one JSON object')
+    .addHelpText('after', example('heddle node retry --node peer0.org1 --channel main'))
+    .action(async (options: RetryCommandOptions) => (await import('../actions/retry.ts')).retry(options, output))
   node
     .command('prepare')
     .description('create identities, genesis blocks and node folders; run this before starting nodes separately')

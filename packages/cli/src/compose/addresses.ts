@@ -53,7 +53,9 @@ export function assignAddresses(project: Project): void {
   }
   const operationsOf = (service: string, given: Listener | undefined) => {
     const operations = add(service, given, given === undefined ? 'internal' : 'client', FIRST_PORTS.operations)
-    const url = `http://127.0.0.1:${parseAddress(operations.listen).port}/readyz`
+    // A peer that has halted one channel still serves its others.
+    const path = project.peers.includes(service) ? '/readyz?partial' : '/readyz'
+    const url = `http://127.0.0.1:${parseAddress(operations.listen).port}${path}`
     const probe = `fetch('${url}').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))`
     services[service]!.healthcheck = { test: ['CMD', 'node', '-e', probe], interval: '10s', timeout: '5s', start_period: '60s' }
     return operations

@@ -5,6 +5,7 @@ import { noMetrics, withLabels } from '../adapters/environment/metrics.ts'
 import { seededRandom, systemRandom } from '../adapters/environment/random.ts'
 import { silentLogger } from '../adapters/environment/silent-logger.ts'
 import type { NetworkConfig } from '../config/definition.ts'
+import { AttemptTurns, AttemptTurnsToken } from '../node/peer/deaths/block-attempts.ts'
 import type { Environment } from '../ports/environment.ts'
 import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
@@ -30,6 +31,7 @@ export const NETWORK_PROVIDERS: readonly Provider[] = [
     create: async () => (await import('../adapters/signature-pool/threaded-signature-pool.ts')).createSignaturePool(),
     stop: close,
   }),
+  useFactory(AttemptTurnsToken, [], { create: () => new AttemptTurns() }),
   useFactory(Hub, [], { create: () => inProcessHub() }),
   useFactory(NetworkEnvironmentToken, [Config, Clock, Random, Tokens.Logger, Tokens.Metrics, Hub], {
     create(config, clock, random, logger, metrics, hub) {

@@ -16,6 +16,8 @@ import { ChaincodePreloader } from '../node/peer/chaincode/chaincode-preloader.t
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '../node/peer/chaincode/chaincode-registry.ts'
 import { ChannelIndexes, ChannelIndexesToken } from '../node/peer/chaincode/channel-indexes.ts'
 import { type CommitSettings, Committer, CommitterOptionsToken } from '../node/peer/committer.ts'
+import { AttemptTurnsToken } from '../node/peer/deaths/block-attempts.ts'
+import { DeathWatch, DeathWatchToken } from '../node/peer/deaths/death-watch.ts'
 import { DisseminationHost, DisseminationHostToken } from '../node/peer/dissemination-host.ts'
 import { endorserOptions, PeerAdministrationToken } from '../node/peer/endorser-options.ts'
 import { GatewayService } from '../node/peer/gateway/gateway-service.ts'
@@ -49,6 +51,21 @@ const { Config, Plugins, PluginContext } = Context
 /** The node scope of a peer. */
 export const PEER_PROVIDERS: readonly Provider[] = [
   ...NODE_PROVIDERS,
+
+  // Early, so that it stops after everything that commits.
+  useFactory(DeathWatchToken, [NodeName, Environment, RetrierToken, AttemptTurnsToken, Config], {
+    create: (node, environment, retrier, turns, { folder, limits }) =>
+      DeathWatch.start({
+        node,
+        environment,
+        retrier,
+        turns,
+        isPersistent: folder !== undefined,
+        // One more block is being received while the queue is full.
+        pipelineBlocks: limits.pendingBlocks + 1,
+      }),
+    stop,
+  }),
 
   // Chaincode
   useFactory(Tokens.ChaincodeRuntime, [Plugins, PluginContext], {

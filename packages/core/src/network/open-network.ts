@@ -184,8 +184,12 @@ export async function startNodes(
   // A peer that was behind at the last stop would answer from stale state, and its organization would approve a definition twice.
   await Promise.all(config.channels.map(({ name }) => nodes.waitForCatchUp(name, clock)))
   onStep('deploying its chaincodes')
+  // A deployment on a halted channel would fail, and with it the start of the other channels.
+  const isWorking = (channel: string): boolean => nodes.haltedPeers(channel).length === 0
   await Promise.all(
-    config.chaincodes.flatMap((chaincode) => chaincode.channels.map((channel) => chaincodes.define(channel, chaincode))),
+    config.chaincodes.flatMap((chaincode) =>
+      chaincode.channels.filter(isWorking).map((channel) => chaincodes.define(channel, chaincode)),
+    ),
   )
 }
 

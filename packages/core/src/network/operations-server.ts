@@ -15,7 +15,7 @@ import {
   OPERATIONS_REQUEST_TIMEOUT_MS,
 } from './limits.ts'
 
-/** The problems that fail `/healthz`. */
+/** The problems that fail `/healthz`, unless they would survive the restart that it asks for. */
 const FATAL: ReadonlySet<ProblemKind> = new Set(['halted', 'authority_failed'])
 
 /** The problems of one channel that fail `/readyz?partial` too, because they end by themselves while other nodes serve the channel. */
@@ -112,7 +112,8 @@ async function handleRequest(
         .getAll('channel')
         .some((name) => channels().includes(name) || all.some(({ channel }) => channel === name))
       const problems = all
-        .filter(({ kind }) => !parameters.has('exclude', kind) && (path === '/readyz' || FATAL.has(kind)))
+        .filter(({ kind }) => !parameters.has('exclude', kind))
+        .filter(({ kind, survivesRestart }) => path === '/readyz' || (FATAL.has(kind) && survivesRestart !== true))
         .filter(({ channel }) => channel === undefined || !isNarrowed || parameters.has('channel', channel))
       const worksOnOne =
         parameters.has('partial') && !isNarrowed && channels().some((name) => !problems.some(({ channel }) => channel === name))

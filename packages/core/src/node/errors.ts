@@ -7,6 +7,11 @@ export class NodeError extends errorFamily('NodeError', {
     meaning:
       'The channel halted on this peer because its disk, database or keys failed. No transaction was marked invalid. Fix the cause, then restart the peer.',
   },
+  PEER_BLOCK_FATAL: {
+    duty: 'tell-operator',
+    meaning:
+      "The peer's process died three times in a row at the same block, so the peer halted that channel and serves its others. Give it more memory or upgrade it, run `heddle node retry`, and restart it.",
+  },
   PEER_CHANNEL_FORKED: {
     duty: 'tell-operator',
     meaning:

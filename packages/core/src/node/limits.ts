@@ -61,3 +61,9 @@ export const JOIN_BY_SNAPSHOT_WAIT_MS = 2_000
 
 /** How many earlier addresses of a node are still tried. */
 export const MAX_FORMER_ADDRESSES = 2
+
+/** A peer halts a channel after this many deaths in a row at one block. The first is only presumed to be at that block. */
+export const MAX_DEATHS_AT_BLOCK = 3
+
+/** How often a block that is committed alone checks whether it is waiting for a backend that is down. */
+export const ATTEMPT_OUTAGE_CHECK_MS = 500

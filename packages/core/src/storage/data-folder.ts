@@ -101,6 +101,9 @@ export const RENEWED_FOLDER = 'renewed'
 /** The file that says whose folder it is, relative to a node's folder. */
 export const OWNER_FILE = 'owner'
 
+/** The file that exists from the start of a peer to its clean stop, relative to its folder. */
+export const RUNNING_FILE = 'running'
+
 /** The options of the ordering plugins, in the data folder or, if that is read-only, in an orderer's. */
 export const ORDERING_OPTIONS_FILE = 'ordering-options.json'
 

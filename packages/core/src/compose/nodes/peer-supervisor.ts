@@ -7,6 +7,7 @@ import type { ChannelRecord } from '../../node/channel-record.ts'
 import { notRunning } from '../../node/errors.ts'
 import { JoinedChannels } from '../../node/joined-channels.ts'
 import type { ChaincodePreloader } from '../../node/peer/chaincode/chaincode-preloader.ts'
+import { DeathWatchToken } from '../../node/peer/deaths/death-watch.ts'
 import { type PeerAdministration, PeerAdministrationToken } from '../../node/peer/endorser-options.ts'
 import { LedgerOriginToken } from '../../node/peer/open-ledger.ts'
 import type { PeerChannel } from '../../node/peer/peer-channel.ts'
@@ -179,6 +180,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     const origin = this.snapshotJoins.originOf(parent, record)
     const scope = this.addChannelScope(parent, record).set(LedgerOriginToken, {
       ...origin,
+      attempts: parent.get(DeathWatchToken).of(channel),
       readJoinBlock: async () => {
         const { consortium, folder } = parent.get(Context.Config)
         if (!consortium || folder === undefined) return undefined

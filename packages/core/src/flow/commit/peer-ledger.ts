@@ -50,6 +50,14 @@ export interface PeerLedgerDeps {
   readonly onImport?: ((keys: number) => void) | undefined
   /** Called before each block that is replayed into the state or the history, with its number and the height of the chain. */
   readonly onReplay?: ((block: number, height: number) => void) | undefined
+  /** Watches the replay for a block that kills the process. The ledger opens at the height before `fatalBlock`, even if that is stored. */
+  readonly attempts?:
+    | {
+        readonly fatalBlock: number | undefined
+        isNeeded(block: number): boolean
+        run(block: number, work: () => Promise<void>): Promise<void>
+      }
+    | undefined
 }
 
 /** The fields of a validated block that a commit needs. */
@@ -295,7 +303,7 @@ export class PeerLedger {
     return newest?.blockNumber === block.number && newest.txNumber === last.txNumber
   }
 
-  private async recover({ channel, node, onReplay }: PeerLedgerDeps): Promise<void> {
+  private async recover({ channel, node, onReplay, attempts }: PeerLedgerDeps): Promise<void> {
     const label = node === undefined ? `channel ${channel}` : `channel ${channel} of ${node}`
     const { blocks, state, historyStore } = this
     const height = blocks.height
@@ -319,22 +327,27 @@ export class PeerLedger {
       const message = `${label}: the history does not match block ${historyFrom - 1}; remove the history folder so that it is rebuilt from the blocks`
       throw new PeerLedgerError('PEER_LEDGER_STATE_FOREIGN', message, { block: historyFrom - 1 })
     }
-    const last = height === 0 ? undefined : await blocks.get(height - 1)
+    const from = Math.min(stateFrom, historyFrom)
+    const fatal = attempts?.fatalBlock ?? -1
+    const end = fatal >= from && fatal < height ? fatal : height
+    const last = end === 0 ? undefined : await blocks.get(end - 1)
     if (last !== undefined) checkValidated(last, label)
     await this.stateWriter.open()
-    const from = Math.min(stateFrom, historyFrom)
-    if (from < height)
-      this.logger.info({ from, height, channel: this.channel }, 'rolling state and history forward from the blocks')
+    if (from < end) this.logger.info({ from, height, channel: this.channel }, 'rolling state and history forward from the blocks')
     for await (const block of blocks.read(from)) {
+      if (block.number === end) break
       checkValidated(block, label)
       onReplay?.(block.number, height)
-      if (block.number >= stateFrom) await this.stateWriter.commit(block, await replay(block, state))
-      if (block.number >= historyFrom) await historyStore?.commit(block.number, await inSlices(historyWrites(block)))
+      const apply = async (): Promise<void> => {
+        if (block.number >= stateFrom) await this.stateWriter.commit(block, await replay(block, state))
+        if (block.number >= historyFrom) await historyStore?.commit(block.number, await inSlices(historyWrites(block)))
+      }
+      await (attempts?.isNeeded(block.number) === true ? attempts.run(block.number, apply) : apply())
       if ((block.number + 1) % PROGRESS_INTERVAL_BLOCKS === 0)
         this.logger.info({ block: block.number, height }, 'recovery in progress')
     }
     this.hash = last === undefined ? Buffer.from(this.baseInfo?.commitHash ?? '', 'hex') : commitHashIn(last)
-    this.next = height
+    this.next = end
   }
 }
 

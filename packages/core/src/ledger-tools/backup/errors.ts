@@ -19,7 +19,8 @@ export class BackupError extends errorFamily('BackupError', {
   BACKUP_FOREIGN: { duty: 'fix-input', meaning: 'The backup is of another node or another network. Nothing was restored.' },
   RECOVERY_NOT_POSSIBLE: {
     duty: 'fix-input',
-    meaning: 'The channel or a node is unknown, or no orderer that could recover the channel is on this machine.',
+    meaning:
+      'The channel or a node is unknown, no orderer that could recover the channel is on this machine, or the peer has no block to retry.',
   },
   RESTORE_TARGET_IN_USE: {
     duty: 'fix-input',

@@ -18,6 +18,7 @@ function monitored(awaitsOrderers = false) {
     notAfter: Number.MAX_SAFE_INTEGER,
     orderers: { a: 'up', b: 'up' } as Record<string, 'up' | 'down' | 'silent'>,
     height: 0,
+    halted: undefined as { code: string; message: string } | undefined,
     asked: [] as string[],
     observers: [] as ReturnType<HealthMonitorDeps['observers']>,
   }
@@ -38,7 +39,7 @@ function monitored(awaitsOrderers = false) {
     logger,
     status: () =>
       ({
-        peers: [{ name: 'peer', running: true, channels: [{ channel: 'main', height: world.height }] }],
+        peers: [{ name: 'peer', running: true, channels: [{ channel: 'main', height: world.height, halted: world.halted }] }],
         authorities: [],
         orderers: [orderer()],
       }) as unknown as NetworkStatus,
@@ -61,6 +62,13 @@ function monitored(awaitsOrderers = false) {
 }
 
 describe('HealthMonitor', () => {
+  it('does not take a halted channel for one that is still starting', () => {
+    const { world, monitor } = monitored(true)
+    expect(monitor.check()).toMatchObject([{ kind: 'starting' }])
+    world.halted = { code: 'PEER_BLOCK_FATAL', message: 'died' }
+    expect(monitor.check()).toMatchObject([{ kind: 'halted', survivesRestart: true }])
+  })
+
   it('logs a lost quorum, repeats it rarely and logs its end, but does not log an election', async () => {
     const { world, lines, rounds, gauge } = monitored()
     world.notReadyReason = 'there is no leader'

@@ -150,8 +150,9 @@ export class HealthMonitor {
     return (this.deps.awaitsOrderers ? this.deps.peerChannels() : []).flatMap((each) => {
       const { node, channel } = each
       const { isCutOff, firstHeight = Number.POSITIVE_INFINITY } = this.probes.get(each) ?? {}
-      const height = peers.find(({ name }) => name === node)?.channels.find((status) => status.channel === channel)?.height ?? 0
-      if (isCutOff || height >= firstHeight) return []
+      const status = peers.find(({ name }) => name === node)?.channels.find((found) => found.channel === channel)
+      // A halted channel never catches up, and must not keep the peer from serving its others.
+      if (isCutOff || status?.halted !== undefined || (status?.height ?? 0) >= firstHeight) return []
       return { kind: 'starting', node, channel, reason: `channel ${channel} has not caught up with an orderer yet` }
     })
   }

@@ -29,6 +29,8 @@ export interface Problem {
   readonly node: string
   readonly channel?: string
   readonly reason: string
+  /** Set for a halt that a restart would not end. */
+  readonly survivesRestart?: true
 }
 
 /** Returns the problems that the status of the nodes shows. */
@@ -59,7 +61,13 @@ export function statusProblems({ peers, orderers, authorities }: NetworkStatus):
           reason: `channel ${channel} is in maintenance mode; ${maintenanceRemedy(channel)}`,
         })
       if (halted !== undefined)
-        found.push({ kind: 'halted', node, channel, reason: `channel ${channel} halted: ${halted.message}` })
+        found.push({
+          kind: 'halted',
+          node,
+          channel,
+          reason: `channel ${channel} halted: ${halted.message}`,
+          ...(halted.code === 'PEER_BLOCK_FATAL' && { survivesRestart: true }),
+        })
       if (damage !== undefined)
         found.push({ kind: 'block_damaged', node, channel, reason: `channel ${channel} has a damaged block: ${damage}` })
     }

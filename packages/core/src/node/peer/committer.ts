@@ -27,6 +27,7 @@ import { NodeError } from '../errors.ts'
 import { checkJoinBlock } from '../open-chain.ts'
 import { ChannelProgress } from './channel-progress.ts'
 import { CommitNotifier } from './commit-notifier.ts'
+import type { BlockAttempts } from './deaths/block-attempts.ts'
 import { PeerChannelMetrics } from './peer-channel-metrics.ts'
 import { canEnqueue, type Pending } from './pending-blocks.ts'
 import { type TrustedMsps, TrustedMspsToken } from './private-data/trusted-msps.ts'
@@ -49,6 +50,8 @@ export interface CommitterOptions extends CommitSettings {
   readonly joinBlock?: Block | undefined
   /** The ledger's block with the number of `joinBlock`, if it has one. */
   readonly storedAtJoin?: Block | undefined
+  /** Says which blocks must be committed alone, after a death of the process. */
+  readonly attempts?: BlockAttempts | undefined
   /** Lets the other nodes of this process run. Absent if none of them ever waits for a disk. */
   readonly yieldToEventLoop?: () => Promise<void>
 }
@@ -112,6 +115,8 @@ export class Committer {
     } catch (error) {
       this.halt(error)
     }
+    const refusal = options.attempts?.refusal(ledger.height)
+    if (refusal !== undefined) this.halt(refusal)
   }
 
   /** The number of accepted blocks, committed or not. It is also the number of the block that is needed next. */
@@ -172,7 +177,7 @@ export class Committer {
     if (block.number > this.acceptedHeight) return 'ahead'
     this.progress.offer(block.number)
     // Several sources may offer the same block at the same time.
-    return this.intakeMutex.run(() => this.accept(block, from))
+    return this.intakeMutex.run(() => (this.needsAttempt(block) ? this.attempt(block, from) : this.accept(block, from)))
   }
 
   /** Verifies a block as `receive` does, without queueing it. */
@@ -192,6 +197,7 @@ export class Committer {
   /** Starts verifying a block that is likely to arrive next, if the pipeline is idle. */
   preverify(block: Block): void {
     if (!this.running || this.queue.length > 0 || block.number !== this.acceptedHeight || this.shouldYield) return
+    if (this.needsAttempt(block)) return
     this.verifiedBlocks.prepare(block, async () =>
       (await this.verifyBlock(block)) === 'good' ? this.validator.prepare(block) : undefined,
     )
@@ -234,7 +240,8 @@ export class Committer {
     if (this.endedBy !== undefined) return this.endedBy
     const { channel, node, committed: block } = this
     const keepsCode =
-      cause instanceof HeddleError && ['PEER_CHANNEL_FORKED', 'VALIDATION_DIFFERS_FROM_FABRIC'].includes(cause.code)
+      cause instanceof HeddleError &&
+      ['PEER_BLOCK_FATAL', 'PEER_CHANNEL_FORKED', 'VALIDATION_DIFFERS_FROM_FABRIC'].includes(cause.code)
     const message = `channel ${channel} of ${node} halted before block ${block}: ${messageOf(cause)}`
     const failure = keepsCode ? cause : new NodeError('PEER_CHANNEL_HALTED', message, { channel, node, block }, { cause })
     this.endedBy = failure
@@ -266,6 +273,22 @@ export class Committer {
    */
   private get shouldYield(): boolean {
     return this.options.yieldToEventLoop !== undefined && this.queue.length === 0 && this.notifier.open === 0
+  }
+
+  private needsAttempt({ number }: Block): boolean {
+    return number === this.acceptedHeight && this.options.attempts?.isNeeded(number) === true
+  }
+
+  /** Accepts and commits a block with no other in the pipeline, so that a death of the process can be attributed to it. */
+  private async attempt(block: Block, from: string): Promise<BlockVerdict> {
+    const attempts = this.options.attempts!
+    await this.draining
+    await this.commitMutex.idle()
+    this.assertRunning()
+    const refusal = attempts.refusal(block.number)
+    if (refusal !== undefined) throw this.halt(refusal)
+    const commit = () => this.accept(block, from).finally(() => this.draining)
+    return attempts.run(block.number, commit, () => this.committed > block.number)
   }
 
   private async accept(offered: Block, from: string): Promise<BlockVerdict> {
@@ -365,7 +388,8 @@ export class Committer {
 
   /** Missing private data never halts a channel: the ledger records the gap, and reconciliation fills it. */
   private collect(block: Block, wanted: readonly WantedWriteSet[]): Promise<readonly BlockWriteSet[]> {
-    return this.exchange.collect(block.number, wanted, this.stopping.signal).catch((err: unknown) => {
+    const collect = () => this.exchange.collect(block.number, wanted, this.stopping.signal)
+    return (this.options.attempts?.whileWaiting(collect) ?? collect()).catch((err: unknown) => {
       if (this.running) this.logger.warn({ err, block: block.number }, 'failed to collect private data; committing without it')
       return []
     })

@@ -14,6 +14,7 @@ import { coreToken } from '../../ports/tokens.ts'
 import { checkGenesis } from '../open-chain.ts'
 import type { CommitterOptions } from './committer.ts'
 import { type CommitSettings } from './committer.ts'
+import type { BlockAttempts } from './deaths/block-attempts.ts'
 import { intactBlock } from './intact-block.ts'
 import { retainedSnapshot } from './snapshots/base.ts'
 import type { SnapshotProgress } from './snapshots/ledger-snapshot.ts'
@@ -29,6 +30,7 @@ export interface LedgerOrigin {
   /** It may throw to abort. */
   readonly progress: (stage: SnapshotProgress['stage'], records: number) => void
   readonly onReplay?: PeerLedgerDeps['onReplay']
+  readonly attempts?: BlockAttempts
 }
 
 export const LedgerOriginToken = coreToken<LedgerOrigin>('LedgerOrigin')
@@ -40,7 +42,7 @@ export const LedgerOriginToken = coreToken<LedgerOrigin>('LedgerOrigin')
  */
 export async function openLedger(
   deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk },
-  { genesis, createBase, progress, onReplay }: LedgerOrigin,
+  { genesis, createBase, progress, onReplay, attempts }: LedgerOrigin,
 ): Promise<PeerLedger> {
   const { disk, node, channel, blocks } = deps
   const state = deps.state.capabilities.snapshot ? deps.state : withSnapshots(deps.state)
@@ -56,7 +58,15 @@ export async function openLedger(
   // A snapshot of the genesis block, such as a fork, need not replace that block.
   if (genesis !== undefined && blocks.height === 0 && base?.info.blockHash === Buffer.from(genesis.hash()).toString('hex'))
     await blocks.append(genesis.withMetadata({ [BlockMetadataIndex.TRANSACTIONS_FILTER]: new Uint8Array(genesis.data.length) }))
-  const ledger = await PeerLedger.open({ ...deps, state, base, onReplay, onImport: (keys) => progress('importing', keys) })
+  const ledger = await PeerLedger.open({
+    ...deps,
+    state,
+    base,
+    onReplay,
+    attempts,
+    onImport: (keys) => progress('importing', keys),
+  })
+  await attempts?.opened(ledger.height)
   if (genesis !== undefined && ledger.first === 0)
     await (ledger.height === 0 ? ledger.commitGenesis(genesis) : checkGenesis(blocks, genesis, node, channel))
   await ledger.privateData.importValues(await legacyApprovals(deps.disk))
@@ -69,13 +79,14 @@ export async function committerOptions(
   provider: IdentityProvider,
   { disk }: Environment,
   settings: CommitSettings,
-  { readJoinBlock }: LedgerOrigin,
+  { readJoinBlock, attempts }: LedgerOrigin,
 ): Promise<CommitterOptions> {
   const joinBlock = await readJoinBlock?.()
   return {
     config: await ledger.config(provider),
     configBlock: await lastConfigBlock(ledger),
     joinBlock,
+    attempts,
     storedAtJoin: joinBlock && (await intactBlock(ledger, joinBlock.number)),
     ...settings,
     ...(disk.realPath('') === undefined ? {} : { yieldToEventLoop }),

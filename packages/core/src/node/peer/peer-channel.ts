@@ -126,7 +126,7 @@ export class PeerChannel {
 
   status(): PeerChannelStatus {
     const { committer } = this
-    const ordered = this.catchUpTarget ?? (committer.running ? committer.pendingJoinHeight : undefined)
+    const ordered = committer.running ? (this.catchUpTarget ?? committer.pendingJoinHeight) : undefined
     const failure: (Error & { code?: string }) | undefined = committer.failure
     return {
       channel: this.channel,

@@ -5,6 +5,11 @@ import { REPORTED_PROBLEMS } from './node-progress.ts'
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
 const WRONG_SNAPSHOT = 'a peer that joined by a snapshot of an abandoned chain must join again by another'
 
+/** Returns the command with which an operator lets a peer try a fatal block again. */
+export function retryCommand(node: string, channel: string): string {
+  return `heddle node retry --node ${node} --channel ${channel}`
+}
+
 /** Returns what an operator should do about a node's problem. No remedy deletes data. */
 export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: string, node: ChannelNode): string {
   const recover = `heddle channel recover --channel ${channel}`
@@ -18,6 +23,8 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
       return `run \`heddle node prepare\` and \`${update} --addresses ORGANIZATION\` at its organization`
     case 'halted':
       if (node.problem?.includes('VALIDATION_DIFFERS_FROM_FABRIC')) return "it cannot pass that block; use one of Fabric's peers"
+      if (node.problem?.includes('PEER_BLOCK_FATAL'))
+        return `its process died repeatedly at block ${node.height}; give it more memory or upgrade it, run \`${retryCommand(node.name, channel)}\`, and restart it`
       if (!hasFoundFork(node)) return 'fix the cause in its log, and restart it'
       return node.role === 'peer' || node.chain !== undefined
         ? 'it has met another chain; repair the orderers that have that, and restart it'

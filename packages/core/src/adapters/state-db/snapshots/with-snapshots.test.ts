@@ -154,7 +154,10 @@ describe('snapshots of a store that has none', () => {
   it('cost a commit no reads once they are released, and one read for a key that changes repeatedly', async () => {
     const reads: string[] = []
     const getMany = (memory: StateDB): Partial<StateDB> => ({
-      getMany: (namespace, keys) => (reads.push(...keys), memory.getMany(namespace, keys)),
+      getMany(namespace, keys) {
+        reads.push(...keys)
+        return memory.getMany(namespace, keys)
+      },
     })
     const db = withSnapshots(unisolated(getMany))
     const snapshot = await db.snapshot()

@@ -1,0 +1,147 @@
+import { Mutex } from '../../../concurrency/mutex.ts'
+import type { Retrier } from '../../../concurrency/retrier.ts'
+import type { Timer } from '../../../ports/clock.ts'
+import type { Environment } from '../../../ports/environment.ts'
+import { coreToken } from '../../../ports/tokens.ts'
+import { NodeError } from '../../errors.ts'
+import { ATTEMPT_OUTAGE_CHECK_MS } from '../../limits.ts'
+import { retryCommand } from '../../status/remedies.ts'
+import { type DeathRecord, isFatal, writeDeaths } from './death-record.ts'
+
+export const AttemptTurnsToken = coreToken<AttemptTurns>('AttemptTurns')
+
+/** What the channels of all peers in a process share, because a block of any of them kills them all. */
+export class AttemptTurns {
+  /** Held for each attempt. */
+  readonly mutex = new Mutex()
+  /** The channels with a block at which the process has died, and which has neither been committed nor halted its channel. */
+  readonly suspects = new Set<BlockAttempts>()
+}
+
+export interface BlockAttemptsDeps {
+  readonly node: string
+  readonly channel: string
+  readonly environment: Pick<Environment, 'disk' | 'clock' | 'logger'>
+  readonly retrier: Pick<Retrier, 'isOutage'>
+  readonly turns: AttemptTurns
+  /** Whether the previous process died, and left no record of the block at which it did. */
+  readonly isDeathUnexplained: boolean
+  /** How many blocks the commit pipeline works on at once. */
+  readonly pipelineBlocks: number
+}
+
+/**
+ * Finds out whether a block of one channel kills the process, as by exhausting its memory.
+ *
+ * A dying process cannot record anything, and ordinary commits record nothing beforehand. After a death, the channel therefore makes
+ * an attempt of each block that it may have been working on: it waits until no other attempt runs in the process, records the death
+ * in advance, and takes the record back when it has survived. While any such record awaits its next attempt, every block of every
+ * channel is an attempt, so that the process commits nothing else when it dies for the last time.
+ */
+export class BlockAttempts {
+  private readonly deps: BlockAttemptsDeps
+  private readonly writes = new Mutex()
+  private record: DeathRecord | undefined
+  /** The blocks below this one may have caused the unexplained death. */
+  private suspectedBelow: number
+  /** The attempt that holds the turn. */
+  private current: { readonly block: number; readonly timer: Timer; readonly release: () => void } | undefined
+
+  /** @param record what the channel's file says at this start */
+  constructor(deps: BlockAttemptsDeps, record: DeathRecord | undefined) {
+    this.deps = deps
+    this.record = record
+    this.suspectedBelow = deps.isDeathUnexplained ? Number.POSITIVE_INFINITY : 0
+    if (record !== undefined && !isFatal(record)) deps.turns.suspects.add(this)
+  }
+
+  /** The block before which the channel must halt. */
+  get fatalBlock(): number | undefined {
+    return isFatal(this.record) ? this.record!.block : undefined
+  }
+
+  /** Returns the error with which the channel halts before a block, or undefined if it may try the block. */
+  refusal(block: number): NodeError | undefined {
+    if (block !== this.fatalBlock) return undefined
+    const { node, channel } = this.deps
+    const message = `channel ${channel} of ${node} halted before block ${block}: the process died ${this.record!.deaths} times in a row while committing that block. Give the peer more memory or upgrade it, run \`${retryCommand(node, channel)}\`, and restart it`
+    return new NodeError('PEER_BLOCK_FATAL', message, { channel, node, block })
+  }
+
+  /** Whether a block must go through `run`. The genesis block never does, because a channel cannot even halt without it. */
+  isNeeded(block: number): boolean {
+    return block > 0 && (block < this.suspectedBelow || block === this.fatalBlock || this.deps.turns.suspects.size > 0)
+  }
+
+  /** Reports the height of the ledger once it has replayed its stored blocks. */
+  async opened(height: number): Promise<void> {
+    if (this.suspectedBelow > 0) this.suspectedBelow = height + this.deps.pipelineBlocks
+    if (this.record !== undefined && this.record.block < height) await this.clear()
+  }
+
+  /**
+   * Makes an attempt. Calls must not overlap, and the block must not be the fatal one.
+   *
+   * @param isCommitted tells afterwards whether the block has passed. By default it has.
+   */
+  async run<T>(block: number, work: () => Promise<T>, isCommitted = (): boolean => true): Promise<T> {
+    await this.begin(block)
+    try {
+      const result = await work()
+      if (block === this.record?.block && isCommitted()) await this.clear()
+      return result
+    } finally {
+      await this.end()
+    }
+  }
+
+  /** Waits for other nodes during an attempt. Other channels go on meanwhile, and a death does not count against the block. */
+  async whileWaiting<T>(wait: () => Promise<T>): Promise<T> {
+    const block = this.current?.block
+    if (block === undefined) return wait()
+    await this.end()
+    try {
+      return await wait()
+    } finally {
+      await this.begin(block)
+    }
+  }
+
+  private async begin(block: number): Promise<void> {
+    const release = await new Promise<() => void>((acquired) => {
+      void this.deps.turns.mutex.run(() => new Promise<void>((released) => acquired(released)))
+    })
+    const earlier = this.record?.block === block ? this.record.deaths : Number(block < this.suspectedBelow)
+    await this.write({ block, deaths: earlier + 1 })
+    this.watch(block, release)
+  }
+
+  /** Ends the attempt early if it waits for a backend that is down, which would stop every channel and may get the process killed. */
+  private watch(block: number, release: () => void): void {
+    const check = (): void => (this.deps.retrier.isOutage ? void this.end() : this.watch(block, release))
+    this.current = { block, release, timer: this.deps.environment.clock.setTimer(ATTEMPT_OUTAGE_CHECK_MS, check) }
+  }
+
+  private async end(): Promise<void> {
+    const { current } = this
+    if (current === undefined) return
+    this.current = undefined
+    current.timer.cancel()
+    await this.write(this.record)
+    current.release()
+  }
+
+  private clear(): Promise<void> {
+    this.record = undefined
+    this.deps.turns.suspects.delete(this)
+    return this.write(undefined)
+  }
+
+  /** Never rejects: a peer that cannot count its deaths can still commit. */
+  private write(record: DeathRecord | undefined): Promise<void> {
+    const { channel, environment } = this.deps
+    return this.writes
+      .run(() => writeDeaths(environment.disk, channel, record))
+      .catch((err: unknown) => environment.logger.warn({ err, channel }, 'failed to record an attempt to commit a block'))
+  }
+}
