@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import type { KeyedValue, StateDB, StateIterator } from '@heddle/core/plugin/state-db'
 import { withSnapshots } from '@heddle/core/plugin/state-tools'
+import { dutyOf } from '../backend.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
 import { drain, type StateDbSubject } from './subject.ts'
 
@@ -30,6 +31,25 @@ async function readAcross(iterator: StateIterator, committing: () => unknown): P
   return [...first, ...(await drain(iterator))]
 }
 
+/** Checks that a commit does not change the results of a snapshot's queries, with and without an index and a sort. */
+async function queryAcrossCommits(db: StateDB): Promise<void> {
+  let block = 0
+  for (const indexes of [[], [{ name: 'byN', fields: ['n'] }]]) {
+    await db.setIndexes?.('cc', indexes)
+    for (const sort of ['', ',"sort":[{"n":"desc"}]']) {
+      const text = `{"selector":{"n":{"$gt":4}}${sort}}`
+      await fill(db, ++block)
+      const expected = await drain(db.query!('cc', text)).catch((error: unknown) => {
+        throw dutyOf(error) === 'fix-input' ? new NotTested("the query language is not CouchDB's") : error
+      })
+      const snapshot = await db.snapshot()
+      const found = await readAcross(snapshot.query!('cc', text), () => change(db, ++block))
+      await snapshot.release()
+      assert.deepEqual(found.map(show), expected.map(show))
+    }
+  }
+}
+
 /** Commits never wait for readers. On a store without snapshots, the peer corrects only the keys that a commit has written. */
 export const overlappingReadRules: Rules<StateDbSubject> = {
   'a range that overlaps a commit returns each unchanged key once, in order': async ({ db }) => {
@@ -39,23 +59,14 @@ export const overlappingReadRules: Rules<StateDbSubject> = {
     assert.deepEqual(found.map(({ key }) => key).filter(isUnchanged), KEYS.filter(isUnchanged))
   },
 
-  'a query that overlaps a commit has its earlier results, if it has useEarlier': needs('richQuery', async (subject) => {
-    const db = subject.db.capabilities.snapshot ? subject.db : withSnapshots(subject.db)
-    let block = 0
-    for (const indexes of [[], [{ name: 'byN', fields: ['n'] }]]) {
-      await db.setIndexes?.('cc', indexes)
-      for (const sort of ['', ',"sort":[{"n":"desc"}]']) {
-        const text = `{"selector":{"n":{"$gt":4}}${sort}}`
-        const probe = subject.db.query!('cc', text)
-        await probe.close()
-        if (probe.useEarlier === undefined) throw new NotTested('its queries have no useEarlier')
-        await fill(db, ++block)
-        const expected = await drain(db.query!('cc', text))
-        const snapshot = await db.snapshot()
-        const found = await readAcross(snapshot.query!('cc', text), () => change(db, ++block))
-        await snapshot.release()
-        assert.deepEqual(found.map(show), expected.map(show))
-      }
-    }
+  'a query of a snapshot does not see a commit that it overlaps': needs(['richQuery', 'snapshot'], ({ db }) =>
+    queryAcrossCommits(db),
+  ),
+
+  'if a query has useEarlier, it returns the results that a commit has overwritten': needs('richQuery', async ({ db }) => {
+    const probe = db.query!('cc', '{"selector":{}}')
+    await probe.close()
+    if (probe.useEarlier === undefined) throw new NotTested('its queries have no useEarlier')
+    await queryAcrossCommits(withSnapshots(db))
   }),
 }
