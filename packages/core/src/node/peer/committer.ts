@@ -288,7 +288,9 @@ export class Committer {
     const refusal = attempts.refusal(block.number)
     if (refusal !== undefined) throw this.halt(refusal)
     const commit = () => this.accept(block, from).finally(() => this.draining)
-    return attempts.run(block.number, commit, () => this.committed > block.number)
+    return attempts
+      .run(block.number, commit, () => this.committed > block.number)
+      .catch((error) => Promise.reject(this.halt(error)))
   }
 
   private async accept(offered: Block, from: string): Promise<BlockVerdict> {

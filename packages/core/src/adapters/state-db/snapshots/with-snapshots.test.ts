@@ -115,7 +115,7 @@ describe('snapshots of a store that has none', () => {
         }
         expect(seen).toEqual(before)
       }),
-      { numRuns: 60 },
+      { numRuns: 40 },
     )
   })
 

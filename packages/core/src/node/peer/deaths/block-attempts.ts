@@ -83,10 +83,11 @@ export class BlockAttempts {
    * Makes an attempt. Calls must not overlap, and the block must not be the fatal one.
    *
    * @param isCommitted tells afterwards whether the block has passed. By default it has.
+   * @throws DiskError
    */
   async run<T>(block: number, work: () => Promise<T>, isCommitted = (): boolean => true): Promise<T> {
-    await this.begin(block)
     try {
+      await this.begin(block)
       const result = await work()
       if (block === this.record?.block && isCommitted()) await this.clear()
       return result
@@ -112,14 +113,18 @@ export class BlockAttempts {
       void this.deps.turns.mutex.run(() => new Promise<void>((released) => acquired(released)))
     })
     const earlier = this.record?.block === block ? this.record.deaths : Number(block < this.suspectedBelow)
-    await this.write({ block, deaths: earlier + 1 })
     this.watch(block, release)
+    await this.write({ block, deaths: earlier + 1 })
   }
 
   /** Ends the attempt early if it waits for a backend that is down, which would stop every channel and may get the process killed. */
   private watch(block: number, release: () => void): void {
-    const check = (): void => (this.deps.retrier.isOutage ? void this.end() : this.watch(block, release))
-    this.current = { block, release, timer: this.deps.environment.clock.setTimer(ATTEMPT_OUTAGE_CHECK_MS, check) }
+    const { clock, logger } = this.deps.environment
+    const check = (): void => {
+      if (!this.deps.retrier.isOutage) this.watch(block, release)
+      else this.end().catch((err: unknown) => logger.error({ err, block }, 'failed to withdraw the record of an attempt'))
+    }
+    this.current = { block, release, timer: clock.setTimer(ATTEMPT_OUTAGE_CHECK_MS, check) }
   }
 
   private async end(): Promise<void> {
@@ -127,8 +132,7 @@ export class BlockAttempts {
     if (current === undefined) return
     this.current = undefined
     current.timer.cancel()
-    await this.write(this.record)
-    current.release()
+    await this.write(this.record).finally(current.release)
   }
 
   private clear(): Promise<void> {
@@ -137,11 +141,7 @@ export class BlockAttempts {
     return this.write(undefined)
   }
 
-  /** Never rejects: a peer that cannot count its deaths can still commit. */
   private write(record: DeathRecord | undefined): Promise<void> {
-    const { channel, environment } = this.deps
-    return this.writes
-      .run(() => writeDeaths(environment.disk, channel, record))
-      .catch((err: unknown) => environment.logger.warn({ err, channel }, 'failed to record an attempt to commit a block'))
+    return this.writes.run(() => writeDeaths(this.deps.environment.disk, this.deps.channel, record))
   }
 }

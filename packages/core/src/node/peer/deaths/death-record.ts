@@ -20,8 +20,10 @@ export function isFatal(record: DeathRecord | undefined): boolean {
 
 /** Returns the record of a channel. One that is incomplete or has another format counts as none, which only delays a halt. */
 export async function readDeaths(disk: Disk, channel: string): Promise<DeathRecord | undefined> {
+  if (!(await disk.exists(pathOf(channel)))) return undefined
+  const text = String(await readFile(disk, pathOf(channel)))
   try {
-    const { format, block, deaths } = JSON.parse(String(await readFile(disk, pathOf(channel))))
+    const { format, block, deaths } = JSON.parse(text)
     return format === FORMAT && Number.isSafeInteger(block) && Number.isSafeInteger(deaths) ? { block, deaths } : undefined
   } catch {
     return undefined
