@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { BlockStoreError } from '../../adapters/block-store/errors.ts'
 import { silentLogger } from '../../adapters/environment/silent-logger.ts'
+import { StateError } from '../../adapters/state-db/memory/errors.ts'
 import { Retrier } from '../../concurrency/retrier.ts'
 import { seededRandom } from '../../testing.ts'
 import { TOKEN_RULES } from '../tokens.ts'
@@ -55,6 +56,13 @@ it('resumes a stream of blocks after the last block received', async () => {
 it('stops repeating a call on which only a request depends', async () => {
   const store = guard('BlockStore', { byHash: () => Promise.reject(unavailable) })
   await expect(store.byHash()).rejects.toBe(unavailable)
+})
+
+it('does not repeat the read of an expired snapshot, which would report an outage', async () => {
+  const errors = [new StateError('STATE_DB_UNAVAILABLE', 'down'), new StateError('STATE_SNAPSHOT_EXPIRED', 'expired')]
+  const next = async () => (errors.length > 0 ? Promise.reject(errors.shift()) : [])
+  const store = guard('StateDB', { range: () => ({ next, close() {} }) })
+  await expect(store.range().next()).rejects.toMatchObject({ code: 'STATE_SNAPSHOT_EXPIRED' })
 })
 
 it('rejects too few verification results, which would invalidate valid transactions', async () => {
