@@ -1,3 +1,4 @@
+import { SortedKeys } from '../../../model/sorted-keys.ts'
 import { compareUtf8 } from '../../../model/utf8.ts'
 import {
   type EarlierValues,
@@ -6,7 +7,6 @@ import {
   type StateReader,
   type StateWrite,
 } from '../../../ports/state-db.ts'
-import { SortedKeys } from '../memory/sorted-keys.ts'
 import type { StateEntry } from '../remote/remote-state-db.ts'
 import { statePath } from '../remote/state-path.ts'
 
