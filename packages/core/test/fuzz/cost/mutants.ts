@@ -7,20 +7,17 @@ export const MUTANTS = [
     file: `${core}/model/transaction-cost.ts`,
     find: 'if (cost.total <= MAX_TRANSACTION_COST) return undefined',
     replace: 'return undefined',
-    kinds: ['transaction'],
   },
   {
     name: 'the committer copies the endorsements for each collection',
     file: `${core}/flow/private-data/block-writes.ts`,
     find: 'endorsements: action.endorsements',
     replace: 'endorsements: [...action.endorsements]',
-    kinds: ['transaction', 'forced transaction'],
   },
   {
     name: 'CAs cost nothing, however many there are and whatever their keys',
     file: `${core}/adapters/identity/check-cost.ts`,
     find: 'for (const item of items) total += amountOf(item)',
     replace: 'for (const item of items) total -= amountOf(item) + 100',
-    kinds: ['transaction', 'config update', 'proposal'],
   },
-] as const
+]

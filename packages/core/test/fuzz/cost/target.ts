@@ -18,8 +18,8 @@ export interface Input {
   readonly update?: { readonly group: Node; readonly envelope: Node }
 }
 
-const CHANNEL = 'main'
-const PEER = 'peer0.victim'
+export const CHANNEL = 'main'
+export const PEER = 'peer0.victim'
 const ANY_MEMBER = "OR('VictimMSP.member', 'MalloryMSP.member')"
 const KEY_POLICY = model.SignaturePolicyEnvelope.encode({
   rule: { nOutOf: { n: 1, rules: [{ signedBy: 0 }] } },
@@ -54,7 +54,7 @@ const codeOf = (error: unknown): string => {
 export class Target {
   /** The bytes that have been ordered. */
   stored = 0
-  private readonly network: Network
+  readonly network: Network
   private readonly mint: Mint
   private readonly keys: ReadonlyMap<string, string>
 
