@@ -173,7 +173,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft host: size of a proposal not checked',
     file: `${host}/verify-batch.ts`,
-    find: '  assertBatchBytes(config, submissions)\n',
+    find: '  if (count > 1) assertFits(config, submissions)\n',
     replace: '',
     focus: attack('oversized batch'),
     seed: 0,

@@ -68,7 +68,7 @@ try {
   for (let number = last - Object.keys(CASES).length; number < last; number++) {
     await inspector.block(number)
     const view = await inspector.transaction({ blockNumber: number, txNumber: 0 })
-    shown.push(JSON.parse(JSON.stringify(view)).code)
+    shown.push(JSON.parse(JSON.stringify(view)).status)
   }
   process.stdout.write(`${JSON.stringify({ refusals: [...refusals], codes, verified, rebuilt, shown })}\n`)
 } finally {
