@@ -30,7 +30,7 @@ const refusing = (...expensive: readonly Signer[]): IdentityProvider =>
     },
   })
 
-describe('what an orderer refuses from a client, it accepts from another orderer', () => {
+describe('what an orderer refuses from a client, it also refuses from a BFT leader', () => {
   it.each<[string, IdentityProvider, string | undefined]>([
     ['a signature that is not canonical', { ...plainProvider, isCanonicalSignature: () => false }, undefined],
     ['an expensive creator', refusing(plainSigner('Org1MSP', 'client')), 'IDENTITY_TOO_EXPENSIVE'],
@@ -39,7 +39,8 @@ describe('what an orderer refuses from a client, it accepts from another orderer
     await using orderer = await testOrderer({ provider })
     const bytes = await transaction({}, { endorsers: [peer1, peer2] })
     await expect(orderer.host.broadcast(bytes)).rejects.toEqual(refusal('ORDER_FORBIDDEN', reason))
-    await orderer.consensus.host.verify({ envelopes: [new EnvelopeView(bytes)], isConfig: false })
+    const proposal = { envelopes: [new EnvelopeView(bytes)], isConfig: false }
+    await expect(orderer.consensus.host.verify(proposal)).rejects.toEqual(refusal('ORDER_FORBIDDEN', reason))
   })
 
   it('a config update with more than a few expensive signers', async () => {
@@ -54,7 +55,9 @@ describe('what an orderer refuses from a client, it accepts from another orderer
     const applied = await applyConfigUpdate(host.config, update, provider)
     const seed = { timestamp: 0, nonce: new Uint8Array(24) }
     const proposed = await configEnvelope(host.channel, applied.configEnvelope, plainSigner('OrdererMSP', 'orderer'), seed)
-    await consensus.host.verify({ envelopes: [new EnvelopeView(proposed)], isConfig: true })
+    await expect(consensus.host.verify({ envelopes: [new EnvelopeView(proposed)], isConfig: true })).rejects.toEqual(
+      refusal('ORDER_CONFIG_REFUSED', 'IDENTITY_TOO_EXPENSIVE'),
+    )
 
     const outcome = host.broadcast(await updateTo(host.config, wanted, admin1, ...others.slice(1)))
     await settled()
