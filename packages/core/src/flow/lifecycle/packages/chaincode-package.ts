@@ -1,8 +1,9 @@
 import { posix } from 'node:path'
 import { promisify } from 'node:util'
 import { gunzip } from 'node:zlib'
+import { WorkSlices } from '../../../concurrency/work-slices.ts'
 import { LifecycleRefusal } from '../system-chaincode/refusal.ts'
-import { readTar } from './tar.ts'
+import { readTar, type TarEntry } from './tar.ts'
 
 /** The largest package that a peer accepts, equal to Fabric's largest message. */
 export const MAX_PACKAGE_BYTES: number = 100 * 1024 * 1024
@@ -11,10 +12,15 @@ const MAX_UNPACKED_BYTES = 256 * 1024 * 1024
 /** A new, smaller archive may grow by this factor, or to MIN_UNPACKED_BYTES. Source code grows by a factor of five to ten. */
 const MAX_EXPANSION = 24
 const MIN_UNPACKED_BYTES = 24 * 1024 * 1024
+/** The size of a JSON file that describes a package. Parsing blocks the event loop, and the result can be twenty times as large. */
+export const MAX_DESCRIPTION_BYTES: number = 1024 * 1024
 /** The longest label. Fabric has no limit, but the label is part of every package ID. */
 const MAX_LABEL_CHARS = 256
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]*$/
 const SYMBOLIC_LINK = '2'
+/** The work of reading an entry and checking its path. */
+const ENTRY_STEPS = 10
+const EXTENSION_BYTES_PER_STEP = 16
 
 const unzip = promisify(gunzip)
 
@@ -39,7 +45,7 @@ export async function parseChaincodePackage(bytes: Uint8Array, isNew = false): P
   if (bytes.length > MAX_PACKAGE_BYTES) throw invalidPackage(`${bytes.length} bytes exceed the limit of ${MAX_PACKAGE_BYTES}`)
   let metadata: Uint8Array | undefined
   let code: Uint8Array | undefined
-  for (const { name, type, content } of entriesOf(await unpacked(bytes, isNew))) {
+  for await (const { name, type, content } of entriesOf(await unpacked(bytes, isNew))) {
     if (type !== '0') throw invalidPackage(`tar entry ${name.slice(0, 100)} is not a regular file, type ${type.charCodeAt(0)}`)
     if (name === 'metadata.json') metadata = content
     if (name === 'code.tar.gz') code = content
@@ -56,7 +62,7 @@ export async function parseChaincodePackage(bytes: Uint8Array, isNew = false): P
  */
 export async function codeFiles({ code }: ChaincodePackage, isNew = false): Promise<ReadonlyMap<string, Uint8Array>> {
   const files = new Map<string, Uint8Array>()
-  for (const { name, type, link, content } of entriesOf(await unpacked(code, isNew))) {
+  for await (const { name, type, link, content } of entriesOf(await unpacked(code, isNew))) {
     // Old releases of Fabric begin each name with a slash.
     const path = name.replace(/^(\.\/)+|^\/(?=src\/|META-INF\/)/, '')
     const target = posix.normalize(type === SYMBOLIC_LINK && !link.startsWith('/') ? `${posix.dirname(path)}/${link}` : link)
@@ -74,6 +80,7 @@ function escapes(path: string): boolean {
 }
 
 function parsed(metadata: Uint8Array): Omit<ChaincodePackage, 'code'> {
+  if (metadata.length > MAX_DESCRIPTION_BYTES) throw invalidPackage(`metadata.json exceeds ${MAX_DESCRIPTION_BYTES} bytes`)
   let value: { label?: unknown; type?: unknown; path?: unknown } | null
   try {
     value = JSON.parse(Buffer.from(metadata).toString())
@@ -83,7 +90,7 @@ function parsed(metadata: Uint8Array): Omit<ChaincodePackage, 'code'> {
   const { label, type, path } = value ?? {}
   if (typeof label !== 'string' || label.length > MAX_LABEL_CHARS || !LABEL.test(label)) {
     throw invalidPackage(
-      `invalid label '${String(label).slice(0, MAX_LABEL_CHARS)}'. Label must be non-empty, can only consist of alphanumerics, symbols from '.+-_', and can only begin with alphanumerics`,
+      `invalid label '${typeof label === 'string' ? label.slice(0, MAX_LABEL_CHARS) : ''}'. Label must be non-empty, can only consist of alphanumerics, symbols from '.+-_', and can only begin with alphanumerics`,
     )
   }
   return {
@@ -93,9 +100,13 @@ function parsed(metadata: Uint8Array): Omit<ChaincodePackage, 'code'> {
   }
 }
 
-function* entriesOf(archive: Uint8Array): ReturnType<typeof readTar> {
+async function* entriesOf(archive: Uint8Array): AsyncGenerator<TarEntry> {
+  const slices = new WorkSlices()
   try {
-    yield* readTar(archive)
+    for (const entry of readTar(archive)) {
+      await slices.spend(ENTRY_STEPS + entry.extensionBytes / EXTENSION_BYTES_PER_STEP)
+      yield entry
+    }
   } catch (cause) {
     if (cause instanceof LifecycleRefusal) throw cause
     throw invalidPackage(`error inspecting next tar header: ${(cause as Error).message}`)

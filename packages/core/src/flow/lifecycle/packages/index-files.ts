@@ -1,5 +1,6 @@
 import type { ChaincodeIndex } from '../../../config/definition.ts'
 import { compareUtf8 } from '../../../model/utf8.ts'
+import { MAX_DESCRIPTION_BYTES } from './chaincode-package.ts'
 
 /** Where Fabric looks for the indexes of a chaincode, relative to its folder or to the root of its package's code. */
 export const INDEX_FOLDER = 'META-INF/statedb/couchdb'
@@ -21,10 +22,15 @@ export function isIndexFile(path: string): boolean {
 export function parseIndexFiles(files: ReadonlyMap<string, Uint8Array>): ParsedIndexes {
   const indexes: ChaincodeIndex[] = []
   const problems: string[] = []
+  let bytes = 0
   for (const path of [...files.keys()].filter(isIndexFile).sort(compareUtf8)) {
     const [, collection, fileName] = INDEX_FILE.exec(path)!
-    const parsed =
-      indexes.length < MAX_INDEXES ? parse(files.get(path)!, fileName!) : `exceeds the limit of ${MAX_INDEXES} indexes`
+    const content = files.get(path)!
+    bytes += content.length
+    let parsed: ChaincodeIndex | string
+    if (indexes.length >= MAX_INDEXES) parsed = `exceeds the limit of ${MAX_INDEXES} indexes`
+    else if (bytes > MAX_DESCRIPTION_BYTES) parsed = `exceeds the limit of ${MAX_DESCRIPTION_BYTES} bytes for all index files`
+    else parsed = parse(content, fileName!)
     if (typeof parsed === 'string') problems.push(`the index file ${path} ${parsed}`)
     else indexes.push({ ...parsed, collection })
   }

@@ -1,5 +1,10 @@
 import { parseDuration } from '../../../channel/config/duration.ts'
-import { type ChaincodePackage, codeFiles, parseChaincodePackage } from '../../../flow/lifecycle/packages/chaincode-package.ts'
+import {
+  type ChaincodePackage,
+  codeFiles,
+  MAX_DESCRIPTION_BYTES,
+  parseChaincodePackage,
+} from '../../../flow/lifecycle/packages/chaincode-package.ts'
 import type { InstalledPackage, PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
 import { LifecycleRefusal } from '../../../flow/lifecycle/system-chaincode/refusal.ts'
 import type {
@@ -93,6 +98,7 @@ function dialTimeoutOf(text: string): number {
 
 function json(bytes: Uint8Array | undefined, name: string): Readonly<Record<string, unknown>> {
   if (bytes === undefined) throw buildError(`its code contains no ${name}`)
+  if (bytes.length > MAX_DESCRIPTION_BYTES) throw buildError(`${name} exceeds ${MAX_DESCRIPTION_BYTES} bytes`)
   try {
     const value: unknown = JSON.parse(Buffer.from(bytes).toString())
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>
