@@ -1,5 +1,6 @@
 import { compareUtf8 } from '../../../model/utf8.ts'
 import type { Footprint } from './footprint.ts'
+import { CHARS_PER_STEP } from './limits.ts'
 
 /** What a rival does with a key: it writes one that the transaction reads, or reads one that the transaction writes. */
 export type Access = 'write' | 'read'
@@ -33,6 +34,10 @@ export class FootprintIndex<T extends Indexed> {
         for (const rival of rivals) if (--item.steps < 0 || (rival !== item && visit(rival, access, key))) return true
       return --item.steps < 0
     }
+    const contains = (range: Footprint['ranges'][number], key: string): boolean => {
+      item.steps -= Math.floor(Math.min(key.length, Math.max(range[0].length, range[1].length)) / CHARS_PER_STEP)
+      return compareUtf8(range[0], key) <= 0 && compareUtf8(key, range[1]) < 0
+    }
     for (const key of reads) if (isDone(this.writers.get(key), 'write', key)) return
     for (const range of ranges)
       for (const [key, rivals] of this.writers) if (isDone(contains(range, key) ? rivals : undefined, 'write', key)) return
@@ -42,10 +47,6 @@ export class FootprintIndex<T extends Indexed> {
         for (const range of rival.footprint.ranges) if (isDone(contains(range, key) ? [rival] : undefined, 'read', key)) return
     }
   }
-}
-
-function contains(range: Footprint['ranges'][number], key: string): boolean {
-  return compareUtf8(range[0], key) <= 0 && compareUtf8(key, range[1]) < 0
 }
 
 function replace<T>(users: Map<string, Set<T>>, item: T, before: readonly string[], after: readonly string[]): void {

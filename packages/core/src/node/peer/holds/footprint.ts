@@ -2,7 +2,7 @@ import { keyOfHash } from '../../../flow/validate/block-state.ts'
 import type { KeyView } from '../../../inspect/views.ts'
 import { hashedNamespace } from '../../../model/namespace.ts'
 import type { NsRwSet, TxRwSet } from '../../../model/rwset-view.ts'
-import { MAX_FOOTPRINT_KEYS, MAX_KEY_CHARS } from './limits.ts'
+import { KEY_BYTES, MAX_FOOTPRINT_KEYS, MAX_KEY_CHARS } from './limits.ts'
 
 /** What a transaction reads and writes, in all chaincodes and collections. Each key starts with its namespace. */
 export interface Footprint {
@@ -51,8 +51,13 @@ function keysIn({ kv, collections }: NsRwSet): number {
   return keys
 }
 
-export function keyCount({ reads, writes, ranges }: Footprint): number {
-  return reads.length + writes.length + ranges.length
+/** Estimates the memory of a footprint. It can far exceed the size of the transaction, because each key repeats its namespace. */
+export function footprintBytes({ reads, writes, ranges }: Footprint): number {
+  let chars = 0
+  for (const key of reads) chars += key.length
+  for (const key of writes) chars += key.length
+  for (const [start, end] of ranges) chars += start.length + end.length
+  return KEY_BYTES * (reads.length + writes.length + ranges.length) + 2 * chars
 }
 
 /** Splits a key of a footprint. */

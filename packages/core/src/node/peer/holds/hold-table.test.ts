@@ -197,3 +197,15 @@ it('lets a client work most of the time while ever new identities abandon holds 
   }
   expect(commits).toBeGreaterThan(450)
 })
+
+it.each([
+  [10, 'endorsing'],
+  [4_000, 'withdrawn'],
+])('charges comparisons and memory by the length of keys: with %i characters, a claim is %s', (length, state) => {
+  const keys = (name: string, count: number) => Array.from({ length: count }, (_, i) => `${'k'.repeat(length)}${name}${i}`)
+  const compared = setup()
+  compared.claim({ writes: keys('z', 100) })
+  expect(compared.claim({ ranges: keys('a', 100).map((key) => [key, `${key}0`]) }).state).toBe(state)
+  const stored = setup()
+  expect(Array.from({ length: 5 }, () => stored.claim({ reads: keys('r', 2_000) })).at(-1)!.state).toBe(state)
+})

@@ -5,13 +5,12 @@ import type { Tenant } from '../../../concurrency/fair-queue.ts'
 import { InFlightMap } from '../../../concurrency/in-flight.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import { DelayQuota } from './delay-quota.ts'
-import { type Footprint, keyCount, NO_FOOTPRINT } from './footprint.ts'
+import { type Footprint, footprintBytes, NO_FOOTPRINT } from './footprint.ts'
 import { type Access, FootprintIndex, type Indexed } from './footprint-index.ts'
 import {
   CLAIM_BYTES,
   COMMIT_LEASES,
   ENDORSE_LEASES,
-  KEY_BYTES,
   MAX_ABANDONED_HOLDS,
   MAX_CLAIM_BYTES,
   MAX_CLAIM_STEPS,
@@ -152,7 +151,7 @@ export class HoldTable {
   acquire(claim: Claim, footprint: Footprint, bytes: number): Promise<void> | undefined {
     if (!this.has(claim)) return undefined
     claim.memory?.release()
-    claim.memory = this.memory.take(claim.client, CLAIM_BYTES + bytes + KEY_BYTES * keyCount(footprint))
+    claim.memory = this.memory.take(claim.client, CLAIM_BYTES + bytes + footprintBytes(footprint))
     this.index.set(claim, footprint)
     if (claim.hasBlocked) this.changed.add(claim)
     const conflict = this.conflictOf(claim)

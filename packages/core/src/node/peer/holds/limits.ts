@@ -7,13 +7,15 @@ export const MAX_KEY_CHARS = 4_096
 /** A transaction that reads a range, or more keys than this, can delay many unrelated writers. */
 export const MAX_NARROW_READS = 16
 
-/** The memory of one channel's claims, and the estimates for a claim and for each of its keys. */
+/** The memory of one channel's claims, and the estimates for a claim and for each of its keys apart from their characters. */
 export const MAX_CLAIM_BYTES = 64 * 1024 * 1024
 export const CLAIM_BYTES = 4_096
 export const KEY_BYTES = 256
 
 /** The comparisons that one proposal may cause in all of its waits, which take a few milliseconds. */
 export const MAX_CLAIM_STEPS = 200_000
+/** Comparing a key with a range counts once more for each this many characters that it may have to examine. */
+export const CHARS_PER_STEP = 32
 
 /** How often a proposal is simulated. It takes more than two if its keys change, or if other gateways write them. */
 export const MAX_SIMULATIONS = 8
