@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { memoryDisk } from '../../../adapters/disk/memory-disk.ts'
 import { manualClock } from '../../../adapters/environment/clock.ts'
 import { silentLogger } from '../../../adapters/environment/silent-logger.ts'
@@ -148,5 +148,29 @@ describe('a full store', () => {
     clock.advance(IN_FLIGHT_MS)
     expect(() => store.put(writeSet('t2', 'x'.repeat(LIMIT)))).toThrow()
     expect(store.transactionIds).toEqual(['t1'])
+  })
+})
+
+describe('a request without a hash', () => {
+  const withoutHash = { ...writeSet('t1'), hash: new Uint8Array(0) }
+
+  it('gets the latest set that remains', async () => {
+    const { store } = await open()
+    await Promise.all(['a', 'b', 'c', 'd'].map((value) => store.put(writeSet('t1', value))))
+    const found = ['b', 'd', 'c', 'a'].map((value) => {
+      store.drop(writeSet('t1', value))
+      return text(store.get(withoutHash))
+    })
+    expect(found).toEqual(['d', 'c', 'a', undefined])
+  })
+
+  it("is not compared with each of the transaction's sets", async () => {
+    const { store } = await open()
+    await Promise.all(Array.from({ length: 100 }, (_, i) => store.put(writeSet('t1', `${i}`))))
+    const visits = vi.spyOn(Map.prototype, 'values')
+    const found = store.get({ ...withoutHash, collection: 'other' })
+    const count = visits.mock.calls.length
+    visits.mockRestore()
+    expect([found, count]).toEqual([undefined, 0])
   })
 })

@@ -42,6 +42,9 @@ interface Entry extends TransientWriteSet {
   readonly storedAt: number
   expiresAtHeight: number
   durable: Promise<void> | undefined
+  /** The neighbors among the transaction's sets in this collection, in the order of their arrival. */
+  older: Entry | undefined
+  newer: Entry | undefined
 }
 
 const Stored = message('heddle.TransientWriteSet', {
@@ -65,6 +68,8 @@ const Stored = message('heddle.TransientWriteSet', {
  */
 export class TransientStore {
   private readonly byTransaction = new Map<string, Map<string, Entry>>()
+  /** The latest set of each transaction in each collection. A search would be too slow, since a peer can offer any number of them. */
+  private readonly latest = new Map<string, Entry>()
   private readonly accounts = new Map<string, Account>()
   private used = 0
 
@@ -104,7 +109,7 @@ export class TransientStore {
    * @param height omits a write set that was offered at a greater height
    */
   get(id: WriteSetId, height = Number.POSITIVE_INFINITY): Uint8Array | undefined {
-    const entry = id.hash.length > 0 ? this.entry(id) : this.latest(id)
+    const entry = id.hash.length > 0 ? this.entry(id) : this.latest.get(latestKeyOf(id))
     return (entry?.offeredAtHeight ?? 0) <= height ? entry?.rwset : undefined
   }
 
@@ -187,12 +192,6 @@ export class TransientStore {
     return this.byTransaction.get(id.txId)?.get(keyOf(id))
   }
 
-  private latest({ txId, namespace, collection }: WriteSetId): Entry | undefined {
-    return [...(this.byTransaction.get(txId)?.values() ?? [])].findLast(
-      (each) => each.namespace === namespace && each.collection === collection,
-    )
-  }
-
   private add(set: TransientWriteSet, record: TransientRecord): Entry {
     const { txId, namespace, collection, height, offeredAtHeight = 0, expiresAtHeight, isMember } = set
     const entry: Entry = {
@@ -210,7 +209,11 @@ export class TransientStore {
       record,
       storedAt: this.clock.monotonic(),
       durable: undefined,
+      older: this.latest.get(latestKeyOf(set)),
+      newer: undefined,
     }
+    if (entry.older !== undefined) entry.older.newer = entry
+    this.latest.set(latestKeyOf(set), entry)
     const siblings = this.byTransaction.get(txId) ?? new Map<string, Entry>()
     this.byTransaction.set(txId, siblings.set(keyOf(set), entry))
     const account = this.accounts.get(set.account) ?? { entries: new Set(), bytes: 0 }
@@ -230,12 +233,21 @@ export class TransientStore {
     const siblings = this.byTransaction.get(entry.txId)!
     if (siblings.size === 1) this.byTransaction.delete(entry.txId)
     else siblings.delete(keyOf(entry))
+    const { older, newer } = entry
+    if (older !== undefined) older.newer = newer
+    if (newer !== undefined) newer.older = older
+    else if (older !== undefined) this.latest.set(latestKeyOf(entry), older)
+    else this.latest.delete(latestKeyOf(entry))
     this.files.remove(entry.record)
   }
 }
 
 function keyOf({ namespace, collection, hash }: WriteSetId): string {
   return `${namespace}\u0000${collection}\u0000${asBuffer(hash).toString('latin1')}`
+}
+
+function latestKeyOf({ txId, namespace, collection }: WriteSetId): string {
+  return `${namespace}\u0000${collection}\u0000${txId}`
 }
 
 function sizeOf({ bytes }: TransientRecord): number {
