@@ -27,6 +27,8 @@ export interface SnapshotContent extends Omit<SnapshotInfo, 'hash'> {
 }
 
 const PROGRESS_INTERVAL_RECORDS = 4096
+/** The transaction IDs that are in memory at once. They take at most about 30 MiB. */
+const MAX_COLLECTED_IDS = 100_000
 
 /**
  * Writes the files of a snapshot into an empty folder and syncs them. Memory use does not depend on the size of the ledger.
@@ -80,17 +82,36 @@ export async function writeSnapshot(
   return { channel, block, blockHash, previousBlockHash, commitHash, hash }
 }
 
-/** Fabric orders IDs by length first. One pass for each length needs no memory, and valid IDs all have the same length. */
+/**
+ * Fabric orders IDs by length first. Valid IDs all have the same length, but any client can add invalid transactions with hundreds of other
+ * lengths, and a pass over all IDs for each would hold up commits for as much longer. A pass therefore writes the IDs of one length, and
+ * collects those of the next lengths that fit in memory.
+ */
 async function writeTransactionIds(files: RecordFiles, content: SnapshotContent): Promise<void> {
-  const lengths = new Set<number>()
-  for await (const batch of content.transactionIds()) for (const txId of batch) lengths.add(Buffer.byteLength(txId))
-  for (const length of [...lengths].sort((a, b) => a - b)) {
+  const counts = new Map<number, number>()
+  for await (const batch of content.transactionIds())
+    for (const txId of batch) {
+      const length = Buffer.byteLength(txId)
+      counts.set(length, (counts.get(length) ?? 0) + 1)
+    }
+  const lengths = [...counts.keys()].sort((a, b) => a - b)
+  while (lengths.length > 0) {
+    const first = lengths.shift()!
+    const collected = new Map<number, string[]>()
+    let room = MAX_COLLECTED_IDS
+    while (lengths.length > 0 && counts.get(lengths[0]!)! <= room) {
+      room -= counts.get(lengths[0]!)!
+      collected.set(lengths.shift()!, [])
+    }
     for await (const batch of content.transactionIds()) {
       for (const txId of batch) {
-        const flushing = Buffer.byteLength(txId) === length ? files.add(undefined, Buffer.from(txId)) : undefined
+        const length = Buffer.byteLength(txId)
+        collected.get(length)?.push(txId)
+        const flushing = length === first ? files.add(undefined, Buffer.from(txId)) : undefined
         if (flushing !== undefined) await flushing
       }
     }
+    for (const txIds of collected.values()) for (const txId of txIds) await files.add(undefined, Buffer.from(txId))
   }
 }
 
