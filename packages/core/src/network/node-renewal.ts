@@ -13,6 +13,7 @@ import type { AuthorityClient, AuthorityService, RenewalRequest } from '../ports
 import { NetworkError } from '../ports/network-errors.ts'
 import { DataFolder } from '../storage/data-folder.ts'
 import { type AuthorityDeps, authorityService } from './authority-services.ts'
+import { clientAuthoritiesOf } from './client-authorities.ts'
 import type { NetworkCertificates, RenewableCertificate } from './network-certificates.ts'
 import type { NetworkComponents } from './open-network.ts'
 
@@ -107,13 +108,20 @@ export class NodeRenewals implements NetworkCertificates {
   }
 
   followMemberTlsRoots(node: string, listener: (roots: readonly string[]) => void): void {
-    const { directory, scope } = this.deps
+    const { directory, scope, environment } = this.deps
     const report = (): void => {
       const configs = directory.channels.flatMap((name) =>
         directory.isOnChannel(node, name) ? (directory.config(name) ?? []) : [],
       )
-      const roots = configs.flatMap((config) => config.membership.mspIds.flatMap((mspId) => tlsAuthoritiesOf(config, mspId)))
-      listener([...new Set(roots)])
+      const { accepted, overShare } = clientAuthoritiesOf(
+        configs.flatMap((config) => config.membership.mspIds.map((mspId) => ({ mspId, pems: tlsAuthoritiesOf(config, mspId) }))),
+      )
+      if (overShare.length > 0)
+        environment.logger.warn(
+          { node, mspIds: overShare },
+          'the names of the TLS CAs of these members are too long, so mutual TLS refuses the clients of some of those CAs',
+        )
+      listener(accepted)
     }
     scope.own(`TLS roots of ${node}`, directory.onChange(report))
     report()
