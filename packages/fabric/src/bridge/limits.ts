@@ -11,7 +11,7 @@ export const HEARTBEAT_MS = 3_000
 export const IDLE_MS = 60_000
 /** The longest wait for any single answer (Fabric: peer.gateway.endorsementTimeout). */
 export const REQUEST_TIMEOUT_MS = 30_000
-/** The memory for incomplete responses, which the organizations share. */
+/** The memory for responses that are incomplete or not yet handled, which the organizations share. */
 export const MAX_RESPONSE_MEMORY_BYTES = 512 * 1024 * 1024
 /** The size of an answer that has no payload. */
 export const MAX_STATUS_BYTES = 64 * 1024

@@ -89,18 +89,29 @@ export class GrpcConnection {
   ): DuplexCall & Pick<GrpcClientStream, 'finishSending'> {
     let failure: GrpcStatus | undefined
     let memory: Lease | undefined
+    // The memory of each complete message, until the reader asks for the next one. Otherwise a server that stalls the reader could
+    // keep two messages of the largest size in memory for each call.
+    const unread: (Lease | undefined)[] = []
+    const reserve = (bytes: number): Lease | undefined => {
+      memory?.release()
+      if (this.reserve === undefined || bytes < MIN_COUNTED_BYTES) return undefined
+      const lease = this.reserve(bytes)
+      if (lease === undefined) throw new GrpcStatus(Status.RESOURCE_EXHAUSTED, 'too many large responses')
+      return lease
+    }
     const responses: Readable = new Readable({ objectMode: true, highWaterMark: 1, read: () => call.resume() })
     const call = new GrpcClientStream({
       target: { address: this.address, session: this.session },
       path,
       messageBytes: maxBytes,
       onBuffered: (bytes) => {
-        memory?.release()
-        const isCounted = this.reserve !== undefined && bytes >= MIN_COUNTED_BYTES
-        memory = isCounted ? this.reserve!(bytes) : undefined
-        if (isCounted && memory === undefined) throw new GrpcStatus(Status.RESOURCE_EXHAUSTED, 'too many large responses')
+        memory = reserve(bytes)
       },
-      message: (message) => void (responses.push(message) || call.pause()),
+      message: (message) => {
+        if (responses.destroyed) return
+        unread.push(reserve(message.length))
+        if (!responses.push(message)) call.pause()
+      },
       closed: (status) => {
         this.calls--
         memory?.release()
@@ -109,11 +120,18 @@ export class GrpcConnection {
       },
     })
     this.calls++
-    responses.on('error', () => {}).on('close', () => call.end())
+    responses.on('error', () => {})
+    responses.on('close', () => {
+      call.end()
+      for (const lease of unread.splice(0)) lease?.release()
+    })
     // Many calls may share one signal, and Node warns about more than ten listeners on it.
     if (signal !== undefined) addAbortSignal(AbortSignal.any([signal]), responses)
     async function* messages(): DuplexCall['messages'] {
-      yield* responses
+      for await (const message of responses) {
+        yield message
+        unread.shift()?.release()
+      }
       if (failure !== undefined) throw failure
     }
     return {

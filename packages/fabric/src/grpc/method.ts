@@ -65,6 +65,8 @@ export interface StreamCall extends Call {
   drained(): Promise<void>
   /** Calls `start` in the caller's turn, unless the call has ended by then. The request's bytes count as memory until then. */
   inTurn(bytes: number, start: () => void): void
+  /** Counts a message against the caller's memory, which may end the call, until the returned function is called. */
+  retain(bytes: number): () => void
   /** Stops reading until `resume`, which closes the client's flow-control window. */
   pause(): void
   resume(): void

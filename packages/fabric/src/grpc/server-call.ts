@@ -54,7 +54,7 @@ export class ServerCall implements StreamCall {
   private responseMemory: Lease | undefined
   /** The size of the incomplete message, or of a unary call's request. */
   private bufferedBytes = 0
-  /** The size of the stream's messages that wait for their turn. */
+  /** The size of the stream's messages that wait for their turn or are retained. */
   private waitingBytes = 0
   /** The size of the messages sent since the stream last waited for its turn. */
   private sentBytes = 0
@@ -138,10 +138,15 @@ export class ServerCall implements StreamCall {
     await new Promise<void>((resolve) => requestScheduler.run(this.context.caller.tenant, bytes, resolve))
   }
 
-  inTurn(bytes: number, start: () => void): void {
+  retain(bytes: number): () => void {
     this.holdMemory(this.bufferedBytes, this.waitingBytes + bytes)
+    return () => this.holdMemory(this.bufferedBytes, this.waitingBytes - bytes)
+  }
+
+  inTurn(bytes: number, start: () => void): void {
+    const release = this.retain(bytes)
     requestScheduler.run(this.context.caller.tenant, bytes, () => {
-      this.holdMemory(this.bufferedBytes, this.waitingBytes - bytes)
+      release()
       if (!this.ended) start()
     })
   }

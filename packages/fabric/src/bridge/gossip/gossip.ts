@@ -57,13 +57,25 @@ export class Gossip {
   /** Serves gossip.Gossip/GossipStream. */
   accept(call: StreamCall): StreamReceiver {
     const inbox = new Readable({ objectMode: true, highWaterMark: 1, read: () => call.resume() })
-    addAbortListener(call.signal, () => inbox.destroy())
-    const end = (): void => {
-      call.end()
+    // A client that does not read keeps an ended call open, and with it whatever the inbox still holds.
+    const discard = (): void => {
+      while (inbox.read() !== null);
       inbox.destroy()
     }
+    addAbortListener(call.signal, discard)
+    const end = (): void => {
+      call.end()
+      discard()
+    }
+    // A peer can stall its own link, for example by not reading, so a message counts as memory until it has been handled.
+    async function* messages(): DuplexCall['messages'] {
+      for await (const { bytes, release } of inbox) {
+        yield bytes
+        release()
+      }
+    }
     const stream = {
-      messages: inbox[Symbol.asyncIterator]() as DuplexCall['messages'],
+      messages: messages(),
       send: call.send.bind(call),
       drained: call.drained.bind(call),
       end,
@@ -73,7 +85,13 @@ export class Gossip {
       const binding = { own: certificateHashOf(this.deps.tls()), theirs: clientCertificate && sha256(clientCertificate) }
       void this.serve(stream, binding, undefined, (peer) => call.markWaiting(peer))
     })
-    return { message: (bytes) => void (inbox.push(bytes) || call.pause()), halfClosed: () => inbox.push(null) }
+    return {
+      message(bytes) {
+        const release = call.retain(bytes.length)
+        if (!inbox.destroyed && !inbox.push({ bytes, release })) call.pause()
+      },
+      halfClosed: () => inbox.push(null),
+    }
   }
 
   /** Returns what gossip offers of a peer; undefined if it is unknown, or if Heddle's transport reaches it. */
@@ -252,17 +270,20 @@ export class Gossip {
     if (link.knowsMore) link.tell({ tag: EMPTY, hello: { nonce: randomInt(1, 2 ** 48), type: IDENTITIES } })
     link.knowsMore = false
     // Fabric's peers ask only once, and otherwise rely on their anchor to pass on who is alive.
-    if (link.peer.alive?.isHeddle === false) this.sendMembers(link, 0)
+    if (link.peer.alive?.isHeddle !== false || link.isAnnouncing) return
+    link.isAnnouncing = true
+    void this.sendMembers(link, 0)
+      .catch((error: unknown) => this.drop(error))
+      .finally(() => (link.isAnnouncing = false))
   }
 
-  private sendMembers(link: Link, nonce: Long): void {
+  private sendMembers(link: Link, nonce: Long): Promise<void> {
     const { peer: reader } = link
     const others = this.table.visibleTo(reader).filter(({ id }) => this.linkTo(id) !== undefined)
-    const alive = others.map(({ alive, mspId }) =>
-      Sealed.encode({ ...alive!.envelope, ...(mspId !== reader.mspId && { secret: undefined }) }),
-    )
+    const alive = others.map(({ alive, mspId }) => alive!.encoded[mspId === reader.mspId ? 'internal' : 'external'])
     const [own] = this.own.values()
-    link.tell({ tag: EMPTY, nonce, members: { alive: own === undefined ? alive : [own.membershipInfo, ...alive] } })
+    if (own !== undefined) alive.unshift(own.membershipInfo)
+    return link.tellList(alive, { tag: EMPTY, nonce, members: { alive } })
   }
 
   private async handle(link: Link, bytes: Uint8Array): Promise<void> {
@@ -279,7 +300,7 @@ export class Gossip {
       if (single === undefined) await turnOf(peer, statement.length)
     }
     if (extent() > before) this.publish()
-    if (membersRequest !== undefined) this.sendMembers(link, message.nonce)
+    if (membersRequest !== undefined) await this.sendMembers(link, message.nonce)
     if (statesRequest !== undefined)
       for (const {
         config: { channel },
@@ -300,8 +321,10 @@ export class Gossip {
           items: offered.items.filter((id) => id.length === peer.pkiId.length && table.get(id)?.introduction === undefined),
         },
       })
-    if (wanted?.type === IDENTITIES)
-      link.tell({ tag: EMPTY, delivered: { ...wanted, items: introduced().map(({ introduction }) => introduction!) } })
+    if (wanted?.type === IDENTITIES) {
+      const items = introduced().map(({ introduction }) => introduction!)
+      await link.tellList(items, { tag: EMPTY, delivered: { ...wanted, items } })
+    }
     await link.receive(message, bytes.length)
   }
 

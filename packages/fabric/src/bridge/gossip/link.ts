@@ -16,6 +16,8 @@ export class Link {
   heardAt = performance.now()
   /** Whether the peer has passed on a statement of one whose identity is unknown. */
   knowsMore = true
+  /** Whether a list of members that the peer has not asked for waits for its turn. */
+  isAnnouncing = false
   /** The identity by which the peer knows this one. After a renewal, the link must be replaced. */
   readonly ownIdentity: Uint8Array
   private congestion: Promise<void> | undefined
@@ -39,6 +41,19 @@ export class Link {
   /** Sends a message or a signed envelope, unless the peer is not reading. Such messages are repeated anyway. */
   tell(message: Input<Message> | Uint8Array): void {
     if (this.congestion === undefined) this.send(message)
+  }
+
+  /**
+   * Like `tell`, for a list of what other peers have signed. A request of a few bytes can ask for megabytes of it, so the list is encoded
+   * in the peer's turn and at its expense, and not at all while the peer is not reading.
+   */
+  async tellList(statements: readonly Uint8Array[], message: Input<Message>): Promise<void> {
+    if (this.congestion !== undefined) return
+    await turnOf(
+      this.peer,
+      statements.reduce((sum, { length }) => sum + length, 0),
+    )
+    this.tell(message)
   }
 
   async push(channel: string, ...[set, config, signal]: Parameters<ForeignNode['push']>): Promise<void> {

@@ -30,7 +30,13 @@ export interface GossipPeer {
   /** Its signed identity, without which Fabric's peers cannot verify what is passed on to them. */
   introduction?: Uint8Array
   /** `isPublic` is whether other organizations may learn of the peer. */
-  alive?: Statement & { readonly address: string; readonly isPublic: boolean; readonly isHeddle: boolean }
+  alive?: Statement & {
+    readonly address: string
+    readonly isPublic: boolean
+    readonly isHeddle: boolean
+    /** The encoded envelope, for the peer's own organization and, without its secret, for the others. */
+    readonly encoded: Readonly<Record<'internal' | 'external', Uint8Array>>
+  }
   readonly states: Map<string, Statement & { readonly properties: GossipProperties | undefined }>
   /** Monotonic times: of its last new statement, and of its last handshake with this node. */
   heardAt: number
@@ -107,7 +113,9 @@ export class PeerTable {
     else if (alive === undefined) peer.introduction = Sealed.encode(envelope)
     else if (address !== undefined) {
       const { endpoint, metadata } = alive.membership!
-      peer.alive = { envelope, time, address, isPublic: endpoint !== '', isHeddle: HEDDLE_METADATA.equals(metadata) }
+      const external = Sealed.encode({ ...envelope, secret: undefined })
+      const encoded = { external, internal: envelope.secret === undefined ? external : Sealed.encode(envelope) }
+      peer.alive = { envelope, encoded, time, address, isPublic: endpoint !== '', isHeddle: HEDDLE_METADATA.equals(metadata) }
       peer.heardAt = performance.now()
     }
     return true
