@@ -311,12 +311,10 @@ describe('gateway.Gateway', () => {
     const proposal = await signedProposal({ channel: 'main', chaincode: 'store', args: ['put', 'once', '1'], as: member() })
     const { client, endorsed } = await gatewayWith(proposal.serializeBinary())
     const first = await client.submit(endorsed)
-    const height = network.channel('main').height
+    const height = network.orderer('orderer0.orderer').height('main')
     const second = await client.submit(endorsed)
     expect(second.getBlockNumber()).toBe(first.getBlockNumber())
-    await network.peer('peer0.org1').reach('main', height + 1)
-    const again = await network.peer('peer0.org1').block('main', height)
-    expect([...again!.metadataAt(2)]).toEqual([peer.TxValidationCode.DUPLICATE_TXID])
+    expect(network.orderer('orderer0.orderer').height('main')).toBe(height)
   })
 })
 

@@ -66,8 +66,10 @@ export interface BlockStore {
   /**
    * Returns one serialized envelope of the block that `get` returns, or undefined if there is none. Without this member, the history of a
    * key reads whole blocks.
+   *
+   * @param maxBytes the store may return undefined instead of reading a longer envelope
    */
-  envelope?(blockNumber: number, txNumber: number): Promise<Uint8Array | undefined>
+  envelope?(blockNumber: number, txNumber: number, maxBytes?: number): Promise<Uint8Array | undefined>
   byHash(hash: Uint8Array): Promise<Block | undefined>
   /** Returns the location of the first transaction with this ID, valid or not. The cost must stay bounded as the chain grows. */
   transaction(txId: string): Promise<TransactionLocation | undefined>

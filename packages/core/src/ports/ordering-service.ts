@@ -8,6 +8,8 @@ import type { Recovery } from './recovery.ts'
 /** The result of ordering an envelope: the durable block that contains it. */
 export interface Ordered {
   readonly blockNumber: number
+  /** Set by the host if it already had the envelope. Anybody can send a copy, so this result does not show who the caller is. */
+  readonly isCopy?: true
 }
 
 /** An entry in the consenter mapping of a Byzantine fault tolerant (BFT) channel. */

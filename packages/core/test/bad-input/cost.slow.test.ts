@@ -67,6 +67,7 @@ describe('an endorser', () => {
       code: 'ENDORSER_RESULT_TOO_COSTLY',
       data: REFUSAL,
     })
+    await expect(contract().submit('write', '150000')).rejects.toMatchObject({ code: 'ENDORSE_REFUSED', data: REFUSAL })
   })
 
   it("answers a costly query, which Fabric's clients send like any proposal, but the gateway prepares no transaction from it", async () => {

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Network } from '@heddle/core'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { BlockFileStore } from '../../src/adapters/block-store/block-file-store.ts'
 import { LevelBlockIndex } from '../../src/adapters/block-store/level-index.ts'
 import { extractConfigUpdate } from '../../src/channel/update/config-transaction.ts'
 import { ConfigScheduler } from '../../src/flow/order/config-scheduler.ts'
@@ -52,10 +53,10 @@ describe.each(['solo', 'raft'])('under %s', (ordering) => {
     await restart()
     const { height } = orderingOf(network)
     const charge = spy(InFlightEnvelopes.prototype, 'charge')
-    expect(await broadcast(Uint8Array.from(envelope))).toEqual(ordered)
-    expect(await broadcast(signedEnvelope(victim, Envelope.decode(envelope).payload))).toEqual(ordered)
+    expect(await broadcast(Uint8Array.from(envelope))).toEqual({ ...ordered, isCopy: true })
+    expect(await broadcast(signedEnvelope(victim, Envelope.decode(envelope).payload))).toEqual({ ...ordered, isCopy: true })
     expect(orderingOf(network).height).toBe(height)
-    expect(charge.mock.calls.map(([, tenant]) => tenant)).not.toContainEqual(expect.objectContaining({ mspId: victim.mspId }))
+    expect(charge).not.toHaveBeenCalled()
   })
 
   it('a copy with another signature or payload is refused', async () => {
@@ -66,6 +67,29 @@ describe.each(['solo', 'raft'])('under %s', (ordering) => {
     )
     const other = Payload.encode({ ...Payload.decode(envelope.payload), data: Buffer.from('other') })
     await expect(broadcast(signedEnvelope(victim, other))).rejects.toMatchObject({ code: 'ORDER_DUPLICATE_TRANSACTION' })
+  })
+
+  it('a small forgery with the ID of a large transaction does not make the orderer read that', async () => {
+    const large = Payload.decode(payloadOf(victim.identity, Buffer.alloc(1 << 20)))
+    await broadcast(signedEnvelope(victim, Payload.encode(large)))
+    const read = spy(BlockFileStore.prototype, 'envelope')
+    const payload = Payload.encode({ ...large, data: Buffer.from('small') })
+    await expect(broadcast(Envelope.encode({ payload, signature: Buffer.from('none') }))).rejects.toMatchObject({
+      code: 'ORDER_FORBIDDEN',
+    })
+    expect(read.mock.calls.map(([, , maxBytes]) => maxBytes! < 10_000)).toEqual([true])
+  })
+
+  it('copies that race the original are not ordered again, even behind a forgery that ends alike', async () => {
+    const envelope = fresh()
+    const decoy = Buffer.from(envelope)
+    decoy[decoy.length - 30]! ^= 1
+    const charge = spy(InFlightEnvelopes.prototype, 'charge')
+    const refused = expect(broadcast(decoy)).rejects.toMatchObject({ code: 'ORDER_FORBIDDEN' })
+    const results = await Promise.all(Array.from({ length: 5 }, () => broadcast(Uint8Array.from(envelope))))
+    await refused
+    expect(results.filter(({ isCopy }) => isCopy !== true)).toHaveLength(1)
+    expect(charge).toHaveBeenCalledTimes(1)
   })
 
   it('an endorser cannot have a signed proposal ordered in place of its transaction', async () => {
@@ -100,6 +124,6 @@ describe.each(['solo', 'raft'])('under %s', (ordering) => {
     await network.channel('main').synchronize()
     old.mockRestore()
     await restart()
-    expect(await broadcast(envelope)).toEqual(ordered)
+    expect(await broadcast(envelope)).toMatchObject(ordered)
   })
 })

@@ -96,10 +96,10 @@ it('reports a fork on a peer that has pruned the block at which the chains part'
   await orderer.stop()
   await cp(nodeFolder(ORDERER), join(folder, 'copy'), { recursive: true })
   await orderer.start()
-  for (const key of ['d', 'e', 'f']) await put(key)
+  for (const key of ['d', 'e', 'f', 'g']) await put(key)
   await network.channel('main').synchronize()
-  const last = (await network.channel('main').block(network.channel('main').height - 1))!
-  const orphans = Array(5).fill(last.envelope(0))
+  const { height } = network.channel('main')
+  const orphans = await Promise.all([1, 2, 3, 4].map(async (i) => (await network.channel('main').block(height - i))!.envelope(0)))
   const snapshots = network.peer(PEER).snapshots('main')
   await snapshots.prune((await snapshots.create()).block)
 

@@ -172,7 +172,6 @@ describe('several orderers', () => {
     losingResponses.clear()
     expect(await (await transaction.submit()).getStatus()).toMatchObject({ successful: true })
     const codes = await entries(transaction.getTransactionId())
-    expect(codes.length).toBeGreaterThan(1)
     expect(codes.filter((code) => code === 0)).toHaveLength(1)
     expect(codes.filter((code) => code !== 0 && code !== 9)).toEqual([])
     expect(text(await contract().evaluate('get', 'sum'))).toBe('1')

@@ -6,8 +6,10 @@ import { CallLimiter } from '../grpc/call-limiter.ts'
 import type { StreamCall, StreamMethod, StreamReceiver } from '../grpc/method.ts'
 import { broadcastService } from './broadcast.ts'
 
-const orderer = { broadcast: async () => {} } as unknown as OrdererApi
-const method = broadcastService(orderer)['/orderer.AtomicBroadcast/Broadcast'] as StreamMethod
+function answering(ordered: Awaited<ReturnType<OrdererApi['broadcast']>>): StreamMethod {
+  const orderer = { broadcast: async () => ordered } as unknown as OrdererApi
+  return broadcastService(orderer)['/orderer.AtomicBroadcast/Broadcast'] as StreamMethod
+}
 
 function envelopeOf(mspid: string): Uint8Array {
   const creator = SerializedIdentity.encode({ mspid, idBytes: new Uint8Array(1) })
@@ -15,7 +17,15 @@ function envelopeOf(mspid: string): Uint8Array {
   return Envelope.encode({ payload: Payload.encode({ header }) })
 }
 
-it('does not evict a stream with ordered envelopes in favor of idle streams from the same address', async () => {
+it.each([
+  [
+    'does not evict a stream with ordered envelopes in favor of idle streams from the same address',
+    { blockNumber: 1 },
+    ['idle 1'],
+  ],
+  ['does not take a stream that sends copies for one of their signer', { blockNumber: 1, isCopy: true }, ['sender', 'idle 1']],
+] as const)('%s', async (_, ordered, expected) => {
+  const method = answering(ordered)
   const limiter = new CallLimiter(2)
   const evicted: string[] = []
   const open = (name: string): StreamReceiver => {
@@ -31,8 +41,8 @@ it('does not evict a stream with ordered envelopes in favor of idle streams from
       markWaiting,
     } as unknown as StreamCall)
   }
-  open('honest').message(envelopeOf('Org1MSP'))
+  open('sender').message(envelopeOf('Org1MSP'))
   await new Promise(setImmediate)
   for (const name of ['idle 1', 'idle 2', 'idle 3']) open(name)
-  expect(evicted).toEqual(['idle 1'])
+  expect(evicted).toEqual(expected)
 })

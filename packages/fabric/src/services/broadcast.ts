@@ -78,8 +78,8 @@ class BroadcastStream implements StreamReceiver {
     try {
       const envelope = new EnvelopeView(bytes)
       if (!envelope.hasHeader) return NO_HEADER
-      await this.orderer.broadcast(envelope.channelId, envelope)
-      this.markAuthenticated(envelope.creator)
+      const { isCopy } = await this.orderer.broadcast(envelope.channelId, envelope)
+      if (isCopy !== true) this.markAuthenticated(envelope.creator)
       return SUCCESS
     } catch (error) {
       return errorResponse(error)

@@ -170,7 +170,13 @@ const commonTests: Readonly<Record<string, Test>> = {
   'orders or deduplicates a resent envelope, and never rejects or loses it': async ({ cluster }) => {
     const running = await cluster()
     const bytes = await running.envelope('twice')
-    const first = await Promise.all(running.nodes.map((node) => node.submit(bytes)))
+    // The host answers most copies itself. The plugin gets one if the first caller has given up, or if it arrives at another node.
+    const patience = new AbortController()
+    const abandoned = await running.node(0).hold(bytes, patience.signal)
+    patience.abort()
+    const resent = await running.node(0).hold(bytes)
+    abandoned().catch(() => {})
+    const first = await Promise.all([resent(), ...running.nodes.map((node) => node.submit(bytes))])
     const later = await running.node(0).submit(bytes)
     const texts = textsOf(await running.node(0).blocks(highest([...first, later])))
     assert.ok(texts.length >= 1 && texts.every((text) => text === 'twice'))

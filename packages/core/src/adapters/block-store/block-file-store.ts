@@ -14,7 +14,7 @@ import { displayPath, SEGMENT_HEADER_BYTES } from '../../storage/segment-file.ts
 import type { LevelFailure } from '../level/level-store.ts'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import { readStart, type StoredStart, writeStart } from './chain-start.ts'
-import { envelopeTable, readEnvelope } from './envelope-table.ts'
+import { envelopeLength, envelopeTable, readEnvelope } from './envelope-table.ts'
 import { BlockStoreError } from './errors.ts'
 import { encodeFrameHeader, FRAME_HEADER_BYTES } from './frame.ts'
 import type { LevelBlockIndex } from './level-index.ts'
@@ -199,9 +199,10 @@ export class BlockFileStore implements BlockStore {
     return reading
   }
 
-  async envelope(blockNumber: number, txNumber: number): Promise<Uint8Array | undefined> {
+  async envelope(blockNumber: number, txNumber: number, maxBytes = Number.POSITIVE_INFINITY): Promise<Uint8Array | undefined> {
     const isOnDisk = !this.closed && blockNumber >= this.first && blockNumber < this.nextNumber && !this.cache.has(blockNumber)
     const location = isOnDisk ? this.index.block(blockNumber) : undefined
+    if (location !== undefined && (envelopeLength(location, txNumber) ?? 0) > maxBytes) return undefined
     const read = async () => location && readEnvelope(await this.segmentOf(location), location, txNumber)
     // Reading the whole block overcomes or reports whatever went wrong.
     return (await read().catch(() => undefined)) ?? (await this.get(blockNumber))?.data[txNumber]

@@ -26,5 +26,7 @@ it('reads each envelope without the others after a restart, and reports a damage
   bytes[bytes.indexOf(data[0]!)] = 0
   writeFileSync(file, bytes)
   for (let i = 1; i < data.length; i++) expect(data[i]!.equals((await store.envelope(0, i))!)).toBe(true)
+  expect(await store.envelope(0, 4, 128)).toHaveLength(128)
+  expect(await store.envelope(0, 4, 127)).toBeUndefined()
   await expect(store.envelope(0, 0)).rejects.toMatchObject({ code: 'LEDGER_BLOCK_CORRUPT' })
 })

@@ -9,10 +9,9 @@ const ROW_BYTES = 12
 /** The same in base64, so that one row can be decoded alone. */
 const ROW_CHARS = 16
 
-/** Returns the table of a block's envelopes in base64, or undefined if it has only one. */
-export function envelopeTable(block: Block): string | undefined {
+/** Returns the table of a block's envelopes in base64. */
+export function envelopeTable(block: Block): string {
   const { data } = block
-  if (data.length < 2) return undefined
   const table = Buffer.allocUnsafe(data.length * ROW_BYTES)
   let end = block.encodedParts()[0].length
   for (let i = data.length - 1; i >= 0; i--) {
@@ -26,14 +25,24 @@ export function envelopeTable(block: Block): string | undefined {
   return table.toString('base64')
 }
 
+function rowOf({ envelopes }: BlockLocation, txNumber: number): Buffer | undefined {
+  const row = Buffer.from(envelopes?.substring(txNumber * ROW_CHARS, (txNumber + 1) * ROW_CHARS) ?? '', 'base64')
+  return row.length < ROW_BYTES ? undefined : row
+}
+
+/** Returns undefined if the table has no such row. */
+export function envelopeLength(location: BlockLocation, txNumber: number): number | undefined {
+  return rowOf(location, txNumber)?.readUInt32BE(4)
+}
+
 /** Returns undefined if the table has no such row, or if the bytes do not match it. */
 export async function readEnvelope(
   { file }: Segment,
   location: BlockLocation,
   txNumber: number,
 ): Promise<Uint8Array | undefined> {
-  const row = Buffer.from(location.envelopes?.substring(txNumber * ROW_CHARS, (txNumber + 1) * ROW_CHARS) ?? '', 'base64')
-  if (row.length < ROW_BYTES) return undefined
+  const row = rowOf(location, txNumber)
+  if (row === undefined) return undefined
   const bytes = await file.read(location.offset + FRAME_HEADER_BYTES + row.readUInt32BE(0), row.readUInt32BE(4))
   return crc32(bytes) === row.readUInt32BE(8) ? bytes : undefined
 }

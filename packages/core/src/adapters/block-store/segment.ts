@@ -20,7 +20,7 @@ export interface BlockLocation {
   readonly offset: number
   /** The length of the serialized block, without the frame header. */
   readonly length: number
-  /** The block's `envelopeTable`. Orderers and release 0.2 index a block without it. */
+  /** The block's `envelopeTable`. Earlier releases have indexed some blocks without it. */
   readonly envelopes?: string | undefined
 }
 

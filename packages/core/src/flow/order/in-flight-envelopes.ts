@@ -94,8 +94,13 @@ export class PendingEnvelope {
 }
 
 const UNVERIFIED = anonymous('')
+/** Anybody can send copies of ordered transactions, so they have a share of their own, and their signers are not charged. */
+const COPIES = anonymous('copies')
 /** That of an ordinary transaction. */
 const MIN_UNVERIFIED_WEIGHT = 12_500
+
+/** The cost is left out, because anybody can forge a small envelope with a high one. */
+const unverifiedWeight = ({ bytes }: EnvelopeView): number => Math.max(bytes.length, MIN_UNVERIFIED_WEIGHT)
 
 function ignore(): void {}
 
@@ -146,8 +151,7 @@ export class InFlightEnvelopes {
   /** @throws OrderError ORDERER_OVERLOADED */
   add(view: EnvelopeView): PendingEnvelope {
     const entry = new PendingEnvelope(view)
-    // The cost is not used yet, because anybody can forge a small envelope with a high one.
-    entry.lease = this.take(this.unverified, UNVERIFIED, Math.max(view.bytes.length, MIN_UNVERIFIED_WEIGHT))
+    entry.lease = this.take(this.unverified, UNVERIFIED, unverifiedWeight(view))
     entry.handle = this.all.add(entry)
     this.totalBytes += view.bytes.length
     const key = keyOf(view.bytes)
@@ -164,6 +168,19 @@ export class InFlightEnvelopes {
     if (entry.settled) return
     entry.lease?.release()
     entry.lease = this.take(this.verified, sender, queueWeight(entry.view))
+    // A forged envelope may have taken the place first.
+    this.joinable.set(keyOf(entry.view.bytes), entry)
+  }
+
+  /**
+   * Charges an envelope whose transaction ID is in the chain.
+   *
+   * @throws OrderError ORDERER_OVERLOADED
+   */
+  chargeCopy(entry: PendingEnvelope): void {
+    if (entry.settled) return
+    entry.lease?.release()
+    entry.lease = this.take(this.verified, COPIES, unverifiedWeight(entry.view))
   }
 
   remove(entry: PendingEnvelope): void {

@@ -44,7 +44,7 @@ interface Pending {
 export class OrderedEnvelopes {
   private readonly store: BlockStore
   private readonly pending = new Map<string, Pending>()
-  /** A small request can name a large transaction, so only one is read at a time. */
+  /** A store may read a whole block for one transaction, so only one is read at a time. */
   private readonly reads = new Mutex()
   /** The latest config updates, newest first. */
   private readonly configs: { readonly key: string; readonly number: number }[] = []
@@ -120,9 +120,11 @@ export class OrderedEnvelopes {
     const location = await store.transaction(txId)
     if (location === undefined) return undefined
     const { blockNumber: number, txNumber } = location
-    const bytes =
-      store.envelope === undefined ? (await store.get(number))?.data[txNumber] : await store.envelope(number, txNumber)
-    return bytes && compare({ number, envelope: new EnvelopeView(bytes) }, other)
+    // Anybody can name a large transaction in a small request. One with the same payload differs only in its signature.
+    const maxBytes = 2 * other.bytes.length
+    const bytes = await (store.envelope?.(number, txNumber, maxBytes) ?? store.get(number).then((block) => block?.data[txNumber]))
+    if (bytes === undefined) return { number, isCopy: false, hasSamePayload: false }
+    return compare({ number, envelope: new EnvelopeView(bytes) }, other)
   }
 }
 

@@ -58,7 +58,7 @@ describe('aborting a broadcast', () => {
     await expect(first).rejects.toEqual(code('ORDER_OUTCOME_UNKNOWN'))
     expect(orderer.consensus.waiting[0]!.signal?.aborted).toBe(false)
     orderer.consensus.decideAll()
-    expect(await second).toEqual({ blockNumber: 1 })
+    expect(await second).toEqual({ blockNumber: 1, isCopy: true })
   })
 })
 

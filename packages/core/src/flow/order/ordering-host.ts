@@ -1,7 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { extractConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { andThen } from '../../concurrency/awaitable.ts'
-import { anonymous } from '../../concurrency/fair-queue.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
@@ -47,8 +46,7 @@ export interface OrderingStatus {
   readonly consensus: Readonly<Record<string, unknown>>
 }
 
-/** The share of the orderer's capacity for copies of ordered transactions. Anybody can send those, so their signers are not charged. */
-const COPIES = anonymous('copies')
+const asCopy = ({ blockNumber }: Ordered): Ordered => ({ blockNumber, isCopy: true })
 
 export const OrderingHostToken = coreToken<OrderingHost>('OrderingHost')
 
@@ -174,7 +172,7 @@ export class OrderingHost {
         )
       }
       const duplicate = this.inFlight.findDuplicate(view)
-      if (duplicate !== undefined) return duplicate.wait(signal)
+      if (duplicate !== undefined) return duplicate.wait(signal).then(asCopy)
       const entry = this.inFlight.add(view)
       const outcome = entry.wait(signal)
       if (kind === 'normal') this.unlessOrdered(entry, () => this.processNormal(entry))
@@ -306,21 +304,23 @@ export class OrderingHost {
   private async answerLateCopy(entry: PendingEnvelope): Promise<void> {
     const { chain, support } = this
     const { view } = entry
-    this.inFlight.charge(entry, COPIES)
+    this.inFlight.chargeCopy(entry)
     // From here on, a failure must not report the envelope as not ordered.
     entry.submitted = true
     const authenticate = (): Promise<void> => checked((done) => support.filters.check(chain.config, view, 'normal', done))
-    this.settle(entry, { blockNumber: (await chain.blockOf(view, authenticate))! })
+    this.settle(entry, { blockNumber: (await chain.blockOf(view, authenticate))!, isCopy: true })
   }
 
   private submit(entry: PendingEnvelope, configSequence: number): void {
-    const submission = submissionOf(entry.view, configSequence)
+    const original = this.inFlight.findDuplicate(entry.view)
     let ordering: Promise<Ordered>
     try {
-      this.inFlight.charge(entry, this.chain.config.membership.identity(entry.view.creator))
+      const isFirst = original?.submitted !== true
+      if (isFirst) this.inFlight.charge(entry, this.chain.config.membership.identity(entry.view.creator))
       entry.submitted = true
       // A plugin written in plain JavaScript may not return a promise.
-      ordering = Promise.resolve(this.service.submit(submission, entry.signal))
+      if (isFirst) ordering = Promise.resolve(this.service.submit(submissionOf(entry.view, configSequence), entry.signal))
+      else ordering = original.wait(entry.signal).then(asCopy)
     } catch (error) {
       this.fail(entry, error)
       return

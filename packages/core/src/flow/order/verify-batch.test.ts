@@ -176,7 +176,7 @@ describe('a late copy', () => {
     await settled()
     expect(answered).not.toHaveBeenCalled()
     store.release()
-    expect(await outcome).toEqual({ blockNumber: 1 })
+    expect(await outcome).toEqual({ blockNumber: 1, isCopy: true })
     expect(consensus.waiting).toEqual([])
   })
 
@@ -191,7 +191,7 @@ describe('a late copy', () => {
     await vi.waitFor(() => expect(verifyAll).toHaveBeenCalled())
     await orderers.order([bytes])
     gate.resolve()
-    expect(await outcome).toEqual({ blockNumber: 1 })
+    expect(await outcome).toEqual({ blockNumber: 1, isCopy: true })
   })
 
   it('of a transaction or a config update succeeds in maintenance mode and after a restart', async () => {
@@ -205,7 +205,7 @@ describe('a late copy', () => {
     await using restarted = await testOrderer({ store: new HeldStore(orderers.first.store.blocks) })
     for (const { host } of [orderers.first, restarted])
       expect(await Promise.all(sent.map((each) => host.broadcast(each)))).toEqual(
-        [1, 2, 3].map((blockNumber) => ({ blockNumber })),
+        [1, 2, 3].map((blockNumber) => ({ blockNumber, isCopy: true })),
       )
   })
 

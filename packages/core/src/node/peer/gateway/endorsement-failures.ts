@@ -1,7 +1,7 @@
 // The errors that a client receives when endorsement fails.
 import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError, type EndorseStage, type ErrorDetail } from '../../../client/errors.ts'
-import { messageOf } from '../../../model/errors.ts'
+import { type ErrorData, HeddleError, messageOf } from '../../../model/errors.ts'
 import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import type { EndorsementDifference } from './endorsement-difference.ts'
@@ -147,13 +147,19 @@ export function endorseFailedError(call: ProposalCall, stage: EndorseStage, fail
     failures.find(({ error }) => !canFailOver(error)) ?? failures.find(({ error }) => !isRetryable(error)) ?? failures[0]!
   const disagrees = detailOf(final.candidate, final.error).code === 'CHAINCODE_NOT_DETERMINISTIC'
   const code = isRetryable(final.error) ? 'ENDORSE_UNAVAILABLE' : disagrees ? 'ENDORSERS_DISAGREE' : 'ENDORSE_REFUSED'
-  const status = final.error instanceof ChaincodeResponseError ? final.error.data : {}
+  const status = final.error instanceof ChaincodeResponseError ? final.error.data : costOf(final.error)
   return new EndorseError(
     code,
     `${final.candidate.endpoint.node}: ${messageOf(final.error)}`,
     { transactionId: call.transactionId, stage, details, ...status },
     { cause: final.error },
   )
+}
+
+function costOf(error: unknown): ErrorData {
+  if (!(error instanceof HeddleError) || error.code !== 'ENDORSER_RESULT_TOO_COSTLY') return {}
+  const { cost, maximum, largestPart } = error.data
+  return { code: error.code, cost, maximum, largestPart }
 }
 
 /**
