@@ -182,7 +182,7 @@ function textOf(der: DerReader, limit: number): string {
 }
 
 /** Parses the fields after the key, provided that they are only extensions. */
-function extensionsOf(rest: Uint8Array): Map<string, Extension> | undefined {
+export function extensionsOf(rest: Uint8Array): Map<string, Extension> | undefined {
   if (rest.length === 0) return new Map()
   const der = new DerReader(rest)
   const end = der.open(EXTENSIONS, rest.length)

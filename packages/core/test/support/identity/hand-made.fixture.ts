@@ -32,6 +32,8 @@ export interface HandMade {
 interface Options {
   readonly name?: string
   readonly key?: HandMade['key']
+  /** An empty one is left out, here and in the certificates that this one issues. */
+  readonly keyId?: Uint8Array
   readonly units?: readonly string[]
   readonly extensions?: readonly Uint8Array[]
 }
@@ -51,13 +53,17 @@ function signed({ key }: Pick<HandMade, 'key'>, tbsOf: (algorithm: Uint8Array) =
 
 const authorityKeyId = (keyId: Uint8Array): Uint8Array => extension('551d23', sequence(element(0x80, keyId)))
 
-function certify(isCA: boolean, { name = 'ca', key = ecKey(), units, extensions = [] }: Options, parent?: HandMade): HandMade {
-  const own = { name, key, keyId: randomBytes(20), serialNumber: Buffer.concat([Buffer.of(1), randomBytes(8)]) }
+function certify(
+  isCA: boolean,
+  { name = 'ca', key = ecKey(), keyId = randomBytes(20), units, extensions = [] }: Options,
+  parent?: HandMade,
+): HandMade {
+  const own = { name, key, keyId, serialNumber: Buffer.concat([Buffer.of(1), randomBytes(8)]) }
   const issuer = parent ?? own
   const all = [
     extension('551d13', isCA ? sequence(hex('0101ff')) : sequence()),
-    extension('551d0e', element(0x04, own.keyId)),
-    authorityKeyId(issuer.keyId),
+    ...(keyId.length > 0 ? [extension('551d0e', element(0x04, keyId))] : []),
+    ...(issuer.keyId.length > 0 ? [authorityKeyId(issuer.keyId)] : []),
     ...extensions,
   ]
   const der = signed(issuer, (algorithm) =>
