@@ -26,6 +26,8 @@ export interface PrivateDataStore {
   put(blockNumber: number, sets: readonly BlockWriteSet[]): Promise<void>
   /** Returns the write sets of a block in the order in which they were stored; an empty list if there are none. */
   get(blockNumber: number): Promise<readonly BlockWriteSet[]>
+  /** Returns the numbers of the blocks that have write sets, in ascending order. It may include blocks whose sets were all removed. */
+  blockNumbers(): Promise<readonly number[]>
   /** Like `put` for each block, but resolves only when none of the blocks' earlier write sets remains in the store's files. */
   erase(replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void>
   close(): Promise<void>

@@ -59,6 +59,12 @@ async function randomCalls(
     await assertHas(store, blockNumber, sets)
   }
   for (const blockNumber of BLOCKS) await assertHas(store, blockNumber, model.get(blockNumber) ?? [])
+  const isEmptied = (blockNumber: number) => model.get(blockNumber)?.length === 0
+  assert.deepEqual(
+    (await store.blockNumbers()).filter((each) => !isEmptied(each)),
+    BLOCKS.filter((each) => model.has(each) && !isEmptied(each)),
+    'blockNumbers does not list the blocks with write sets in ascending order',
+  )
 }
 
 const rules: Rules<PrivateDataSubject> = {

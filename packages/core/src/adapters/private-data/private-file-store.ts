@@ -85,6 +85,16 @@ export class PrivateFileStore implements PrivateDataStore {
     })
   }
 
+  async blockNumbers(): Promise<readonly number[]> {
+    const numbers: number[] = []
+    for (const name of await this.run(() => this.disk.list(this.folder))) {
+      const base = Number.parseInt(name, 10)
+      // The folder also has durable marks, and perhaps the temporary file of an interrupted erasure.
+      if (name === privateFileName(base)) numbers.push(...((await this.run(() => this.open(base)))?.offsets.keys() ?? []))
+    }
+    return numbers.sort((a, b) => a - b)
+  }
+
   async erase(replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void> {
     const files = Map.groupBy(replacements, ([blockNumber]) => baseOf(blockNumber))
     await Promise.all([...files].map(([base, blocks]) => this.run(() => this.rewrite(base, new Map(blocks)))))

@@ -36,7 +36,9 @@ export class PrivateSnapshotImport {
    * Call it after all hashes are committed, and commit each batch before requesting the next.
    */
   async *storedWrites(lastBlock: number): AsyncGenerator<StateWrite[], void> {
-    for (let blockNumber = 0; blockNumber <= lastBlock; blockNumber++) {
+    // Counting up to `lastBlock` might never end, because a false snapshot can claim any number.
+    for (const blockNumber of await this.store.blockNumbers()) {
+      if (blockNumber > lastBlock) return
       const writes: StateWrite[] = []
       for (const { namespace, collection, txNumber, rwset } of await this.store.get(blockNumber)) {
         for (const [keyHash, write] of decodeWriteSet(rwset) ?? []) {

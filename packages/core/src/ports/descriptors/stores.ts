@@ -125,7 +125,7 @@ export const BLOCK_STORE = describePort<BlockStore>({
 
 export const PRIVATE_DATA_STORE = describePort<PrivateDataStore>({
   name: 'PrivateDataStore',
-  methods: ['put', 'get', 'erase', 'close'],
+  methods: ['put', 'get', 'blockNumbers', 'erase', 'close'],
   contracts: {
     put: { ...WRITE, timing: 'promise', isIdempotent: true },
     get: {
@@ -136,6 +136,8 @@ export const PRIVATE_DATA_STORE = describePort<PrivateDataStore>({
         listOf(objectWith({ txNumber: isCount, namespace: isString, collection: isString, rwset: isBytes })),
       ],
     },
+    // It has no deadline, because it may read the whole store.
+    blockNumbers: { timing: 'promise', result: ['return an array of block numbers', listOf(isCount)] },
     erase: { timing: 'promise' },
     close: CLOSE,
   },
