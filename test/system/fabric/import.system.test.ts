@@ -25,7 +25,7 @@ let target: string
 let blocks: Block[]
 
 const commitHashIn = (block: Block) => block.metadataAt(BlockMetadataIndex.COMMIT_HASH).subarray(-32)
-const chain = () => join(peer.home, 'data/ledgersData/chains/chains', CHANNEL)
+const chain = () => join(peer.home, network.peers.includes(peer) ? 'data/ledgersData/chains/chains' : 'data/chains', CHANNEL)
 const run = (options: Partial<ImportOptions> = {}) =>
   importNode({ source: settingsFile(peer), file: join(target, 'network.yaml'), env: {}, ...options })
 const whole = () => ({
@@ -43,10 +43,15 @@ beforeEach(async () => {
   peer = network.peers[0]!
   target = join(network.root, 'target')
   mkdirSync(target)
-  blocks = []
-  for await (const { bytes } of await openLedgerFolder(chain())) blocks.push(Block.decode(Uint8Array.from(bytes!)))
+  blocks = await readChain()
 })
 afterEach(() => network.close())
+
+async function readChain(): Promise<Block[]> {
+  const all: Block[] = []
+  for await (const { bytes } of await openLedgerFolder(chain())) all.push(Block.decode(Uint8Array.from(bytes!)))
+  return all
+}
 
 /** Writes blocks in the format of Fabric's files. */
 function writeChain(all: readonly Block[], tail = Buffer.alloc(0)): void {
@@ -112,6 +117,27 @@ it('a backup cannot be started, and the private values that it lacks are reporte
   expect((await run({ backup: true, mounts: { [data]: backup } })).warnings).toContainEqual(gap)
   expect(readdirSync(target)).toEqual(['data'])
   expect(await run()).toMatchObject({ channels: [{ missing: [] }] })
+})
+
+it.each(['peer', 'orderer'])('block metadata that the orderers have not signed is not stored by the %s', async (role) => {
+  const junk = Buffer.from('unsigned junk')
+  if (role === 'orderer') {
+    peer = network.orderers[0]!
+    blocks = await readChain()
+  }
+  writeChain(blocks.map((block) => (block.number === 5 ? block.withAllMetadata([...block.metadata, junk]) : block)))
+  expect(await run()).toMatchObject({ channels: [{ height: blocks.length }] })
+  expect(filesIn(target).filter((path) => readFileSync(path).includes(junk))).toEqual([])
+})
+
+it.each<[string, () => void]>([
+  ['a signature', () => damage((block) => block.metadataAt(BlockMetadataIndex.SIGNATURES))],
+  ['the genesis block', () => editGenesis((application) => void Object.assign(application, { modPolicy: 'Writers' }))],
+])('a source in which %s changes after the check is refused', async (_, change) => {
+  const onProgress: ImportOptions['onProgress'] = (progress) => {
+    if (progress.stage === 'checking' && progress.blocks === blocks.length) change()
+  }
+  await expect(run({ onProgress })).rejects.toMatchObject({ code: 'VERIFY_IMPORT_DIFFERS' })
 })
 
 it('settings that are not taken over are reported', async () => {

@@ -105,7 +105,7 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
   const sources = [...heights].map(([channel, height]) => ledgerSource(blocks, channel, height, { committed, transient }))
   const progress = (stage: 'checking' | 'importing') => (channel: string, done: number) =>
     options.onProgress?.({ stage, channel, blocks: done, height: Math.max(done, heights.get(channel)!) })
-  const channels: KnownChannel[] = []
+  const channels: Awaited<ReturnType<typeof checkChain>>[] = []
   for (const source of sources) channels.push(await checkChain(source, progress('checking')))
   for (const { config } of channels) checkMember(config, own)
   const packages = []
@@ -129,7 +129,7 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
     allowsOtherCommitHashes: settings.usesCouchDb === true,
     onBlock: progress('importing'),
   }
-  const ledgers = await importLedgers(target, file.node, sources, how).catch(async (error: HeddleError) => {
+  const ledgers = await importLedgers(target, file.node, channels, how).catch(async (error: HeddleError) => {
     // After any other failure, such as a full disk, the import can continue.
     if (created && /^(VERIFY_|VALIDATION_(PLUGIN|DIFFERS))/.test(error.code)) await rm(created, { recursive: true, force: true })
     throw error

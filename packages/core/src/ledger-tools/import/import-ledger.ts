@@ -4,7 +4,7 @@ import { X509IdentityProvider } from '../../adapters/identity/x509-identity-prov
 import { PrivateFileStore } from '../../adapters/private-data/private-file-store.ts'
 import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
 import { ThreadedSignaturePool } from '../../adapters/signature-pool/threaded-signature-pool.ts'
-import { acceptBlock, isConfigBlock } from '../../channel/block/block-acceptance.ts'
+import { acceptBlock, type ChainEnd, isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import { type ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
@@ -24,6 +24,7 @@ import { PeerExchange } from '../../node/peer/private-data/peer-exchange.ts'
 import { type MissingPrivateData, Reconciler } from '../../node/peer/private-data/reconciler.ts'
 import type { PushedWriteSet } from '../../node/rpc/bridge.ts'
 import { type BlockStore } from '../../ports/block-store.ts'
+import type { IdentityProvider } from '../../ports/identity.ts'
 import { type BlockWriteSet } from '../../ports/private-data.ts'
 import { type StateDB } from '../../ports/state-db.ts'
 import { ledgerFolder } from '../../storage/data-folder.ts'
@@ -73,40 +74,102 @@ const differs = (channel: string, block: number, what: string, cause?: unknown) 
     { cause },
   )
 
-/**
- * Checks the hash chain, the orderers' signatures and every config of a ledger, without writing anything.
- *
- * @throws VerifyError VERIFY_IMPORT_DIFFERS; ChannelError for a config that Heddle does not support
- */
-export async function checkChain(source: LedgerSource, onBlock: ImportLedgersOptions['onBlock']) {
+/** A block that has been verified. */
+interface VerifiedBlock {
+  /** The block to store, without the metadata that the orderers have not signed. */
+  readonly block: Block
+  /** The block as the source has it, with a peer's validation codes and commit hash. */
+  readonly original: Block
+}
+
+/** What the blocks after a point of a chain are verified against. */
+type Position = ChainEnd & { readonly config: ChannelConfig | undefined }
+
+/** Yields the blocks of a source that follow a position, each with the config that applies after it. */
+async function* verifiedBlocks(
+  source: LedgerSource,
+  start: Position,
+  provider: IdentityProvider,
+): AsyncGenerator<VerifiedBlock & { readonly config: ChannelConfig }> {
   const { channel } = source
-  const provider = new X509IdentityProvider(new InlineSignaturePool())
-  let chain: { genesis: Block; configBlock: Block; config: ChannelConfig } | undefined
-  let end: { height: number; lastHash: Uint8Array } = { height: 0, lastHash: new Uint8Array(0) }
-  const configIn = (block: Block): ChannelConfig => {
+  let end = start
+  for await (const original of source.blocks(start.height)) {
+    let block = original
     try {
-      return channelConfigFromBlock(block, provider)
-    } catch (cause) {
-      if (!(cause instanceof ChannelError)) throw cause
-      const message = `Heddle cannot apply block ${block.number} of channel ${channel}: ${cause.message}`
-      throw new ChannelError(cause.code, message, { ...cause.data, channel, block: block.number }, { cause })
-    }
-  }
-  for await (const block of source.blocks(0)) {
-    try {
-      if (chain !== undefined) await acceptBlock(block, end, chain.config, provider)
+      if (end.config !== undefined) block = await acceptBlock(original, end, end.config, provider)
       else if (block.number !== 0 || !block.hasDataHash() || block.envelope(0).channelId !== channel)
         throw new Error('it is not its genesis block')
     } catch (cause) {
       throw differs(channel, end.height, messageOf(cause), cause)
     }
-    if (chain === undefined || isConfigBlock(block))
-      chain = { genesis: chain?.genesis ?? block, configBlock: block, config: configIn(block) }
-    end = { height: block.number + 1, lastHash: block.hash() }
-    onBlock(channel, end.height)
+    const config = end.config === undefined || isConfigBlock(block) ? configIn(block, channel, provider) : end.config
+    end = { height: block.number + 1, lastHash: block.hash(), config }
+    yield { block, original, config }
   }
-  if (chain === undefined) throw differs(channel, 0, 'it is missing')
-  return { ...chain, height: end.height }
+}
+
+function configIn(block: Block, channel: string, provider: IdentityProvider): ChannelConfig {
+  try {
+    return channelConfigFromBlock(block, provider)
+  } catch (cause) {
+    if (!(cause instanceof ChannelError)) throw cause
+    const message = `Heddle cannot apply block ${block.number} of channel ${channel}: ${cause.message}`
+    throw new ChannelError(cause.code, message, { ...cause.data, channel, block: block.number }, { cause })
+  }
+}
+
+/** A ledger that has passed {@link checkChain}. */
+interface CheckedChain {
+  readonly source: LedgerSource
+  readonly genesis: Block
+  /** The last config block. */
+  readonly configBlock: Block
+  readonly config: ChannelConfig
+  readonly height: number
+  /** Yields the blocks that follow a prefix of the chain. It verifies them again, because the source may have changed since the check. */
+  blocksAfter(end: ChainEnd): AsyncIterable<VerifiedBlock>
+}
+
+/**
+ * Checks the hash chain, the orderers' signatures and every config of a ledger, without writing anything.
+ *
+ * @throws VerifyError VERIFY_IMPORT_DIFFERS; ChannelError for a config that Heddle does not support
+ */
+export async function checkChain(source: LedgerSource, onBlock: ImportLedgersOptions['onBlock']): Promise<CheckedChain> {
+  const { channel } = source
+  const provider = new X509IdentityProvider(new InlineSignaturePool())
+  let chain: Pick<CheckedChain, 'genesis' | 'configBlock' | 'config'> | undefined
+  let last: Block | undefined
+  const configHashes = new Map<number, Uint8Array>()
+  for await (const { block, config } of verifiedBlocks(source, { height: 0, lastHash: undefined, config: undefined }, provider)) {
+    if (config !== chain?.config) {
+      chain = { genesis: chain?.genesis ?? block, configBlock: block, config }
+      configHashes.set(block.number, block.hash())
+    }
+    last = block
+    onBlock(channel, block.number + 1)
+  }
+  if (chain === undefined || last === undefined) throw differs(channel, 0, 'it is missing')
+  const hashes = new Map(configHashes).set(last.number, last.hash())
+  const changed = (number: number) => differs(channel, number, 'it has changed since it was checked')
+  const isKnown = (block: Block) => Buffer.compare(block.hash(), hashes.get(block.number) ?? block.hash()) === 0
+  const configBefore = async (height: number): Promise<ChannelConfig | undefined> => {
+    const number = [...configHashes.keys()].findLast((each) => each < height)
+    if (number === undefined) return undefined
+    for await (const block of source.blocks(number)) {
+      if (block.number === number && isKnown(block) && block.hasDataHash()) return configIn(block, channel, provider)
+      break
+    }
+    throw changed(number)
+  }
+  async function* blocksAfter({ height, lastHash }: ChainEnd): AsyncGenerator<VerifiedBlock> {
+    for await (const verified of verifiedBlocks(source, { height, lastHash, config: await configBefore(height) }, provider)) {
+      // Signatures do not tell another genesis block, or a fork, from the chain that was checked.
+      if (!isKnown(verified.block)) throw changed(verified.block.number)
+      yield verified
+    }
+  }
+  return { ...chain, source, height: last.number + 1, blocksAfter }
 }
 
 /**
@@ -118,14 +181,15 @@ export async function checkChain(source: LedgerSource, onBlock: ImportLedgersOpt
 export async function importLedgers(
   config: NetworkConfig,
   name: string,
-  sources: readonly LedgerSource[],
+  chains: readonly CheckedChain[],
   options: ImportLedgersOptions,
 ): Promise<ImportedLedger[]> {
   await using node = await openStoppedNode(config, configuredNodes(config).find((each) => each.name === name)!)
   const stores = await node.blockStores()
   const states = node.context.role === 'peer' ? node.own(await (await stateDbOf(config, name)).create(node.context)) : undefined
   const imported: ImportedLedger[] = []
-  for (const source of sources) {
+  for (const chain of chains) {
+    const { source } = chain
     const open: { close(): Promise<void> }[] = []
     const own: StoppedNode['own'] = (resource) => open[open.push(resource) - 1] as typeof resource
     try {
@@ -134,8 +198,8 @@ export async function importLedgers(
       const target = { ...node, own, blocks }
       imported.push(
         await (states
-          ? commitBlocks(target, own(await states.open(source.channel)), config, source, options)
-          : copyBlocks(target, source, options)),
+          ? commitBlocks(target, own(await states.open(source.channel)), config, chain, options)
+          : copyBlocks(target, chain, options)),
       )
     } finally {
       for (const resource of open.reverse()) await resource.close()
@@ -160,14 +224,14 @@ async function checkPrefix({ height, lastHash }: BlockStore, source: LedgerSourc
 /** The orderers then agree on the longest of their chains and start a new log from it, as after the loss of a majority. */
 async function copyBlocks(
   { disk, blocks }: Target,
-  source: LedgerSource,
+  { source, blocksAfter }: CheckedChain,
   { origin, onBlock }: ImportLedgersOptions,
 ): Promise<ImportedLedger> {
   await writeImport(disk, source.channel, origin)
   await writeRecovery(disk, source.channel, { isRestored: true, lost: [] })
   const batch: Block[] = []
   let bytes = 0
-  for await (const block of source.blocks(blocks.height)) {
+  for await (const { block } of blocksAfter(blocks)) {
     batch.push(block)
     bytes += block.encode().length
     if (bytes < BATCH_BYTES) continue
@@ -183,7 +247,7 @@ async function commitBlocks(
   target: Target,
   state: StateDB,
   network: NetworkConfig,
-  source: LedgerSource,
+  { source, blocksAfter }: CheckedChain,
   options: ImportLedgersOptions,
 ): Promise<ImportedLedger> {
   const { disk, blocks, own, context } = target
@@ -199,13 +263,13 @@ async function commitBlocks(
   const validator = new BlockValidator(channel, provider)
   const found: { otherCommitHashFrom?: number } = {}
   let config: ChannelConfig | undefined
-  const commit = async (prepared: PreparedBlock): Promise<void> => {
+  const commit = async (prepared: PreparedBlock, original: Block): Promise<void> => {
     const { block } = prepared
     if (block.number === 0) return void (await ledger.commitGenesis(block))
     config ??= await ledger.config(provider)
     const validated = await validator.validate(prepared, ledger.context(config))
     const { flags, updates, nextConfig = config } = validated
-    const stored = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+    const stored = original.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
     const other = flags.findIndex((code, i) => code !== stored[i])
     // If a protocol limit is the reason, this names it.
     if (other >= 0) await validator.validate(prepared, { ...ledger.context(config), isSharedWithFabric: true })
@@ -215,7 +279,7 @@ async function commitBlocks(
         block.number,
         `transaction ${other} is ${validationCodeName(flags[other]!)}, but the source has the code ${stored[other]}`,
       )
-    const theirs = commitHashIn(block)
+    const theirs = commitHashIn(original)
     if (theirs.length > 0 && Buffer.compare(theirs, await commitHash(flags, updates, ledger.commitHash)) !== 0) {
       if (!options.allowsOtherCommitHashes) throw differs(channel, block.number, 'the source has another commit hash')
       found.otherCommitHashFrom ??= block.number
@@ -226,13 +290,13 @@ async function commitBlocks(
     options.onBlock(channel, ledger.height)
   }
   // The signatures of the next block are verified while one commits.
-  let previous: PreparedBlock | undefined
-  for await (const block of source.blocks(ledger.height)) {
+  let previous: [PreparedBlock, Block] | undefined
+  for await (const { block, original } of blocksAfter(blocks)) {
     const prepared = validator.prepare(block)
-    if (previous !== undefined) await commit(previous)
-    previous = prepared
+    if (previous !== undefined) await commit(...previous)
+    previous = [prepared, original]
   }
-  if (previous !== undefined) await commit(previous)
+  if (previous !== undefined) await commit(...previous)
   const missing = await completePrivateData(target, ledger, network, source)
   return { height: ledger.height, commitHash: Buffer.from(ledger.commitHash).toString('hex'), missing, ...found }
 }
