@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
-import { cp, lstat, readdir, readFile, realpath, rm, stat } from 'node:fs/promises'
+import { cp, lstat, readdir, realpath, rm, stat } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import type { BuildContext } from '../../builder.ts'
 import { allowsUnconfined } from '../../options.ts'
-import { findDependency, type Manifest } from './manifest.ts'
+import { findDependency, type Manifest, readJson } from './manifest.ts'
 
 /** What npm gets without the operator's opt-in. */
 const CONFINED_OPTIONS = [
@@ -45,7 +45,7 @@ export async function restoreDependencies(context: BuildContext, manifest: Manif
   if (!isTrusted) {
     // These settings can name programs for npm to run.
     await rm(join(folder, '.npmrc'), { force: true, recursive: true })
-    for (const lockfile of lockfiles) await checkLockfile(lockfile)
+    for (const lockfile of lockfiles) checkLockfile(lockfile)
   }
   try {
     await run('npm', [
@@ -70,8 +70,9 @@ export async function restoreDependencies(context: BuildContext, manifest: Manif
 async function checkSources(modules: string): Promise<void> {
   if (!existsSync(modules)) return
   try {
-    const { packages } = JSON.parse(await readFile(join(modules, '.package-lock.json'), 'utf8'))
-    for (const [path, { resolved, name = path, version = '' }] of Object.entries<Record<string, string | undefined>>(packages)) {
+    const record = readJson(join(modules, '.package-lock.json'), 'the list of its installed dependencies')
+    const packages = record?.packages as Record<string, Record<string, string | undefined>>
+    for (const [path, { resolved, name = path, version = '' }] of Object.entries(packages)) {
       // Without `resolved`, npm fetches NAME@VERSION, and either part may be a path.
       const source = resolved || `${name}@${version}`
       if (!DOWNLOAD.test(resolved ?? '') && !INNER_PATH.test(source)) throw outsideError(source)
@@ -83,13 +84,8 @@ async function checkSources(modules: string): Promise<void> {
 }
 
 /** npm writes to the paths that a lockfile lists. */
-async function checkLockfile(path: string): Promise<void> {
-  let packages: unknown
-  try {
-    packages = JSON.parse(await readFile(path, 'utf8')).packages
-  } catch (cause) {
-    throw new Error(`its lockfile is not JSON: ${(cause as Error).message}`, { cause })
-  }
+function checkLockfile(path: string): void {
+  const packages = readJson(path, 'its lockfile')?.packages
   const outside = Object.keys(packages ?? {}).find((key) => /^[/\\]|^\w:|(^|[/\\])\.\.([/\\]|$)/.test(key))
   if (outside !== undefined) throw outsideError(outside)
 }

@@ -1,6 +1,9 @@
-import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
+
+/** Parsing blocks the peer's event loop, and a package can unpack to hundreds of megabytes. A lockfile of 10,000 packages fits. */
+const MAX_JSON_BYTES = 8 * 1024 * 1024
 
 /** The fields of a package.json that building and starting need. */
 export interface Manifest {
@@ -10,17 +13,26 @@ export interface Manifest {
   readonly devDependencies: readonly string[]
 }
 
-/** @throws Error if the file is missing, is not a JSON object, or asks for fabric-shim 1 */
-export function readManifest(folder: string): Manifest {
-  let fields: Record<string, unknown>
+/**
+ * Parses a package.json or a lockfile.
+ *
+ * @param what names the file in errors
+ * @throws Error if the file is missing, too large or not JSON
+ */
+export function readJson(path: string, what: string): Record<string, unknown> | null {
+  if (statSync(path).size > MAX_JSON_BYTES) throw new Error(`${what} exceeds ${MAX_JSON_BYTES / 2 ** 20} MiB; make it smaller`)
   try {
-    fields = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+    return JSON.parse(readFileSync(path, 'utf8'))
   } catch (cause) {
-    const isMissing = (cause as NodeJS.ErrnoException).code === 'ENOENT'
-    throw new Error(isMissing ? 'its code has no package.json' : `package.json is not JSON: ${(cause as Error).message}`, {
-      cause,
-    })
+    throw new Error(`${what} is not JSON: ${(cause as Error).message}`, { cause })
   }
+}
+
+/** @throws Error if the file is missing, is too large, is not a JSON object, or asks for fabric-shim 1 */
+export function readManifest(folder: string): Manifest {
+  const path = join(folder, 'package.json')
+  if (!existsSync(path)) throw new Error('its code has no package.json')
+  const fields = readJson(path, 'package.json')
   if (typeof fields !== 'object' || fields === null) throw new Error('package.json is not a JSON object')
   const shim = (fields.dependencies as Record<string, unknown> | null | undefined)?.['fabric-shim']
   // The installed version is checked at the start. This saves restoring the many dependencies of an old one first.
