@@ -29,7 +29,9 @@ const BYTE = 1 / 48
 const SIGNED_BYTE = 1 / 320
 /** A key is compared, sorted and stored in several places, each time with the names of its chaincode and collection. */
 const KEY_BYTE = 1 / 24
-const FIELD = 1 / 4
+const FIELD = 1 / 16
+/** A length-delimited field also allocates a string, a view or an object. */
+const CONTENT = 3 / 16
 const READ = 6
 /** A write takes two to three times as long, but a bulk import of 100,000 keys must fit into one transaction. */
 const WRITE = 7
@@ -114,6 +116,7 @@ class Tally {
   private readonly bytes: Uint8Array
   private pos = 0
   private fields = 0
+  private contents = 0
   private prices = 0
   private keys = 0
   private keyBytes = 0
@@ -129,7 +132,7 @@ class Tally {
   cost(payload: Shape): Cost {
     this.scan(this.bytes.length, payload.fields!, 0)
     const bytes = Math.ceil(this.bytes.length * BYTE + this.signedBytes * this.signatures * SIGNED_BYTE)
-    const elements = Math.ceil(this.fields * FIELD)
+    const elements = Math.ceil(this.fields * FIELD + this.contents * CONTENT)
     const keys = Math.ceil(this.prices + (this.keyBytes + this.longestName * this.keys) * KEY_BYTE)
     // The creator signs too.
     const signatures = (1 + this.signatures) * SIGNATURE
@@ -150,6 +153,7 @@ class Tally {
         const length = this.varint(end)
         const next = this.pos + length
         if (next > end) return
+        this.contents++
         const shape = tag < 0x80 ? shapes[tag >>> 3] : undefined
         if (shape !== undefined) this.count(shape, length)
         // A map entry is a level here, but not for a decoder.

@@ -9,7 +9,6 @@ import { ChaincodeAction } from '../../src/model/messages/proposal.ts'
 import { ProposalResponsePayload } from '../../src/model/messages/proposal-response.ts'
 import { ChaincodeActionPayload, Transaction } from '../../src/model/messages/transaction.ts'
 import { finish } from '../../src/model/steps.ts'
-import { TxValidationCode } from '../../src/model/validation-code.ts'
 import {
   type Actor,
   client,
@@ -163,15 +162,16 @@ describe('signatures that are expensive to verify', () => {
     expect(calls.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(1_040 * MB)
     expect(slots.endorsements).toHaveLength(1_000)
     expect(verdicts.isValid(slots.endorsements[0]!)).toBe(true)
-    expect(verdicts.isValid(slots.endorsements[999]!)).toBe(false)
+    expect(verdicts.isValid(slots.endorsements[999]!)).toBe(true)
   })
 
-  it('marks a transaction with a hundred thousand endorsements by unknown identities as invalid', async () => {
+  it('refuses a transaction with a hundred thousand endorsements before verifying them', async () => {
     const before = network.signatureWork.verifications
     const envelope = await heavy(100_000, Array(100_000).fill(Uint8Array.of(9)))
-    const { blockNumber } = await orderingOf(network).broadcast(envelope)
-    await Promise.all(network.peers.map((peer) => peer.reach('main', blockNumber + 1)))
-    expect((await network.channel('main').block(blockNumber))!.metadataAt(2)[0]).toBe(TxValidationCode.ENDORSEMENT_POLICY_FAILURE)
+    await expect(orderingOf(network).broadcast(envelope)).rejects.toMatchObject({
+      code: 'ORDER_TOO_LARGE',
+      data: { largestPart: 'certificates' },
+    })
     expect(network.signatureWork.verifications - before).toBeLessThan(20)
   })
 
