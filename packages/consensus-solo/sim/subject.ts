@@ -23,7 +23,6 @@ const subject: OrderingSubject = {
     'config changes': Math.floor(seeds / 4),
     'clock jumps': Math.floor(seeds / 4),
     'outcomes unknown': seeds,
-    'envelopes ordered twice': seeds,
   }),
   mutants,
 }

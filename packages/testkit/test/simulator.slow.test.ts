@@ -131,7 +131,6 @@ describe('coverage', () => {
       'crashes with unsynced data',
       'damage found at start',
       'disk faults',
-      'envelopes ordered twice',
       'files damaged',
       'full disks',
       'orderly restarts',

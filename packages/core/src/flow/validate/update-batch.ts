@@ -65,12 +65,12 @@ export class UpdateBatch {
     return hashed
   }
 
-  /** Returns the updated keys of a namespace in byte order. */
+  /** Returns the updated keys of a namespace in byte order. @internal */
   *sortedKeys(namespace: Namespace): Steps<readonly string[]> {
     return yield* mergeSort([...this.keys(namespace)])
   }
 
-  /** Returns the keys of a namespace that are written and not deleted. The result follows later updates. */
+  /** Returns the keys of a namespace that are written and not deleted. The result follows later updates. @internal */
   *liveKeys(namespace: Namespace): Steps<SortedKeys> {
     const known = this.live.get(namespace)
     if (known !== undefined) return known
