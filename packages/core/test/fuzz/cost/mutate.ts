@@ -5,6 +5,8 @@ import { descendants, emptyNode, fieldsOf, measure, type Node } from './tree.ts'
 
 /** Slightly more than the default AbsoluteMaxBytes. */
 const MAX_BYTES = 11 * 2 ** 20
+/** Most inputs have at most this size, so that the search tries many. It enlarges the most promising ones. */
+export const SMALL_BYTES = 2 ** 18
 /** Making certificates and signatures takes the search much longer than checking them takes a peer. */
 const MAX_SIGNED = 600
 const MAX_NODES = 250
@@ -14,13 +16,16 @@ type Mutation = (root: Node, random: Seeded, donor: Node) => void
 /** Returns a number up to `limit` whose logarithm is uniform. */
 const magnitude = (random: Seeded, limit: number): number => Math.ceil(limit ** (random.below(1001) / 1000))
 
+/** Returns the nodes that are elements of a list or a map. */
+export const lists = (root: Node): ReturnType<typeof descendants> =>
+  descendants(root).filter(({ node, parent }) =>
+    fieldsOf(parent.type!).some(([name, { cardinality }]) => name === node.name && cardinality !== 'single'),
+  )
+
 /** Only a list can usefully grow, but a decoder must also cope with a single field that is repeated. */
 function pickList(root: Node, random: Seeded): Node | undefined {
-  const all = descendants(root)
-  const isList = ({ node, parent }: (typeof all)[number]): boolean =>
-    fieldsOf(parent.type!).some(([name, { cardinality }]) => name === node.name && cardinality !== 'single')
-  const lists = all.filter(isList)
-  return random.pick(lists.length > 0 && random.chance(90) ? lists : all)?.node
+  const found = lists(root)
+  return random.pick(found.length > 0 && random.chance(90) ? found : descendants(root))?.node
 }
 
 const pickWhere = (root: Node, random: Seeded, test: (node: Node) => boolean): Node | undefined =>
@@ -91,22 +96,30 @@ const MUTATIONS: readonly Mutation[] = [
 ]
 
 /** Multiplies the length of the longest list, or else of the longest string. Returns false if that changes nothing. */
-export function scale(root: Node, factor: number): boolean {
+export function scale(root: Node, factorOf: (length: number) => number): boolean {
   const nodes = descendants(root).map(({ node }) => node)
   const sizeOf = (node: Node): number => Math.max(node.count, (node.padding ?? 0) / 64)
   const largest = nodes.reduce<Node | undefined>((a, b) => (a === undefined || sizeOf(b) > sizeOf(a) ? b : a), undefined)
   if (largest === undefined || sizeOf(largest) <= 1) return false
+  const factor = factorOf(sizeOf(largest))
   if (largest.count === sizeOf(largest)) largest.count = Math.max(1, Math.floor(largest.count * factor))
   else largest.padding = Math.floor(largest.padding! * factor)
   return true
 }
 
+/** Returns how many times larger a tree could be, and still be built and sent. */
+export function headroom(root: Node): number {
+  const { bytes, signed } = measure(root)
+  // An ordinary transaction has a few certificates and signatures, which do not grow with it.
+  return Math.min(MAX_BYTES / bytes, signed > 20 ? MAX_SIGNED / signed : Number.POSITIVE_INFINITY)
+}
+
 /** Shrinks a tree until it can be built and sent. */
-export function fit(root: Node): Node {
-  for (let size = measure(root); size.bytes > MAX_BYTES || size.signed > MAX_SIGNED; size = measure(root)) {
+export function fit(root: Node, maxBytes = MAX_BYTES): Node {
+  for (let size = measure(root); size.bytes > maxBytes || size.signed > MAX_SIGNED; size = measure(root)) {
     const signers = descendants(root).filter(({ node }) => node.isDistinct && node.count > 1 && measure(node).signed > 0)
     if (size.signed > MAX_SIGNED && signers.length > 0) for (const { node } of signers) node.count = Math.floor(node.count * 0.7)
-    else if (!scale(root, 0.7)) break
+    else if (!scale(root, () => 0.7)) break
   }
   return root
 }
@@ -115,5 +128,5 @@ export function fit(root: Node): Node {
 export function mutate(tree: Node, donor: Node, random: Seeded): Node {
   const root = structuredClone(tree)
   for (let left = 1 + random.below(3); left > 0; left--) random.pick(MUTATIONS)(root, random, donor)
-  return descendants(root).length > MAX_NODES ? tree : fit(root)
+  return descendants(root).length > MAX_NODES ? tree : fit(root, random.chance(85) ? SMALL_BYTES : MAX_BYTES)
 }

@@ -7,7 +7,8 @@ import { EnvelopeView } from '@heddle/core/model'
 import { type Cost, MAX_TRANSACTION_COST } from '../../../src/model/transaction-cost.ts'
 import { Seeded } from '../seeded.ts'
 import { metered, slowdown, type Usage } from './meter.ts'
-import { fit, mutate, scale } from './mutate.ts'
+import { fit, headroom, mutate, scale } from './mutate.ts'
+import { sweep } from './sweep.ts'
 import { type Input, Target } from './target.ts'
 import { describe, type Node } from './tree.ts'
 
@@ -58,6 +59,11 @@ const MAX_STORED_BYTES = 300 * 2 ** 20
 /** An input is a violation only if it exceeds the bound this many times in a row, each time in a new network. */
 const CONFIRMATIONS = 2
 
+/** The use of a smaller request says little about a large one of its shape. */
+const MIN_TELLING_BYTES = 100_000
+/** An estimate must beat the record by this factor, because measurements are noisy. */
+const RECORD_MARGIN = 1.2
+
 const RESOURCES = ['cpuMs', 'heapMiB'] as const
 
 /** Returns the share of its bound that a request has used of one resource. An accepted one cannot claim more than the maximum cost. */
@@ -76,6 +82,8 @@ export class Search {
   private readonly folder = mkdtempSync(join(tmpdir(), 'heddle-cost-'))
   private ordinary: Input[] = []
   private target: Target | undefined
+  /** The most of each resource that an input would use at full size, by extrapolation. */
+  private readonly records = { cpuMs: 0, heapMiB: 0 }
   private speed = 1
   private inputs = 0
 
@@ -92,8 +100,13 @@ export class Search {
       await this.restart()
       for (const input of this.ordinary) await this.consider(input)
       const end = performance.now() + 1000 * seconds
-      for (let logAt = 0; performance.now() < end && !(stopsEarly && this.violations.length > 0); ) {
-        await this.consider(this.next())
+      const planned = sweep(this.ordinary, this.random)
+      for (let [logAt, lead] = [0, 0]; performance.now() < end && !(stopsEarly && this.violations.length > 0); ) {
+        const started = performance.now()
+        // The sweep gets two thirds of the time until it ends.
+        const swept = lead <= 0 ? planned.next().value : undefined
+        await (swept === undefined ? this.explore(this.next()) : this.exploreAccepted(swept))
+        lead += (performance.now() - started) * (swept === undefined ? -2 : 1)
         if (performance.now() < logAt) continue
         logAt = performance.now() + 15_000
         progress(`${this.inputs} inputs, ${this.best.size} kept, ${this.violations.length} violations`)
@@ -134,17 +147,43 @@ export class Search {
     return { ...input, request: following, update: { ...update, group: changed(update.group, donor.update?.group) } }
   }
 
-  private async consider(input: Input, mayRescale = true): Promise<void> {
+  /** Shortens the longest list of a config update until the orderer accepts it, because only then does the request follow. */
+  private async exploreAccepted(input: Input): Promise<void> {
+    const [first] = await this.explore(input)
+    if (first?.kind !== 'config update' || first.isAccepted) return
+    const shorter = structuredClone(input)
+    const { group, envelope } = shorter.update!
+    const shorten = (length: number): number => (length > 100 ? length ** -0.25 : 0.25)
+    if (scale(group, shorten) || scale(envelope, shorten)) await this.exploreAccepted(shorter)
+  }
+
+  /** Tries an input. If it promises to be the most expensive so far, also tries it just below the maximum cost, and at full size. */
+  private async explore(input: Input): Promise<Finding[]> {
+    const findings = await this.consider(input)
+    const last = findings.at(-1)
+    if (last === undefined || last.kind === 'config update' || last.bytes < MIN_TELLING_BYTES) return findings
+    const room = headroom(input.request)
+    const beaten = RESOURCES.filter((each) => last[each] * room > RECORD_MARGIN * this.records[each])
+    if (beaten.length === 0) return findings
+    for (const each of beaten) this.records[each] = last[each] * room
+    const affordable = (0.97 * MAX_TRANSACTION_COST) / last.cost
+    for (const factor of affordable < room ? [affordable, room] : [room]) {
+      const request = structuredClone(input.request)
+      if (!scale(request, () => factor)) break
+      const large = (await this.consider({ ...input, request: fit(request) })).at(-1)
+      // A small input's use is mostly fixed, so the estimate is replaced by the measurement.
+      if (factor === room) for (const each of beaten) this.records[each] = Math.max(large?.[each] ?? 0, this.records[each] / 2)
+    }
+    return findings
+  }
+
+  private async consider(input: Input): Promise<Finding[]> {
     this.inputs++
     const findings = await this.execute(input)
     for (const finding of findings) this.keep(input, finding)
     const suspect = findings.find((finding) => excess(finding, this.speed) > 1)
     if (suspect !== undefined) await this.confirm(input, suspect.kind)
-    // The costliest accepted transactions lie just below the maximum.
-    const cost = findings.find(({ kind }) => kind === 'transaction')?.cost ?? 0
-    if (!mayRescale || cost < MAX_TRANSACTION_COST / 10 || !this.random.chance(30)) return
-    const request = structuredClone(input.request)
-    if (scale(request, (0.97 * MAX_TRANSACTION_COST) / cost)) await this.consider({ ...input, request: fit(request) }, false)
+    return findings
   }
 
   private keep(input: Input, finding: Finding): void {
