@@ -1,7 +1,7 @@
 // Mallory, Trudy and Oscar are a majority of the channel. Victim shares a collection with Partner.
 
 import { randomBytes } from 'node:crypto'
-import { rm, writeFile } from 'node:fs/promises'
+import { rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import {
@@ -263,6 +263,26 @@ describe('an honest change', () => {
     await scene.update(remove('Victim'), [...MAJORITY, 'Partner'])
     await scene.update((config) => configEdits.addOrganization(config, { name: 'Victim', mspConfig }), [...MAJORITY, 'Partner'])
     expect(scene.changes(PARTNER)).toEqual([])
+  })
+
+  it('does not grow beyond the limits of an MSP if only the additions are signed', async () => {
+    const folder = await temporaryFolder()
+    const scene = await Scene.start(folder)
+    const genuine = mspOf(scene.channel.config.config, 'Victim')
+    const root = genuine.rootCerts[0]!
+    const variants = (round: number) =>
+      Array.from({ length: 60 }, (_, i) => Buffer.concat([root, Buffer.from(`\n${round} ${i}`)]))
+    const record = join(folder, 'nodes', PARTNER, 'ledgers', 'main', 'trusted-msps.json')
+    const sizes: number[] = []
+    for (const round of [1, 2]) {
+      await scene.update(
+        editMsp('Victim', () => ({ ...genuine, tlsRootCerts: variants(round) })),
+        ['Victim'],
+      )
+      await scene.update(replaceGroup('Victim', () => genuine))
+      sizes.push((await stat(record)).size)
+    }
+    expect(sizes[1]).toBe(sizes[0])
   })
 
   it('ends the wait when the member removes the foreign root and makes a change of its own', async () => {

@@ -66,6 +66,13 @@ export function checkQuotas(current: ChannelConfig, next: ConfigGroup): void {
   }
 }
 
+/** Whether a serialized msp.MSPConfig has no more of anything than the group of a new organization may have. @throws DecodeError */
+export function isWithinMspLimits(value: Uint8Array): boolean {
+  const values = new Map([['MSP', { version: 0, value, modPolicy: '' }]])
+  const size = sizeOf({ version: 0, modPolicy: '', values, policies: new Map(), groups: new Map() })
+  return (Object.keys(LIMITS) as Measure[]).every((measure) => size[measure] <= LIMITS[measure])
+}
+
 /**
  * Whether an organization holds more than its share of a config transaction: from before quotas applied, or because the share has
  * shrunk since. Otherwise every revocation and every removal fits within absoluteMaxBytes.

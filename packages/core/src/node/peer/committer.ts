@@ -245,6 +245,7 @@ export class Committer {
     const message = `channel ${channel} of ${node} halted before block ${block}: ${messageOf(cause)}`
     const failure = keepsCode ? cause : new NodeError('PEER_CHANNEL_HALTED', message, { channel, node, block }, { cause })
     this.endedBy = failure
+    this.options.attempts?.withdraw()
     this.logger.fatal({ err: cause, block }, 'channel halted; fix the cause and restart the node')
     this.metrics.halted()
     this.queue.length = 0

@@ -96,6 +96,11 @@ export class BlockAttempts {
     }
   }
 
+  /** Reports that the channel commits no more blocks in this process, so that the others need not wait for its next attempt. */
+  withdraw(): void {
+    this.deps.turns.suspects.delete(this)
+  }
+
   /** Waits for other nodes during an attempt. Other channels go on meanwhile, and a death does not count against the block. */
   async whileWaiting<T>(wait: () => Promise<T>): Promise<T> {
     const block = this.current?.block
@@ -137,7 +142,7 @@ export class BlockAttempts {
 
   private clear(): Promise<void> {
     this.record = undefined
-    this.deps.turns.suspects.delete(this)
+    this.withdraw()
     return this.write(undefined)
   }
 

@@ -48,8 +48,8 @@ export class DeathWatch {
 
   /** Records a clean stop. Call it after the channels have stopped. */
   async stop(): Promise<void> {
-    const { turns, environment, isPersistent } = this.deps
-    for (const attempts of this.channels.values()) turns.suspects.delete(attempts)
+    const { environment, isPersistent } = this.deps
+    for (const attempts of this.channels.values()) attempts.withdraw()
     // If the disk has failed, the next start merely takes this stop for a death.
     if (isPersistent) await environment.disk.remove(RUNNING_FILE).catch(() => {})
   }

@@ -53,10 +53,18 @@ function blockOf(number: number, envelopes: readonly Uint8Array[], code: number 
   return Block.create(number, new Uint8Array(32), envelopes).withMetadata({ [BlockMetadataIndex.TRANSACTIONS_FILTER]: flags })
 }
 
-function open(blocks: readonly Block[], config: ChannelConfig, disk = memoryDisk()): Promise<TrustedMsps> {
+function open(blocks: readonly Block[], config: ChannelConfig, disk = memoryDisk(), joinBlock?: Block): Promise<TrustedMsps> {
   const ledger = { channel: 'trade', first: 0, height: blocks.length, blocks: { get: (number: number) => blocks[number] } }
   const configBlock = blocks.length - 1
-  return TrustedMsps.open({ ledger: ledger as unknown as PeerLedger, disk, provider, logger: silentLogger, config, configBlock })
+  return TrustedMsps.open({
+    ledger: ledger as unknown as PeerLedger,
+    disk,
+    provider,
+    logger: silentLogger,
+    config,
+    configBlock,
+    joinBlock,
+  })
 }
 
 const changed = (msps: TrustedMsps, config: ChannelConfig): string[] => msps.under(config).changes.map(({ mspId }) => mspId)
@@ -75,6 +83,15 @@ it('finds the config blocks that the metadata hides, and ignores invalid ones', 
   const invalid = blockOf(1, envelopes.slice(-1), TxValidationCode.INVALID_CONFIG_TRANSACTION)
   const blocks = [genesis, invalid, ...envelopes.map((envelope, i) => blockOf(i + 2, [envelope]))]
   expect(changed(await open(blocks, last), last)).toEqual(['Org3MSP'])
+})
+
+it('accepts nothing because of a join block that the ledger already had when the record was derived', async () => {
+  const { last, envelopes } = await history()
+  const block = blockOf(1, envelopes)
+  expect(changed(await open([genesis, block], last, memoryDisk(), block), last)).toEqual(['Org3MSP'])
+  const joining = await open([genesis], first, memoryDisk(), block)
+  await joining.follow(first, last, block, new Uint8Array(envelopes.length))
+  expect(changed(joining, last)).toEqual([])
 })
 
 it('takes a block only once if the peer stopped before it was committed, and accepts nothing until then', async () => {

@@ -2,8 +2,10 @@
 // follow the channel config all the same. For private data, a peer therefore keeps its own record of who each member is.
 
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
+import { isWithinMspLimits } from '../../../channel/update/organization-quota.ts'
 import { Mutex } from '../../../concurrency/mutex.ts'
 import type { Block } from '../../../model/block.ts'
+import { isVerdict } from '../../../model/errors.ts'
 import { sha256Hex } from '../../../model/sha256.ts'
 import type { Disk } from '../../../ports/disk.ts'
 import type { IdentityProvider } from '../../../ports/identity.ts'
@@ -59,10 +61,11 @@ export class TrustedMsps {
    * @throws NetworkError NETWORK_DATA_CORRUPT; DiskError
    */
   static async open(deps: TrustedMspsDeps): Promise<TrustedMsps> {
-    const { disk, provider, logger, config, joinBlock } = deps
+    const { disk, provider, logger, config, joinBlock, ledger } = deps
     const path = trustedMspsFile(config.channel)
     // A join block that is stored after the peer has started on the channel, as for a new orderer, must not accept any changes.
-    const empty = { sequence: -1, joinBlock: joinBlock === undefined ? '' : hashOf(joinBlock), definitions: new Map() }
+    const isJoining = joinBlock !== undefined && joinBlock.number >= ledger.height
+    const empty = { sequence: -1, joinBlock: isJoining ? hashOf(joinBlock) : '', definitions: new Map() }
     const msps = new TrustedMsps({ disk, provider, logger }, path, (await readRecord(disk, path)) ?? empty)
     if (msps.record.sequence < config.sequence) await msps.advance(undefined, pastConfigs(deps, msps.record.sequence))
     msps.warn(config)
@@ -171,10 +174,25 @@ async function signedDefinitions(
     const membership = membershipOf(definition, previous, provider)
     if (membership === undefined || !(await isSignedByAdministrator(signatures.get(mspId) ?? [], membership, provider))) continue
     const changed = applySignedChange(definition, before, after)
+    if (changed !== after && !isAdmissible(changed, definition, provider)) continue
     // A signed part can depend on an unsigned one, as an intermediate CA does on its root.
     if (membershipOf(changed, config, provider) !== undefined) signed.set(mspId, changed)
   }
   return signed
+}
+
+/**
+ * Whether a definition is within the limits that orderers apply. One that is merged from several has not passed them, and a member could
+ * grow it without end by signing only the updates that add to its MSP.
+ */
+function isAdmissible(definition: Uint8Array, previous: Uint8Array, provider: IdentityProvider): boolean {
+  try {
+    provider.screenMsp?.(definition, previous)
+    return isWithinMspLimits(definition)
+  } catch (error) {
+    if (isVerdict(error)) return false
+    throw error
+  }
 }
 
 async function readRecord(disk: Disk, path: string): Promise<TrustRecord | undefined> {
