@@ -6,7 +6,7 @@ import { descendants, emptyNode, fieldsOf, measure, type Node } from './tree.ts'
 /** Slightly more than the default AbsoluteMaxBytes. */
 const MAX_BYTES = 11 * 2 ** 20
 /** Most inputs have at most this size, so that the search tries many. It enlarges the most promising ones. */
-export const SMALL_BYTES = 2 ** 18
+export const SMALL_BYTES = 2 ** 17
 /** Making certificates and signatures takes the search much longer than checking them takes a peer. */
 const MAX_SIGNED = 600
 const MAX_NODES = 250

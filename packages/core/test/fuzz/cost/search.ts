@@ -60,7 +60,7 @@ const MAX_STORED_BYTES = 300 * 2 ** 20
 const CONFIRMATIONS = 2
 
 /** The use of a smaller request says little about a large one of its shape. */
-const MIN_TELLING_BYTES = 100_000
+const MIN_TELLING_BYTES = 60_000
 /** An estimate must beat the record by this factor, because measurements are noisy. */
 const RECORD_MARGIN = 1.2
 
@@ -170,7 +170,9 @@ export class Search {
     for (const factor of affordable < room ? [affordable, room] : [room]) {
       const request = structuredClone(input.request)
       if (!scale(request, () => factor)) break
-      const large = (await this.consider({ ...input, request: fit(request) })).at(-1)
+      // A large input may kill this process, and the log is then all that is left of it.
+      this.options.progress(`trying ${describe(fit(request)).join('; ')}`)
+      const large = (await this.consider({ ...input, request })).at(-1)
       // A small input's use is mostly fixed, so the estimate is replaced by the measurement.
       if (factor === room) for (const each of beaten) this.records[each] = Math.max(large?.[each] ?? 0, this.records[each] / 2)
     }
