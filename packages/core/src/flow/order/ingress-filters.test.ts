@@ -261,7 +261,11 @@ describe('ingress', () => {
     const other = orderer.host.broadcast(await envelope('b', { txId: 'same' }))
     await settled()
     orderer.consensus.decideAll()
-    expect(await Promise.all([...twice, other])).toEqual([{ blockNumber: 1 }, { blockNumber: 1, isCopy: true }, { blockNumber: 1 }])
+    expect(await Promise.all([...twice, other])).toEqual([
+      { blockNumber: 1 },
+      { blockNumber: 1, isCopy: true },
+      { blockNumber: 1 },
+    ])
     expect(textsOf(orderer.store.blocks[1]!)).toEqual(['a', 'b'])
   })
 })

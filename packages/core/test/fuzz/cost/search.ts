@@ -4,7 +4,8 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { EnvelopeView } from '@heddle/core/model'
-import { type Cost, MAX_TRANSACTION_COST } from '../../../src/model/transaction-cost.ts'
+import { MAX_ENDORSEMENTS } from '../../../src/model/protocol-limits.ts'
+import { type Cost, MAX_TRANSACTION_COST, payloadCost } from '../../../src/model/transaction-cost.ts'
 import { Seeded } from '../seeded.ts'
 import { metered, slowdown, type Usage } from './meter.ts'
 import { fit, headroom, mutate, scale } from './mutate.ts'
@@ -63,6 +64,8 @@ const CONFIRMATIONS = 2
 const MIN_TELLING_BYTES = 60_000
 /** An estimate must beat the record by this factor, because measurements are noisy. */
 const RECORD_MARGIN = 1.2
+
+const ONE_SIGNATURE = payloadCost(new Uint8Array(0)).signatures
 
 const RESOURCES = ['cpuMs', 'heapMiB'] as const
 
@@ -268,8 +271,9 @@ export class Search {
 }
 
 function unitsOf(kind: Finding['kind'], cost: Cost, bytes: number): number {
-  // Each signature covers its own copy of the results, up to a protocol limit.
-  const linear = cost.bytes + BOUND.unitsPerByte * bytes
+  // Each signature covers its own copy of the results, but peers verify only so many.
+  const verified = Math.min(1, (MAX_ENDORSEMENTS * ONE_SIGNATURE) / cost.signatures)
+  const linear = cost.bytes * verified + BOUND.unitsPerByte * bytes
   if (kind === 'proposal') return linear
   if (kind === 'forced transaction') return Math.min(cost.total, linear)
   return Math.min(cost.total, MAX_TRANSACTION_COST) + (kind === 'config update' ? BOUND.unitsOfUpdate : 0)
