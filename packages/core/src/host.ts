@@ -95,6 +95,7 @@ export { type RestoreReport, restoreNode } from './ledger-tools/backup/restore-n
 export { retryFatalBlock } from './ledger-tools/backup/retry-block.ts'
 export type { SetAside } from './ledger-tools/backup/set-aside.ts'
 export {
+  type CheckedChain,
   checkChain,
   type ImportedLedger,
   type ImportLedgersOptions,

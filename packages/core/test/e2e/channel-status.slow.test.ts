@@ -1,10 +1,11 @@
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, type Network, type NetworkOptions, Tokens } from '@heddle/core'
+import { createNetwork, EnvelopeView, type Network, type NetworkOptions, Tokens } from '@heddle/core'
 import { recoverChannel } from '@heddle/core/host'
 import { StateError } from '@heddle/core/plugin/state-db'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { member, payloadOf, signedEnvelope } from '../bad-input/bad-input.fixture.ts'
 import { asset } from '../support/network/asset.fixture.ts'
 
 const ORDERER = 'orderer0.orderer'
@@ -96,10 +97,13 @@ it('reports a fork on a peer that has pruned the block at which the chains part'
   await orderer.stop()
   await cp(nodeFolder(ORDERER), join(folder, 'copy'), { recursive: true })
   await orderer.start()
-  for (const key of ['d', 'e', 'f', 'g']) await put(key)
+  for (const key of ['d', 'e', 'f']) await put(key)
   await network.channel('main').synchronize()
-  const { height } = network.channel('main')
-  const orphans = await Promise.all([1, 2, 3, 4].map(async (i) => (await network.channel('main').block(height - i))!.envelope(0)))
+  const client = await member(network)
+  const orphans = Array.from(
+    { length: 5 },
+    () => new EnvelopeView(signedEnvelope(client, payloadOf(client.identity, Buffer.from('other')))),
+  )
   const snapshots = network.peer(PEER).snapshots('main')
   await snapshots.prune((await snapshots.create()).block)
 

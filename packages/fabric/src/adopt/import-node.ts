@@ -6,6 +6,7 @@ import { join, relative, resolve } from 'node:path'
 import { connect } from 'node:tls'
 import { builtin } from '@heddle/core'
 import {
+  type CheckedChain,
   checkChain,
   commonNameOf,
   coversHost,
@@ -105,7 +106,7 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
   const sources = [...heights].map(([channel, height]) => ledgerSource(blocks, channel, height, { committed, transient }))
   const progress = (stage: 'checking' | 'importing') => (channel: string, done: number) =>
     options.onProgress?.({ stage, channel, blocks: done, height: Math.max(done, heights.get(channel)!) })
-  const channels: Awaited<ReturnType<typeof checkChain>>[] = []
+  const channels: CheckedChain[] = []
   for (const source of sources) channels.push(await checkChain(source, progress('checking')))
   for (const { config } of channels) checkMember(config, own)
   const packages = []

@@ -31,7 +31,8 @@ async function assertStored(store: BlockStore, block: Block): Promise<void> {
   const { number, data } = block
   if (store.envelope !== undefined)
     for (let i = 0; i <= data.length; i++)
-      assert.equal(hex(await store.envelope(number, i)), hex(data[i]), `envelope ${i} of block ${number}`)
+      for (const maxBytes of [undefined, data[i]?.length])
+        assert.equal(hex(await store.envelope(number, i, maxBytes)), hex(data[i]), `envelope ${i} of block ${number}`)
   sameBlock(await store.get(number), block)
 }
 

@@ -119,14 +119,14 @@ function configIn(block: Block, channel: string, provider: IdentityProvider): Ch
 }
 
 /** A ledger that has passed {@link checkChain}. */
-interface CheckedChain {
+export interface CheckedChain {
   readonly source: LedgerSource
   readonly genesis: Block
   /** The last config block. */
   readonly configBlock: Block
   readonly config: ChannelConfig
   readonly height: number
-  /** Yields the blocks that follow a prefix of the chain. It verifies them again, because the source may have changed since the check. */
+  /** Yields the blocks that follow a prefix of the chain. It verifies them again, because the source may have changed since the check. @internal */
   blocksAfter(end: ChainEnd): AsyncIterable<VerifiedBlock>
 }
 
