@@ -66,7 +66,11 @@ export function checkQuotas(current: ChannelConfig, next: ConfigGroup): void {
   }
 }
 
-/** Whether a serialized msp.MSPConfig has no more of anything than the group of a new organization may have. @throws DecodeError */
+/**
+ * Whether a serialized msp.MSPConfig has no more of anything than the group of a new organization may have.
+ *
+ * @throws DecodeError
+ */
 export function isWithinMspLimits(value: Uint8Array): boolean {
   const values = new Map([['MSP', { version: 0, value, modPolicy: '' }]])
   const size = sizeOf({ version: 0, modPolicy: '', values, policies: new Map(), groups: new Map() })

@@ -165,6 +165,8 @@ export class Search {
     const findings = await this.consider(input)
     const last = findings.at(-1)
     if (last === undefined || last.kind === 'config update' || last.bytes < MIN_TELLING_BYTES) return findings
+    // A larger form of a violation shows nothing new, and might exhaust this process's memory.
+    if (excess(last, this.speed) > 1) return findings
     const room = headroom(input.request)
     const beaten = RESOURCES.filter((each) => last[each] * room > RECORD_MARGIN * this.records[each])
     if (beaten.length === 0) return findings

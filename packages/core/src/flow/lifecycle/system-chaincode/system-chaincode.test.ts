@@ -351,7 +351,7 @@ describe('_lifecycle', () => {
     ['a package without code', gzipSync(tar({ 'metadata.json': '{}' })), 'did not find a code package'],
     ['a package without metadata', gzipSync(tar({ 'code.tar.gz': '' })), 'missing metadata.json'],
     ['metadata that is not JSON', gzipSync(tar({ 'metadata.json': '{', 'code.tar.gz': '' })), 'as json'],
-    ['metadata that is null', gzipSync(tar({ 'metadata.json': 'null', 'code.tar.gz': '' })), "invalid label 'undefined'"],
+    ['metadata that is null', gzipSync(tar({ 'metadata.json': 'null', 'code.tar.gz': '' })), "invalid label ''"],
     ['a label with a slash', chaincodePackage('a/b', 'ccaas', {}), "invalid label 'a/b'"],
     ['a link in place of a file', gzipSync(tar({ 'code.tar.gz': '' }, '2')), 'is not a regular file'],
     ['a small archive that grows to 64 MiB', gzipSync(Buffer.alloc(64 << 20)), 'error reading as gzip stream'],
