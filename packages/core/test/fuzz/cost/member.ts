@@ -14,7 +14,13 @@ const sha256 = (...parts: readonly Uint8Array[]): Buffer =>
   parts.reduce((hash, part) => hash.update(part), createHash('sha256')).digest()
 const field = (tag: number, content: Uint8Array): Buffer => Buffer.concat([varint(tag), varint(content.length), content])
 
-/** Encodes one request. */
+/** Several times what an orderer accepts by default. */
+const MAX_LIST_BYTES = 2 ** 26
+
+/** A tree is far larger than its estimate, which cannot know the size of computed fields. */
+export class TooLargeToBuild extends Error {}
+
+/** Encodes one request. Its methods throw TooLargeToBuild. */
 export class Signing {
   /** The content of the last occurrence of each field, from which later fields are computed. */
   private readonly last = new Map<string, Uint8Array>()
@@ -66,10 +72,12 @@ export class Signing {
     if (node.count === 1) return once()
     if (!node.isDistinct) {
       const bytes = once()
+      if (bytes.length * node.count > MAX_LIST_BYTES) throw new TooLargeToBuild()
       return Buffer.alloc(bytes.length * node.count, bytes)
     }
     // The first occurrence stays as it is, so that a list keeps the element that makes it valid.
     const first = this.occurrences({ ...node, count: 1 }, isVaried)
+    if (first.length * node.count > MAX_LIST_BYTES) throw new TooLargeToBuild()
     const rest = Array.from({ length: node.count - 1 }, () => {
       this.mustVary = node.certificate === undefined && find(node, 'idBytes') === undefined
       return once()

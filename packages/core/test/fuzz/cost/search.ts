@@ -7,6 +7,7 @@ import { EnvelopeView } from '@heddle/core/model'
 import { MAX_ENDORSEMENTS } from '../../../src/model/protocol-limits.ts'
 import { type Cost, MAX_TRANSACTION_COST, payloadCost } from '../../../src/model/transaction-cost.ts'
 import { Seeded } from '../seeded.ts'
+import { TooLargeToBuild } from './member.ts'
 import { metered, slowdown, type Usage } from './meter.ts'
 import { fit, headroom, mutate, scale } from './mutate.ts'
 import { sweep } from './sweep.ts'
@@ -186,7 +187,12 @@ export class Search {
 
   private async consider(input: Input): Promise<Finding[]> {
     this.inputs++
-    const findings = await this.execute(input)
+    const findings = await this.execute(input).catch(async (error: unknown): Promise<Finding[]> => {
+      if (!(error instanceof TooLargeToBuild)) throw error
+      // The input's config update may already be in force.
+      if (input.update !== undefined) await this.restart()
+      return []
+    })
     for (const finding of findings) this.keep(input, finding)
     const suspect = findings.find((finding) => excess(finding, this.speed) > 1)
     if (suspect !== undefined) await this.confirm(input, suspect.kind)
