@@ -189,7 +189,7 @@ export class Search {
     this.inputs++
     const findings = await this.execute(input).catch(async (error: unknown): Promise<Finding[]> => {
       if (!(error instanceof TooLargeToBuild)) throw error
-      // The input's config update may already be in force.
+      // The input's config update may already be committed.
       if (input.update !== undefined) await this.restart()
       return []
     })
