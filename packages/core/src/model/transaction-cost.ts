@@ -33,7 +33,7 @@ const FIELD = 1 / 16
 /** A length-delimited field also allocates a string, a view or an object. */
 const CONTENT = 3 / 16
 const READ = 6
-/** A write takes two to three times as long, but a bulk import of 100,000 keys must fit into one transaction. */
+/** A write takes two to four times as long, but a bulk import of 100,000 keys must fit into one transaction. */
 const WRITE = 7
 const METADATA_WRITE = 14
 /** A private write also changes the index of private data, and the schedule of expiry. */

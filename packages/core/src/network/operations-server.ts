@@ -52,10 +52,9 @@ export interface OperationsDeps {
  * Serves Fabric's operations API (core/operations): metrics, health, log levels and version.
  *
  * `/healthz` returns 200 unless a certificate authority has failed, or a channel has halted and a restart may help.
- * `/readyz`, which Fabric
- * lacks, fails on every problem. Both take `?exclude=KIND` and `?channel=NAME`. The other problems do not fail `/healthz`, because
- * restarting the node would not solve them, and might remove what is left of a quorum. etcd separates `/livez` and
- * `/readyz` in the same way.
+ * `/readyz`, which Fabric lacks, fails on every problem. Both take `?exclude=KIND` and `?channel=NAME`. The other
+ * problems do not fail `/healthz`, because restarting the node would not solve them, and might remove what is left of a
+ * quorum. etcd separates `/livez` and `/readyz` in the same way.
  *
  * The endpoint has no authentication, so log levels can be changed only from the local machine.
  *

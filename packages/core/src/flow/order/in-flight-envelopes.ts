@@ -96,7 +96,7 @@ export class PendingEnvelope {
 const UNVERIFIED = anonymous('')
 /** Anybody can send copies of ordered transactions, so they have a share of their own, and their signers are not charged. */
 const COPIES = anonymous('copies')
-/** That of an ordinary transaction. */
+/** The `queueWeight` of an ordinary transaction, so that the capacity also bounds the number of small envelopes. */
 const MIN_UNVERIFIED_WEIGHT = 12_500
 
 /** The cost is left out, because anybody can forge a small envelope with a high one. */

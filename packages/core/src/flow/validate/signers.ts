@@ -1,4 +1,3 @@
-import { MAX_ENDORSEMENTS } from '../../model/protocol-limits.ts'
 import type { SignatureSlots, SignatureVerdicts } from './signature-checks.ts'
 import type { TransactionStructure } from './transaction-structure.ts'
 
@@ -17,7 +16,7 @@ export function signersOf(
     const { creator, endorsements } = signatures[index]!
     if (header !== undefined || verdicts?.isValid(creator) === false) continue
     signers.push(view.creator)
-    for (let i = 0; i < Math.min(endorsements.length, MAX_ENDORSEMENTS); i++)
+    for (let i = 0; i < endorsements.length; i++)
       if (verdicts?.isValid(endorsements[i]!) !== false) signers.push(endorsed!.action.endorsements[i]!.endorser)
   }
   return signers

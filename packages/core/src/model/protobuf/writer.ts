@@ -80,12 +80,12 @@ export class Writer {
     this.raw(encoded)
   }
 
-  /** Writes bytes without a length prefix. */
   byte(value: number): void {
     this.reserve(1)
     this.buffer[--this.pos] = value
   }
 
+  /** Writes bytes without a length prefix. */
   raw(bytes: ArrayLike<number>): void {
     this.reserve(bytes.length)
     this.pos -= bytes.length
