@@ -124,3 +124,13 @@ export function errorFamily<const T extends Record<string, ErrorEntry>>(name: st
   }
   return Family as unknown as ErrorFamily<keyof T & string>
 }
+
+/** Returns the result of `judge`, or undefined if it throws a verdict on its input; see {@link isVerdict}. */
+export function unlessRefused<T>(judge: () => T): T | undefined {
+  try {
+    return judge()
+  } catch (error) {
+    if (isVerdict(error)) return undefined
+    throw error
+  }
+}

@@ -7,7 +7,7 @@ import {
   hex,
   parsePublicKey,
 } from '../adapters/identity/fast-certificate-parser.ts'
-import { readable } from '../adapters/identity/msp-cost.ts'
+import { unlessRefused } from '../model/errors.ts'
 import { encodePem, pemBlocks, readCertificate } from '../model/pem.ts'
 
 /**
@@ -39,7 +39,7 @@ export function clientAuthoritiesOf(members: readonly MemberAuthorities[]): { ac
   const overShare = new Set<string>()
   for (const { mspId, pems } of distinct.values()) {
     let room = MAX_NAME_BYTES / distinct.size
-    for (const { kind, bytes } of pems.flatMap((pem) => readable(() => pemBlocks(pem)) ?? [])) {
+    for (const { kind, bytes } of pems.flatMap((pem) => unlessRefused(() => pemBlocks(pem)) ?? [])) {
       const outline = kind === 'CERTIFICATE' ? certificateOutline(bytes) : undefined
       if (outline === undefined) continue
       const { subject } = outline

@@ -1,4 +1,4 @@
-import { isVerdict } from '../../model/errors.ts'
+import { unlessRefused } from '../../model/errors.ts'
 import { FabricMSPConfig, MSPConfig } from '../../model/messages/msp-config.ts'
 import { pemBlock } from '../../model/pem.ts'
 import { type Certificate, parseCertificate } from './certificate.ts'
@@ -66,7 +66,7 @@ function parseCosts(pems: readonly Uint8Array[]): Cost[] {
   const certificates = new Map(pems.map((pem) => [text(pem), pem]))
   const outlines = [...certificates].map(([content, pem]) => ({
     content,
-    outline: readable(() => certificateOutline(pemBlock(pem).bytes)),
+    outline: unlessRefused(() => certificateOutline(pemBlock(pem).bytes)),
   }))
   return outlines.map(({ content, outline }) => ({
     ms: outline === undefined ? 0 : parseCost(outline, true),
@@ -90,7 +90,7 @@ function loadCosts(msp: FabricMSPConfig): Cost[] {
     content: text(pem),
   }))
   const lists = msp.revocationList.map((bytes) => {
-    const [raw, content] = [readable(() => derOfRevocationList(bytes)) ?? new Uint8Array(0), text(bytes)]
+    const [raw, content] = [unlessRefused(() => derOfRevocationList(bytes)) ?? new Uint8Array(0), text(bytes)]
     const list = parseUsualRevocationList(raw)
     const named = listed.filter(({ certificate }) => list?.revoked.has(certificate.serialNumber) ?? true)
     const issuers = new Set(named.flatMap((each) => each.issuers))
@@ -105,7 +105,7 @@ function loadCosts(msp: FabricMSPConfig): Cost[] {
 function poolsOf(msp: FabricMSPConfig) {
   const parsed = (pems: readonly Uint8Array[], isRoot: boolean) =>
     pems.flatMap((pem) => {
-      const certificate = readable(() => parseCertificate(pemBlock(pem).bytes))
+      const certificate = unlessRefused(() => parseCertificate(pemBlock(pem).bytes))
       return certificate === undefined ? [] : { pem, certificate, isRoot }
     })
   const pool = (roots: readonly Uint8Array[], intermediates: readonly Uint8Array[], leaves: readonly Uint8Array[]) => {
@@ -136,16 +136,6 @@ function certificatesOf(msp: FabricMSPConfig): Uint8Array[] {
 
 /** Returns an empty definition in place of one that is absent or malformed. */
 function definitionOf(config: Uint8Array | undefined): FabricMSPConfig {
-  const decoded = config && readable(() => FabricMSPConfig.decode(MSPConfig.decode(config).config))
+  const decoded = config && unlessRefused(() => FabricMSPConfig.decode(MSPConfig.decode(config).config))
   return decoded ?? FabricMSPConfig.decode(new Uint8Array(0))
-}
-
-/** Returns undefined if `read` finds malformed data. */
-export function readable<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch (error) {
-    if (isVerdict(error)) return undefined
-    throw error
-  }
 }

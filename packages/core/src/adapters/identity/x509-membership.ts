@@ -1,4 +1,5 @@
 import { handled } from '../../concurrency/handled.ts'
+import { unlessRefused } from '../../model/errors.ts'
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { MSPConfig } from '../../model/messages/msp-config.ts'
 import { MAX_IDENTITY_BYTES } from '../../model/protocol-limits.ts'
@@ -10,7 +11,6 @@ import { IdentityError } from './errors.ts'
 import type { IdentityCheck } from './identity-check.ts'
 import { badConfig } from './msp-authorities.ts'
 import type { MspCache } from './msp-cache.ts'
-import { readable } from './msp-cost.ts'
 import { compilePrincipal, type PrincipalCheck } from './principals.ts'
 import { X509Identity } from './x509-identity.ts'
 import type { X509Msp } from './x509-msp.ts'
@@ -85,7 +85,7 @@ export class X509Membership implements Membership {
       if (origin === 'request') await check.assertWorthwhile()
       await check.preverify()
       // This caches the verdict, which the caller then asks for.
-      readable(() => this.identity(bytes))
+      unlessRefused(() => this.identity(bytes))
     })
   }
 
@@ -108,7 +108,7 @@ export class X509Membership implements Membership {
 
   /** Returns undefined for an identity that is rejected before any real work. */
   private checkOf(serialized: Uint8Array): IdentityCheck | undefined {
-    return readable(() => {
+    return unlessRefused(() => {
       const { mspid, idBytes } = decodeSerializedIdentity(serialized)
       return this.msps.get(mspid)?.checkOf(idBytes)
     })

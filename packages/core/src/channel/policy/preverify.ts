@@ -1,4 +1,4 @@
-import { isVerdict } from '../../model/errors.ts'
+import { unlessRefused } from '../../model/errors.ts'
 import type { Identity, Membership } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 
@@ -54,11 +54,8 @@ export function callerOf(membership: Membership, serialized: Uint8Array): Identi
 
 /** Returns undefined unless an identity is a member that may sign a transaction: orderers refuse one that is expensive to check. */
 export function acceptedSigner(membership: Membership, serialized: Uint8Array): Identity | undefined {
-  try {
+  return unlessRefused(() => {
     membership.screen?.(serialized, 'ledger')
     return membership.identity(serialized)
-  } catch (error) {
-    if (isVerdict(error)) return undefined
-    throw error
-  }
+  })
 }

@@ -1,7 +1,7 @@
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { memberOf } from '../../../channel/policy/signed-data.ts'
 import type { TrustedMember } from '../../../flow/private-data/collections.ts'
-import { isVerdict } from '../../../model/errors.ts'
+import { unlessRefused } from '../../../model/errors.ts'
 import { sha256Hex } from '../../../model/sha256.ts'
 import type { IdentityProvider, Membership } from '../../../ports/identity.ts'
 import type { EndorserEndpoint } from '../../directory.ts'
@@ -60,10 +60,5 @@ export class MspTrust {
 
 /** Returns the membership of a single MSP under the capabilities of a config; undefined if the definition is invalid under them. */
 export function membershipOf(definition: Uint8Array, config: ChannelConfig, provider: IdentityProvider): Membership | undefined {
-  try {
-    return provider.createMembership([definition], config.membershipRules)
-  } catch (error) {
-    if (isVerdict(error)) return undefined
-    throw error
-  }
+  return unlessRefused(() => provider.createMembership([definition], config.membershipRules))
 }

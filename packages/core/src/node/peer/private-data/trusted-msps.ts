@@ -5,7 +5,7 @@ import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { isWithinMspLimits } from '../../../channel/update/organization-quota.ts'
 import { Mutex } from '../../../concurrency/mutex.ts'
 import type { Block } from '../../../model/block.ts'
-import { isVerdict } from '../../../model/errors.ts'
+import { unlessRefused } from '../../../model/errors.ts'
 import { sha256Hex } from '../../../model/sha256.ts'
 import type { Disk } from '../../../ports/disk.ts'
 import type { IdentityProvider } from '../../../ports/identity.ts'
@@ -186,13 +186,11 @@ async function signedDefinitions(
  * grow it without end by signing only the updates that add to its MSP.
  */
 function isAdmissible(definition: Uint8Array, previous: Uint8Array, provider: IdentityProvider): boolean {
-  try {
+  const isWithinLimits = unlessRefused(() => {
     provider.screenMsp?.(definition, previous)
     return isWithinMspLimits(definition)
-  } catch (error) {
-    if (isVerdict(error)) return false
-    throw error
-  }
+  })
+  return isWithinLimits === true
 }
 
 async function readRecord(disk: Disk, path: string): Promise<TrustRecord | undefined> {
