@@ -214,6 +214,8 @@ export const MAX_BLOCK_COST = 2_000_000
 
 /** The most that a transaction may cost on a channel with the default batch size and up to 80 organizations. */
 export const MAX_TRANSACTION_COST = 1_000_000
+/** No result of a simulation that is smaller comes near the maximum, so endorsers and gateways need not measure ordinary transactions. */
+export const MIN_COSTLY_BYTES = 16 * 1024
 /** A larger channel has this maximum for each organization, so that all of them can sign one transaction. */
 const MAX_COST_PER_ORGANIZATION = 12_500
 /** Fabric's default AbsoluteMaxBytes. A channel that allows larger transactions may spend proportionally more, but only on `bytes`. */

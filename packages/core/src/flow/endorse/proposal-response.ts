@@ -1,7 +1,7 @@
 import { encodeProposalResponsePayload, encodeTransactionPayload } from '../../model/hot-encoder.ts'
 import { ChaincodeEvent } from '../../model/messages/chaincode-event.ts'
 import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
-import { type CostContext, costExcess, payloadCost } from '../../model/transaction-cost.ts'
+import { type CostContext, costExcess, MIN_COSTLY_BYTES, payloadCost } from '../../model/transaction-cost.ts'
 import type { ChaincodeResponse } from '../../ports/chaincode.ts'
 import { EndorserError } from './errors.ts'
 import type { ParsedProposal } from './proposal.ts'
@@ -9,8 +9,6 @@ import type { SimulationResults } from './simulator.ts'
 import type { Outcome } from './transaction-context.ts'
 
 const NONE = new Uint8Array(0)
-/** No simulation this small comes near the maximum cost, so ordinary transactions are not encoded just to be measured. */
-const MIN_COSTLY_BYTES = 16 * 1024
 
 /**
  * Returns the response to a simulated proposal, without an endorsement.

@@ -3,9 +3,8 @@ import { isOverfull } from '../../channel/update/organization-quota.ts'
 import { InFlightMap, InFlightSet } from '../../concurrency/in-flight.ts'
 import { microtask } from '../../concurrency/microtask.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
-import { decodeTransaction } from '../../model/hot-codec.ts'
 import { HeaderType } from '../../model/messages/common.ts'
-import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
+import { DecodeError } from '../../model/protobuf/errors.ts'
 import { transactionId } from '../../model/transaction-id.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { PublicKey } from '../../ports/crypto-provider.ts'
@@ -13,7 +12,7 @@ import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import { BATCH_CEILING } from './block-cutter.ts'
 import { OrderError } from './errors.ts'
 import { MAX_CONFIG_SIZE_FACTOR, MAX_PENDING_SLOW_SIGNATURES } from './limits.ts'
-import { memberOf, preverifyCaller, refusalOfSigners } from './member-of.ts'
+import { memberOf, preverifyCaller, refusalOfContents } from './member-of.ts'
 import { costRefusal, envelopeSize } from './submission.ts'
 
 /** The length of a hex-encoded SHA-256 hash. */
@@ -192,7 +191,7 @@ export class IngressFilters {
       done(error as Error)
       return
     }
-    const finish = this.inSenderOrder(identity, (error) => done(error ?? refusalOfSigners(config, envelope)))
+    const finish = this.inSenderOrder(identity, (error) => done(error ?? refusalOfContents(config, envelope)))
     if (identity.publicKey.isSlow !== true) this.checkSignature(config, envelope, identity, finish)
     else this.whileSlow((end) => this.checkSignature(config, envelope, identity, end), finish)
   }
@@ -202,7 +201,7 @@ export class IngressFilters {
     const proceed = (): Promise<void> =>
       checked((done) => {
         const sender = this.admit(config, envelope, kind, expiry)
-        this.checkSignature(config, envelope, sender, (error) => done(error ?? refusalOfSigners(config, envelope)))
+        this.checkSignature(config, envelope, sender, (error) => done(error ?? refusalOfContents(config, envelope)))
       })
     return config.membership.preverify?.(envelope.creator, 'ledger')?.then(proceed) ?? proceed()
   }
@@ -213,8 +212,6 @@ export class IngressFilters {
       throw new OrderError('ORDER_MAINTENANCE', `channel ${this.channel} is in maintenance mode`, { channel: this.channel })
     }
     this.assertAffordable(config, envelope)
-    if (isProposal(envelope))
-      throw new OrderError('ORDER_UNSUPPORTED_TYPE', 'the envelope is a signed proposal; submit the endorsed transaction')
     const sender = this.sender(config, envelope, expiry === 'check-expiry' ? this.clock.now() : Number.NEGATIVE_INFINITY)
     if (this.provider.isCanonicalSignature?.(sender.publicKey, envelope.signature) !== false) return sender
     // Anybody can add bytes to a signature, which would be ordered at the expense of its signer.
@@ -359,16 +356,6 @@ export class IngressFilters {
  */
 function hasOwnId({ txId, nonce, creator }: EnvelopeView): boolean {
   return txId.length !== TRANSACTION_ID_LENGTH || transactionId(nonce, creator) === txId
-}
-
-/**
- * A signed proposal has the layout of an envelope, so any endorser could have it ordered. That would use up the client's share and its
- * transaction ID, and publish the transient data. The proposal's input reads as an action that has only a header.
- */
-function isProposal(envelope: EnvelopeView): boolean {
-  if (envelope.type !== HeaderType.ENDORSER_TRANSACTION) return false
-  const action = decoded(() => decodeTransaction(envelope.data).actions[0])
-  return action !== undefined && action.header.length > 0 && action.payload.length === 0
 }
 
 function foreignId({ txId }: EnvelopeView): OrderError {

@@ -45,13 +45,22 @@ export function preverifyCaller(
   }
 }
 
-/** Returns the error for a transaction whose creator or endorsers would be expensive for peers to check. It verifies nothing. */
-export function refusalOfSigners({ membership }: ChannelConfig, { creator, type, data }: EnvelopeView): Error | undefined {
-  if (membership.screen === undefined || type !== HeaderType.ENDORSER_TRANSACTION) return undefined
+/**
+ * Returns the error for an envelope that holds a proposal instead of a transaction, or whose creator or endorsers would be expensive for
+ * peers to check. It verifies nothing.
+ */
+export function refusalOfContents({ membership }: ChannelConfig, { creator, type, data }: EnvelopeView): Error | undefined {
+  if (type !== HeaderType.ENDORSER_TRANSACTION) return undefined
+  // The envelope's own view would retain what it decodes for as long as the envelope is in flight.
+  const action = decoded(() => new EndorserTransactionView(data).actions[0])
+  // A signed proposal has the layout of an envelope, so any endorser could have it ordered. That would use up the client's share and its
+  // transaction ID, and publish the transient data. The proposal's input reads as an action that has only a header.
+  if (action !== undefined && action.header.length > 0 && action.payload.length === 0)
+    return new OrderError('ORDER_UNSUPPORTED_TYPE', 'the envelope is a signed proposal; submit the endorsed transaction')
+  if (membership.screen === undefined) return undefined
   try {
     membership.screen(creator, 'ledger')
-    // The envelope's own view would retain what it decodes for as long as the envelope is in flight.
-    const endorsements = decoded(() => new EndorserTransactionView(data).actions[0]?.endorsements) ?? []
+    const endorsements = decoded(() => action?.endorsements) ?? []
     for (const { endorser } of endorsements.slice(0, MAX_ENDORSEMENTS)) membership.screen(endorser, 'ledger')
     return undefined
   } catch (cause) {

@@ -3,7 +3,7 @@ import { anyOrganization, signaturePolicy } from '../../channel/policy/policy-ex
 import { QUEUED } from '../../client/orderers/broadcast-endpoint.ts'
 import { commitHashIn } from '../../flow/commit/commit-hash.ts'
 import { OrderError } from '../../flow/order/errors.ts'
-import { memberOf, refusalOfSigners } from '../../flow/order/member-of.ts'
+import { memberOf, refusalOfContents } from '../../flow/order/member-of.ts'
 import { costRefusal } from '../../flow/order/submission.ts'
 import { readCollection } from '../../flow/private-data/collections.ts'
 import { limitRefusal } from '../../flow/validate/reached-limits.ts'
@@ -111,7 +111,7 @@ export class BridgeRoutes {
     memberOf(config, creator, 'sender', host.environment.clock.now())
     if (!(await host.verify(creator, payload, signature)))
       throw new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid')
-    const refusal = costRefusal(envelope, config) ?? refusalOfSigners(config, envelope) ?? (await limitRefusal(envelope, config))
+    const refusal = costRefusal(envelope, config) ?? refusalOfContents(config, envelope) ?? (await limitRefusal(envelope, config))
     if (refusal !== undefined) throw refusal
   }
 }

@@ -4,7 +4,7 @@ import { Deadlines, within } from '../../../concurrency/deadlines.ts'
 import { type ParsedProposal, parseProposalParts } from '../../../flow/endorse/proposal.ts'
 import { type ErrorData, HeddleError } from '../../../model/errors.ts'
 import { encodeTransactionPayload } from '../../../model/hot-encoder.ts'
-import { costExcess, payloadCost } from '../../../model/transaction-cost.ts'
+import { costExcess, MIN_COSTLY_BYTES, payloadCost } from '../../../model/transaction-cost.ts'
 import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
 import { credibleHeight, isFarBehind } from '../../far-behind.ts'
@@ -280,7 +280,7 @@ function checkCost(
   { transactionId }: ProposalCall,
   { payload }: PreparedTransaction,
 ): void {
-  const excess = costExcess(payloadCost(payload), config)
+  const excess = payload.length < MIN_COSTLY_BYTES ? undefined : costExcess(payloadCost(payload), config)
   if (excess === undefined) return
   const { message, data } = excess
   const code = 'ENDORSER_RESULT_TOO_COSTLY'
