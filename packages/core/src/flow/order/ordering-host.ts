@@ -24,6 +24,7 @@ import type { Epoch, Handover } from './migration/epoch.ts'
 import type { OrderedChain } from './ordered-chain.ts'
 import { replayKey } from './ordered-envelopes.ts'
 import { OrderingMetrics } from './ordering-metrics.ts'
+import type { RecoveryStatus } from './recovery/channel-recovery.ts'
 import { submissionOf } from './submission.ts'
 
 /** The status of one channel on one orderer, for operators. */
@@ -43,6 +44,8 @@ export interface OrderingStatus {
   readonly isMaintenance: boolean
   /** Why this running orderer cannot order at the moment, for example because there is no leader or the log is unreachable. */
   readonly notReadyReason: string | undefined
+  /** Set while the orderer makes sure that it has not lost blocks or votes. */
+  readonly recovery?: RecoveryStatus | undefined
   readonly consensus: Readonly<Record<string, unknown>>
 }
 
@@ -236,6 +239,7 @@ export class OrderingHost {
       damage: this.store.damage,
       isMaintenance: config.ordering.maintenance,
       notReadyReason: halted === undefined ? (this.service.notReadyReason ?? this.support.signerProblem) : undefined,
+      recovery: this.support.recovery.status,
       consensus: this.service.status(),
     }
   }

@@ -17,6 +17,20 @@ export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
   clear(): Promise<void>
 }
 
+/** Why an orderer does not trust its own chain yet, and what it waits for. */
+export interface RecoveryStatus {
+  /** `requested`: an operator has run `heddle channel recover`. Otherwise the orderer was `restored`, or has started with an `empty` ledger. */
+  readonly cause: 'requested' | 'restored' | 'empty'
+  /** The nodes that the operator has given up. */
+  readonly lost: readonly string[]
+  /** The nodes that have yet to show their chains. It is empty once only the ordering plugin waits, for example for the other consenters. */
+  readonly waitingFor: readonly string[]
+  /** Whether the orderer has no node left to ask that could settle the matter, so that the operator must state the peers' height. */
+  readonly needsHeight: boolean
+  /** The greatest height beyond the orderer's own that a node has claimed without proof. */
+  readonly claim?: { readonly node: string; readonly height: number } | undefined
+}
+
 /** Says that a chain comes from one of Fabric's orderers. */
 export interface ImportRecord {
   /** That orderer's data folder. */
@@ -112,6 +126,13 @@ export class ChannelRecovery implements Recovery {
 
   get waitingFor(): readonly string[] {
     return this.search?.waitingFor ?? []
+  }
+
+  /** Undefined unless the orderer may have lost blocks or votes. */
+  get status(): RecoveryStatus | undefined {
+    if (this.record === undefined) return undefined
+    const cause = this.record.lost !== undefined ? 'requested' : this.isRestored ? 'restored' : 'empty'
+    return { cause, lost: this.record.lost ?? [], waitingFor: this.waitingFor, needsHeight: false }
   }
 
   get notReadyReason(): string | undefined {
